@@ -15,5 +15,10 @@ struct tls_credentials {
 /* The only common name of a certificate, if it is plain text that fits; else ret is empty. */
 void tls_common_name(X509 *certificate, char ret[static TLS_NAME_MAX + 1]);
 
+struct tls_failure {
+    const char *reason; /* NULL: none */
+    bool refused;       /* as tls_is_refused() says */
+};
+
 /* Why the session has just failed; clears OpenSSL's queue of errors. */
-const char *tls_explain(SSL *ssl, enum tls_role role);
+struct tls_failure tls_explain(SSL *ssl, enum tls_role role);

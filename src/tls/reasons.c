@@ -29,23 +29,26 @@ static const char *of_certificate(long error, enum tls_role role) {
 }
 
 /* The other side's last word. */
-static const char *of_alert(int alert) {
+static struct tls_failure of_alert(int alert) {
     switch (alert) {
     case SSL_AD_CERTIFICATE_EXPIRED:
-        return "the other side says that the certificate shown to it has ended";
+        return (struct tls_failure){
+            "the other side says that the certificate shown to it has ended", true};
     case SSL_AD_UNKNOWN_CA:
-        return "the other side does not trust the authority of the certificate shown to it";
+        return (struct tls_failure){
+            "the other side does not trust the authority of the certificate shown to it", true};
     case SSL_AD_CERTIFICATE_REQUIRED:
-        return "the other side requires a certificate";
+        return (struct tls_failure){"the other side requires a certificate", true};
     case SSL_AD_BAD_CERTIFICATE:
     case SSL_AD_UNSUPPORTED_CERTIFICATE:
     case SSL_AD_CERTIFICATE_UNKNOWN:
     case SSL_AD_CERTIFICATE_REVOKED:
-        return "the other side does not accept the certificate shown to it";
+        return (struct tls_failure){"the other side does not accept the certificate shown to it",
+                                    true};
     case SSL_AD_PROTOCOL_VERSION:
-        return "the other side does not speak TLS 1.3";
+        return (struct tls_failure){"the other side does not speak TLS 1.3", false};
     default:
-        return "the other side has ended the handshake";
+        return (struct tls_failure){"the other side has ended the session for an error", false};
     }
 }
 
@@ -78,16 +81,16 @@ static const char *of_error(int reason) {
     }
 }
 
-const char *tls_explain(SSL *ssl, enum tls_role role) {
+struct tls_failure tls_explain(SSL *ssl, enum tls_role role) {
     unsigned long error = ERR_peek_error();
     int reason = ERR_GET_REASON(error);
 
     ERR_clear_error();
     if (ERR_GET_LIB(error) != ERR_LIB_SSL)
-        return "what came was damaged or forged";
+        return (struct tls_failure){"what came was damaged or forged", false};
     if (reason == SSL_R_CERTIFICATE_VERIFY_FAILED)
-        return of_certificate(SSL_get_verify_result(ssl), role);
+        return (struct tls_failure){of_certificate(SSL_get_verify_result(ssl), role), false};
     if (reason >= SSL_AD_REASON_OFFSET && reason < SSL_AD_REASON_OFFSET + 256)
         return of_alert(reason - SSL_AD_REASON_OFFSET);
-    return of_error(reason);
+    return (struct tls_failure){of_error(reason), false};
 }

@@ -19,9 +19,9 @@ struct tls {
     enum tls_role role;
     struct bytes input; /* not read by OpenSSL yet, within tls_receive() */
     struct buffer output;
-    const char *reason; /* set: it has failed */
-    bool greeted;       /* the handshake is done */
-    bool ended;         /* the last word is said */
+    struct tls_failure failure;
+    bool greeted; /* the handshake is done */
+    bool ended;   /* the last word is said */
     char peer_name[TLS_NAME_MAX + 1];
 };
 
@@ -145,7 +145,7 @@ enum tls_result tls_receive(struct tls *tls, const uint8_t *data, size_t size, s
     size_t count = 0;
     int r;
 
-    if (tls->reason)
+    if (tls->failure.reason)
         return TLS_FAILED;
     tls->input = (struct bytes){data, size};
     ERR_clear_error();
@@ -164,13 +164,13 @@ enum tls_result tls_receive(struct tls *tls, const uint8_t *data, size_t size, s
     case SSL_ERROR_ZERO_RETURN:
         return TLS_ENDED;
     default:
-        tls->reason = tls_explain(tls->ssl, tls->role);
+        tls->failure = tls_explain(tls->ssl, tls->role);
         return TLS_FAILED;
     }
 }
 
 bool tls_is_open(const struct tls *tls) {
-    return tls->greeted && !tls->reason && SSL_is_init_finished(tls->ssl);
+    return tls->greeted && !tls->failure.reason && SSL_is_init_finished(tls->ssl);
 }
 
 size_t tls_memory(const struct tls *tls) {
@@ -187,7 +187,7 @@ void tls_seal(struct tls *tls, const uint8_t *data, size_t size) {
         return;
     buffer_reserve(&tls->output, size + records * RECORD_ROOM);
     if (SSL_write_ex(tls->ssl, data, size, &count) != 1)
-        tls->reason = tls_explain(tls->ssl, tls->role);
+        tls->failure = tls_explain(tls->ssl, tls->role);
 }
 
 void tls_end(struct tls *tls) {
@@ -205,15 +205,19 @@ struct buffer *tls_output(struct tls *tls) {
 /* ---- what it tells ---- */
 
 const char *tls_reason(const struct tls *tls) {
-    return tls->reason ? tls->reason : "nothing is wrong";
+    return tls->failure.reason ? tls->failure.reason : "nothing is wrong";
+}
+
+bool tls_is_refused(const struct tls *tls) {
+    return tls->failure.refused;
 }
 
 const char *tls_peer_name(const struct tls *tls) {
-    return tls->peer_name[0] ? tls->peer_name : NULL;
+    return tls->peer_name;
 }
 
 bool tls_begins_with(uint8_t first) {
-    enum { HANDSHAKE = 22 }; /* RFC 8446, section 5.1 */
+    enum { CHANGE_CIPHER_SPEC = 20, APPLICATION_DATA = 23 }; /* RFC 8446, section 5.1 */
 
-    return first == HANDSHAKE;
+    return first >= CHANGE_CIPHER_SPEC && first <= APPLICATION_DATA;
 }

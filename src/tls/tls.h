@@ -62,10 +62,13 @@ size_t tls_memory(const struct tls *tls);
 /* Why it failed, as a sentence without its first capital and its last point. Holds nothing that
  * came from the other side. */
 const char *tls_reason(const struct tls *tls);
-/* The common name in the certificate of the other side; NULL: it has shown none, or the handshake
- * is not done. */
+/* Whether it failed because the other side has refused the certificate shown to it, or misses one:
+ * that ends its handshake, so it has taken nothing that was sealed. */
+bool tls_is_refused(const struct tls *tls);
+/* The common name in the certificate of the other side; empty: it has shown none, it has no single
+ * name, or the handshake is not done. */
 const char *tls_peer_name(const struct tls *tls);
 
-/* Whether a connection that begins with this byte speaks TLS. A frame of raftkv never does: its
- * length would be above all limits. */
+/* Whether this can be the first byte of somebody who speaks TLS. A frame of raftkv never begins
+ * with it: its length would be above all limits. */
 bool tls_begins_with(uint8_t first);

@@ -6,6 +6,7 @@
  */
 #include <errno.h>
 #include <inttypes.h>
+#include <openssl/ssl.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
@@ -502,6 +503,24 @@ static void texts(void) {
         write_seed("text", some[i], strlen(some[i]));
 }
 
+/* The first message of a handshake. */
+static void tls(void) {
+    static const uint8_t client[] = {1, 255}, node[] = {0, 255};
+    SSL_CTX *context = SSL_CTX_new(TLS_client_method());
+    SSL *ssl = SSL_new(context);
+    BIO *output = BIO_new(BIO_s_mem());
+    char *hello;
+    long size;
+
+    SSL_set_bio(ssl, BIO_new(BIO_s_mem()), output);
+    check(SSL_connect(ssl) == -1);
+    size = BIO_get_mem_data(output, &hello);
+    write_with("tls", client, sizeof client, hello, (size_t)size);
+    write_with("tls", node, sizeof node, hello, (size_t)size);
+    SSL_free(ssl);
+    SSL_CTX_free(context);
+}
+
 static void write_dictionary(const char *target, const char *text) {
     _cleanup_free_ char *name = xasprintf("%s.dict", target);
 
@@ -537,6 +556,7 @@ int main(int count, char **arguments) {
         return 2;
     }
     top = arguments[1];
+    tls();
     client_frames();
     links();
     configurations();

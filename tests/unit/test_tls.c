@@ -92,7 +92,7 @@ static void two_nodes_know_each_other(void **state) {
         open_side(&a, ours, &node_a, TLS_DIALS_NODE, 0, NULL);
         open_side(&b, ours, &node_b, TLS_ACCEPTS_NODE, 0, NULL);
         assert_false(tls_is_open(a.tls) || tls_is_open(b.tls));
-        assert_null(tls_peer_name(a.tls));
+        assert_string_equal(tls_peer_name(a.tls), "");
         talk(&a, &b, steps[i]);
         assert_true(tls_is_open(a.tls) && tls_is_open(b.tls));
         assert_string_equal(tls_peer_name(a.tls), "nodeB");
@@ -229,10 +229,11 @@ static void a_certificate_is_required_allowed_or_not_asked_for(void **state) {
         a.tls = tls_new(a.credentials, &options);
         open_side(&b, ours, &node_b, TLS_ACCEPTS_CLIENT, demand, NULL);
         talk(&a, &b, 1000);
-        assert_null(tls_peer_name(b.tls));
+        assert_string_equal(tls_peer_name(b.tls), "");
         assert_int_equal(tls_is_open(b.tls), demand != TLS_REQUIRES_CERTIFICATE);
         if (demand == TLS_REQUIRES_CERTIFICATE) {
             assert_string_equal(tls_reason(a.tls), "the other side requires a certificate");
+            assert_true(tls_is_refused(a.tls));
             assert_string_equal(tls_reason(b.tls),
                                 "the other side shows no certificate, and one is required");
         }
