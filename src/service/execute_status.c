@@ -39,7 +39,14 @@ Raftkv__V1__MemberStatus *service_local_status(struct service *service) {
     status->cluster_id = service->identity->cluster_id;
     if (service->node)
         service->node->fill_status(service->node->data, status);
+    if (!*status->alarm && service->alarm)
+        status->alarm = xstrdup(service->alarm);
     return status;
+}
+
+void service_set_alarm(struct service *service, const char *alarm) {
+    service->alarm = alarm;
+    service_notice(service);
 }
 
 static void know_member(struct service *service, const struct server *server,

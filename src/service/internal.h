@@ -175,6 +175,7 @@ struct service {
     uint64_t forwarded_to_us;
     service_doors doors;
     void *doors_data;
+    const char *alarm; /* NULL: none */
 
     unsigned replying;    /* reply callbacks on the stack */
     bool beginning;       /* calls in `arrived` are being begun */

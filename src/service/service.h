@@ -108,6 +108,9 @@ size_t service_local_operations(struct service *service,
 /* Whoever has doors adds what they have counted. */
 typedef void (*service_doors)(void *data, struct statistics *statistics);
 void service_set_doors(struct service *service, service_doors doors, void *data);
+/* What is wrong around the node, as the status says it while the node has no alarm of its own.
+ * NULL: nothing. Static. */
+void service_set_alarm(struct service *service, const char *alarm);
 
 /* ---- for the node room (src/node), which makes and feeds the service ---- */
 
