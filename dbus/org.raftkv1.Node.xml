@@ -20,7 +20,7 @@
             its state (t); last index of its log (t); lag: how far its applied index is behind the highest commit
             index among the members (t); whether it answers (b); why it does not, else empty (s); version of its
             software (s); peer address (s); client address (s); first index of its log (t); id of its cluster, 0 when
-            it has not joined one yet (t); "no-space" when its disk has no room, else empty (s); compactions of its log
+            it has not joined one yet (t); what is wrong with it, as the property Alarm (s); compactions of its log
             since it started (t); index up to which the last one went, 0 when there was none (t); how many milliseconds
             that took (t); bytes of the entries that it covered and the one before did not (t); the state that it is
             being sent, as the property Receiving (a(stttut)); those that it sends, as the property Sending (a(stttut))
@@ -327,7 +327,8 @@
 
     <!--
         Alarm: what is wrong with the node: "no-space" while its disk has less free space than ReserveBytes= says, or
-        something could not be written for want of space; otherwise empty. It ends by itself when there is space.
+        something could not be written for want of space, which ends by itself when there is space; "certificate-ends" when
+        its certificate for TLS ends within 14 days, or has ended; otherwise empty.
     -->
     <property name="Alarm" type="s" access="read"/>
   </interface>

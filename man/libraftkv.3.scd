@@ -13,7 +13,8 @@ libraftkv - use a raftkv cluster from C
 # DESCRIPTION
 
 *libraftkv* is a client of *raftkv*(7). It reaches a cluster over TCP through any of its nodes, and goes on at another one when a
-node fails. The comments in _raftkv.h_ are the reference of its functions; this page says how they belong together.
+node fails. It speaks no TLS. The comments in _raftkv.h_ are the reference of its functions; this page says how they belong
+together.
 
 A _client_ is made of the addresses of some nodes. It belongs to one thread at a time; clients share nothing, so that each
 thread can have one. It connects when there is something to do.

@@ -32,7 +32,7 @@ min, h, d), or several of them as in _1min 30s_; a number alone is seconds.
 	beginning with a digit, at most 63 characters.
 
 *ListenClients*=
-	Where to listen for clients, _HOST:PORT_. There is no TLS: whoever reaches this port can read and write everything, so that
+	Where to listen for clients, _HOST:PORT_. Without TLS (below) whoever reaches this port can read and write everything, so that
 	it belongs on loopback or on a network where everyone may. The node listens at all addresses of the host that this machine
 	has; _localhost_ is 127.0.0.1 and ::1. Debian has 127.0.1.1 for the machine's own name in /etc/hosts: no other machine
 	reaches that, and the node logs a warning. Default: _127.0.0.1:4711_.
@@ -63,10 +63,10 @@ min, h, d), or several of them as in _1min 30s_; a number alone is seconds.
 
 *AllowJoin*=
 	What becomes of nodes that ask this one, while it leads, to be taken in: _no_ refuses them, _ask_ lists them for an
-	administrator to accept or reject (*raftkvctl members --pending*), _nonvoter_ and _voter_ add them. There is no TLS: with the
-	last two, whoever reaches the peer port becomes a member. The leader's own setting counts, so it should be the same on all
-	nodes: nobody compares them. The node that asks says in its journal who refused it; the leader says in its own whom this
-	setting accepted. Default: _ask_. A reload takes it over.
+	administrator to accept or reject (*raftkvctl members --pending*), _nonvoter_ and _voter_ add them. With the last two, whoever
+	reaches the peer port becomes a member, or with TLS every node with a certificate of the authority. The leader's own setting
+	counts, so it should be the same on all nodes: nobody compares them. The node that asks says in its journal who refused it; the
+	leader says in its own whom this setting accepted. Default: _ask_. A reload takes it over.
 
 *MaxConnections*=
 	Client connections at a time; allowed is a whole number from 1 to 10000. Default: _10000_. A reload takes it over.
@@ -125,6 +125,37 @@ know it.
 *AutoPromoteAfterSec*=
 	How long a voter has to be silent to be replaced, or how long the leader has led if that is less; allowed is a time span
 	from 1s to 7d, and at least four election timeouts. Default: _5min_. A reload takes it over.
+
+# [TLS] SECTION
+
+A node that has a certificate, its key and an authority speaks TLS 1.3 on both ports, and nothing else. It looks for the files
+_tls.crt_, _tls.key_ and _ca.crt_, each first among its credentials (LoadCredential= in *systemd.exec*(5)), then in
+_/etc/raftkv/NAME/_, the directory beside its configuration file. *raftkvctl certificate* makes them. Without any of them a node
+speaks no TLS; with some of them, or with one that is wrong, it does not start, and says why.
+
+The certificate of a node has the node's name as its only common name, and the extended key usages serverAuth and clientAuth.
+Nodes connect only to those with such a certificate from an authority of theirs, for the name that the other one says it has.
+
+A reload takes over new files for connections from then on; those that are open go on. It does not read credentials again, which
+systemd gives a node when that starts.
+
+*Certificate*=
+	The node's certificate in PEM, with the ones between it and the authority behind it; allowed is an absolute path of less than
+	4096 bytes. Default: _/etc/raftkv/NAME/tls.crt_.
+
+*Key*=
+	Its private key in PEM, without a passphrase. A file that every user can read is refused. Default: _/etc/raftkv/NAME/tls.key_.
+
+*Authority*=
+	The certificates of one or more authorities in PEM: whom they have signed is trusted. Default: _/etc/raftkv/NAME/ca.crt_.
+
+*ClientCertificates*=
+	Whether clients show a certificate: _require_ refuses who has none, _allow_ checks one that is shown, _no_ asks for none. It
+	needs the extended key usage clientAuth. Default: _require_. A reload takes it over.
+
+*AllowPlain*=
+	With _yes_ the node also serves clients and nodes that speak no TLS, and turns to nodes without it when they don't know it.
+	That protects nothing: it is for moving a running cluster to TLS, node by node. Default: _no_.
 
 # EXAMPLE
 

@@ -497,7 +497,8 @@ _RAFTKV_ENDPOINTS_
 	The nodes to ask when neither *--endpoints*= nor *--bus*= is given, in the form of *--endpoints*=.
 
 _RAFTKV_TLS_
-	The directory with your key and certificate, instead of _~/.config/raftkv_.
+	The directory with your key, your certificate and the authorities that you trust, instead of _~/.config/raftkv_, or else
+	_/etc/raftkv/client_. Where there are such files, connections to nodes are made with TLS. _no_: they are made without.
 
 # EXIT STATUS
 

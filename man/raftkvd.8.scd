@@ -98,13 +98,16 @@ once more it waits to be added again.
 _/etc/raftkv/NAME.conf_, _/etc/raftkv/NAME.conf.d/\*.conf_
 	The configuration.
 
+_/etc/raftkv/NAME/tls.crt_, _tls.key_, _ca.crt_
+	The node's certificate, its key, and the authorities that it trusts. Where they are, both ports speak TLS; see
+	*raftkv.conf*(5).
+
 _/var/lib/raftkv/NAME_
 	The data directory, unless _DataDirectory_= says another one. Never copy it to another node, and never put an old copy back: a
 	member that has forgotten what it confirmed endangers what was acknowledged.
 
 _/usr/share/doc/raftkv/credentials.conf_
-	An example of a drop-in for *raftkv@.service* with LoadCredential=, see *systemd.exec*(5). The daemon reads no credential
-	yet; they are for the keys of TLS, once there is TLS.
+	An example of a drop-in for *raftkv@.service* with LoadCredential=, see *systemd.exec*(5), for the key of TLS.
 
 # SIGNALS
 
@@ -148,6 +151,9 @@ _60e466b18fff49d58b5b883c10d43d62_
 
 _8545f91c7d0f4acdb5af74442c3c4012_
 	The data directory is an outdated copy, and the node stops. RAFTKV_TERM, RAFTKV_MEMBER, RAFTKV_PEER.
+
+_c6634ece5ccb4fd8a8e8374488421c03_
+	The node's certificate ends within 14 days, or has ended. RAFTKV_CERTIFICATE_ENDS.
 
 ## Elections
 
@@ -292,6 +298,9 @@ _ccdb8c535f0447ba984e9fb7b80f026f_
 _5d0e7c1f8b9a4c63a2f4716e0bd83c95_
 	Clients are turned away, as there are _MaxConnections_= connections. Once a minute at most. RAFTKV_CONNECTIONS, RAFTKV_PORT.
 
+_7e16066d011d482c88d516efa4e821b7_
+	A connection to the port for clients is refused: there was no agreement on TLS. RAFTKV_PEER.
+
 _b1dcdf03ea9841d588363e9f0e0fa04a_
 	A connection of a peer or a client could not be accepted. RAFTKV_PORT.
 
@@ -351,6 +360,9 @@ RAFTKV_CONNECTIONS
 
 RAFTKV_ALARM
 	_no-space_, or empty when it has ended.
+
+RAFTKV_CERTIFICATE_ENDS
+	When the certificate of this node ends, in seconds since 1970.
 
 RAFTKV_TAKEN_OVER, RAFTKV_WAITING
 	Numbers of changes.

@@ -51,6 +51,9 @@ enum {
     CLIENT_OUTPUT_TOTAL_MAX = 512 * 1024 * 1024, /* the same over all client connections */
     PEER_CONNECTIONS_MAX = 256,                  /* incoming links, hellos under way included */
     HELLO_TIMEOUT_MS = 5000,
+    HANDSHAKE_TIMEOUT_MS = 10 * 1000,        /* of TLS */
+    CLIENT_HANDSHAKES_MAX = 1024,            /* of TLS, that clients have begun and not done */
+    PEER_HANDSHAKES_MAX = 128,               /* the same of nodes */
     CLIENT_RECEIVE_MAX = 256 * 1024 * 1024,  /* bytes of requests that have not arrived whole yet,
                                                 over all client connections */
     LINK_URGENT_MAX = 1024,                  /* urgent messages waiting for one peer */

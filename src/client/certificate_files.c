@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "tls/user.h"
 
 #define CONFIGURATION "/etc/raftkv"
 #define AUTHORITY "authority" /* a folder in it */
@@ -43,7 +44,7 @@ char *certificate_path(const char *directory, enum certificate_file file) {
 static int directory_of_user(char **ret, struct failure *failure) {
     const char *given = getenv("RAFTKV_TLS"), *home = getenv("HOME");
 
-    if (given && *given)
+    if (given && *given && strcmp(given, TLS_OF_NOBODY) != 0)
         *ret = xstrdup(given);
     else if (home && *home)
         *ret = xasprintf("%s/.config/raftkv", home);

@@ -3,11 +3,9 @@
 #include <errno.h>
 #include <poll.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/limits.h"
 #include "base/memory.h"
-#include "client/stream.h"
 #include "client/transport.h"
 
 enum {
@@ -37,7 +35,7 @@ int follow_wait(const struct follow *follow, int fd, uint64_t until) {
     }
 }
 
-static int send_request(const struct follow *follow, Raftkv__V1__Request *request, uint64_t until) {
+static int send_request(struct follow *follow, Raftkv__V1__Request *request, uint64_t until) {
     _cleanup_free_ uint8_t *frame = NULL;
     size_t size;
 
@@ -45,7 +43,7 @@ static int send_request(const struct follow *follow, Raftkv__V1__Request *reques
     frame = pack(&request->base, 4, &size);
     for (int i = 0; i < 4; i++)
         frame[i] = (uint8_t)(size >> (24 - 8 * i));
-    return stream_send(follow->fd, frame, 4 + size, until);
+    return stream_send(&follow->stream, frame, 4 + size, until);
 }
 
 static int send_watch(struct follow *follow, uint64_t until) {
@@ -132,15 +130,15 @@ static int receive(struct follow *follow, Raftkv__V1__Response **ret, struct fai
     const char *endpoint = follow->endpoints[follow->current], *reason = NULL;
     _cleanup_(buffer_deinit) struct buffer frame = BUFFER_NULL;
     ProtobufCMessage *message = NULL;
-    int r = stream_receive_frame(follow->fd, CLIENT_FRAME_SIZE_MAX, transport_now() + ANSWER_MS,
-                                 &frame);
+    int r = stream_receive_frame(&follow->stream, CLIENT_FRAME_SIZE_MAX,
+                                 transport_now() + ANSWER_MS, &frame);
 
     if (r == 0)
         r = unpack(&raftkv__v1__response__descriptor, frame.data, frame.size, &unpack_client_limits,
                    &message, &reason);
     if (r < 0)
         return failure_set(failure, ERROR_UNAVAILABLE, "%s: %s", endpoint,
-                           reason ? reason : strerror(-r));
+                           reason ? reason : stream_explain(&follow->stream, r));
     *ret = (Raftkv__V1__Response *)message;
     return 0;
 }
@@ -182,15 +180,17 @@ static int follow_here(struct follow *follow, struct failure *failure) {
     uint64_t turn_end = transport_now() + follow->turn_ms;
     bool begun = false, asked = false;
     size_t seen = 0;
-    int r = stream_connect(endpoint, turn_end, &follow->fd, failure);
+    int r;
 
+    follow->stream = STREAM_NULL;
+    r = stream_open(&follow->stream, endpoint, turn_end, failure);
     if (r < 0)
         return r;
     r = send_watch(follow, turn_end);
     while (r == 0) {
         uint64_t until = begun ? transport_now() + (asked ? ANSWER_MS : SILENCE_MS) : turn_end;
 
-        r = follow_wait(follow, follow->fd, until);
+        r = stream_has_input(&follow->stream) ? 0 : follow_wait(follow, follow->stream.fd, until);
         if (r == SILENT && begun && !asked) {
             asked = true;
             r = send_question(follow, transport_now() + ANSWER_MS);
@@ -203,7 +203,7 @@ static int follow_here(struct follow *follow, struct failure *failure) {
             follow->heard = transport_now();
         }
     }
-    close(follow->fd);
+    stream_close(&follow->stream);
     follow->slow |= r == SILENT;
     if (r == SILENT)
         return failure_set(failure, ERROR_TIMEOUT, "%s did not answer in time.", endpoint);

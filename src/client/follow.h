@@ -10,6 +10,7 @@
 #include <stdint.h>
 
 #include "base/error.h"
+#include "client/stream.h"
 #include "proto/unpack.h"
 
 struct follow {
@@ -34,7 +35,7 @@ struct follow {
     uint64_t heard;           /* when an endpoint answered last, or it began */
     uint64_t turn_ms;         /* what an endpoint has for its first answer */
     struct failure compacted; /* of an endpoint that has failed; its code is 0 otherwise */
-    int fd;
+    struct stream stream;
 };
 
 /*

@@ -11,14 +11,20 @@
 #include <unistd.h>
 
 #include "base/address.h"
+#include "base/check.h"
 #include "base/limits.h"
 #include "base/without_const.h"
 #include "client/transport.h"
+#include "tls/tls.h"
+#include "tls/user.h"
 
 enum {
     CONNECT_TIME_MS = 2000, /* an address that has not answered by then is that of no machine */
     NEXT_ADDRESS_MS = 250,
     ADDRESSES_MAX = 16, /* of one name */
+    HANDSHAKE_TIME_MS = 5000,
+    HEAD_SIZE = 4,           /* of a frame: the length of the rest */
+    SEALED_SIZE = 17 * 1024, /* read at once: a record of TLS */
 };
 
 static void addrinfo_free(struct addrinfo **list) {
@@ -199,7 +205,9 @@ int stream_connect(const char *endpoint, uint64_t deadline, int *ret_fd, struct 
     return r;
 }
 
-int stream_send(int fd, const uint8_t *data, size_t size, uint64_t deadline) {
+/* ---- bytes ---- */
+
+static int send_all(int fd, const uint8_t *data, size_t size, uint64_t deadline) {
     while (size > 0) {
         ssize_t n = send(fd, data, size, MSG_NOSIGNAL);
 
@@ -220,44 +228,163 @@ int stream_send(int fd, const uint8_t *data, size_t size, uint64_t deadline) {
     return 0;
 }
 
-static int receive_exactly(int fd, uint8_t *data, size_t size, uint64_t deadline) {
-    while (size > 0) {
+/* Returns how many came, but at least one. */
+static ssize_t receive_some(int fd, uint8_t *data, size_t size, uint64_t deadline) {
+    for (;;) {
         ssize_t n = recv(fd, data, size, 0);
+        int r;
 
-        if (n > 0) {
-            data += n;
-            size -= (size_t)n;
-            continue;
-        }
+        if (n > 0)
+            return n;
         if (n == 0)
             return -ECONNRESET;
         if (errno == EINTR)
             continue;
         if (errno != EAGAIN)
             return -errno;
-
-        int r = wait_for(fd, POLLIN, deadline);
+        r = wait_for(fd, POLLIN, deadline);
         if (r < 0)
             return r;
     }
-    return 0;
 }
 
-int stream_receive_frame(int fd, size_t size_max, uint64_t deadline, struct buffer *frame) {
-    uint8_t head[4];
+/* ---- TLS ---- */
+
+static int send_sealed(struct stream *stream, uint64_t deadline) {
+    struct buffer *output = tls_output(stream->tls);
+    int r = send_all(stream->fd, output->data, output->size, deadline);
+
+    buffer_deinit(output);
+    return r;
+}
+
+static int receive_sealed(struct stream *stream, uint64_t deadline) {
+    uint8_t data[SEALED_SIZE];
+    ssize_t n = receive_some(stream->fd, data, sizeof data, deadline);
+    enum tls_result result;
+
+    if (n < 0)
+        return (int)n;
+    result = tls_receive(stream->tls, data, (size_t)n, &stream->input);
+    send_sealed(stream, deadline);
+    if (result == TLS_FAILED)
+        return tls_is_refused(stream->tls) ? -EACCES : -EPROTO;
+    return result == TLS_ENDED ? -ECONNRESET : 0;
+}
+
+/* Sessions share what it has loaded once. */
+static int find_credentials(const struct tls_credentials **ret, struct failure *failure) {
+    static struct tls_credentials *credentials;
+    static bool loaded;
+    int r = loaded ? 0 : tls_credentials_of_user(&credentials, failure);
+
+    loaded = r == 0;
+    *ret = credentials;
+    return r == 0 ? 0 : -EINVAL;
+}
+
+static int agree_on_tls(struct stream *stream, const struct tls_credentials *credentials,
+                        const char *endpoint, uint64_t deadline) {
+    char host[ADDRESS_MAX + 1];
+    unsigned port;
+    int r;
+
+    check(address_split(endpoint, host, &port) == 0);
+    stream->tls = tls_new(credentials, &(struct tls_options){.role = TLS_DIALS_HOST, .host = host});
+    r = send_sealed(stream, deadline);
+    while (r == 0 && !tls_is_open(stream->tls))
+        r = receive_sealed(stream, deadline);
+    return r;
+}
+
+/* ---- streams ---- */
+
+int stream_open(struct stream *stream, const char *endpoint, uint64_t deadline,
+                struct failure *failure) {
+    uint64_t until = transport_now() + HANDSHAKE_TIME_MS;
+    const struct tls_credentials *credentials;
+    int r = find_credentials(&credentials, failure);
+
+    if (r == 0)
+        r = stream_connect(endpoint, deadline, &stream->fd, failure);
+    if (r < 0 || !credentials)
+        return r;
+    r = agree_on_tls(stream, credentials, endpoint, until < deadline ? until : deadline);
+    if (r == 0)
+        return 0;
+    failure_set(failure, ERROR_UNAVAILABLE, "%s: no TLS: %s.", endpoint,
+                r == -ETIMEDOUT    ? "no answer to the handshake in time"
+                : r == -ECONNRESET ? "the connection was closed within the handshake"
+                                   : stream_explain(stream, r));
+    stream_close(stream);
+    return r;
+}
+
+void stream_close(struct stream *stream) {
+    if (stream->fd >= 0)
+        close(stream->fd);
+    stream->tls = tls_free(stream->tls);
+    buffer_deinit(&stream->input);
+    stream->fd = -1;
+}
+
+int stream_send(struct stream *stream, const uint8_t *data, size_t size, uint64_t deadline) {
+    if (!stream->tls)
+        return send_all(stream->fd, data, size, deadline);
+    if (!tls_is_open(stream->tls))
+        return -EPROTO;
+    tls_seal(stream->tls, data, size);
+    return send_sealed(stream, deadline);
+}
+
+/* Of a plain connection no more than is missing, so that the descriptor shows what is left. */
+static int fill_input(struct stream *stream, size_t size, uint64_t deadline) {
+    struct buffer *input = &stream->input;
+    int r = 0;
+
+    while (r == 0 && input->size < size) {
+        size_t missing = size - input->size;
+        ssize_t n;
+
+        if (stream->tls) {
+            r = receive_sealed(stream, deadline);
+            continue;
+        }
+        n = receive_some(stream->fd, buffer_reserve(input, missing), missing, deadline);
+        if (n < 0)
+            r = (int)n;
+        else
+            input->size += (size_t)n;
+    }
+    return input->size < size ? r : 0;
+}
+
+int stream_receive_frame(struct stream *stream, size_t size_max, uint64_t deadline,
+                         struct buffer *frame) {
+    struct buffer *input = &stream->input;
     size_t size;
     int r;
 
-    r = receive_exactly(fd, head, sizeof head, deadline);
+    r = fill_input(stream, HEAD_SIZE, deadline);
     if (r < 0)
         return r;
-    size = (size_t)head[0] << 24 | (size_t)head[1] << 16 | (size_t)head[2] << 8 | head[3];
+    size = (size_t)input->data[0] << 24 | (size_t)input->data[1] << 16 |
+           (size_t)input->data[2] << 8 | input->data[3];
     if (size > size_max)
         return -EMSGSIZE;
-    frame->size = 0;
-    r = receive_exactly(fd, buffer_reserve(frame, size), size, deadline);
+    r = fill_input(stream, HEAD_SIZE + size, deadline);
     if (r < 0)
         return r;
-    frame->size = size;
+    frame->size = 0;
+    buffer_append(frame, input->data + HEAD_SIZE, size);
+    buffer_consume(input, HEAD_SIZE + size);
     return 0;
+}
+
+bool stream_has_input(const struct stream *stream) {
+    return stream->input.size > 0;
+}
+
+const char *stream_explain(const struct stream *stream, int r) {
+    return stream->tls && (r == -EACCES || r == -EPROTO) ? tls_reason(stream->tls) : strerror(-r);
 }

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "base/address.h"
 #include "base/check.h"
@@ -36,7 +35,7 @@ struct tcp_transport {
     size_t outside;     /* answers in a row of nodes that are in no cluster */
     uint64_t deadline;
     uint64_t next_id;
-    int fd;                          /* -1: not connected */
+    struct stream stream;
     char connected[ADDRESS_MAX + 1]; /* to whom */
     char redirect[ADDRESS_MAX + 1];  /* a leader that was named; goes before the endpoints */
 };
@@ -51,9 +50,7 @@ enum attempt {
 };
 
 static void disconnect(struct tcp_transport *t) {
-    if (t->fd >= 0)
-        close(t->fd);
-    t->fd = -1;
+    stream_close(&t->stream);
 }
 
 static const char *target(const struct tcp_transport *t) {
@@ -139,7 +136,7 @@ static int receive_answer(struct tcp_transport *t, uint64_t id, uint64_t deadlin
     for (;;) {
         ProtobufCMessage *message;
 
-        r = stream_receive_frame(t->fd, CLIENT_FRAME_SIZE_MAX, deadline, &frame);
+        r = stream_receive_frame(&t->stream, CLIENT_FRAME_SIZE_MAX, deadline, &frame);
         if (r < 0)
             break;
         r = unpack(&raftkv__v1__response__descriptor, frame.data, frame.size, &unpack_client_limits,
@@ -184,13 +181,13 @@ static bool is_goodbye(const Raftkv__V1__Response *response) {
 static enum attempt reach(struct tcp_transport *t, uint64_t until, struct failure *failure) {
     int r;
 
-    if (t->fd >= 0)
+    if (t->stream.fd >= 0)
         return ATTEMPT_ANSWERED;
     if (transport_left(t->deadline) == 0) {
         failure_set(failure, ERROR_UNAVAILABLE, "%s: the time was over.", target(t));
         return ATTEMPT_NOT_SENT;
     }
-    r = stream_connect(target(t), until, &t->fd, failure);
+    r = stream_open(&t->stream, target(t), until, failure);
     if (r < 0)
         return r == -EAGAIN ? ATTEMPT_NO_NAME : ATTEMPT_NOT_SENT;
     snprintf(t->connected, sizeof t->connected, "%s", target(t));
@@ -206,7 +203,7 @@ static int send_request(struct tcp_transport *t, Raftkv__V1__Request *request, u
     request->progress = t->base.progress != NULL;
     frame = pack(&request->base, 4, &size);
     frame_head(frame, size);
-    return stream_send(t->fd, frame, 4 + size, until);
+    return stream_send(&t->stream, frame, 4 + size, until);
 }
 
 /* Why there is no answer that counts, after receive_answer() returned r. */
@@ -215,6 +212,11 @@ static enum attempt explain(const struct tcp_transport *t, int r, const char *re
     if (r == -ETIMEDOUT) {
         failure_set(failure, ERROR_TIMEOUT, "%s did not answer in time.", t->connected);
         return ATTEMPT_TIMED_OUT;
+    }
+    if (r == -EACCES) {
+        failure_set(failure, ERROR_UNAVAILABLE, "%s: no TLS: %s.", t->connected,
+                    stream_explain(&t->stream, r));
+        return ATTEMPT_NOT_SENT;
     }
     if (reason || r == -EMSGSIZE)
         failure_set(failure, ERROR_UNAVAILABLE, "%s gave an answer that is not one of raftkv.%s%s",
@@ -239,10 +241,11 @@ static enum attempt attempt(struct tcp_transport *t, Raftkv__V1__Request *reques
     sent = send_request(t, request, until);
     /* A node that turns a connection away says why before it reads anything. */
     r = receive_answer(t, request->id, sent < 0 ? transport_now() : until, ret, &reason);
-    if (sent < 0 && (r < 0 || !is_of_connection(*ret))) {
+    if (sent < 0 && r != -EACCES && (r < 0 || !is_of_connection(*ret))) {
         if (r == 0)
             raftkv__v1__response__free_unpacked(TAKE(*ret), NULL);
-        failure_set(failure, ERROR_UNAVAILABLE, "%s: %s.", t->connected, strerror(-sent));
+        failure_set(failure, ERROR_UNAVAILABLE, "%s: %s.", t->connected,
+                    stream_explain(&t->stream, sent));
         return ATTEMPT_NOT_SENT;
     }
     if (r == 0 && is_goodbye(*ret)) {
@@ -254,6 +257,8 @@ static enum attempt attempt(struct tcp_transport *t, Raftkv__V1__Request *reques
         raftkv__v1__response__free_unpacked(TAKE(*ret), NULL);
         r = -ETIMEDOUT;
     }
+    if (r == 0 && is_of_connection(*ret))
+        disconnect(t); /* as the node does after it */
     if (r == 0 && transport_response_fits(request, *ret))
         return ATTEMPT_ANSWERED;
     if (r == 0) {
@@ -317,7 +322,7 @@ static int tcp_call(struct transport *base, Raftkv__V1__Request *request,
     t->patient = false;
     memset(t->trials, 0, t->count * sizeof *t->trials);
     for (;;) {
-        bool reused = t->fd >= 0;
+        bool reused = t->stream.fd >= 0;
         enum attempt result = attempt(t, request, ret, failure);
         bool slow = result == ATTEMPT_TIMED_OUT || result == ATTEMPT_NO_NAME;
 
@@ -362,7 +367,7 @@ static int tcp_call(struct transport *base, Raftkv__V1__Request *request,
 static void tcp_post(struct transport *base, Raftkv__V1__Request *request) {
     struct tcp_transport *t = container_of(base, struct tcp_transport, base);
 
-    if (t->fd >= 0)
+    if (t->stream.fd >= 0)
         send_request(t, request, transport_now());
 }
 
@@ -395,6 +400,6 @@ struct transport *transport_tcp_new(const char *const *endpoints, size_t count, 
     t->count = count;
     t->deadline = deadline;
     t->next_id = 1;
-    t->fd = -1;
+    t->stream = STREAM_NULL;
     return &t->base;
 }

@@ -14,7 +14,9 @@
 #include "base/address.h"
 #include "base/check.h"
 #include "base/journal.h"
+#include "base/memory.h"
 #include "daemon/bus_loop.h"
+#include "daemon/certificates.h"
 #include "daemon/exit_status.h"
 #include "daemon/host_uv.h"
 #include "daemon/notify.h"
@@ -45,6 +47,7 @@ struct daemon {
     uv_loop_t loop;
     struct host_uv host;
     struct notify notify;
+    struct certificates certificates;
     uv_prepare_t prepare;
     uv_check_t check;
     uv_signal_t terminate, interrupt, hang_up;
@@ -142,6 +145,7 @@ static void close_rest(struct daemon *daemon) {
     daemon->node = node_close(daemon->node);
     host_uv_close(&daemon->host);
     notify_close(&daemon->notify);
+    certificates_close(&daemon->certificates);
     uv_close((uv_handle_t *)&daemon->prepare, NULL);
     uv_close((uv_handle_t *)&daemon->check, NULL);
     uv_close((uv_handle_t *)&daemon->terminate, NULL);
@@ -239,7 +243,9 @@ static void describe(void *data, char *text, size_t size) {
                  leaderless ? "without a leader" : "of ", leaderless ? "" : status->leader,
                  status->term, status->applied_index);
     if (status->alarm[0])
-        snprintf(text + strlen(text), size - strlen(text), "; no room on the disk");
+        snprintf(text + strlen(text), size - strlen(text), "; %s",
+                 strcmp(status->alarm, "no-space") == 0 ? "no room on the disk"
+                                                        : "its certificate ends soon");
     raftkv__v1__member_status__free_unpacked(status, NULL);
 }
 
@@ -329,13 +335,13 @@ static unsigned raise_descriptor_limit(uint64_t max_connections) {
 /* By where the sockets are, as a name may stand for loopback: Debian has 127.0.1.1 for the name of
  * the machine itself. */
 static void warn_of_listener(const char *key, const char *listen, const char *advertise_key,
-                             const char *advertised, bool only_local) {
-    if (!only_local)
+                             const char *advertised, bool only_local, const char *plain) {
+    if (!only_local && plain)
         journal(LOG_WARNING,
-                "%s=%s is not loopback, and there is no TLS yet: whoever reaches this port can "
+                "%s=%s is not loopback, and %s: whoever reaches this port can "
                 "read and write everything",
-                key, listen);
-    else if (!address_is_loopback(advertised))
+                key, listen, plain);
+    else if (only_local && !address_is_loopback(advertised))
         journal(LOG_WARNING,
                 "%s=%s is a loopback address here, which no other machine reaches, but others are "
                 "to find this node at %s (%s=). Unless something forwards to it, write the address "
@@ -345,11 +351,14 @@ static void warn_of_listener(const char *key, const char *listen, const char *ad
 
 static void warn_of_listeners(const struct daemon *daemon) {
     const struct options *options = daemon->options;
+    const char *plain = !daemon->certificates.credentials ? "there is no TLS"
+                        : options->allow_plain            ? "AllowPlain=yes is set"
+                                                          : NULL;
 
     warn_of_listener("ListenClients", options->listen_clients, "AdvertiseClients",
-                     options->advertise_clients, client_door_only_local(daemon->clients));
+                     options->advertise_clients, client_door_only_local(daemon->clients), plain);
     warn_of_listener("ListenPeers", options->listen_peers, "AdvertisePeers",
-                     options->advertise_peers, links_only_local(daemon->links));
+                     options->advertise_peers, links_only_local(daemon->links), plain);
 }
 
 /* Says why the node does not start. Returns -1. */
@@ -384,14 +393,23 @@ static struct node_options node_options(const struct options *options) {
     };
 }
 
+/* As the user who reads them again at a reload. */
+static int open_certificates(struct daemon *daemon) {
+    const struct options *options = daemon->options;
+    struct failure failure;
+    int r = owner_become(options->data_directory, &failure);
+
+    if (r == 0)
+        r = certificates_open(&daemon->certificates, options, daemon->start->file, &failure);
+    return r != 0 ? refuse(r, &failure) : 0;
+}
+
 static int open_node(struct daemon *daemon) {
     const struct node_options options = node_options(daemon->options);
     struct start_timeout timeout;
     struct failure failure;
-    int r = owner_become(options.data_directory, &failure);
+    int r;
 
-    if (r != 0)
-        return refuse(r, &failure);
     notify_starting("reading the log and the state");
     start_timeout_begin(&timeout, START_LOOK_MS);
     r = node_open(&daemon->node, &daemon->host.host, &options, &failure);
@@ -403,6 +421,7 @@ static int open_node(struct daemon *daemon) {
     host_uv_set_node(&daemon->host, daemon->node);
     service_set_observer(node_service(daemon->node), status_changed, daemon);
     service_set_doors(node_service(daemon->node), add_statistics, daemon);
+    certificates_watch(&daemon->certificates, node_service(daemon->node));
     return 0;
 }
 
@@ -420,6 +439,7 @@ static int open_links(struct daemon *daemon) {
                 .receive = peer_receive,
                 .describe = peer_describe,
             },
+        .rules = certificates_rules(&daemon->certificates, daemon->options),
     };
     struct failure failure;
     int r = links_open(&daemon->links, &links_options, &failure);
@@ -437,6 +457,7 @@ static int open_clients(struct daemon *daemon, unsigned max_connections) {
         .listen = daemon->options->listen_clients,
         .max_connections = max_connections,
         .max_in_flight = (unsigned)daemon->options->max_in_flight,
+        .rules = certificates_rules(&daemon->certificates, daemon->options),
     };
     struct failure failure;
     int r = client_door_open(&daemon->clients, &door_options, &failure);
@@ -467,20 +488,37 @@ static int open_bus(struct daemon *daemon) {
 
 /* ---- reloading ---- */
 
+/* Connections that are open keep the certificates that they began with. */
+static void take_over_certificates(struct daemon *daemon, struct tls_credentials *credentials) {
+    struct certificates newer = {.credentials = credentials};
+    struct secure_rules rules = certificates_rules(&newer, daemon->options);
+
+    client_door_set_rules(daemon->clients, &rules);
+    links_set_rules(daemon->links, &rules);
+    certificates_replace(&daemon->certificates, credentials);
+}
+
+static void free_credentials(struct tls_credentials **credentials) {
+    tls_credentials_free(*credentials);
+}
+
 static void told_to_reload(uv_signal_t *handle, int number) {
     struct daemon *daemon = handle->data;
     const struct options *options = daemon->options;
+    _cleanup_(free_credentials) struct tls_credentials *credentials = NULL;
     struct node_options limits;
 
     (void)number;
     if (daemon->phase != PHASE_RUNNING)
         return;
     notify_reloading();
-    if (reload_options(daemon->options, daemon->start->file, daemon->start->report)) {
+    if (reload_certificates(&daemon->certificates, options, daemon->start->file, &credentials) &&
+        reload_options(daemon->options, daemon->start->file, daemon->start->report)) {
         limits = node_options(options);
         node_set_limits(daemon->node, &limits);
         client_door_set_limits(daemon->clients, raise_descriptor_limit(options->max_connections),
                                (unsigned)options->max_in_flight);
+        take_over_certificates(daemon, TAKE(credentials));
     }
     notify_reloaded(&daemon->notify);
 }
@@ -491,6 +529,7 @@ static void init_handles(struct daemon *daemon) {
     check(uv_loop_init(&daemon->loop) == 0);
     host_uv_init(&daemon->host, &daemon->loop, fatal);
     notify_init(&daemon->notify, &daemon->loop, &daemon->host.lanes, describe, daemon);
+    certificates_init(&daemon->certificates, &daemon->loop);
     check(uv_prepare_init(&daemon->loop, &daemon->prepare) == 0);
     check(uv_check_init(&daemon->loop, &daemon->check) == 0);
     check(uv_signal_init(&daemon->loop, &daemon->terminate) == 0);
@@ -523,7 +562,7 @@ static void start(struct daemon *daemon) {
     bool listening;
 
     signal(SIGHUP, SIG_IGN);
-    if (open_node(daemon) < 0) {
+    if (open_certificates(daemon) < 0 || open_node(daemon) < 0) {
         if (daemon->status == EXIT_SUCCESS)
             daemon->status = EXIT_FAILURE;
         daemon->phase = PHASE_DRAINED;

@@ -7,6 +7,7 @@
 #include "base/journal.h"
 #include "base/memory.h"
 #include "daemon/arguments.h"
+#include "daemon/certificates.h"
 #include "daemon/daemon.h"
 #include "daemon/lanes.h"
 #include "daemon/log_sink.h"
@@ -43,10 +44,18 @@ static void print_value(void *data, const struct option_key *key, const struct o
 }
 
 static int check_configuration(const struct arguments *arguments, const char *file) {
+    struct tls_credentials *credentials = NULL;
+    struct failure failure;
     struct options options;
 
     if (options_load_from(&options, arguments->name, file, report, NULL, print_value) != 0)
         return EX_CONFIG;
+    if (!certificates_are_hidden() &&
+        certificates_load(&options, file, &credentials, &failure) != 0) {
+        journal(LOG_ERR, "%s", failure.message);
+        return EX_CONFIG;
+    }
+    tls_credentials_free(credentials);
     printf("%s: the configuration of %s is valid\n", file, options.name);
     return EXIT_SUCCESS;
 }

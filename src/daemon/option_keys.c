@@ -95,6 +95,23 @@ const struct option_key option_keys[KEY_COUNT] = {
                                 "How long a voter has to be silent to be replaced; at least four "
                                 "election timeouts.",
                                 .reloads = true},
+    [KEY_TLS_CERTIFICATE] = {"TLS", "Certificate", OPTION_PATH, AT(tls_certificate),
+                             "</etc/raftkv/NAME/tls.crt>", 0, 0,
+                             "This node's certificate in PEM, with its chain behind it.",
+                             .reloads = false},
+    [KEY_TLS_KEY] = {"TLS", "Key", OPTION_PATH, AT(tls_key), "</etc/raftkv/NAME/tls.key>", 0, 0,
+                     "The key of the certificate.", .reloads = false},
+    [KEY_TLS_AUTHORITY] = {"TLS", "Authority", OPTION_PATH, AT(tls_authority),
+                           "</etc/raftkv/NAME/ca.crt>", 0, 0,
+                           "The authorities whose certificates this node trusts.",
+                           .reloads = false},
+    [KEY_TLS_CLIENT_CERTIFICATES] = {"TLS", "ClientCertificates", OPTION_DEMAND,
+                                     AT(client_certificates), "require", 0, 0,
+                                     "Whether clients need a certificate: no, allow or require.",
+                                     .reloads = true},
+    [KEY_TLS_ALLOW_PLAIN] = {"TLS", "AllowPlain", OPTION_BOOLEAN, AT(allow_plain), "no", 0, 0,
+                             "Also talks to those who speak no TLS, while a cluster moves to it.",
+                             .reloads = false},
 };
 
 const char *option_allowed(const struct option_key *key, char *buffer, size_t size) {
@@ -124,6 +141,9 @@ const char *option_allowed(const struct option_key *key, char *buffer, size_t si
         break;
     case OPTION_POLICY:
         snprintf(buffer, size, "no, ask, nonvoter or voter");
+        break;
+    case OPTION_DEMAND:
+        snprintf(buffer, size, "no, allow or require");
         break;
     case OPTION_PATH:
         snprintf(buffer, size, "an absolute path of less than %d bytes", PATH_MAX);

@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/join_policy.h"
+#include "tls/tls.h"
 
 int boolean_parse(const char *text, bool *ret) {
     static const char *const yes[] = {"1", "yes", "y", "true", "t", "on"};
@@ -27,25 +28,46 @@ int boolean_parse(const char *text, bool *ret) {
     return -EINVAL;
 }
 
-static const char *const policies[] = {
-    [JOIN_NO] = "no",
-    [JOIN_ASK] = "ask",
-    [JOIN_NONVOTER] = "nonvoter",
-    [JOIN_VOTER] = "voter",
-};
-
-int policy_parse(const char *text, uint64_t *ret) {
-    for (size_t i = 0; i < sizeof policies / sizeof *policies; i++)
-        if (strcmp(policies[i], text) == 0) {
+static int word_parse(const char *const *words, const char *text, uint64_t *ret) {
+    for (size_t i = 0; words[i]; i++)
+        if (strcmp(words[i], text) == 0) {
             *ret = i;
             return 0;
         }
     return -EINVAL;
 }
 
+static const char *const policies[] = {
+    [JOIN_NO] = "no",
+    [JOIN_ASK] = "ask",
+    [JOIN_NONVOTER] = "nonvoter",
+    [JOIN_VOTER] = "voter",
+    NULL,
+};
+
+int policy_parse(const char *text, uint64_t *ret) {
+    return word_parse(policies, text, ret);
+}
+
 const char *policy_format(uint64_t policy) {
-    check(policy < sizeof policies / sizeof *policies);
+    check(policy <= JOIN_VOTER);
     return policies[policy];
+}
+
+static const char *const demands[] = {
+    [TLS_WANTS_NO_CERTIFICATE] = "no",
+    [TLS_ALLOWS_CERTIFICATE] = "allow",
+    [TLS_REQUIRES_CERTIFICATE] = "require",
+    NULL,
+};
+
+int demand_parse(const char *text, uint64_t *ret) {
+    return word_parse(demands, text, ret);
+}
+
+const char *demand_format(uint64_t demand) {
+    check(demand <= TLS_REQUIRES_CERTIFICATE);
+    return demands[demand];
 }
 
 /* Reads the digits at *text and moves behind them. -EINVAL when there are none, -ERANGE. */

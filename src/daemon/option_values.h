@@ -10,6 +10,9 @@ int boolean_parse(const char *text, bool *ret);
 /* An enum join_policy: no, ask, nonvoter or voter. -EINVAL. */
 int policy_parse(const char *text, uint64_t *ret);
 const char *policy_format(uint64_t policy);
+/* An enum tls_demand: no, allow or require. -EINVAL. */
+int demand_parse(const char *text, uint64_t *ret);
+const char *demand_format(uint64_t demand);
 /* A whole number in decimal digits. -EINVAL; -ERANGE when it does not fit. */
 int count_parse(const char *text, uint64_t *ret);
 /* A count of bytes, or of K, M, G or T (1024 times the one before), as "16M". -EINVAL, -ERANGE. */

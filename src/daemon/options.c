@@ -121,6 +121,8 @@ static int value_set(struct options *options, const struct option_key *key, cons
         return addresses_set(options, value);
     case OPTION_POLICY:
         return policy_parse(value, (uint64_t *)(void *)((char *)options + key->offset));
+    case OPTION_DEMAND:
+        return demand_parse(value, (uint64_t *)(void *)((char *)options + key->offset));
     case OPTION_PATH:
         return value[0] == '/' ? text_set(options, key, value) : -EINVAL;
     case OPTION_BOOLEAN:

@@ -38,6 +38,12 @@ struct options {
     uint64_t trailing_bytes;
     uint64_t auto_promote;       /* voters; 0: off */
     uint64_t auto_promote_after; /* ms */
+    char
+        tls_certificate[PATH_MAX]; /* these three: empty: where they are looked for by themselves */
+    char tls_key[PATH_MAX];
+    char tls_authority[PATH_MAX];
+    uint64_t client_certificates; /* enum tls_demand */
+    bool allow_plain;
 };
 
 enum option_type {
@@ -47,6 +53,7 @@ enum option_type {
     OPTION_ADDRESSES, /* several of them */
     OPTION_PATH,      /* absolute */
     OPTION_POLICY,    /* of AllowJoin= */
+    OPTION_DEMAND,    /* of ClientCertificates= */
     OPTION_BOOLEAN,
     OPTION_COUNT,
     OPTION_SIZE, /* bytes */
@@ -77,6 +84,11 @@ enum {
     KEY_TRAILING_BYTES,
     KEY_AUTO_PROMOTE,
     KEY_AUTO_PROMOTE_AFTER,
+    KEY_TLS_CERTIFICATE,
+    KEY_TLS_KEY,
+    KEY_TLS_AUTHORITY,
+    KEY_TLS_CLIENT_CERTIFICATES,
+    KEY_TLS_ALLOW_PLAIN,
     KEY_COUNT
 };
 

@@ -25,6 +25,8 @@ const char *option_value(const struct options *options, const struct option_key 
         return place;
     case OPTION_POLICY:
         return policy_format(number_of(options, key));
+    case OPTION_DEMAND:
+        return demand_format(number_of(options, key));
     case OPTION_BOOLEAN:
         return *(const bool *)place ? "yes" : "no";
     case OPTION_COUNT:

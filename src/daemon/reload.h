@@ -3,6 +3,7 @@
 
 #include <stdbool.h>
 
+#include "daemon/certificates.h"
 #include "daemon/options.h"
 
 /*
@@ -11,3 +12,10 @@
  * all stays as it is. Returns whether the files were good.
  */
 bool reload_options(struct options *options, const char *file, option_report report);
+
+/*
+ * Reads the files of TLS again, for connections from now on: *ret is NULL for a node that speaks
+ * none. With anything wrong in them, says so and returns false.
+ */
+bool reload_certificates(const struct certificates *certificates, const struct options *options,
+                         const char *file, struct tls_credentials **ret);

@@ -150,11 +150,17 @@ int client_door_open(struct client_door **ret, const struct client_door_options 
     door->sessions.closed = on_session_closed;
     LIST_INIT(&door->sessions.open);
     network_init(&door->sessions.network, options->loop);
+    door->sessions.network.rules = options->rules;
+    secure_network_init(&door->sessions.network, CLIENT_HANDSHAKES_MAX);
     door->sessions.network.held_max = CLIENT_RECEIVE_MAX;
     door->sessions.network.overfull = drop_largest_input;
     listener_open(&door->listener, &door->sessions.network, &sockets, on_incoming);
     *ret = door;
     return 0;
+}
+
+void client_door_set_rules(struct client_door *door, const struct secure_rules *rules) {
+    door->sessions.network.rules = *rules;
 }
 
 bool client_door_only_local(const struct client_door *door) {

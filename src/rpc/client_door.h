@@ -11,6 +11,7 @@
 #include <uv.h>
 
 #include "base/error.h"
+#include "rpc/secure.h"
 #include "service/service.h"
 
 struct client_door;
@@ -23,6 +24,7 @@ struct client_door_options {
     unsigned max_connections; /* further ones are told Busy and closed */
     unsigned max_in_flight; /* requests under way on one connection; above it the connection is not
                                read */
+    struct secure_rules rules; /* the credentials stay the caller's */
 };
 
 /* Listens. ERROR_UNAVAILABLE with a failure that names the address and the reason (in use, no such
@@ -32,6 +34,8 @@ int client_door_open(struct client_door **ret, const struct client_door_options 
 /* Takes over the two limits of the options. Connections that are open stay. */
 void client_door_set_limits(struct client_door *door, unsigned max_connections,
                             unsigned max_in_flight);
+/* For connections from now on. Before old credentials are freed. */
+void client_door_set_rules(struct client_door *door, const struct secure_rules *rules);
 /* Whether it listens on loopback only, where no other machine reaches it. */
 bool client_door_only_local(const struct client_door *door);
 /* The port that it listens on. */

@@ -78,6 +78,10 @@ void client_session_reject_at_once(struct client_session *session, enum error_co
     uv_buf_t buffer;
     size_t size;
 
+    if (connection_wants_tls(&session->connection)) {
+        client_session_close(session);
+        return;
+    }
     response.error = &error;
     frame = pack(&response.base, FRAME_HEADER_SIZE, &size);
     frame_put_header(FRAME_PLAIN, frame, size);
@@ -214,13 +218,34 @@ static void on_frame(struct connection *connection, const uint8_t *data, size_t 
         connection_pause(connection);
 }
 
+static void complain_of(struct client_session *session, const char *reason) {
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_CLIENT_REFUSED);
+    char address[64];
+
+    connection_describe(&session->connection, address, sizeof address);
+    journal_field(&event, "RAFTKV_PEER=%s", address);
+    complain(&session->sessions->complaints, uv_now(session->sessions->network.loop), &event,
+             "Closed a connection from %s to the client port: %s.", address, reason);
+}
+
+/* Who speaks TLS can't read the answer, and takes it for what it is, no TLS. */
 static void on_too_large(struct connection *connection, size_t length) {
     struct client_session *session = container_of(connection, struct client_session, connection);
     char text[128];
 
+    if (tls_begins_with((uint8_t)(length >> 24)))
+        complain_of(session, "the other side speaks TLS, and this node has no certificate");
     snprintf(text, sizeof text, "The frame's length is %zu; a frame has at most %d bytes.", length,
              CLIENT_FRAME_SIZE_MAX);
     client_session_reject(session, ERROR_TOO_LARGE, text);
+}
+
+static void on_refused(struct connection *connection, const char *reason) {
+    struct client_session *session = container_of(connection, struct client_session, connection);
+
+    complain_of(session, reason);
+    client_session_reject(session, ERROR_UNAUTHENTICATED,
+                          "The connection is plain, and this port requires TLS; nothing happened.");
 }
 
 static void on_turn(struct connection *connection) {
@@ -249,6 +274,7 @@ static void on_closed(struct connection *connection) {
 static const struct connection_events events = {
     .frame = on_frame,
     .too_large = on_too_large,
+    .refused = on_refused,
     .turn = on_turn,
     .ended = on_ended,
     .closed = on_closed,
@@ -264,7 +290,7 @@ struct client_session *client_session_accept(struct client_sessions *sessions,
     connection_init(&session->connection, &sessions->network, &events, FRAME_PLAIN,
                     CLIENT_FRAME_SIZE_MAX);
     if (listener_accept(listener, &session->connection.tcp) < 0 ||
-        connection_start(&session->connection, DEAD_AFTER_S) < 0)
+        connection_start(&session->connection, CONNECTION_ACCEPTED, DEAD_AFTER_S) < 0)
         client_session_close(session);
     return session;
 }

@@ -7,6 +7,7 @@
 
 #include <sys/queue.h>
 
+#include "rpc/complaints.h"
 #include "rpc/connection.h"
 #include "rpc/listen.h"
 #include "service/service.h"
@@ -22,7 +23,8 @@ struct client_sessions {
     LIST_HEAD(, client_session) open;
     unsigned max_in_flight; /* requests under way on one connection */
     size_t unsent_max;      /* bytes of answers that wait for all clients to read them */
-    bool draining;          /* a session ends as soon as none of its requests is under way */
+    struct complaints complaints;
+    bool draining; /* a session ends as soon as none of its requests is under way */
     /* More than unsent_max wait: the door has to close a session. */
     void (*overfull)(struct client_sessions *sessions);
     /* The connection is closed, and the memory of the session goes after this. */

@@ -22,7 +22,7 @@ static void end(struct connection *c, int status) {
 /* ---- input ---- */
 
 static void count_memory(struct connection *c) {
-    size_t memory = frame_reader_memory(&c->reader);
+    size_t memory = frame_reader_memory(&c->reader) + secure_memory(c);
 
     c->network->held += memory - c->memory;
     c->memory = memory;
@@ -68,7 +68,22 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buffer) {
     struct connection *c = handle->data;
 
     (void)suggested;
-    *buffer = uv_buf_init((char *)c->network->scratch, NETWORK_SCRATCH_SIZE);
+    *buffer = uv_buf_init((char *)c->network->scratch,
+                          (unsigned)secure_read_size(c, NETWORK_SCRATCH_SIZE));
+}
+
+static void receive(struct connection *c, const uint8_t *data, size_t size) {
+    enum secure_result result = secure_receive(c, &data, &size);
+
+    if (c->closing)
+        return;
+    count_memory(c);
+    if (result == SECURE_NOTHING || c->finishing)
+        return;
+    frame_reader_feed(&c->reader, data, size);
+    deliver(c);
+    if (result == SECURE_END)
+        end(c, UV_EOF);
 }
 
 static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *buffer) {
@@ -80,11 +95,27 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *buffer) {
         end(c, (int)size);
         return;
     }
-    if (c->finishing)
-        return;
     c->network->received += (uint64_t)size;
-    frame_reader_feed(&c->reader, (const uint8_t *)buffer->base, (size_t)size);
-    deliver(c);
+    receive(c, (const uint8_t *)buffer->base, (size_t)size);
+    /* What is put off is not added to. */
+    if (c->secure.waiting.size > 0)
+        uv_read_stop(stream);
+}
+
+/* What came while others had their turn. */
+static void receive_waiting(struct connection *c) {
+    struct buffer waiting = c->secure.waiting;
+    int r = 0;
+
+    if (waiting.size == 0)
+        return;
+    c->secure.waiting = BUFFER_NULL;
+    receive(c, waiting.data, waiting.size);
+    buffer_deinit(&waiting);
+    if (!c->closing && !c->paused && c->secure.waiting.size == 0)
+        r = uv_read_start((uv_stream_t *)&c->tcp, on_alloc, on_read);
+    if (r < 0)
+        end(c, r);
 }
 
 void connection_pause(struct connection *c) {
@@ -133,35 +164,34 @@ static void on_written(uv_write_t *request, int status) {
 }
 
 static void flush(struct connection *c) {
+    struct buffer output;
     uv_buf_t buffer;
     int r;
 
-    if (c->closing || c->writing.data || c->output.size == 0)
+    if (c->closing || c->writing.data)
         return;
-    c->network->sent += c->output.size;
-    buffer = uv_buf_init((char *)c->output.data, (unsigned)c->output.size);
-    r = uv_try_write((uv_stream_t *)&c->tcp, &buffer, 1);
-    if (r < 0 && r != UV_EAGAIN) {
-        end(c, r);
-        return;
-    }
-    if (r > 0 && (size_t)r == c->output.size) {
-        buffer_deinit(&c->output);
+    output = secure_take_output(c);
+    c->network->sent += output.size;
+    buffer = uv_buf_init((char *)output.data, (unsigned)output.size);
+    r = output.size > 0 ? uv_try_write((uv_stream_t *)&c->tcp, &buffer, 1) : 0;
+    if ((r < 0 && r != UV_EAGAIN) || (size_t)r == output.size) {
+        buffer_deinit(&output);
         count_unsent(c);
+        if (r < 0)
+            end(c, r);
         return;
     }
-    c->writing = c->output;
-    c->output = BUFFER_NULL;
+    c->writing = output;
     if (r > 0) {
         buffer.base += r;
         buffer.len -= (size_t)r;
     }
     r = uv_write(&c->write, (uv_stream_t *)&c->tcp, &buffer, 1, on_written);
-    if (r < 0) {
+    if (r < 0)
         buffer_deinit(&c->writing);
-        count_unsent(c);
+    count_unsent(c);
+    if (r < 0)
         end(c, r);
-    }
 }
 
 static void on_shutdown(uv_shutdown_t *request, int status) {
@@ -185,6 +215,7 @@ static void shut_when_written(struct connection *c) {
 static void on_turn(struct turn_task *task) {
     struct connection *c = container_of(task, struct connection, task);
 
+    receive_waiting(c);
     flush(c);
     if (!c->closing && !c->finishing && c->events->turn) {
         c->events->turn(c);
@@ -203,7 +234,7 @@ void connection_send(struct connection *c, const ProtobufCMessage *message) {
     size_t header_size = frame_header_size(c->reader.kind);
     uint8_t *frame;
 
-    if (c->closing || c->finishing)
+    if (c->closing || c->finishing || c->secure.state == SECURE_FAILED)
         return;
     frame = buffer_reserve(&c->output, header_size + size);
     check(protobuf_c_message_pack(message, frame + header_size) == size);
@@ -214,7 +245,7 @@ void connection_send(struct connection *c, const ProtobufCMessage *message) {
 }
 
 size_t connection_pending(const struct connection *c) {
-    return c->output.size + c->writing.size;
+    return c->output.size + c->writing.size + secure_pending(c);
 }
 
 /* ---- beginning and end ---- */
@@ -245,7 +276,7 @@ static int set_option(int fd, int option, unsigned value) {
     return setsockopt(fd, IPPROTO_TCP, option, &number, sizeof number) < 0 ? -errno : 0;
 }
 
-int connection_start(struct connection *c, unsigned dead_after_s) {
+int connection_start(struct connection *c, enum connection_way way, unsigned dead_after_s) {
     enum { PROBES = 3 };
     unsigned interval = (dead_after_s + 2 * PROBES - 1) / (2 * PROBES);
     uv_os_fd_t fd;
@@ -265,7 +296,23 @@ int connection_start(struct connection *c, unsigned dead_after_s) {
         r = set_option(fd, TCP_USER_TIMEOUT, dead_after_s * 1000);
     if (r == 0)
         r = uv_read_start((uv_stream_t *)&c->tcp, on_alloc, on_read);
+    if (r == 0 && way == CONNECTION_ACCEPTED)
+        secure_accept(c);
+    if (r == 0 && way == CONNECTION_DIALLED && c->network->rules.credentials)
+        secure_dial(c);
     return r;
+}
+
+bool connection_wants_tls(const struct connection *c) {
+    return c->secure.state != SECURE_PLAIN;
+}
+
+bool connection_is_secure(const struct connection *c) {
+    return c->secure.answered;
+}
+
+const char *connection_peer_name(const struct connection *c) {
+    return c->secure.tls ? tls_peer_name(c->secure.tls) : NULL;
 }
 
 bool connection_unanswered(const struct connection *c) {
@@ -315,6 +362,7 @@ void connection_close(struct connection *c) {
     LIST_REMOVE(c, entry);
     deadline_stop(&c->linger);
     network_forget(c->network, &c->task);
+    secure_close(c);
     drop_input(c);
     count_unsent(c);
     uv_close((uv_handle_t *)&c->tcp, on_closed);

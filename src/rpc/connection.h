@@ -20,6 +20,9 @@ struct connection_events {
     void (*too_large)(struct connection *connection, size_t length);
     /* A frame is not what was sent. Nothing more is delivered. Only for FRAME_CHECKED. */
     void (*damaged)(struct connection *connection);
+    /* It has no TLS where that is required, or no session of TLS came about or went on. The owner
+     * may send a last word, and has to call connection_finish() or connection_close(). */
+    void (*refused)(struct connection *connection, const char *reason);
     /* Something was written, or connection_touch() was called: time to add output or to resume.
      * May be NULL. */
     void (*turn)(struct connection *connection);
@@ -34,6 +37,7 @@ struct connection {
     struct network *network;
     LIST_ENTRY(connection) entry; /* of network->connections */
     const struct connection_events *events;
+    struct secure secure;
     struct frame_reader reader;
     struct buffer output;  /* not handed to the loop yet */
     struct buffer writing; /* handed to it */
@@ -55,9 +59,24 @@ struct connection {
 void connection_init(struct connection *connection, struct network *network,
                      const struct connection_events *events, enum frame_kind kind,
                      size_t frame_max);
+
+enum connection_way {
+    CONNECTION_ACCEPTED, /* speaks TLS if the rules of the network say so */
+    CONNECTION_DIALLED,  /* the same */
+    CONNECTION_DIALLED_PLAIN,
+};
+
 /* Begins to read, once connected. A silent end of the other side is noticed after about
  * dead_after_s seconds. */
-int connection_start(struct connection *connection, unsigned dead_after_s);
+int connection_start(struct connection *connection, enum connection_way way, unsigned dead_after_s);
+
+/* Whether it is not plain, or may turn out not to be. */
+bool connection_wants_tls(const struct connection *connection);
+/* Whether the other side has shown that it speaks TLS. */
+bool connection_is_secure(const struct connection *connection);
+/* The name in the certificate of the other side; NULL: the connection is plain; empty: it has shown
+ * no certificate, or one without a single name. */
+const char *connection_peer_name(const struct connection *connection);
 
 /* Whether what was sent is repeated in vain: not even the other machine's kernel answers. That of a
  * node that is busy or paused does. */

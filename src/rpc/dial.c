@@ -60,7 +60,8 @@ struct dial {
     struct host_addresses found;
     struct attempt *attempts[HOST_ADDRESSES_MAX]; /* under way */
     bool failed[HOST_ADDRESSES_MAX];
-    struct attempt *greeted; /* the one that hello was said to */
+    bool plain[HOST_ADDRESSES_MAX]; /* speaks no TLS, and need not */
+    struct attempt *greeted;        /* the one that hello was said to */
 };
 
 static void move(struct dial *dial, enum state state) {
@@ -121,6 +122,7 @@ static void keep_failure(struct dial *dial, const struct failure *failure) {
 }
 
 static void try_next_address(struct dial *dial);
+static void connect_to(struct dial *dial, size_t index);
 
 /* Others are tried, unless the link was up already. */
 static void fail_attempt(struct attempt *attempt, const struct failure *failure) {
@@ -203,6 +205,9 @@ static void take_welcome(struct attempt *attempt, const Raftkv__V1__Welcome *wel
     int r;
 
     r = hello_get_identity(welcome->identity, &identity, &protocol, &failure);
+    if (r == 0)
+        r = hello_check_certificate(connection_peer_name(&attempt->connection), &identity,
+                                    &failure);
     if (r == 0 && (welcome->protocol < PROTOCOL_MIN || welcome->protocol > PROTOCOL_MAX))
         r = failure_set(&failure, ERROR_UNSUPPORTED,
                         "The welcome chooses version %u of the peer protocol; %d to %d are known.",
@@ -268,10 +273,41 @@ static void on_turn(struct connection *connection) {
         dial->options.turn(dial->options.data, connection);
 }
 
+/* While a cluster moves to TLS: a node that does not speak it yet closes the connection. */
+static bool try_plain(struct attempt *attempt) {
+    struct dial *dial = attempt->dial;
+    size_t index = attempt->index;
+
+    if (!dial->options.network->rules.plain_too || dial->state != STATE_GREETING ||
+        dial->plain[index] || connection_is_secure(&attempt->connection))
+        return false;
+    dial->plain[index] = true;
+    give_up(attempt);
+    move(dial, STATE_CONNECTING);
+    connect_to(dial, index);
+    return true;
+}
+
+static void on_refused(struct connection *connection, const char *reason) {
+    struct attempt *attempt = container_of(connection, struct attempt, connection);
+    struct failure failure;
+
+    if (try_plain(attempt))
+        return;
+    failure_set(&failure, ERROR_UNAUTHENTICATED, "No TLS with %s: %s.", attempt->dial->address,
+                reason);
+    fail_attempt(attempt, &failure);
+}
+
 static void on_ended(struct connection *connection, int status) {
     struct attempt *attempt = container_of(connection, struct attempt, connection);
 
-    if (status == UV_EOF)
+    if (try_plain(attempt))
+        return;
+    if (connection_wants_tls(connection) && !connection_is_secure(connection))
+        fail_unreachable(attempt, "it closed the connection without a word of TLS; has it a "
+                                  "certificate?");
+    else if (status == UV_EOF)
         fail_unreachable(attempt, attempt->dial->state == STATE_UP
                                       ? "it closed the link"
                                       : "it closed the connection without an answer to the hello");
@@ -287,6 +323,7 @@ static const struct connection_events events = {
     .frame = on_frame,
     .too_large = on_too_large,
     .damaged = on_damaged,
+    .refused = on_refused,
     .turn = on_turn,
     .ended = on_ended,
     .closed = on_closed,
@@ -337,7 +374,10 @@ static void on_connect(uv_connect_t *request, int status) {
     if (!attempt->dial)
         return;
     if (status == 0)
-        status = connection_start(&attempt->connection, DEAD_AFTER_S);
+        status = connection_start(&attempt->connection,
+                                  attempt->dial->plain[attempt->index] ? CONNECTION_DIALLED_PLAIN
+                                                                       : CONNECTION_DIALLED,
+                                  DEAD_AFTER_S);
     if (status == 0)
         status = limit_unsent(&attempt->connection.tcp);
     if (status < 0)

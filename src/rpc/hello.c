@@ -93,6 +93,14 @@ int hello_get_identity(const Raftkv__V1__Identity *message, struct identity *ret
     return 0;
 }
 
+int hello_check_certificate(const char *name, const struct identity *identity,
+                            struct failure *failure) {
+    if (!name || strcmp(name, identity->name) == 0)
+        return 0;
+    return failure_set(failure, ERROR_UNAUTHENTICATED,
+                       "'%s' has shown a certificate that is not for this name.", identity->name);
+}
+
 Raftkv__V1__LinkFrame *hello_unpack_frame(const uint8_t *data, size_t size,
                                           const char **ret_reason) {
     ProtobufCMessage *message;

@@ -16,6 +16,11 @@ void hello_put_identity(Raftkv__V1__Identity *message, const struct identity *id
 int hello_get_identity(const Raftkv__V1__Identity *message, struct identity *ret,
                        uint32_t *ret_protocol, struct failure *failure);
 
+/* Whether the name in the certificate that came with an identity is that of the identity. NULL: the
+ * connection is plain, and has none. */
+int hello_check_certificate(const char *name, const struct identity *identity,
+                            struct failure *failure);
+
 /* Decodes one frame of a link. Returns NULL and a reason when it is not one. Free with
  * raftkv__v1__link_frame__free_unpacked(). */
 Raftkv__V1__LinkFrame *hello_unpack_frame(const uint8_t *data, size_t size,

@@ -158,6 +158,8 @@ static void take_hello(struct link_in *link, const Raftkv__V1__Hello *hello) {
     int r;
 
     r = hello_get_identity(hello->identity, &from, &protocol, &failure);
+    if (r == 0)
+        r = hello_check_certificate(connection_peer_name(&link->connection), &from, &failure);
     if (r == 0 && hello->purpose == RAFTKV__V1__LINK_PURPOSE__LINK_PURPOSE_IDENTIFY) {
         /* Anyone may ask: who is asked for is how the asking side says what is wrong. */
         answer(link, protocol, NULL);
@@ -247,8 +249,9 @@ static void on_frame(struct connection *connection, const uint8_t *data, size_t 
 static void on_too_large(struct connection *connection, size_t size) {
     struct link_in *link = container_of(connection, struct link_in, connection);
 
-    (void)size;
-    reject(link, "a frame longer than allowed, or not raftkv's peer protocol.");
+    reject(link, tls_begins_with((uint8_t)(size >> 24))
+                     ? "the other side speaks TLS, and this node has no certificate."
+                     : "a frame longer than allowed, or not raftkv's peer protocol.");
 }
 
 static void on_damaged(struct connection *connection) {
@@ -262,6 +265,17 @@ static void on_damaged(struct connection *connection) {
               "raftkv's peer protocol.",
         link->address);
     link_in_close(link);
+}
+
+static void on_refused(struct connection *connection, const char *reason) {
+    struct link_in *link = container_of(connection, struct link_in, connection);
+    struct failure failure;
+
+    failure_set(&failure, ERROR_UNAUTHENTICATED, "%s.", reason);
+    if (link->state == LINK_IN_UP)
+        reject(link, failure.message);
+    else
+        refuse(link, &failure);
 }
 
 static void on_ended(struct connection *connection, int status) {
@@ -284,6 +298,7 @@ static const struct connection_events events = {
     .frame = on_frame,
     .too_large = on_too_large,
     .damaged = on_damaged,
+    .refused = on_refused,
     .ended = on_ended,
     .closed = on_closed,
 };
@@ -300,7 +315,7 @@ void link_in_accept(struct links *links) {
     connection_init(&link->connection, &links->network, &events, FRAME_CHECKED,
                     LINK_FRAME_SIZE_MAX);
     if (listener_accept(&links->listener, &link->connection.tcp) < 0 ||
-        connection_start(&link->connection, DEAD_AFTER_S) < 0 ||
+        connection_start(&link->connection, CONNECTION_ACCEPTED, DEAD_AFTER_S) < 0 ||
         links->incoming_count > PEER_CONNECTIONS_MAX + TURNED_AWAY_MAX) {
         link_in_close(link);
         return;

@@ -261,9 +261,16 @@ int links_open(struct links **ret, const struct links_options *options, struct f
     check(uv_random(NULL, NULL, &links->chance, sizeof links->chance, 0, NULL) == 0);
     links->chance |= 1;
     network_init(&links->network, options->loop);
+    secure_network_init(&links->network, PEER_HANDSHAKES_MAX);
+    links_set_rules(links, &options->rules);
     listener_open(&links->listener, &links->network, &sockets, on_incoming);
     *ret = links;
     return 0;
+}
+
+void links_set_rules(struct links *links, const struct secure_rules *rules) {
+    links->network.rules = *rules;
+    links->network.rules.nodes = true;
 }
 
 unsigned links_port(const struct links *links) {

@@ -11,6 +11,7 @@
 #include "base/error.h"
 #include "base/host.h"
 #include "base/journal.h"
+#include "rpc/secure.h"
 #include "service/statistics.h"
 
 struct links;
@@ -34,10 +35,13 @@ struct links_options {
     uv_loop_t *loop;
     const char *listen; /* HOST:PORT as for the client door */
     struct links_handler handler;
+    struct secure_rules rules; /* the credentials stay the caller's */
 };
 
 /* Listens. ERROR_UNAVAILABLE with a failure that names the address and the reason. */
 int links_open(struct links **ret, const struct links_options *options, struct failure *failure);
+/* For connections from now on. Before old credentials are freed. */
+void links_set_rules(struct links *links, const struct secure_rules *rules);
 /* Whether it listens on loopback only, where no other machine reaches it. */
 bool links_only_local(const struct links *links);
 unsigned links_port(const struct links *links);

@@ -15,8 +15,9 @@ lib_rpc = static_library(
     'listen.c',
     'lookup.c',
     'network.c',
+    'secure.c',
   ],
-  link_with: lib_statistics,
+  link_with: [lib_statistics, lib_tls],
   dependencies: [dep_proto, libuv],
   include_directories: includes,
 )

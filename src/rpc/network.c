@@ -113,6 +113,7 @@ void network_release(struct network *network) {
         return;
     check(network->closing && network->held == 0 && network->unsent == 0);
     free(network->scratch);
+    buffer_deinit(&network->plain);
     network->closed(network->closed_data);
 }
 

@@ -11,11 +11,40 @@
 #include <sys/queue.h>
 #include <uv.h>
 
+#include "rpc/secure.h"
+
 enum { NETWORK_SCRATCH_SIZE = 64 * 1024 };
+
+/* Something to do at the end of the turn. Embed it; zero-initialised, with `run` set. */
+struct turn_task {
+    void (*run)(struct turn_task *task);
+    bool queued;
+    TAILQ_ENTRY(turn_task) entry;
+};
+
+/* A point in time. Embed it; zero-initialised, with `passed` set. */
+struct deadline {
+    void (*passed)(struct deadline *deadline);
+    uint64_t time; /* of uv_now() */
+    bool active;
+    LIST_ENTRY(deadline) entry;
+};
+
+/* TLS handshakes that others have begun, the oldest first. */
+struct handshakes {
+    TAILQ_HEAD(, secure) under_way;
+    size_t count, max;
+    struct deadline deadline; /* of the first */
+    uint64_t turn;            /* of the loop, ... */
+    uint64_t spent;           /* ... in which they took so many nanoseconds */
+};
 
 struct network {
     uv_loop_t *loop;
-    uint8_t *scratch; /* NETWORK_SCRATCH_SIZE bytes, used within one read callback */
+    uint8_t *scratch;          /* NETWORK_SCRATCH_SIZE bytes, used within one read callback */
+    struct buffer plain;       /* what they say, where they are TLS */
+    struct secure_rules rules; /* the owner sets them */
+    struct handshakes handshakes;
     /* Bytes of frames that are not complete yet, over all connections; above held_max overfull()
      * has to drop some. */
     size_t held;
@@ -36,21 +65,6 @@ struct network {
     bool closing;
     void (*closed)(void *data);
     void *closed_data;
-};
-
-/* Something to do at the end of the turn. Embed it; zero-initialised, with `run` set. */
-struct turn_task {
-    void (*run)(struct turn_task *task);
-    bool queued;
-    TAILQ_ENTRY(turn_task) entry;
-};
-
-/* A point in time. Embed it; zero-initialised, with `passed` set. */
-struct deadline {
-    void (*passed)(struct deadline *deadline);
-    uint64_t time; /* of uv_now() */
-    bool active;
-    LIST_ENTRY(deadline) entry;
 };
 
 void network_init(struct network *network, uv_loop_t *loop);

@@ -20,11 +20,14 @@ class Refused(Exception):
 
 
 class Client:
-    """One connection to the client port of a node. Every wait for it ends after `limit` seconds."""
+    """One connection to the client port of a node. Every wait for it ends after `limit` seconds. `tls`
+    is an SSLContext, or None."""
 
-    def __init__(self, port, limit=LIMIT):
+    def __init__(self, port, limit=LIMIT, tls=None):
         self.socket = socket.create_connection(("127.0.0.1", port), limit)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if tls:
+            self.socket = tls.wrap_socket(self.socket, server_hostname="127.0.0.1")
         self.last_id = 0
 
     def close(self):

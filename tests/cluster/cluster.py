@@ -31,6 +31,7 @@ def environment(**additions):
     kept["ASAN_OPTIONS"] = "exitcode=99:detect_leaks=1"
     kept["UBSAN_OPTIONS"] = "print_stacktrace=1:halt_on_error=1"
     kept["LC_ALL"] = "C.UTF-8"
+    kept["RAFTKV_TLS"] = "no"
     return {**kept, **additions}
 
 
@@ -107,6 +108,7 @@ class Node:
         self.bootstrap = bootstrap
         self.settings = settings
         self.process = None
+        self.tls = None  # an SSLContext for its clients
         self.journal.touch()
         self.write_configuration()
 
@@ -218,7 +220,7 @@ class Node:
     # Asking it
 
     def client(self, limit=LIMIT):
-        return Client(self.client_port, limit)
+        return Client(self.client_port, limit, self.tls)
 
     def status(self):
         with self.client() as client:

@@ -2,7 +2,7 @@
 
 import threading
 
-from client import Client, Refused, is_retriable
+from client import Refused, is_retriable
 
 
 class Writers:
@@ -11,7 +11,7 @@ class Writers:
     acknowledged (with its revision), unknown, or not done at the time when stop() was called."""
 
     def __init__(self, nodes, count, writes, prefix=b"w", timeout_ms=20000, repeat=1):
-        self.ports = [node.client_port for node in nodes]
+        self.nodes = nodes
         self.prefix = prefix
         self.writes = writes
         self.timeout_ms = timeout_ms
@@ -23,7 +23,7 @@ class Writers:
         self.failures = []  # what should not have happened to a thread
         self.lock = threading.Lock()
         self.stopping = threading.Event()
-        self.threads = [threading.Thread(target=self._run, args=[n]) for n in range(count)]
+        self.threads = [threading.Thread(target=self._run, args=[n], daemon=True) for n in range(count)]
 
     def start(self):
         for thread in self.threads:
@@ -45,7 +45,7 @@ class Writers:
 
     def _run(self, number):
         try:
-            connection = _Connection(self.ports, number)
+            connection = _Connection(self.nodes, number)
             for write in range(self.writes):
                 key = self.prefix + b"/%d/%d" % (number, write)
                 self._write(connection, key, (b"value of " + key) * self.repeat)
@@ -85,15 +85,15 @@ class Writers:
 class _Connection:
     """To one node, until it fails; then to the next one."""
 
-    def __init__(self, ports, first):
-        self.ports = ports
+    def __init__(self, nodes, first):
+        self.nodes = nodes
         self.turn = first
         self.client = None
 
     def get(self):
         """A connected client, or None when the node of this turn can't be reached."""
         try:
-            self.client = self.client or Client(self.ports[self.turn % len(self.ports)])
+            self.client = self.client or self.nodes[self.turn % len(self.nodes)].client()
         except OSError:
             self.next()
         return self.client

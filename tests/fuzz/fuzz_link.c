@@ -34,8 +34,15 @@ void connection_init(struct connection *connection, struct network *network,
     current = connection;
 }
 
-int connection_start(struct connection *connection, unsigned dead_after_s) {
+const char *connection_peer_name(const struct connection *connection) {
     (void)connection;
+    return NULL;
+}
+
+int connection_start(struct connection *connection, enum connection_way way,
+                     unsigned dead_after_s) {
+    (void)connection;
+    (void)way;
     (void)dead_after_s;
     return 0;
 }

@@ -14,6 +14,7 @@
 #include "base/memory.h"
 #include "daemon/options.h"
 #include "fuzz.h"
+#include "tls/tls.h"
 
 struct reports {
     size_t errors;
@@ -48,11 +49,12 @@ static void look_at_addresses(const char *text) {
     check(count <= JOIN_ADDRESSES_MAX);
 }
 
-static void look_at_policy(const struct options *options, const struct option_key *key) {
-    uint64_t policy;
+static void look_at_word(const struct options *options, const struct option_key *key,
+                         uint64_t last) {
+    uint64_t word;
 
-    memcpy(&policy, (const char *)options + key->offset, sizeof policy);
-    check(policy <= JOIN_VOTER);
+    memcpy(&word, (const char *)options + key->offset, sizeof word);
+    check(word <= last);
 }
 
 static void look_at(const struct options *options, const struct option_key *key) {
@@ -72,10 +74,14 @@ static void look_at(const struct options *options, const struct option_key *key)
         look_at_addresses(text);
         break;
     case OPTION_POLICY:
-        look_at_policy(options, key);
+        look_at_word(options, key, JOIN_VOTER);
+        break;
+    case OPTION_DEMAND:
+        look_at_word(options, key, TLS_REQUIRES_CERTIFICATE);
         break;
     case OPTION_PATH:
-        check(text[0] == '/');
+        /* Where a node looks for the files of TLS by itself is not said here. */
+        check(text[0] == '/' || (!text[0] && strcmp(key->section, "TLS") == 0));
         break;
     case OPTION_BOOLEAN:
         check(*(const uint8_t *)text <= 1);

@@ -15,7 +15,9 @@ def of_page(heading):
 FIRST, *REST = [
     *of_page("## From packages"),
     *of_page("## The tour"),
-    *of_page("## Units: restart, journal, reload, purge"),
+    *of_page("## Units: restart, journal, reload"),
+    *of_page("## Secure it with TLS"),
+    *of_page("## Remove it"),
 ]
 
 

@@ -76,23 +76,32 @@ def test_a_node_starts_and_serves_without_a_bus(hosts, make_node):
         node.host.run("systemctl", "daemon-reload")
 
 
-def test_a_node_is_handed_a_secret_that_its_user_can_not_read(hosts, make_node):
+def test_a_node_is_handed_a_key_that_its_user_can_not_read(hosts, make_node):
+    """As long as it has no certificate it has no use for it; then it speaks TLS."""
     node = make_node("alone", hosts[0], settings=["Bootstrap=yes"], clients=5711, peers=5712)
     node.configure()
-    node.host.write("/etc/raftkv/alone.key", "a secret\n")
+    for words in ("authority", f"node alone --address={node.host.address}"):
+        node.host.run("raftkvctl", "certificate", *words.split())
+    node.host.run("mv", "/etc/raftkv/alone/tls.key", "/etc/raftkv/alone.key")
+    node.host.run("chown", "root:root", "/etc/raftkv/alone.key")
     node.host.run("chmod", "600", "/etc/raftkv/alone.key")
+    node.host.run("mv", "/etc/raftkv/alone", "/etc/raftkv/later")
     drop_in = f"/run/systemd/system/{node.unit}.d/credentials.conf"
     node.host.run("install", "-D", "-m", "644", "/usr/share/doc/raftkv/credentials.conf", drop_in)
     node.host.run("systemctl", "daemon-reload")
     try:
         node.systemctl("start")
         wait_until("it leads", node.leads)
-        process = f"/proc/{node.show('MainPID')}"
-        variables = dict(v.split("=", 1) for v in node.host.run("cat", f"{process}/environ").split("\0") if v)
-        directory = variables["CREDENTIALS_DIRECTORY"]
-        assert node.host.run("cat", f"{process}/root{directory}/tls.key") == "a secret\n"
+        node.ctl("put", "key", "value")
+        node.host.run("mv", "/etc/raftkv/later", "/etc/raftkv/alone")
+        node.host.run("raftkvctl", "certificate", "user", "admin")
+        node.systemctl("restart")
+        wait_until("it leads", node.leads)
+        node.systemctl("reload")
+        assert node.ctl("get", "key") == "value\n"
     finally:
-        node.host.run("rm", "-r", "/etc/raftkv/alone.key", f"/run/systemd/system/{node.unit}.d")
+        made = [f"/etc/raftkv/{name}" for name in ("authority", "alone", "later", "alone.key")]
+        node.host.run("rm", "-rf", *made, "/root/.config/raftkv", f"/run/systemd/system/{node.unit}.d")
         node.host.run("systemctl", "daemon-reload")
 
 

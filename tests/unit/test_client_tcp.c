@@ -33,13 +33,19 @@ struct server {
     const char *leader;
 };
 
+static void send_bytes(int fd, const void *data, size_t size) {
+    struct stream stream = {.fd = fd};
+
+    assert_int_equal(stream_send(&stream, data, size, transport_now() + TIMEOUT_MS), 0);
+}
+
 static void send_response(int fd, const Raftkv__V1__Response *response) {
     size_t size;
     _cleanup_free_ uint8_t *frame = pack(&response->base, 4, &size);
 
     for (int i = 0; i < 4; i++)
         frame[i] = (uint8_t)(size >> (24 - 8 * i));
-    assert_int_equal(stream_send(fd, frame, 4 + size, transport_now() + TIMEOUT_MS), 0);
+    send_bytes(fd, frame, 4 + size);
 }
 
 static void send_error(int fd, uint64_t id, enum error_code code, const char *leader) {
@@ -125,13 +131,13 @@ static bool have_a_defect(struct server *server, int fd, const Raftkv__V1__Reque
 static bool announce_four_gigabytes(struct server *server, int fd,
                                     const Raftkv__V1__Request *request) {
     (void)server, (void)request;
-    assert_int_equal(stream_send(fd, (const uint8_t *)"\xff\xff\xff\xff", 4, UINT64_MAX), 0);
+    send_bytes(fd, "\xff\xff\xff\xff", 4);
     return true;
 }
 
 static bool send_garbage(struct server *server, int fd, const Raftkv__V1__Request *request) {
     (void)server, (void)request;
-    assert_int_equal(stream_send(fd, (const uint8_t *)"\0\0\0\2\xff\xff", 6, UINT64_MAX), 0);
+    send_bytes(fd, "\0\0\0\2\xff\xff", 6);
     return true;
 }
 
@@ -147,10 +153,12 @@ static bool answer_another_question(struct server *server, int fd,
 }
 
 static void serve_connection(struct server *server, int fd) {
+    struct stream stream = {.fd = fd};
     struct buffer frame = BUFFER_NULL;
     bool goes_on = true;
 
-    while (goes_on && stream_receive_frame(fd, CLIENT_FRAME_SIZE_MAX, UINT64_MAX, &frame) == 0) {
+    while (goes_on &&
+           stream_receive_frame(&stream, CLIENT_FRAME_SIZE_MAX, UINT64_MAX, &frame) == 0) {
         Raftkv__V1__Request *request = raftkv__v1__request__unpack(NULL, frame.size, frame.data);
 
         assert_non_null(request);
@@ -159,16 +167,15 @@ static void serve_connection(struct server *server, int fd) {
         raftkv__v1__request__free_unpacked(request, NULL);
     }
     buffer_deinit(&frame);
+    stream_close(&stream);
 }
 
 static void *serve(void *data) {
     struct server *server = data;
     int fd;
 
-    while ((fd = accept4(server->listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC)) >= 0) {
+    while ((fd = accept4(server->listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC)) >= 0)
         serve_connection(server, fd);
-        close(fd);
-    }
     return NULL;
 }
 

@@ -317,7 +317,9 @@ static void what_a_reload_takes_over_are_numbers(void **state) {
     for (size_t i = 0; i < KEY_COUNT; i++)
         if (option_keys[i].reloads)
             assert_true(option_keys[i].type == OPTION_COUNT || option_keys[i].type == OPTION_SIZE ||
-                        option_keys[i].type == OPTION_SPAN || option_keys[i].type == OPTION_POLICY);
+                        option_keys[i].type == OPTION_SPAN ||
+                        option_keys[i].type == OPTION_POLICY ||
+                        option_keys[i].type == OPTION_DEMAND);
 }
 
 int main(void) {

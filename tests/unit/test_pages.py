@@ -161,11 +161,11 @@ def check_configuration(page, raftkvd):
     for name in re.findall(r"^# \[(\w+)\] SECTION$", page, re.MULTILINE):
         body = section(page, f"[{name}] SECTION")
         for key, text in re.findall(r"^\*(\w+)\*=\n((?:\t.*\n?)+)", body, re.MULTILINE):
-            explained[name.capitalize(), key] = " ".join(plain(text).split())
+            explained[name, key] = " ".join(plain(text).split())
     yield from compare("raftkv.conf.5", {key for _, key in explained}, {key for _, key in keys})
     with tempfile.TemporaryDirectory() as directory:
         for (name, key), default in keys.items():
-            text = explained.get((name, key), "")
+            text = explained.get((name.upper(), key), "")
             if not default.startswith("<") and f"Default: {default}." not in text:
                 yield f"raftkv.conf.5: [{name}] {key}= does not say that its default is {default}"
             if ("A reload takes it over." in text) != ((name, key) in reloaded):

@@ -1,0 +1,46 @@
+#include "tls/user.h"
+
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+
+#define OF_MACHINE "/etc/raftkv/client"
+
+/* Whether it is there, or can't be looked for, which opening it will say. */
+static bool exists(const char *path) {
+    return access(path, F_OK) == 0 || (errno != ENOENT && errno != ENOTDIR);
+}
+
+static bool has_authority(const char *directory) {
+    _cleanup_free_ char *path = xasprintf("%s/ca.crt", directory);
+
+    return exists(path);
+}
+
+static int load(const char *directory, struct tls_credentials **ret, struct failure *failure) {
+    _cleanup_free_ char *authority = xasprintf("%s/ca.crt", directory);
+    _cleanup_free_ char *certificate = xasprintf("%s/tls.crt", directory);
+    _cleanup_free_ char *key = xasprintf("%s/tls.key", directory);
+    struct tls_files files = {.authority = authority};
+
+    /* A key alone waits for its certificate, which somebody else signs. */
+    if (exists(certificate)) {
+        files.certificate = certificate;
+        files.key = key;
+    }
+    return tls_credentials_load(ret, &files, failure);
+}
+
+int tls_credentials_of_user(struct tls_credentials **ret, struct failure *failure) {
+    const char *given = getenv("RAFTKV_TLS"), *home = getenv("HOME");
+    _cleanup_free_ char *own = home && *home ? xasprintf("%s/.config/raftkv", home) : NULL;
+
+    *ret = NULL;
+    if (given && *given)
+        return strcmp(given, TLS_OF_NOBODY) == 0 ? 0 : load(given, ret, failure);
+    if (own && has_authority(own))
+        return load(own, ret, failure);
+    return has_authority(OF_MACHINE) ? load(OF_MACHINE, ret, failure) : 0;
+}

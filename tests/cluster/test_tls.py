@@ -1,0 +1,276 @@
+"""TLS on both ports: who gets in, who does not and why, certificates that change, clusters that move."""
+
+import socket
+import ssl
+from signal import SIGHUP
+
+import pytest
+from certificates import Authority, client_context
+from client import Client
+from cluster import RAFTKVCTL, RAFTKVD, run
+from fake_member import checked_frame
+from protocol import peer
+from waiting import wait_until
+from writers import Writers, assert_nothing_is_lost
+
+
+@pytest.fixture
+def authority(directory):
+    return Authority(directory)
+
+
+class Secured:
+    """Makes nodes that have certificates where a node looks for them by itself."""
+
+    def __init__(self, cluster, authority):
+        self.cluster = cluster
+        self.authority = authority
+        self.user = authority.sign(cluster.directory / "alice", "alice", "clientAuth")
+
+    def make_node(self, **options):
+        name = "node" + chr(ord("A") + len(self.cluster.nodes) + len(self.cluster.outsiders))
+        data = self.cluster.directory / "data"
+        data.mkdir(exist_ok=True)
+        node = self.cluster.make_node(name, data=data / name, **options)
+        self.authority.sign(self.files(node), name)
+        node.tls = client_context(self.user)
+        return node
+
+    def files(self, node):
+        return node.configuration.parent / node.name
+
+    def start(self, size):
+        first = self.make_node(bootstrap=True)
+        first.start()
+        self.cluster.outsiders.remove(first)
+        self.cluster.nodes.append(first)
+        self.cluster.leader()
+        for _ in range(size - 1):
+            node = self.make_node()
+            node.start()
+            self.cluster.add(node)
+
+
+@pytest.fixture
+def secured(make_cluster, authority):
+    return Secured(make_cluster(0), authority)
+
+
+@pytest.fixture
+def node(secured):
+    """A leader that is alone."""
+    secured.start(1)
+    return secured.cluster.nodes[0]
+
+
+def ask(node, files, *words):
+    """By raftkvctl, with the files in this directory."""
+    return run(RAFTKVCTL, f"--endpoints={node.client_address}", *words, variables={"RAFTKV_TLS": str(files)})
+
+
+def says(node, sentence):
+    return wait_until(f"{node.name} says: {sentence}", lambda: sentence in node.said())
+
+
+def swallow(port, data):
+    """Sends it, and reads to the end."""
+    with socket.create_connection(("127.0.0.1", port)) as connection:
+        connection.sendall(data)
+        while connection.recv(1000):
+            pass
+
+
+# Who gets in
+
+
+def test_who_is_refused_hears_why(node, secured, authority, directory):
+    foreign = Authority(directory, "foreign")
+    bare = authority.sign(directory / "bare", "bare", "clientAuth")
+    (bare / "tls.crt").unlink()
+    stranger = foreign.sign(directory / "stranger", "stranger", "clientAuth")
+    (stranger / "ca.crt").write_bytes(authority.certificate.read_bytes())
+    distrustful = authority.sign(directory / "distrustful", "distrustful", "clientAuth")
+    (distrustful / "ca.crt").write_bytes(foreign.certificate.read_bytes())
+    server = authority.sign(directory / "server", "server", "serverAuth")
+    for files, hears, journal in (
+        (
+            "no",
+            "The connection is plain, and this port requires TLS",
+            "the connection is plain, and this port requires TLS",
+        ),
+        (
+            bare,
+            "the other side requires a certificate",
+            "the other side shows no certificate, and one is required",
+        ),
+        (
+            stranger,
+            "the other side does not trust the authority of the certificate shown to it",
+            "the certificate of the other side is from an authority that is not trusted here",
+        ),
+        (
+            distrustful,
+            "the certificate of the other side is from an authority that is not trusted here",
+            "the other side does not trust the authority of the certificate shown to it",
+        ),
+        (
+            server,
+            "the other side does not accept the certificate shown to it",
+            "the certificate of the other side is not for clients (clientAuth)",
+        ),
+    ):
+        result = ask(node, files, "put", "key", "value")
+        assert result.returncode == (23 if files == "no" else 1)
+        assert hears in result.stderr and "outcome" not in result.stderr
+        says(node, f"to the client port: {journal}.")
+
+    old = client_context(secured.user)
+    old.maximum_version = ssl.TLSVersion.TLSv1_2
+    with pytest.raises(OSError):
+        Client(node.client_port, tls=old)
+    says(node, "the other side speaks an older version than TLS 1.3, which is required.")
+    swallow(node.client_port, b"\x16\x03\x01\x00\x04nope")
+    assert ask(node, secured.user, "get", "key").returncode == 12
+
+    node.settings = ("[TLS]", "ClientCertificates=no")
+    node.write_configuration()
+    node.send_signal(SIGHUP)
+    wait_until("it asks for no certificate", lambda: ask(node, bare, "get", "key").returncode == 12)
+
+
+def hello(port, files, name):
+    """What a node says to another one that calls itself so, and has these files."""
+    identity = peer.Identity(
+        cluster_id=0, member_id=9, incarnation=1, name=name,
+        peer_address="127.0.0.1:1", client_address="127.0.0.1:1", protocol_min=1, protocol_max=2,
+    )  # fmt: skip
+    frame = peer.LinkFrame(hello=peer.Hello(identity=identity, purpose=peer.LINK_PURPOSE_IDENTIFY))
+    with socket.create_connection(("127.0.0.1", port)) as connection:
+        with client_context(files).wrap_socket(connection, server_hostname="127.0.0.1") as secure:
+            secure.sendall(checked_frame(frame.SerializeToString()))
+            return secure.recv(10000)
+
+
+def test_only_a_node_gets_in_at_the_peer_port_and_only_by_its_own_name(node, authority, secured, directory):
+    files = authority.sign(directory / "nodeX", "nodeX")
+    assert b"nodeA" in hello(node.peer_port, files, "nodeX")
+    assert b"has shown a certificate that is not for this name" in hello(node.peer_port, files, "nodeB")
+    says(node, "'nodeB' has shown a certificate that is not for this name.")
+    with pytest.raises(OSError):
+        hello(node.peer_port, secured.user, "alice")
+    says(node, "the certificate of the other side is not that of a node (serverAuth).")
+    swallow(node.peer_port, bytes(12))
+    says(node, "Refused a link from 127.0.0.1: the connection is plain, and this port requires TLS.")
+
+
+def test_handshakes_that_hang_keep_nobody_out(node):
+    """At the port for nodes, which waits for fewer of them."""
+    hanging = []
+
+    def too_many():
+        hanging.append(socket.create_connection(("127.0.0.1", node.peer_port)))
+        hanging[-1].sendall(b"\x16\x03\x01\x02\x00\x01")
+        return "too many TLS handshakes are under way, and this is the oldest." in node.said()
+
+    with node.client() as client:
+        for _ in range(128):
+            too_many()
+            hanging.append(socket.create_connection(("127.0.0.1", node.client_port)))
+        client.put(b"key", b"value")
+        wait_until("the oldest of them have to go", too_many)
+        assert client.get(b"key") == b"value"
+        assert b"nodeA" in hello(node.peer_port, node.configuration.parent / node.name, node.name)
+    assert node.status().name == node.name
+    for connection in hanging:
+        connection.close()
+
+
+# Files
+
+
+def test_files_that_are_wrong_end_the_start(secured, authority, directory):
+    node = secured.make_node(bootstrap=True)
+    files = secured.files(node)
+
+    def fails(sentence):
+        result = run(RAFTKVD, "--check-config", f"--config={node.configuration}", node.name)
+        assert result.returncode == 78 and sentence in result.stderr
+
+    (files / "tls.key").chmod(0o604)
+    fails(f"{files}/tls.key holds a key that every user can read")
+    (files / "tls.key").unlink()
+    fails(f"{files}/tls.key is missing.")
+    other = authority.sign(directory / "other", "nodeB")
+    (other / "tls.key").rename(files / "tls.key")
+    fails(f"The key in {files}/tls.key does not belong to the certificate in {files}/tls.crt.")
+    authority.sign(files, "nodeA", "clientAuth")
+    fails("its extended key usage has to name serverAuth.")
+    authority.sign(files, "nodeB")
+    sentence = f"{files}/tls.crt is the certificate of 'nodeB', and this node is nodeA."
+    fails(sentence)
+    status, said = node.fails_to_start()
+    assert status == 1 and sentence in said
+
+
+def serial_number(node):
+    """Of the certificate that a new connection is shown."""
+    with node.client() as client:
+        return client.socket.getpeercert()["serialNumber"]
+
+
+def test_a_cluster_takes_over_new_certificates_without_losing_a_connection(secured, authority):
+    secured.start(3)
+    cluster = secured.cluster
+    node, other = cluster.nodes[:2]
+    files = secured.files(node)
+    value = cluster.directory / "value"
+    value.write_bytes(b"x" * (4 << 20))
+    assert ask(node, secured.user, "put", "large", f"--file={value}").returncode == 0
+    assert len(ask(other, secured.user, "get", "large").stdout) >= 4 << 20
+
+    before = serial_number(node)
+    writers = Writers(cluster.nodes, count=3, writes=100000).start()
+    (files / "tls.key").write_text("no key")
+    node.send_signal(SIGHUP)
+    says(node, f"{files}/tls.key holds no private key in PEM. The node goes on with what it has.")
+    assert serial_number(node) == before
+    for each in cluster.nodes:
+        authority.sign(secured.files(each), each.name, days=5)
+        each.send_signal(SIGHUP)
+        says(each, " days. Write a new one in its place, and reload the node.")
+    assert serial_number(node) != before
+    assert "certificate-ends" in ask(node, secured.user, "status").stdout
+    assert cluster.bus.property(node.name, "Alarm") == "certificate-ends"
+    writers.stop()
+    assert writers.acknowledged and not writers.unanswered
+    assert_nothing_is_lost(cluster, writers)
+
+
+# Moving to TLS
+
+
+def test_a_running_cluster_moves_to_tls_node_by_node(make_cluster, authority):
+    cluster = make_cluster()
+    user = authority.sign(cluster.directory / "alice", "alice", "clientAuth")
+    result = ask(cluster.nodes[0], user, "status")
+    assert result.returncode == 1 and "no TLS: what the other side sends is not TLS." in result.stderr
+    says(cluster.nodes[0], "the other side speaks TLS, and this node has no certificate.")
+
+    writers = Writers(cluster.nodes, count=3, writes=100000).start()
+    for plain in ("yes", "no"):
+        for node in cluster.nodes:
+            files = authority.sign(cluster.directory / f"files-{node.name}", node.name)
+            node.settings = (
+                "[TLS]", f"Certificate={files}/tls.crt", f"Key={files}/tls.key", f"Authority={files}/ca.crt",
+                f"AllowPlain={plain}",
+            )  # fmt: skip
+            node.write_configuration()
+            node.stop()
+            node.start()
+            cluster.wait_until_all_have_met()
+        for node in cluster.nodes:
+            node.tls = client_context(user)
+    cluster.assert_serves()
+    writers.stop()
+    assert writers.acknowledged
+    assert_nothing_is_lost(cluster, writers)
