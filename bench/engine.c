@@ -12,8 +12,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "bench/reach.h"
 #include "bench/schedule.h"
-#include "client/stream.h"
 #include "client/transport.h"
 
 #define SECOND UINT64_C(1000000000)
@@ -24,7 +24,6 @@ enum {
     LOADING_STALL_MAX_S = 30,
     DRAINING_MAX_S = 30,
     READ_SIZE = 256 * 1024,
-    REACH_TIME_MS = 3000,
     BACKOFF_MIN_MS = 50,
     BACKOFF_MAX_MS = 2000,
 };
@@ -487,18 +486,12 @@ static int find_targets(struct engine *e, struct failure *failure) {
     for (size_t i = 0; i < e->options->endpoints_count; i++) {
         struct target *target = &e->targets[e->targets_count];
         struct failure reason;
-        int fd;
 
-        if (stream_connect(e->options->endpoints[i], transport_now() + REACH_TIME_MS, &fd,
-                           &reason) < 0) {
+        if (endpoint_reach(e->options->endpoints[i], &target->address, &target->size, &reason)) {
             fprintf(stderr, "%s: left out: %s\n", e->options->program, reason.message);
             continue;
         }
-        e->endpoints[e->targets_count] = e->options->endpoints[i];
-        target->size = sizeof target->address;
-        if (getpeername(fd, (struct sockaddr *)&target->address, &target->size) == 0)
-            e->targets_count++;
-        close(fd);
+        e->endpoints[e->targets_count++] = e->options->endpoints[i];
     }
     if (e->targets_count > 0)
         return 0;

@@ -1,6 +1,6 @@
 lib_bench = static_library(
   'bench',
-  ['engine.c', 'options.c', 'report.c', 'schedule.c', 'workload.c', 'zipf.c'],
+  ['engine.c', 'options.c', 'reach.c', 'report.c', 'schedule.c', 'workload.c', 'zipf.c'],
   dependencies: [dep_proto, libjson_c, cc.find_library('m')],
   include_directories: includes,
 )
@@ -8,7 +8,7 @@ lib_bench = static_library(
 raftkv_bench = executable(
   'raftkv-bench',
   ['raftkv-bench.c', 'raftkv_protocol.c'],
-  link_with: [lib_bench, lib_library, client_rooms],
+  link_with: [lib_bench, client_rooms],
   dependencies: [dep_proto, client_dependencies],
   include_directories: includes,
   install: true,

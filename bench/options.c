@@ -278,18 +278,6 @@ int bench_options_parse(struct bench_options *options, const char *program,
     return take_operation(options, argc - optind, argv + optind);
 }
 
-char *endpoints_join(const char *const *endpoints, size_t count, size_t first) {
-    struct buffer text = BUFFER_NULL;
-
-    for (size_t i = 0; i < count; i++) {
-        const char *endpoint = endpoints[(first + i) % count];
-
-        buffer_append(&text, endpoint, strlen(endpoint));
-        buffer_append(&text, i + 1 < count ? "," : "", 1);
-    }
-    return (char *)text.data;
-}
-
 void bench_options_deinit(struct bench_options *options) {
     free(options->endpoints_text);
     *options = (struct bench_options){0};

@@ -37,6 +37,4 @@ struct bench_options {
  */
 int bench_options_parse(struct bench_options *options, const char *program,
                         const char *default_endpoint, bool is_raftkv, int argc, char **argv);
-/* "HOST:PORT,HOST:PORT" ..., beginning with this one; to be freed. */
-char *endpoints_join(const char *const *endpoints, size_t count, size_t first);
 void bench_options_deinit(struct bench_options *options);

@@ -5,37 +5,48 @@
 #include "base/memory.h"
 #include "client/bus_messages.h"
 #include "client/follow_way.h"
+#include "library/kinds.h"
+#include "library/position.h"
 
 #define _cleanup_message_ _cleanup_(sd_bus_message_unrefp)
 #define WATCH_INTERFACE "org.raftkv1.Watch"
 
+enum {
+    FIRST_TURN_MS = 2000, /* doubled when the node was not fast enough */
+    DELAY_MS = 200,       /* between two tries */
+    SILENCE_MS = 5000,    /* then the node is asked whether it still answers, ... */
+    ANSWER_MS = 5000,     /* ... and has so long to say so */
+};
+
 struct bus_follow {
     struct follow *follow;
     struct failure *failure;
+    char *destination;
+    struct position position;
+    uint64_t heard;   /* when the node answered last, or it began */
+    uint64_t turn_ms; /* what it has for its first answer */
+    bool slow;        /* it did not answer in time */
+
+    /* Of one try. */
     sd_bus *bus;
-    char *destination, *path;
+    char *path;
     char *owner; /* the node's connection: others can send signals that look the same */
-    size_t seen;
-    int result; /* not 0: it is over */
+    int result;  /* not 0: it is over */
 };
 
-static void bus_follow_deinit(struct bus_follow *f) {
-    sd_bus_flush_close_unref(f->bus);
-    free(f->destination);
-    free(f->path);
-    free(f->owner);
+static void end_try(struct bus_follow *f) {
+    f->bus = sd_bus_flush_close_unref(f->bus);
+    free(TAKE(f->path));
+    free(TAKE(f->owner));
+    f->result = 0;
 }
 
 static int fail(struct bus_follow *f, const char *name, const char *message, uint64_t resume) {
-    _cleanup_free_ char *text = xstrdup(message);
-    Raftkv__V1__Error error;
+    enum error_code code = bus_error_code(name);
 
-    raftkv__v1__error__init(&error);
-    error.code = (Raftkv__V1__ErrorCode)bus_error_code(name);
-    error.message = text;
-    error.resume_revision = resume;
-    if (error.code != RAFTKV__V1__ERROR_CODE__ERROR_CODE_OK)
-        return follow_fail(f->follow, &error, f->failure);
+    position_skip(&f->position, resume);
+    if (code != ERROR_OK)
+        return failure_set(f->failure, code, "%s", message);
     failure_set(f->failure, ERROR_UNAVAILABLE, "%s on the D-Bus bus %s: %s", f->destination,
                 f->follow->bus, message);
     return -EHOSTUNREACH;
@@ -43,17 +54,29 @@ static int fail(struct bus_follow *f, const char *name, const char *message, uin
 
 /* ---- signals ---- */
 
+/* Returns 0 or ENDED. */
+static int take_changes(struct bus_follow *f, const Raftkv__V1__WatchResponse *changes) {
+    const struct follow *follow = f->follow;
+    size_t known = position_take(&f->position, changes);
+
+    f->turn_ms = FIRST_TURN_MS;
+    if (changes->n_events > known &&
+        !follow->take(follow->data, changes->events + known, changes->n_events - known))
+        return ENDED;
+    return 0;
+}
+
 static int on_changes(struct bus_follow *f, sd_bus_message *signal) {
     Raftkv__V1__WatchResponse *changes = xmalloc(sizeof *changes);
     int r;
 
     raftkv__v1__watch_response__init(changes);
     r = dictionary_read_changes(signal, changes);
-    if (r < 0 || !follow_is_valid(changes))
+    if (r < 0 || !changes_fit(changes))
         r = failure_set(f->failure, ERROR_UNAVAILABLE,
                         "%s sent a signal that is not one of raftkv.", f->destination);
     else
-        r = follow_take(f->follow, changes, &f->seen);
+        r = take_changes(f, changes);
     raftkv__v1__watch_response__free_unpacked(changes, NULL);
     return r;
 }
@@ -103,7 +126,7 @@ static int ask(struct bus_follow *f, sd_bus_message *call, uint64_t timeout_ms,
     int r = sd_bus_call(f->bus, call, timeout_ms * 1000, &error, ret);
 
     if (r == -ETIMEDOUT || sd_bus_error_has_name(&error, SD_BUS_ERROR_NO_REPLY)) {
-        f->follow->slow = true;
+        f->slow = true;
         return failure_set(f->failure, ERROR_TIMEOUT, "%s did not answer in time.", f->destination);
     }
     return r < 0 ? fail(f, error.name ? error.name : "",
@@ -129,11 +152,12 @@ static int make_watch(struct bus_follow *f) {
     raftkv__v1__request__init(&request);
     request.body_case = RAFTKV__V1__REQUEST__BODY_WATCH;
     request.watch = f->follow->request;
-    if (f->follow->next > 0)
-        request.watch->from_revision = f->follow->next;
+    position_resume(&f->position);
+    if (f->position.next > 0)
+        request.watch->from_revision = f->position.next;
     r = bus_call_new(f->bus, f->destination, &request, false, &call, f->failure);
     if (r == 0)
-        r = ask(f, call, f->follow->turn_ms, &reply);
+        r = ask(f, call, f->turn_ms, &reply);
     if (r != 0)
         return r;
     r = sd_bus_message_read(reply, "o", &path);
@@ -161,12 +185,12 @@ static int listen_to_watch(struct bus_follow *f) {
 static int start_watch(struct bus_follow *f) {
     _cleanup_message_ sd_bus_message *reply = NULL;
     Raftkv__V1__WatchResponse first;
-    int r = call_watch(f, WATCH_INTERFACE, "Start", f->follow->turn_ms, &reply);
+    int r = call_watch(f, WATCH_INTERFACE, "Start", f->turn_ms, &reply);
 
     raftkv__v1__watch_response__init(&first);
     if (r == 0)
         r = sd_bus_message_read(reply, "t", &first.revision) < 0 ? -EBADMSG : 0;
-    return r == 0 ? follow_take(f->follow, &first, &f->seen) : r;
+    return r == 0 ? take_changes(f, &first) : r;
 }
 
 /* Returns when it is over. */
@@ -184,29 +208,53 @@ static int run(struct bus_follow *f) {
             r = call_watch(f, "org.freedesktop.DBus.Peer", "Ping", ANSWER_MS, &pong);
         if (r != 0)
             return r;
-        f->follow->heard = transport_now();
+        f->heard = transport_now();
     }
     return f->result;
 }
 
-int follow_over_bus(struct follow *follow, struct failure *failure) {
-    _cleanup_(bus_follow_deinit) struct bus_follow f = {
-        .follow = follow,
-        .failure = failure,
-        .destination = xasprintf(BUS_NAME_PREFIX "%s", follow->endpoints[0])};
-    int r = bus_connect(follow->bus, &f.bus, failure);
+static int try(struct bus_follow *f) {
+    int r = bus_connect(f->follow->bus, &f->bus, f->failure);
 
     if (r < 0)
         return r;
-    r = make_watch(&f);
+    r = make_watch(f);
     if (r == 0)
-        r = listen_to_watch(&f);
+        r = listen_to_watch(f);
     if (r == 0)
-        r = start_watch(&f);
+        r = start_watch(f);
     if (r == 0)
-        r = run(&f);
+        r = run(f);
     if (r < 0 && r != ENDED && r != -EHOSTUNREACH)
-        return failure_set(failure, ERROR_UNAVAILABLE, "The D-Bus bus %s: %s.", follow->bus,
+        return failure_set(f->failure, ERROR_UNAVAILABLE, "The D-Bus bus %s: %s.", f->follow->bus,
                            strerror(-r));
+    return r;
+}
+
+/* Whether the node may do better after such a failure. */
+static bool may_go_on(const struct bus_follow *f, int r) {
+    return r != ENDED && r != ERROR_COMPACTED && (f->position.next > 0 || f->slow) &&
+           transport_left(f->heard + f->follow->timeout_ms) > 0;
+}
+
+int follow_over_bus(struct follow *follow, struct failure *failure) {
+    struct bus_follow f = {.follow = follow,
+                           .failure = failure,
+                           .destination = xasprintf(BUS_NAME_PREFIX "%s", follow->endpoints[0]),
+                           .heard = transport_now(),
+                           .turn_ms = follow->timeout_ms};
+    int r;
+
+    do {
+        f.slow = false;
+        r = try(&f);
+        end_try(&f);
+        f.turn_ms *= 2;
+        if (!may_go_on(&f, r))
+            break;
+        r = follow_wait(follow, -1, transport_now() + DELAY_MS);
+    } while (r == SILENT);
+    follow->next = f.position.next;
+    free(f.destination);
     return r;
 }

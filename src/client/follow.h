@@ -10,7 +10,6 @@
 #include <stdint.h>
 
 #include "base/error.h"
-#include "client/stream.h"
 #include "proto/unpack.h"
 
 struct follow {
@@ -25,17 +24,7 @@ struct follow {
     bool (*take)(void *data, Raftkv__V1__Event *const *events, size_t count);
     void *data;
 
-    /* Kept by follow_run(); zeros before. */
-    uint64_t next;            /* everything before this revision has come; 0: not known yet */
-    uint64_t partly;          /* a revision of which some changes have come, ... */
-    size_t taken;             /* ... so many */
-    size_t current;           /* the endpoint that is asked */
-    size_t failed;            /* endpoints in a row; */
-    bool slow;                /* one of them did not answer in time */
-    uint64_t heard;           /* when an endpoint answered last, or it began */
-    uint64_t turn_ms;         /* what an endpoint has for its first answer */
-    struct failure compacted; /* of an endpoint that has failed; its code is 0 otherwise */
-    struct stream stream;
+    uint64_t next; /* after a failure: everything before this revision has come; 0: nothing has */
 };
 
 /*

@@ -7,6 +7,7 @@
 
 #include "base/memory.h"
 #include "client/lock.h"
+#include "library/client.h"
 
 enum { PAUSE_MS = 50 }; /* after a request that failed at once */
 
@@ -86,7 +87,7 @@ static int grant(struct keeper *keeper, uint64_t *ret_lease) {
     request.body_case = RAFTKV__V1__REQUEST__BODY_GRANT_LEASE;
     request.grant_lease = &body;
     /* Before the time for the whole lock is over, which says less. */
-    r = transport_call_again(keeper->transport, transport_now() + wait - transport_margin(wait),
+    r = transport_call_again(keeper->transport, transport_now() + wait - answer_margin(wait),
                              &request, &response, &failure);
     if (r != 0 || response->error)
         return report_call(session, r, response, &failure);

@@ -36,7 +36,6 @@ lib_client = static_library(
     'progress.c',
     'session.c',
     'source.c',
-    'stream.c',
     'table.c',
     'tcp.c',
     'text.c',
@@ -54,7 +53,16 @@ lib_client = static_library(
   link_with: lib_dictionary,
 )
 
-client_rooms = [lib_client, lib_certificates, lib_tls, lib_format, lib_proto, lib_proto_generated, lib_base]
+client_rooms = [
+  lib_client,
+  lib_library,
+  lib_certificates,
+  lib_tls,
+  lib_format,
+  lib_proto,
+  lib_proto_generated,
+  lib_base,
+]
 # glibc's reader of base64
 client_dependencies = [openssl, libprotobuf_c, libjson_c, libsystemd, threads, cc.find_library('resolv')]
 

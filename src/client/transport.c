@@ -3,9 +3,9 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/limits.h"
+#include "base/memory.h"
 
-enum { ANSWER_MARGIN_MAX_MS = 500, RETRY_DELAY_MS = 100 };
+enum { RETRY_DELAY_MS = 100 };
 
 static enum error_code error_of(const Raftkv__V1__Response *response) {
     return response->error ? (enum error_code)response->error->code : ERROR_OK;
@@ -76,6 +76,18 @@ char *endpoint_next(char **list) {
     return endpoint;
 }
 
+char *endpoints_join(const char *const *endpoints, size_t count, size_t first) {
+    struct buffer text = BUFFER_NULL;
+
+    for (size_t i = 0; i < count; i++) {
+        const char *endpoint = endpoints[(first + i) % count];
+
+        buffer_append(&text, endpoint, strlen(endpoint));
+        buffer_append(&text, i + 1 < count ? "," : "", 1);
+    }
+    return (char *)text.data;
+}
+
 uint64_t transport_now(void) {
     struct timespec now;
 
@@ -87,85 +99,4 @@ uint64_t transport_left(uint64_t deadline) {
     uint64_t now = transport_now();
 
     return deadline > now ? deadline - now : 0;
-}
-
-uint64_t transport_margin(uint64_t left) {
-    return left / 10 < ANSWER_MARGIN_MAX_MS ? left / 10 : ANSWER_MARGIN_MAX_MS;
-}
-
-uint32_t transport_timeout_for_node(uint64_t deadline) {
-    uint64_t left = transport_left(deadline);
-
-    left -= transport_margin(left);
-    if (left > REQUEST_TIMEOUT_MAX_MS)
-        return REQUEST_TIMEOUT_MAX_MS;
-    return left ? (uint32_t)left : 1; /* 0 would mean the node's default */
-}
-
-bool transport_request_writes(const Raftkv__V1__Request *request) {
-    switch (request->body_case) {
-    case RAFTKV__V1__REQUEST__BODY_GET:
-    case RAFTKV__V1__REQUEST__BODY_LIST:
-    case RAFTKV__V1__REQUEST__BODY_STATUS:
-    case RAFTKV__V1__REQUEST__BODY_MEMBERS:
-    case RAFTKV__V1__REQUEST__BODY_SNAPSHOT: /* once more does no harm */
-    case RAFTKV__V1__REQUEST__BODY_BACKUP:
-    case RAFTKV__V1__REQUEST__BODY_BARRIER: /* nor here */
-    case RAFTKV__V1__REQUEST__BODY_VERIFY_LEADER:
-    case RAFTKV__V1__REQUEST__BODY_PENDING:
-    case RAFTKV__V1__REQUEST__BODY_REJECT: /* nor here */
-    case RAFTKV__V1__REQUEST__BODY_STATS:
-    case RAFTKV__V1__REQUEST__BODY_OPERATIONS:
-    case RAFTKV__V1__REQUEST__BODY_GRANT_LEASE: /* one that is lost ends by itself */
-    case RAFTKV__V1__REQUEST__BODY_RENEW_LEASES:
-    case RAFTKV__V1__REQUEST__BODY_LEASES:
-        return false;
-    case RAFTKV__V1__REQUEST__BODY_OPERATION: /* to cancel twice does no harm */
-        return false;
-    default:
-        return true;
-    }
-}
-
-bool transport_request_may_move(const Raftkv__V1__Request *request) {
-    switch (request->body_case) {
-    case RAFTKV__V1__REQUEST__BODY_GET:
-    case RAFTKV__V1__REQUEST__BODY_LIST:
-    case RAFTKV__V1__REQUEST__BODY_STATUS:
-    case RAFTKV__V1__REQUEST__BODY_MEMBERS:
-    case RAFTKV__V1__REQUEST__BODY_PENDING:
-    case RAFTKV__V1__REQUEST__BODY_VERIFY_LEADER:
-    case RAFTKV__V1__REQUEST__BODY_GRANT_LEASE:
-    case RAFTKV__V1__REQUEST__BODY_RENEW_LEASES:
-    case RAFTKV__V1__REQUEST__BODY_LEASES:
-        return true;
-    default:
-        return false;
-    }
-}
-
-bool transport_response_fits(const Raftkv__V1__Request *request,
-                             const Raftkv__V1__Response *response) {
-    if (response->error)
-        return response->error->code != RAFTKV__V1__ERROR_CODE__ERROR_CODE_OK;
-    switch (request->body_case) {
-    case RAFTKV__V1__REQUEST__BODY_ADD_VOTER:
-    case RAFTKV__V1__REQUEST__BODY_ADD_NONVOTER:
-    case RAFTKV__V1__REQUEST__BODY_ACCEPT:
-    case RAFTKV__V1__REQUEST__BODY_REMOVE_SERVER:
-    case RAFTKV__V1__REQUEST__BODY_DEMOTE_VOTER:
-        return response->body_case == RAFTKV__V1__RESPONSE__BODY_CONFIGURATION;
-    case RAFTKV__V1__REQUEST__BODY_GET:
-        return response->body_case == RAFTKV__V1__RESPONSE__BODY_GET && response->get->item;
-    case RAFTKV__V1__REQUEST__BODY_STATUS:
-        return response->body_case == RAFTKV__V1__RESPONSE__BODY_STATUS && response->status->self;
-    case RAFTKV__V1__REQUEST__BODY_OPERATION:
-        return response->body_case == RAFTKV__V1__RESPONSE__BODY_OPERATION &&
-               response->operation->operation &&
-               (request->operation->action !=
-                    RAFTKV__V1__OPERATION_ACTION__OPERATION_ACTION_AWAIT ||
-                response->operation->result);
-    default: /* the others have the same field number in both messages */
-        return (int)response->body_case == (int)request->body_case;
-    }
 }

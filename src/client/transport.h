@@ -1,7 +1,7 @@
 /*
  * client: what people and programs use to reach a cluster. raftkvctl turns a command line into
  * Requests, hands them to a transport and shows the Responses. It never decides what a request
- * means and knows no limit of its own: the node does. May use base, proto, format,
+ * means and knows no limit of its own: the node does. May use base, proto, format, library,
  * dictionary, sd-bus and json-c.
  *
  * transport: a way to a node. Commands build a Request and get a Response; whether it travels over
@@ -93,23 +93,10 @@ static inline struct transport *transport_free(struct transport *transport) {
  * people write them. NULL: there is none left.
  */
 char *endpoint_next(char **list);
+/* Puts them together again, beginning with this one; to be freed. */
+char *endpoints_join(const char *const *endpoints, size_t count, size_t first);
 
 /* Monotonic milliseconds. */
 uint64_t transport_now(void);
 /* Milliseconds until the deadline, 0 when it has passed. */
 uint64_t transport_left(uint64_t deadline);
-/* Of so many milliseconds, those that are kept for the node's answer to arrive. */
-uint64_t transport_margin(uint64_t left);
-/*
- * What to tell the node as its time limit: a little less than what is left, so that its own answer,
- * which knows more than "no answer", still arrives in time.
- */
-uint32_t transport_timeout_for_node(uint64_t deadline);
-/* Whether the request may change something, so that it must not be sent twice. */
-bool transport_request_writes(const Raftkv__V1__Request *request);
-/* Whether any node can answer the request, and soon when all is well: then another one is asked
- * when the first hangs. */
-bool transport_request_may_move(const Raftkv__V1__Request *request);
-/* Whether the response is an error or has the body that belongs to the request's. */
-bool transport_response_fits(const Raftkv__V1__Request *request,
-                             const Raftkv__V1__Response *response);

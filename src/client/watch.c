@@ -76,15 +76,10 @@ static int fill(Raftkv__V1__WatchRequest *request, const struct arguments *argum
 }
 
 void pass_endpoints_on(const struct arguments *arguments) {
-    struct buffer list = BUFFER_NULL;
+    _cleanup_free_ char *list =
+        endpoints_join((const char *const *)arguments->endpoints, arguments->endpoints_count, 0);
 
-    for (size_t i = 0; i < arguments->endpoints_count; i++) {
-        buffer_append(&list, i > 0 ? "," : "", i > 0);
-        buffer_append(&list, arguments->endpoints[i], strlen(arguments->endpoints[i]));
-    }
-    buffer_append(&list, "", 1);
-    setenv("RAFTKV_ENDPOINTS", (const char *)list.data, true);
-    buffer_deinit(&list);
+    setenv("RAFTKV_ENDPOINTS", list, true);
 }
 
 static int report(const struct watch *watch, const struct follow *follow, int r,

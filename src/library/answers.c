@@ -268,7 +268,7 @@ static void deinit(struct raftkv_answer *answer) {
     free(answer->members);
     free(answer->message);
     free(answer->encoded);
-    response_free(answer->response);
+    response_release(answer->response);
 }
 
 struct raftkv_answer *raftkv_answer_free(struct raftkv_answer *answer) {

@@ -127,6 +127,7 @@ struct raftkv_pending *call_new(struct raftkv_client *client, const Raftkv__V1__
         .kind = message->body_case,
         .reads = !request_writes(message),
         .moves = request_may_move(message),
+        .awaits = request_awaits(message),
         .receiver = receiver,
         .deadline = timeout_ms == CALL_WITHOUT_TIMEOUT ? LOOP_NEVER : loop_now() + timeout_ms,
         .margin = answer_margin(timeout_ms),
@@ -136,13 +137,20 @@ struct raftkv_pending *call_new(struct raftkv_client *client, const Raftkv__V1__
     client->calls_bytes += call->size;
     call_move(call, &client->waiting);
     refuse_too_much(call);
-    if (call->deadline < client->deadline) {
-        client->deadline = call->deadline;
-        loop_wake(&client->loop, call->deadline);
-    }
+    call_set_deadline(call, call->deadline);
     if (!client->loop.turning)
         loop_wake(&client->loop, 0);
     return call;
+}
+
+void call_set_deadline(struct raftkv_pending *call, uint64_t deadline) {
+    struct raftkv_client *client = call->client;
+
+    call->deadline = deadline;
+    if (deadline >= client->deadline)
+        return;
+    client->deadline = deadline;
+    loop_wake(&client->loop, deadline);
 }
 
 bool call_repeats(const struct raftkv_pending *call) {
@@ -174,12 +182,12 @@ static void finish(struct raftkv_pending *call, Raftkv__V1__Response *response,
                    const struct failure *failure) {
     struct receiver receiver = call->receiver;
 
-    receiver.revision = watch_revision(call->watch);
+    receiver.revision = call->client->revision = watch_revision(call->watch);
     call->client->sent_at = call->sent_at;
     call->client->asked = call->asked;
     call_free(call);
     receiver_give(&receiver, &response, failure);
-    response_free(response);
+    response_release(response);
 }
 
 void call_fail(struct raftkv_pending *call, const struct failure *failure) {
@@ -241,7 +249,9 @@ void call_lost(struct raftkv_pending *call, const struct failure *failure, bool 
         return;
     }
     lost.outcome_unknown = !untouched && !call->reads;
-    call->asked = !untouched;
+    call->asked = !untouched || failure->code == ERROR_BUSY;
+    if (call->watch && watch_missed(call))
+        return;
     if (call_repeats(call))
         call->outcome_unknown |= lost.outcome_unknown;
     if (!call->here && (!lost.outcome_unknown || call_repeats(call)) && try_again(call, &lost))
@@ -295,33 +305,28 @@ static void give_progress(struct raftkv_pending *call, Raftkv__V1__Response *res
     const struct receiver receiver = call->receiver; /* its callback may end the call */
 
     receiver_give(&receiver, &response, NULL);
-    response_free(response);
+    response_release(response);
 }
 
-void call_answered(struct raftkv_pending *call, Raftkv__V1__Response *response) {
-    struct failure failure;
+static bool fits(const struct raftkv_pending *call, const Raftkv__V1__Response *response) {
+    return response->error || response->body_case == RAFTKV__V1__RESPONSE__BODY_PROGRESS ||
+           response_fits(call->kind, call->awaits, response);
+}
 
+bool call_answered(struct raftkv_pending *call, Raftkv__V1__Response *response) {
+    if (!fits(call, response))
+        return false;
     call->client->failed = 0;
     call->connection->useful = true;
-    if (call->watch && watch_answered(call, response))
-        return;
-    if (!response->error && response->body_case == RAFTKV__V1__RESPONSE__BODY_PROGRESS) {
+    if (!response->error && response->body_case == RAFTKV__V1__RESPONSE__BODY_PROGRESS)
         give_progress(call, response);
-        return;
-    }
-    if (response->error) {
-        if (!take_failure(call, response))
-            response_free(response);
-    } else if (!call->watch && response_fits(call->kind, response)) {
+    else if (call->watch && watch_answered(call, response))
+        return true;
+    else if (!response->error)
         finish(call, response, NULL);
-    } else {
-        failure_set(&failure, ERROR_INTERNAL, "%s gave an answer that does not fit the request.",
-                    call->connection->address);
-        failure.outcome_unknown = !call->reads;
-        call->asked = true;
-        response_free(response);
-        call_fail(call, &failure);
-    }
+    else if (!take_failure(call, response))
+        response_release(response);
+    return true;
 }
 
 /* ---- time ---- */

@@ -8,6 +8,7 @@
 #include "library/lock.h"
 #include "library/mirror.h"
 #include "library/session.h"
+#include "library/watch.h"
 
 #define DEFAULT_ENDPOINT "127.0.0.1:4711"
 
@@ -25,14 +26,16 @@ static void next_endpoint(struct raftkv_client *client) {
 
 /* No endpoint is of use now: who has not asked to wait is told so. */
 static void give_up(struct raftkv_client *client) {
-    struct raftkv_pending *call, *next;
+    struct call_list *const lists[] = {&client->waiting, &client->delayed};
 
-    for (call = TAILQ_FIRST(&client->waiting); call; call = next) {
-        next = TAILQ_NEXT(call, entry);
-        if (call->patient || call->outcome_unknown || client->waits_for_nodes)
-            continue;
-        call->asked = false;
-        call_fail(call, &client->unreachable);
+    for (size_t i = 0; i < 2; i++) {
+        struct raftkv_pending *call, *next;
+
+        for (call = TAILQ_FIRST(lists[i]); call; call = next) {
+            next = TAILQ_NEXT(call, entry);
+            if (!call->patient && !call->outcome_unknown && !client->waits_for_nodes)
+                call_fail(call, &client->unreachable);
+        }
     }
 }
 
@@ -51,6 +54,20 @@ static void note_failed(struct raftkv_client *client, bool may_do_better) {
     client->hopeful = false;
 }
 
+/* Calls that wait for a node hear why the last one was no use. */
+static void tell_waiting(struct raftkv_client *client) {
+    struct raftkv_pending *call, *next;
+
+    for (call = TAILQ_FIRST(&client->waiting); call; call = next) {
+        next = TAILQ_NEXT(call, entry);
+        if (call->watch && watch_missed(call))
+            continue;
+        call->asked = false;
+        if (call->reason)
+            *call->reason = client->unreachable;
+    }
+}
+
 static void on_dialled(struct dial *dial, const struct endpoint *endpoint, int fd,
                        const char *reason) {
     struct raftkv_client *client = container_of(dial, struct raftkv_client, dial);
@@ -65,6 +82,7 @@ static void on_dialled(struct dial *dial, const struct endpoint *endpoint, int f
         return; /* the current node forwards what the leader has to do */
     failure_set(&client->unreachable, ERROR_UNAVAILABLE, "%s: %s.", endpoint->address,
                 reason ? reason : "There are too many descriptors");
+    tell_waiting(client);
     note_failed(client, endpoint->lookup != NULL); /* its name is still looked up */
 }
 
@@ -102,6 +120,8 @@ void client_abandon(struct connection *connection, const struct failure *failure
 
 void client_lost(struct connection *connection, const struct failure *failure, bool untouched) {
     struct raftkv_client *client = connection->client;
+    /* A node that is stopped may be back at once; one with too many connections takes longer. */
+    bool may_do_better = failure->code == ERROR_BUSY || client->failed < client->endpoints_count;
     struct raftkv_pending *call;
 
     if (connection->source.fd < 0)
@@ -122,7 +142,7 @@ void client_lost(struct connection *connection, const struct failure *failure, b
     if (connection->useful)
         next_endpoint(client);
     else
-        note_failed(client, true);
+        note_failed(client, may_do_better);
 }
 
 /* ---- a turn of the loop ---- */

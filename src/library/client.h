@@ -75,10 +75,11 @@ struct raftkv_pending {
     size_t outside;       /* answers in a row of nodes that are in no cluster */
     bool reads;           /* sent twice it does no harm */
     bool moves;           /* it goes to another node when the first hangs */
+    bool awaits;          /* its answer has that of another request */
     bool patient;         /* it waits when no node can be reached */
     bool here;            /* it is about this connection, and of no use on another one */
     bool repeats;         /* the same is true of this write, in its place */
-    bool asked;           /* a node had it when it was tried last */
+    bool asked;           /* a node had it, or refused it, when it was tried last */
     bool outcome_unknown; /* an earlier try may have taken effect */
     Raftkv__V1__Request__BodyCase kind;
 
@@ -136,7 +137,8 @@ struct raftkv_client {
     size_t calls_bytes;
     uint64_t deadline; /* no call has an earlier one */
     uint64_t sent_at;  /* of the call whose answer is given to its receiver, ... */
-    bool asked;        /* ... too */
+    bool asked;        /* ... as this, ... */
+    uint64_t revision; /* ... and this, when it is a watch */
     LIST_HEAD(, raftkv_session) sessions;
     LIST_HEAD(, raftkv_mirror) mirrors;
     TAILQ_HEAD(, raftkv_lock) locks;
@@ -208,6 +210,7 @@ void connection_finish(struct connection *connection);
 /* Makes a call of the message, which is only read, and lets it wait for a connection. */
 struct raftkv_pending *call_new(struct raftkv_client *client, const Raftkv__V1__Request *message,
                                 uint32_t timeout_ms, struct receiver receiver);
+void call_set_deadline(struct raftkv_pending *call, uint64_t deadline);
 /* Whether it may be sent again when an earlier try may have taken effect. */
 bool call_repeats(const struct raftkv_pending *call);
 /* Out of its list, and into another one. */
@@ -216,8 +219,8 @@ void call_move(struct raftkv_pending *call, struct call_list *list);
 void call_free(struct raftkv_pending *call);
 /* Nobody wants to know what became of it. */
 void call_ignore(void *data, Raftkv__V1__Response **response, const struct failure *failure);
-/* Takes the response to it. */
-void call_answered(struct raftkv_pending *call, Raftkv__V1__Response *response);
+/* Takes the response to it. False: it does not belong to the request, and stays the caller's. */
+bool call_answered(struct raftkv_pending *call, Raftkv__V1__Response *response);
 /* Has the callback called soon. */
 void call_fail(struct raftkv_pending *call, const struct failure *failure);
 /* It has no connection any more: it waits for the next one, or fails. `untouched`: the node did

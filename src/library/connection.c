@@ -20,8 +20,6 @@ enum {
     INPUT_KEPT_MAX = 1024 * 1024, /* a larger buffer is given back when it is empty */
 };
 
-static const char not_an_answer[] = "It gave an answer that is not one of raftkv";
-
 /* ---- bytes ---- */
 
 /* All that goes to a node passes here. Returns how much the kernel took, or a negative errno. */
@@ -135,11 +133,16 @@ static void set_blocked(struct connection *connection, bool blocked) {
                 blocked ? EPOLLIN | EPOLLOUT : EPOLLIN);
 }
 
-static void fail(struct connection *connection, const char *reason) {
+static void fail(struct connection *connection, const char *what, const char *reason) {
     struct failure failure = {0};
 
-    failure_set(&failure, ERROR_UNAVAILABLE, "%s: %s.", connection->address, reason);
+    failure_set(&failure, ERROR_UNAVAILABLE, "%s %s.%s%s", connection->address, what,
+                reason ? " " : "", reason ? reason : "");
     client_lost(connection, &failure, false);
+}
+
+static void refuse_answer(struct connection *connection, const char *reason) {
+    fail(connection, "gave an answer that is not one of raftkv", reason);
 }
 
 void connection_flush(struct connection *connection) {
@@ -185,7 +188,7 @@ static void take_last_word(struct connection *connection, const Raftkv__V1__Resp
     struct failure failure;
 
     if (!response->error) {
-        fail(connection, not_an_answer);
+        refuse_answer(connection, "It belongs to no request.");
         return;
     }
     failure_of(&failure, response->error);
@@ -198,22 +201,23 @@ static void take_last_word(struct connection *connection, const Raftkv__V1__Resp
 }
 
 static void take_response(struct connection *connection, const uint8_t *data, size_t size) {
-    Raftkv__V1__Response *response = response_unpack(data, size);
+    const char *reason;
+    Raftkv__V1__Response *response = response_unpack(data, size, &reason);
     struct raftkv_pending *call;
 
     if (!response) {
-        fail(connection, not_an_answer);
+        refuse_answer(connection, reason);
         return;
     }
     call = find(connection, response->id);
-    if (call) {
-        call_answered(call, response);
+    if (call && call_answered(call, response))
         return;
-    }
-    if (response->id == 0)
+    if (call)
+        refuse_answer(connection, "It belongs to another request.");
+    else if (response->id == 0)
         take_last_word(connection, response);
     /* Otherwise nobody waits for it any more. */
-    response_free(response);
+    response_release(response);
 }
 
 /* Takes whole frames. A callback may close the connection. */
@@ -227,7 +231,7 @@ static void take_frames(struct connection *connection) {
             (size_t)head[0] << 24 | (size_t)head[1] << 16 | (size_t)head[2] << 8 | head[3];
 
         if (size > CLIENT_FRAME_SIZE_MAX) {
-            fail(connection, not_an_answer);
+            refuse_answer(connection, NULL);
             return;
         }
         if (input->size - taken - 4 < size) {
@@ -251,10 +255,8 @@ bool connection_receive(struct connection *connection) {
         input->size += (size_t)n;
         connection->heard = loop_now();
         take_frames(connection);
-    } else if (n == 0) {
-        fail(connection, "It closed the connection");
     } else if (n != -EAGAIN && n != -EINTR) {
-        fail(connection, strerror((int)-n));
+        fail(connection, "closed the connection before it answered", NULL);
     } else {
         return false;
     }

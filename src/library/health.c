@@ -5,7 +5,7 @@
 enum {
     ANSWER_MS = 1000,  /* after which a request makes doubt */
     SILENCE_MS = 5000, /* where there are only watches */
-    QUESTION_MS = 1500,
+    QUESTION_MS = 1000,
 };
 
 static void take_answer(void *data, Raftkv__V1__Response **response,

@@ -57,7 +57,20 @@ bool request_may_move(const Raftkv__V1__Request *request) {
     }
 }
 
-bool response_fits(Raftkv__V1__Request__BodyCase request, const Raftkv__V1__Response *response) {
+bool request_awaits(const Raftkv__V1__Request *request) {
+    return request->body_case == REQUEST(OPERATION) &&
+           request->operation->action == RAFTKV__V1__OPERATION_ACTION__OPERATION_ACTION_AWAIT;
+}
+
+bool changes_fit(const Raftkv__V1__WatchResponse *watch) {
+    for (size_t i = 0; i < watch->n_events; i++)
+        if (!watch->events[i]->item)
+            return false;
+    return true;
+}
+
+bool response_fits(Raftkv__V1__Request__BodyCase request, bool awaits,
+                   const Raftkv__V1__Response *response) {
     switch (request) {
     case REQUEST(ADD_VOTER):
     case REQUEST(ADD_NONVOTER):
@@ -70,7 +83,10 @@ bool response_fits(Raftkv__V1__Request__BodyCase request, const Raftkv__V1__Resp
     case REQUEST(STATUS):
         return response->body_case == RESPONSE(STATUS) && response->status->self;
     case REQUEST(OPERATION):
-        return response->body_case == RESPONSE(OPERATION) && response->operation->operation;
+        return response->body_case == RESPONSE(OPERATION) && response->operation->operation &&
+               (!awaits || response->operation->result);
+    case REQUEST(WATCH):
+        return response->body_case == RESPONSE(WATCH) && changes_fit(response->watch);
     default: /* the others have the same field number in both messages */
         return (int)response->body_case == (int)request;
     }

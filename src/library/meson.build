@@ -17,6 +17,7 @@ lib_library = static_library(
     'loop.c',
     'mirror.c',
     'ordered.c',
+    'position.c',
     'requests.c',
     'response.c',
     'session.c',

@@ -33,7 +33,7 @@ static struct memory *memory_new(size_t size) {
     return memory;
 }
 
-void response_free(Raftkv__V1__Response *response) {
+void response_release(Raftkv__V1__Response *response) {
     struct memory *memory;
 
     if (!response)
@@ -87,14 +87,13 @@ static bool decode_fields(Raftkv__V1__Response *response, ProtobufCAllocator *al
     return true;
 }
 
-Raftkv__V1__Response *response_unpack(const uint8_t *data, size_t size) {
+Raftkv__V1__Response *response_unpack(const uint8_t *data, size_t size, const char **ret_reason) {
     const ProtobufCMessageDescriptor *type = &raftkv__v1__response__descriptor;
     struct memory *memory;
     ProtobufCAllocator allocator = {.alloc = take, .free = give_back_later};
     const Raftkv__V1__Response *decoded;
-    const char *reason;
 
-    if (unpack_check(type, data, size, &unpack_client_limits, &reason) < 0)
+    if (unpack_check(type, data, size, &unpack_client_limits, ret_reason) < 0)
         return NULL;
     memory = memory_new(size + ROOM_FOR_PARTS);
     allocator.allocator_data = &memory->parts;
@@ -102,7 +101,8 @@ Raftkv__V1__Response *response_unpack(const uint8_t *data, size_t size) {
         return &memory->response;
     decoded = (const Raftkv__V1__Response *)protobuf_c_message_unpack(type, &allocator, size, data);
     if (!decoded) {
-        response_free(&memory->response);
+        response_release(&memory->response);
+        *ret_reason = "The message cannot be decoded.";
         return NULL;
     }
     memory->response = *decoded;

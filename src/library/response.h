@@ -4,7 +4,7 @@
 
 #include "proto/unpack.h"
 
-/* Returns the response, for response_free(), or NULL when the bytes are none. */
-Raftkv__V1__Response *response_unpack(const uint8_t *data, size_t size);
+/* Returns the response, for response_release(), or NULL when the bytes are none, and why. */
+Raftkv__V1__Response *response_unpack(const uint8_t *data, size_t size, const char **ret_reason);
 /* Takes NULL. */
-void response_free(Raftkv__V1__Response *response);
+void response_release(Raftkv__V1__Response *response);

@@ -1,15 +1,13 @@
 #include "library/watch.h"
 
-#include <string.h>
-
 #include "base/check.h"
+#include "library/position.h"
 
 struct watch {
-    uint64_t next;    /* everything before this revision has come; 0: not known yet */
-    uint64_t partly;  /* a revision of which some changes have come, ... */
-    size_t taken;     /* ... so many */
-    size_t seen;      /* of these, so many came again since it was resumed */
-    size_t compacted; /* nodes in a row that do not retain the changes from `next` on */
+    struct position position;
+    size_t missed;            /* endpoints in a row that were of no use, ... */
+    struct failure compacted; /* ... and what one of them said that has the changes no more */
+    uint32_t limit_ms;        /* 0: none */
 };
 
 void watch_begin(struct raftkv_pending *call) {
@@ -21,8 +19,12 @@ struct watch *watch_free(struct watch *watch) {
     return NULL;
 }
 
+void watch_set_limit(struct raftkv_pending *call, uint32_t milliseconds) {
+    call->watch->limit_ms = milliseconds;
+}
+
 uint64_t watch_revision(const struct watch *watch) {
-    return watch && watch->next > 0 ? watch->next - 1 : 0;
+    return watch && watch->position.next > 0 ? watch->position.next - 1 : 0;
 }
 
 void watch_end(struct raftkv_pending *call) {
@@ -44,58 +46,23 @@ void watch_end(struct raftkv_pending *call) {
 
 /* ---- answers ---- */
 
-/* Whether each event says what it is about. */
-static bool is_valid(const Raftkv__V1__WatchResponse *answer) {
-    for (size_t i = 0; i < answer->n_events; i++)
-        if (!answer->events[i]->item)
-            return false;
-    return true;
-}
-
-/* Leaves out what came before the last connection broke within a revision. */
-static void drop_known(struct watch *watch, Raftkv__V1__WatchResponse *answer) {
-    size_t known = 0;
-
-    while (known < answer->n_events && watch->seen < watch->taken &&
-           answer->events[known]->item->modify_revision == watch->partly) {
-        known++;
-        watch->seen++;
-    }
-    if (known == 0)
-        return;
-    answer->n_events -= known;
-    memmove(answer->events, answer->events + known, answer->n_events * sizeof *answer->events);
-}
-
-static void note(struct watch *watch, const Raftkv__V1__WatchResponse *answer) {
-    for (size_t i = 0; i < answer->n_events; i++) {
-        uint64_t revision = answer->events[i]->item->modify_revision;
-
-        watch->taken = revision == watch->partly ? watch->taken + 1 : 1;
-        watch->partly = watch->next = revision;
-        watch->seen = watch->taken;
-    }
-    if (!answer->more && answer->revision >= watch->next)
-        watch->next = answer->revision + 1;
-}
-
-static bool take_events(struct raftkv_pending *call, Raftkv__V1__Response *response) {
+static void take_events(struct raftkv_pending *call, Raftkv__V1__Response *response) {
     struct watch *watch = call->watch;
     const struct receiver receiver = call->receiver; /* its callback may end the watch */
-    uint64_t before = watch->next;
+    Raftkv__V1__WatchResponse *changes = response->watch;
+    uint64_t before = watch->position.next;
+    size_t known = position_take(&watch->position, changes);
 
-    if (!is_valid(response->watch))
-        return false;
     call->tries = 0;
     call->patient = true;
     call->deadline = LOOP_NEVER; /* it was for the first answer */
-    watch->compacted = 0;
-    drop_known(watch, response->watch);
-    note(watch, response->watch);
-    if (response->watch->n_events > 0 || watch->next > before)
+    watch->missed = 0;
+    watch->compacted.code = ERROR_OK;
+    changes->events += known;
+    changes->n_events -= known;
+    if (changes->n_events > 0 || watch->position.next > before)
         receiver_give(&receiver, &response, NULL);
-    response_free(response);
-    return true;
+    response_release(response);
 }
 
 bool watch_answered(struct raftkv_pending *call, Raftkv__V1__Response *response) {
@@ -103,17 +70,15 @@ bool watch_answered(struct raftkv_pending *call, Raftkv__V1__Response *response)
     struct watch *watch = call->watch;
     struct failure failure;
 
-    if (!response->error)
-        return response->body_case == RAFTKV__V1__RESPONSE__BODY_WATCH &&
-               take_events(call, response);
+    if (!response->error) {
+        take_events(call, response);
+        return true;
+    }
     failure_of(&failure, response->error);
-    /* Of revisions that this watch does not want there may be more behind what has come. */
-    if (watch->next > 0 && response->error->resume_revision > watch->next)
-        watch->next = response->error->resume_revision;
+    position_skip(&watch->position, response->error->resume_revision);
     switch ((int)failure.code) {
     case ERROR_COMPACTED: /* another node may retain more */
-        if (++watch->compacted >= call->client->endpoints_count)
-            return false;
+        watch->compacted = failure;
         break;
     case ERROR_UNAVAILABLE:
     case ERROR_BUSY:
@@ -125,12 +90,24 @@ bool watch_answered(struct raftkv_pending *call, Raftkv__V1__Response *response)
         return false;
     }
     client_leave(connection);
-    call_lost(call, &failure, true);
-    response_free(response);
+    call_lost(call, &failure, false);
+    response_release(response);
     return true;
 }
 
 /* ---- another node ---- */
+
+bool watch_missed(struct raftkv_pending *call) {
+    struct watch *watch = call->watch;
+
+    if (watch->limit_ms > 0 && call->deadline == LOOP_NEVER)
+        call_set_deadline(call, loop_now() + watch->limit_ms);
+    if (++watch->missed < call->client->endpoints_count || !watch->compacted.code)
+        return false;
+    call->asked = true;
+    call_fail(call, &watch->compacted);
+    return true;
+}
 
 void watch_resume(struct raftkv_pending *call) {
     struct watch *watch = call->watch;
@@ -138,13 +115,13 @@ void watch_resume(struct raftkv_pending *call) {
     ProtobufCMessage *message;
     Raftkv__V1__Request *request;
 
-    watch->seen = 0;
-    if (watch->next == 0)
+    position_resume(&watch->position);
+    if (watch->position.next == 0)
         return;
     check(unpack(&raftkv__v1__request__descriptor, call->frame + FRAME_HEAD_MAX, call->size,
                  &unpack_client_limits, &message, &reason) == 0);
     request = (Raftkv__V1__Request *)message;
-    request->watch->from_revision = watch->next;
+    request->watch->from_revision = watch->position.next;
     free(call->frame);
     call->client->calls_bytes -= call->size;
     call->frame = pack(message, FRAME_HEAD_MAX, &call->size);

@@ -368,7 +368,7 @@ def test_a_write_that_is_never_answered_ends_at_the_timeout_with_an_unknown_outc
     result = raftkvctl("--timeout=3", "put", "silent", "x", endpoints=f"{fake.address},{real}")
     assert result.returncode == 17 and "outcome is unknown" in result.stderr
     assert raftkvctl("get", "silent", endpoints=real).returncode == 12
-    assert len(fake.requests) == 1
+    assert [request.WhichOneof("body") for request in fake.requests].count("put") == 1
 
 
 def test_a_write_whose_answer_was_lost_is_sent_again_and_takes_effect_once(cluster):

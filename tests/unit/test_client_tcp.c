@@ -17,7 +17,6 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/without_const.h"
-#include "client/stream.h"
 #include "client/transport.h"
 
 enum { TIMEOUT_MS = 60 * 1000 }; /* only a test that fails waits that long */
@@ -31,12 +30,26 @@ struct server {
     /* Sends what it likes; false closes the connection. */
     bool (*behave)(struct server *server, int fd, const Raftkv__V1__Request *request);
     const char *leader;
+    Raftkv__V1__Request late; /* that it has not answered yet */
 };
 
 static void send_bytes(int fd, const void *data, size_t size) {
-    struct stream stream = {.fd = fd};
+    assert_int_equal(send(fd, data, size, MSG_NOSIGNAL), size);
+}
 
-    assert_int_equal(stream_send(&stream, data, size, transport_now() + TIMEOUT_MS), 0);
+/* False: the client has closed the connection. */
+static bool receive_frame(int fd, struct buffer *frame) {
+    uint8_t head[4];
+    size_t size;
+
+    if (recv(fd, head, sizeof head, MSG_WAITALL) != sizeof head)
+        return false;
+    size = (size_t)head[0] << 24 | (size_t)head[1] << 16 | (size_t)head[2] << 8 | head[3];
+    assert_in_range(size, 1, CLIENT_FRAME_SIZE_MAX);
+    frame->size = 0;
+    assert_int_equal(recv(fd, buffer_reserve(frame, size), size, MSG_WAITALL), size);
+    frame->size = size;
+    return true;
 }
 
 static void send_response(int fd, const Raftkv__V1__Response *response) {
@@ -92,8 +105,29 @@ static bool say_nothing(struct server *server, int fd, const Raftkv__V1__Request
     return true;
 }
 
+/* Answers when it is asked whether it has a leader. */
+static bool answer_when_doubted(struct server *server, int fd, const Raftkv__V1__Request *request) {
+    (void)fd;
+    server->late.id = request->id;
+    server->late.body_case = request->body_case;
+    return true;
+}
+
 static bool redirect(struct server *server, int fd, const Raftkv__V1__Request *request) {
     send_error(fd, request->id, ERROR_NOT_LEADER, server->leader);
+    return true;
+}
+
+/* Whether it has a leader: a client asks that of a node that does not answer. */
+static bool answer_question(int fd, uint64_t id) {
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+    Raftkv__V1__VerifyLeaderResponse leader;
+
+    raftkv__v1__verify_leader_response__init(&leader);
+    response.id = id;
+    response.body_case = RAFTKV__V1__RESPONSE__BODY_VERIFY_LEADER;
+    response.verify_leader = &leader;
+    send_response(fd, &response);
     return true;
 }
 
@@ -153,29 +187,35 @@ static bool answer_another_question(struct server *server, int fd,
 }
 
 static void serve_connection(struct server *server, int fd) {
-    struct stream stream = {.fd = fd};
     struct buffer frame = BUFFER_NULL;
     bool goes_on = true;
 
-    while (goes_on &&
-           stream_receive_frame(&stream, CLIENT_FRAME_SIZE_MAX, UINT64_MAX, &frame) == 0) {
+    while (goes_on && receive_frame(fd, &frame)) {
         Raftkv__V1__Request *request = raftkv__v1__request__unpack(NULL, frame.size, frame.data);
 
         assert_non_null(request);
-        server->requests++;
-        goes_on = server->behave(server, fd, request);
+        if (request->body_case != RAFTKV__V1__REQUEST__BODY_VERIFY_LEADER) {
+            server->requests++;
+            goes_on = server->behave(server, fd, request);
+        } else if (server->behave == answer_when_doubted) {
+            answer_question(fd, request->id);
+            answer(server, fd, &server->late);
+        } else if (server->behave != say_nothing) {
+            answer_question(fd, request->id);
+        }
         raftkv__v1__request__free_unpacked(request, NULL);
     }
     buffer_deinit(&frame);
-    stream_close(&stream);
 }
 
 static void *serve(void *data) {
     struct server *server = data;
     int fd;
 
-    while ((fd = accept4(server->listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC)) >= 0)
+    while ((fd = accept4(server->listener, NULL, NULL, SOCK_CLOEXEC)) >= 0) {
         serve_connection(server, fd);
+        close(fd);
+    }
     return NULL;
 }
 
@@ -212,7 +252,7 @@ static void make_dead_address(char *address) {
 struct outcome {
     int result;
     struct failure failure;
-    enum error_code error; /* in the response */
+    enum error_code error; /* of the node, or of the transport */
     uint64_t revision;     /* of a put */
 };
 
@@ -234,7 +274,9 @@ static struct outcome ask(bool write, uint64_t timeout, const char *first, const
         request.status = &status;
     }
     outcome.result = transport_call(transport, &request, &response, &outcome.failure);
-    if (response && response->error)
+    if (outcome.result > 0)
+        outcome.error = outcome.failure.code;
+    else if (response && response->error)
         outcome.error = (enum error_code)response->error->code;
     else if (response && write)
         outcome.revision = response->put->revision;
@@ -392,23 +434,18 @@ static void a_read_that_meets_a_silent_node_goes_to_the_next_endpoint(void **sta
     assert_int_equal(good.requests, 1);
 }
 
-static bool answer_the_second_time(struct server *server, int fd,
-                                   const Raftkv__V1__Request *request) {
-    return server->requests > 1 ? answer(server, fd, request) : true;
-}
-
-static void a_slow_node_gets_a_second_turn_when_no_other_helps(void **state) {
+static void a_slow_node_is_waited_for(void **state) {
     struct server slow;
     char dead[32];
     struct outcome outcome;
 
     (void)state;
     make_dead_address(dead);
-    start(&slow, answer_the_second_time, NULL);
+    start(&slow, answer_when_doubted, NULL);
     outcome = ask(false, TIMEOUT_MS, slow.address, dead);
     stop(&slow);
     assert_int_equal(outcome.result, 0);
-    assert_int_equal(slow.requests, 2);
+    assert_int_equal(slow.requests, 1);
 }
 
 /* A listener whose queue is full does not answer, as a machine that is off. */
@@ -467,7 +504,6 @@ static void redirects_in_a_circle_end_at_the_deadline(void **state) {
         ask(true, 2500, first.address, NULL); /* of which nobody waits for the last half a second */
     stop(&first);
     stop(&second);
-    assert_int_equal(outcome.result, 0);
     assert_int_equal(outcome.error, ERROR_NOT_LEADER);
     assert_in_range(first.requests + second.requests, 2, 50);
 }
@@ -519,7 +555,6 @@ static void no_leader_is_reported_once_the_time_is_over(void **state) {
     start(&lost, know_no_leader, NULL);
     outcome = ask(true, 2000, lost.address, NULL);
     stop(&lost);
-    assert_int_equal(outcome.result, 0);
     assert_int_equal(outcome.error, ERROR_NO_LEADER);
     assert_in_range(lost.requests, 2, 20);
 }
@@ -559,7 +594,7 @@ int main(void) {
         cmocka_unit_test(a_read_without_an_answer_goes_to_the_next_endpoint),
         cmocka_unit_test(a_silent_node_makes_a_write_time_out_with_an_unknown_outcome),
         cmocka_unit_test(a_read_that_meets_a_silent_node_goes_to_the_next_endpoint),
-        cmocka_unit_test(a_slow_node_gets_a_second_turn_when_no_other_helps),
+        cmocka_unit_test(a_slow_node_is_waited_for),
         cmocka_unit_test(a_machine_that_is_off_does_not_use_up_the_time),
         cmocka_unit_test(a_redirect_is_followed_to_a_node_that_was_not_named),
         cmocka_unit_test(redirects_in_a_circle_end_at_the_deadline),
