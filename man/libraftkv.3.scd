@@ -13,8 +13,7 @@ libraftkv - use a raftkv cluster from C
 # DESCRIPTION
 
 *libraftkv* is a client of *raftkv*(7). It reaches a cluster over TCP through any of its nodes, and goes on at another one when a
-node fails. It speaks no TLS. The comments in _raftkv.h_ are the reference of its functions; this page says how they belong
-together.
+node fails. The comments in _raftkv.h_ are the reference of its functions; this page says how they belong together.
 
 A _client_ is made of the addresses of some nodes. It belongs to one thread at a time; clients share nothing, so that each
 thread can have one. It connects when there is something to do.
@@ -52,6 +51,17 @@ When memory runs out the process ends (*abort*(3)).
 
 When no endpoint can be reached, requests fail at once, unless *raftkv_client_set_wait_for_nodes*() was called. What has begun waits for a
 node: watches, mirrors, sessions and locks go on when one is back.
+
+# TLS
+
+A client speaks TLS with the nodes when its user has the files for that, in the same place as for *raftkvctl*(1), whose command
+*certificate* makes them. *raftkv_client_set_tls*() names other files, or none:
+
+```
+raftkv_client_set_tls(client, "/etc/shop/ca.crt", "/etc/shop/tls.crt", "/etc/shop/tls.key");
+```
+
+They are read for each connection. So a certificate that was renewed is used from the next connection on.
 
 # IN AN EVENT LOOP
 
@@ -115,6 +125,10 @@ statistics and what else has no function here. A program encodes it with the pro
 
 _RAFTKV_ENDPOINTS_
 	The nodes, as _HOST:PORT,HOST:PORT_, where a program names none. Default: _127.0.0.1:4711_.
+
+_RAFTKV_TLS_
+	The directory with the files for TLS, _ca.crt_, _tls.crt_ and _tls.key_, where a program names none, or _no_. Default:
+	_~/.config/raftkv_, or else _/etc/raftkv/client_, if there is a _ca.crt_.
 
 # SEE ALSO
 

@@ -249,7 +249,7 @@ void call_lost(struct raftkv_pending *call, const struct failure *failure, bool 
         return;
     }
     lost.outcome_unknown = !untouched && !call->reads;
-    call->asked = !untouched || failure->code == ERROR_BUSY;
+    call->asked = !untouched || failure->code != ERROR_UNAVAILABLE;
     if (call->watch && watch_missed(call))
         return;
     if (call_repeats(call))

@@ -71,8 +71,13 @@ static void tell_waiting(struct raftkv_client *client) {
 static void on_dialled(struct dial *dial, const struct endpoint *endpoint, int fd,
                        const char *reason) {
     struct raftkv_client *client = container_of(dial, struct raftkv_client, dial);
-    struct connection *connection = fd < 0 ? NULL : connection_new(client, fd, endpoint->address);
+    struct connection *connection = NULL;
+    struct failure failure = {0};
 
+    if (fd < 0)
+        failure_set(&failure, ERROR_UNAVAILABLE, "%s: %s.", endpoint->address, reason);
+    else
+        connection = connection_new(client, fd, endpoint->address, &failure);
     if (connection) {
         TAILQ_INSERT_TAIL(&client->connections, connection, entry);
         client->current = connection;
@@ -80,8 +85,7 @@ static void on_dialled(struct dial *dial, const struct endpoint *endpoint, int f
     }
     if (endpoint == &client->leader)
         return; /* the current node forwards what the leader has to do */
-    failure_set(&client->unreachable, ERROR_UNAVAILABLE, "%s: %s.", endpoint->address,
-                reason ? reason : "There are too many descriptors");
+    client->unreachable = failure;
     tell_waiting(client);
     note_failed(client, endpoint->lookup != NULL); /* its name is still looked up */
 }
@@ -208,6 +212,7 @@ static void on_turned(struct loop *loop) {
         next = TAILQ_NEXT(connection, entry);
         connection_flush(connection);
         connection_check(connection, now);
+        connection_check_handshake(connection, now);
         if (connection != client->current && is_idle(connection)) {
             TAILQ_REMOVE(&client->connections, connection, entry);
             connection_free(connection);
@@ -338,6 +343,7 @@ struct raftkv_client *raftkv_client_free(struct raftkv_client *client) {
     free_closed(client);
     loop_deinit(&client->loop);
     free_endpoints(client);
+    secure_files_deinit(&client->files);
     free(client->message);
     free(client);
     return NULL;
@@ -345,6 +351,11 @@ struct raftkv_client *raftkv_client_free(struct raftkv_client *client) {
 
 void raftkv_client_set_timeout(struct raftkv_client *client, uint32_t milliseconds) {
     client->timeout_ms = milliseconds;
+}
+
+void raftkv_client_set_tls(struct raftkv_client *client, const char *authority,
+                           const char *certificate, const char *key) {
+    secure_files_set(&client->files, authority, certificate, key);
 }
 
 void raftkv_client_set_wait_for_nodes(struct raftkv_client *client, int wait) {

@@ -24,6 +24,7 @@
 #include "library/loop.h"
 #include "library/raftkv.h"
 #include "library/response.h"
+#include "library/secure.h"
 #include "proto/unpack.h"
 
 enum {
@@ -96,6 +97,7 @@ TAILQ_HEAD(call_list, raftkv_pending);
 
 struct connection {
     struct source source;
+    struct tls *tls; /* NULL: plain */
     TAILQ_ENTRY(connection) entry;
     struct raftkv_client *client;
     char *address;
@@ -143,6 +145,7 @@ struct raftkv_client {
     LIST_HEAD(, raftkv_mirror) mirrors;
     TAILQ_HEAD(, raftkv_lock) locks;
 
+    struct secure_files files;
     uint32_t timeout_ms;
     bool waits_for_nodes;
     bool follow_leader;
@@ -191,9 +194,12 @@ int client_wait_until(struct raftkv_client *client, bool (*done)(const void *dat
  * none, to arrive. */
 uint64_t answer_margin(uint64_t milliseconds);
 
-/* Takes the descriptor. NULL: the kernel can't watch it, and it is closed. */
-struct connection *connection_new(struct raftkv_client *client, int fd, const char *address);
+/* Takes the descriptor. NULL: it is closed, and the failure says why. */
+struct connection *connection_new(struct raftkv_client *client, int fd, const char *address,
+                                  struct failure *failure);
 void connection_free(struct connection *connection);
+/* To be called in each turn: ends it when the node does not answer the handshake of TLS. */
+void connection_check_handshake(struct connection *connection, uint64_t now);
 void connection_send(struct connection *connection, struct raftkv_pending *call);
 /* Writes as much as the kernel takes. */
 void connection_flush(struct connection *connection);

@@ -15,6 +15,7 @@
 enum {
     ANSWER_MARGIN_MAX_MS = 500,
     PAUSE_MS = 100,
+    HANDSHAKE_PAUSE_MS = 5000, /* within it */
     FRAMES_AT_ONCE = 64,
     READ_SIZE = 64 * 1024,
     INPUT_KEPT_MAX = 1024 * 1024, /* a larger buffer is given back when it is empty */
@@ -22,21 +23,41 @@ enum {
 
 /* ---- bytes ---- */
 
-/* All that goes to a node passes here. Returns how much the kernel took, or a negative errno. */
+/* All that goes to a node passes here. Returns how much was taken, or a negative errno. */
 static ssize_t write_bytes(const struct connection *connection, struct iovec *pieces,
                            size_t count) {
     const struct msghdr message = {.msg_iov = pieces, .msg_iovlen = count};
-    ssize_t n = sendmsg(connection->source.fd, &message, MSG_NOSIGNAL);
+    ssize_t n;
 
+    if (connection->tls)
+        return secure_write(connection->tls, connection->source.fd, pieces, count);
+    n = sendmsg(connection->source.fd, &message, MSG_NOSIGNAL);
     return n < 0 ? -errno : n;
 }
 
-/* All that comes from a node passes here. Returns 0 when it has closed the connection, how much has
- * come, or a negative errno. */
-static ssize_t read_bytes(const struct connection *connection, uint8_t *data, size_t size) {
-    ssize_t n = recv(connection->source.fd, data, size, 0);
+/* All that comes from a node passes here, and is appended. Returns 0 when it has closed the
+ * connection, a positive number, or a negative errno. */
+static ssize_t read_bytes(const struct connection *connection, struct buffer *ret) {
+    uint8_t *end;
+    ssize_t n;
 
-    return n < 0 ? -errno : n;
+    if (connection->tls)
+        return secure_read(connection->tls, connection->source.fd, ret);
+    end = buffer_reserve(ret, READ_SIZE);
+    n = recv(connection->source.fd, end, ret->capacity - ret->size, 0);
+    if (n < 0)
+        return -errno;
+    ret->size += (size_t)n;
+    return n;
+}
+
+static bool in_handshake(const struct connection *connection) {
+    return connection->tls && !tls_is_open(connection->tls);
+}
+
+static bool has_output(const struct connection *connection) {
+    return (connection->tls && tls_output(connection->tls)->size > 0) ||
+           (!in_handshake(connection) && !TAILQ_EMPTY(&connection->output));
 }
 
 /* ---- sending ---- */
@@ -141,25 +162,39 @@ static void fail(struct connection *connection, const char *what, const char *re
     client_lost(connection, &failure, false);
 }
 
+static void fail_tls(struct connection *connection, const char *reason) {
+    struct failure failure = {0};
+
+    failure_set(&failure, ERROR_UNAVAILABLE, "%s: no TLS: %s.", connection->address, reason);
+    client_lost(connection, &failure, tls_is_refused(connection->tls));
+}
+
 static void refuse_answer(struct connection *connection, const char *reason) {
     fail(connection, "gave an answer that is not one of raftkv", reason);
 }
 
-void connection_flush(struct connection *connection) {
-    while (!connection->blocked && !TAILQ_EMPTY(&connection->output)) {
-        struct iovec pieces[FRAMES_AT_ONCE];
-        struct raftkv_pending *call;
-        size_t count = 0, skip = connection->written;
-        ssize_t n;
+/* Returns how many frames, or parts of them, can be written now. */
+static size_t gather(const struct connection *connection,
+                     struct iovec pieces[static FRAMES_AT_ONCE]) {
+    const struct raftkv_pending *call;
+    size_t count = 0, skip = connection->written;
 
-        TAILQ_FOREACH(call, &connection->output, entry) {
-            pieces[count++] =
-                (struct iovec){call->frame + call->begin + skip, frame_size(call) - skip};
-            skip = 0;
-            if (count == FRAMES_AT_ONCE)
-                break;
-        }
-        n = write_bytes(connection, pieces, count);
+    if (in_handshake(connection))
+        return 0;
+    TAILQ_FOREACH(call, &connection->output, entry) {
+        pieces[count++] = (struct iovec){call->frame + call->begin + skip, frame_size(call) - skip};
+        skip = 0;
+        if (count == FRAMES_AT_ONCE)
+            break;
+    }
+    return count;
+}
+
+void connection_flush(struct connection *connection) {
+    while (!connection->blocked && has_output(connection)) {
+        struct iovec pieces[FRAMES_AT_ONCE];
+        ssize_t n = write_bytes(connection, pieces, gather(connection, pieces));
+
         if (n >= 0) {
             take_written(connection, (size_t)n);
         } else if (n == -EAGAIN) {
@@ -247,14 +282,15 @@ static void take_frames(struct connection *connection) {
 }
 
 bool connection_receive(struct connection *connection) {
-    struct buffer *input = &connection->input;
-    uint8_t *end = buffer_reserve(input, READ_SIZE);
-    ssize_t n = read_bytes(connection, end, input->capacity - input->size);
+    ssize_t n = read_bytes(connection, &connection->input);
 
     if (n > 0) {
-        input->size += (size_t)n;
         connection->heard = loop_now();
         take_frames(connection);
+    } else if (n == -EPROTO && connection->tls) {
+        fail_tls(connection, tls_reason(connection->tls));
+    } else if (n != -EAGAIN && n != -EINTR && in_handshake(connection)) {
+        fail_tls(connection, "the connection was closed within the handshake");
     } else if (n != -EAGAIN && n != -EINTR) {
         fail(connection, "closed the connection before it answered", NULL);
     } else {
@@ -269,11 +305,9 @@ void connection_refresh(struct connection *connection) {
 }
 
 void connection_finish(struct connection *connection) {
-    uint8_t dropped[4096];
-
     connection_flush(connection);
-    while (read_bytes(connection, dropped, sizeof dropped) > 0)
-        continue;
+    while (read_bytes(connection, &connection->input) > 0)
+        connection->input.size = 0;
 }
 
 static void on_ready(struct source *source, uint32_t events) {
@@ -287,12 +321,29 @@ static void on_ready(struct source *source, uint32_t events) {
 
 /* ---- its life ---- */
 
-struct connection *connection_new(struct raftkv_client *client, int fd, const char *address) {
+void connection_check_handshake(struct connection *connection, uint64_t now) {
+    uint64_t end = connection->heard + HANDSHAKE_PAUSE_MS;
+
+    if (!in_handshake(connection))
+        return;
+    if (end <= now)
+        fail_tls(connection, "no answer to the handshake in time");
+    else
+        loop_wake(&connection->client->loop, end);
+}
+
+struct connection *connection_new(struct raftkv_client *client, int fd, const char *address,
+                                  struct failure *failure) {
     struct connection *connection = xcalloc(1, sizeof *connection);
+    int r;
 
     connection->source = (struct source){.fd = fd, .ready = on_ready};
-    if (loop_add(&client->loop, &connection->source, EPOLLIN) < 0) {
+    r = secure_begin(&connection->tls, &client->files, address, failure);
+    if (r == 0 && loop_add(&client->loop, &connection->source, EPOLLIN) < 0)
+        r = failure_set(failure, ERROR_UNAVAILABLE, "%s: There are too many descriptors.", address);
+    if (r != 0) {
         close(fd);
+        tls_free(connection->tls);
         free(connection);
         return NULL;
     }
@@ -309,6 +360,7 @@ struct connection *connection_new(struct raftkv_client *client, int fd, const ch
 void connection_free(struct connection *connection) {
     loop_close(&connection->client->loop, &connection->source);
     buffer_deinit(&connection->input);
+    tls_free(connection->tls);
     free(connection->address);
     free(connection);
 }

@@ -1,7 +1,7 @@
 /*
  * library: libraftkv, the client library in C. raftkv.h is what programs see; the rest is hidden,
  * and raftkv-bench links it as it is. It never prints, ends no process but for want of memory, and
- * has no state of its own outside of its clients. May use base and proto.
+ * has no state of its own outside of its clients. May use base, proto and tls.
  *
  * loop: one epoll with a timer in it. Its descriptor is what the caller polls, so that time that
  * has passed is an event like any other.

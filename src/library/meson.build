@@ -20,23 +20,24 @@ lib_library = static_library(
     'position.c',
     'requests.c',
     'response.c',
+    'secure.c',
     'session.c',
     'watch.c',
   ],
-  dependencies: [dep_proto, threads],
+  dependencies: [dep_proto, openssl, threads],
   include_directories: includes,
 )
 
 libraftkv = shared_library(
   'raftkv',
   link_whole: lib_library,
-  link_with: [lib_proto, lib_proto_generated, lib_base],
+  link_with: [lib_tls, lib_proto, lib_proto_generated, lib_base],
   link_args: [
     '-Wl,--version-script=' + meson.current_source_dir() / 'libraftkv.map',
     '-Wl,-z,nodelete', # a look-up may run when the program unloads it
   ],
   link_depends: files('libraftkv.map'),
-  dependencies: [libprotobuf_c, threads],
+  dependencies: [libprotobuf_c, openssl, threads],
   version: '0.0.0', # of the interface, not of raftkv
   soversion: '0',
   install: true,

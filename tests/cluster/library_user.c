@@ -74,6 +74,11 @@ static void run_get(char **words) {
     call(request);
 }
 
+static void run_tls(char **words) {
+    raftkv_client_set_tls(client, words[0], words[1], words[2]);
+    call(raftkv_put(raftkv_text("tls"), raftkv_text("")));
+}
+
 /* ---- every request, waited for ---- */
 
 static void check_keys(void) {
@@ -497,7 +502,7 @@ int main(int argc, char **argv) {
         {"follow", 0, run_follow},   {"many", 1, run_many},       {"watch", 1, run_watch},
         {"mirror", 2, run_mirror},   {"count", 2, run_count},     {"leases", 0, run_leases},
         {"locks", 0, run_locks},     {"encoded", 1, run_encoded}, {"everything", 0, run_everything},
-        {"threads", 1, run_threads},
+        {"threads", 1, run_threads}, {"tls", 3, run_tls},
     };
 
     must(argc > 2 && raftkv_client_new(&client, argv[1]) == 0);

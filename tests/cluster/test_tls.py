@@ -7,11 +7,13 @@ from signal import SIGHUP
 import pytest
 from certificates import Authority, client_context
 from client import Client
-from cluster import RAFTKVCTL, RAFTKVD, run
+from cluster import BUILD, RAFTKVCTL, RAFTKVD, run
 from fake_member import checked_frame
 from protocol import peer
 from waiting import wait_until
 from writers import Writers, assert_nothing_is_lost
+
+USER = BUILD / "tests/cluster/library-user"
 
 
 @pytest.fixture
@@ -183,6 +185,19 @@ def test_handshakes_that_hang_keep_nobody_out(node):
     assert node.status().name == node.name
     for connection in hanging:
         connection.close()
+
+
+def test_programs_with_libraftkv_speak_tls(node, secured, directory):
+    def use(*words, tls):
+        return run(USER, node.client_address, *words, variables={"RAFTKV_TLS": str(tls)}).stdout
+
+    authority, certificate, key = (secured.user / name for name in ("ca.crt", "tls.crt", "tls.key"))
+    assert use("calls", tls=secured.user) == "ok\n"
+    assert use("many", "20000", tls=secured.user) == "answered 20000, failed 0\n"
+    assert use("tls", authority, certificate, key, tls="no").startswith("ok ")
+    said = use("tls", authority, certificate, directory / "missing", tls="no")
+    assert said.startswith("InvalidArgument: ") and f"{directory}/missing" in said
+    assert "requires TLS" in use("put", "key", "value", tls="no")
 
 
 # Files

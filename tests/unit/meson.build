@@ -530,8 +530,8 @@ foreach name : ['library', 'library_mirror']
     executable(
       'test_' + name,
       ['test_' + name + '.c', 'test_library_node.c'],
-      link_with: [lib_library, lib_proto, lib_proto_generated, lib_base],
-      dependencies: [cmocka, dep_proto, libprotobuf_c, threads],
+      link_with: [lib_library, lib_tls, lib_proto, lib_proto_generated, lib_base],
+      dependencies: [cmocka, dep_proto, libprotobuf_c, openssl, threads],
       include_directories: includes,
     ),
     suite: 'unit',

@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 #include <stddef.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -606,5 +607,6 @@ int main(void) {
         cmocka_unit_test(any_other_error_is_final),
     };
 
+    setenv("RAFTKV_TLS", "no", true); /* whatever the user has */
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

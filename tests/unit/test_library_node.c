@@ -23,6 +23,7 @@ int stand_set_up(void **state) {
     socklen_t size = sizeof address;
     char endpoint[32];
 
+    setenv("RAFTKV_TLS", "no", true); /* whatever the user has */
     stand->node = -1;
     stand->listener = socket(AF_INET, SOCK_STREAM, 0);
     assert_int_equal(bind(stand->listener, (struct sockaddr *)&address, size), 0);

@@ -1,0 +1,108 @@
+#include "library/secure.h"
+
+#include <errno.h>
+#include <sys/socket.h>
+
+#include "base/address.h"
+#include "base/check.h"
+#include "base/limits.h"
+#include "tls/user.h"
+
+enum {
+    READ_SIZE = 64 * 1024,
+    OUTPUT_KEPT_MAX = 1024 * 1024, /* a larger buffer is given back when it is empty */
+};
+
+/* ---- files ---- */
+
+static char *copy(const char *path) {
+    return path ? xstrdup(path) : NULL;
+}
+
+void secure_files_set(struct secure_files *files, const char *authority, const char *certificate,
+                      const char *key) {
+    secure_files_deinit(files);
+    *files = (struct secure_files){true, copy(authority), copy(certificate), copy(key)};
+}
+
+void secure_files_deinit(struct secure_files *files) {
+    free(files->authority);
+    free(files->certificate);
+    free(files->key);
+}
+
+static int load(struct tls_credentials **ret, const struct secure_files *files,
+                struct failure *failure) {
+    const struct tls_files given = {
+        .certificate = files->certificate, .key = files->key, .authority = files->authority};
+
+    *ret = NULL;
+    if (!files->given)
+        return tls_credentials_of_user(ret, failure);
+    return files->authority ? tls_credentials_load(ret, &given, failure) : 0;
+}
+
+int secure_begin(struct tls **ret, const struct secure_files *files, const char *address,
+                 struct failure *failure) {
+    struct tls_credentials *credentials;
+    char host[ADDRESS_MAX + 1];
+    unsigned port;
+    int r = load(&credentials, files, failure);
+
+    *ret = NULL;
+    if (r != 0 || !credentials)
+        return r;
+    check(address_split(address, host, &port) == 0);
+    *ret = tls_new(credentials, &(struct tls_options){.role = TLS_DIALS_HOST, .host = host});
+    tls_credentials_free(credentials);
+    return 0;
+}
+
+/* ---- bytes ---- */
+
+int secure_flush(struct tls *tls, int fd) {
+    struct buffer *output = tls_output(tls);
+    size_t sent = 0;
+    int r = 0;
+
+    while (r == 0 && sent < output->size) {
+        ssize_t n = send(fd, output->data + sent, output->size - sent, MSG_NOSIGNAL);
+
+        if (n >= 0)
+            sent += (size_t)n;
+        else if (errno != EINTR)
+            r = -errno;
+    }
+    buffer_consume(output, sent);
+    if (output->size == 0 && output->capacity > OUTPUT_KEPT_MAX)
+        buffer_deinit(output);
+    return r;
+}
+
+ssize_t secure_write(struct tls *tls, int fd, const struct iovec *pieces, size_t count) {
+    ssize_t size = 0;
+    int r = secure_flush(tls, fd);
+
+    if (r < 0)
+        return r;
+    for (size_t i = 0; i < count; i++) {
+        if (!tls_is_open(tls))
+            return -EPROTO;
+        tls_seal(tls, pieces[i].iov_base, pieces[i].iov_len);
+        size += (ssize_t)pieces[i].iov_len;
+    }
+    secure_flush(tls, fd); /* what is left goes out before the next ones */
+    return size;
+}
+
+ssize_t secure_read(struct tls *tls, int fd, struct buffer *ret) {
+    uint8_t data[READ_SIZE];
+    ssize_t n = recv(fd, data, sizeof data, 0);
+    enum tls_result result;
+
+    if (n <= 0)
+        return n < 0 ? -errno : 0;
+    result = tls_receive(tls, data, (size_t)n, ret);
+    secure_flush(tls, fd); /* when it has failed, its last word */
+    return result == TLS_FAILED ? -EPROTO : n;
+}
