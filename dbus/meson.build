@@ -1,5 +1,6 @@
 # What the bus room serves, documented; tests/unit/test_bus_introspection.py compares the two.
 bus_interfaces = files(
+  'org.raftkv1.Access.xml',
   'org.raftkv1.Cluster.xml',
   'org.raftkv1.KV.xml',
   'org.raftkv1.Member.xml',

@@ -63,6 +63,9 @@ raftkv_client_set_tls(client, "/etc/shop/ca.crt", "/etc/shop/tls.crt", "/etc/sho
 
 They are read for each connection. So a certificate that was renewed is used from the next connection on.
 
+Where the cluster has roles, the user is the one whom the certificate names. *raftkv_client_set_user*() logs in with a password or
+a token instead, on each connection.
+
 # IN AN EVENT LOOP
 
 *raftkv_client_descriptor*() gives a file descriptor, which stays the same. Whenever it is readable, call *raftkv_client_process*(). That is all

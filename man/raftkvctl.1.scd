@@ -201,6 +201,39 @@ A key has 1 to 4096 bytes, a value up to 4 MiB, any bytes. An argument that begi
 *show* _ID_: shows it, with the first 1,000 of its keys.++
 *list*: shows all.
 
+## Users and roles
+
+Without a role everyone may do everything. From the first one on a request needs a user, and one of his roles has to allow it.
+
+*user* _ACTION_ [_ARGUMENT_...]
+	Makes, changes and shows users.
+
+	*--account*=_ID_
+		With *set*: the id of his account on the machines of the nodes, by which they know him over D-Bus.
+
+	*--file*=_PATH_
+		With *password*: read it from the first line of this file, or for "-" of standard input. Otherwise it is asked for.
+
+	The _ACTION_ is one of
+
+	*set* _NAME_ [_ROLE_...]: makes a user, or replaces his roles and his account.++
+*password* _NAME_: gives him a password, or another one; who has logged in with the old one is nobody from then on.++
+*remove* _NAME_: removes him. His leases end when their time is over.++
+*list*: shows all.
+
+*role* _ACTION_ [_ARGUMENT_...]
+	Makes, changes and shows roles. A role has permissions: *read:*_PREFIX_, *write:*_PREFIX_ and *read-write:*_PREFIX_, for the
+	keys that begin so, and for all when the prefix is empty; and *administer*, for everything: all keys, the members, users and
+	roles. A change after which nobody could administer is CompareFailed: first make a user who has the role and a password, then
+	the role. The _ACTION_ is one of
+
+	*set* _NAME_ _PERMISSION_...: makes a role, or replaces its permissions.++
+*remove* _NAME_: removes it.++
+*list*: shows all.
+
+*whoami*
+	Shows the user that the node takes you for, his roles, and whether he may do everything.
+
 ## Locks and elections
 
 These work over TCP only. _NAME_ has no "/".
@@ -447,6 +480,13 @@ These stand before or after the command.
 *--timeout*=_SECONDS_
 	Give up after this time: 0.001 to 3600, 20 by default. Units are those of *systemd.time*(7): _500ms_, _5s_, _1min 30s_.
 
+*--user*=_NAME_
+	The user to be, who has a password; also in the variable RAFTKV_USER. Over D-Bus your account says who you are.
+
+*--password-file*=_PATH_
+	The file whose first line is the password; also in RAFTKV_PASSWORD_FILE. Otherwise it is asked for on the terminal. A node
+	takes passwords only from its own machine, unless _PlainPasswords_= allows others (*raftkv.conf*(5)).
+
 *--help*
 	Show what commands and options there are.
 
@@ -541,7 +581,7 @@ _RAFTKV_TLS_
 |  22
 :  Unavailable: the node can't answer now
 |  23
-:  Unauthenticated: who asks is not known; no node gives it yet
+:  Unauthenticated: there are roles, and who asks is no user, or gave a wrong password
 |  24
 :  PermissionDenied: who asks may not do this
 |  25
@@ -646,6 +686,23 @@ $ raftkvctl lock report -- sh -c 'echo "$RAFTKV_LOCK_NAME is mine"'
 report is mine
 $ raftkvctl put hosts/web1 ready --lease=$(raftkvctl lease grant 60)
 revision 24
+```
+
+Make a user who may administer, and then the role that says so:
+
+```
+$ echo 'correct horse' > password
+$ raftkvctl user set alice admin
+revision 28
+$ raftkvctl user password alice --file=password
+revision 29
+$ raftkvctl role set admin administer
+revision 30
+$ raftkvctl --user=alice --password-file=password whoami
+USER   ROLES  ADMINISTERS
+alice  admin  yes
+$ raftkvctl --user=alice --password-file=password role remove admin
+revision 31
 ```
 
 Make an authority, and the certificates of a node and of a user; as root, and without *--directory*= and *--authority*=, they go where raftkv looks for them:

@@ -304,6 +304,14 @@ _7e16066d011d482c88d516efa4e821b7_
 _b1dcdf03ea9841d588363e9f0e0fa04a_
 	A connection of a peer or a client could not be accepted. RAFTKV_PORT.
 
+## Users and roles
+
+_ab46d7cc57234bb8a1f6f2a4a4e8c2d1_
+	A user or a role was changed; the leader logs it. RAFTKV_TERM, RAFTKV_USER, RAFTKV_REQUEST, RAFTKV_SUBJECT.
+
+_5e0dba38a1c84d0e9d4b87c1f62b9e37_
+	A request was refused: there is no such user, or he may not do that. The same once a minute at most. RAFTKV_TERM, RAFTKV_USER, RAFTKV_REQUEST.
+
 ## The disk
 
 _f1a6e8e7e1a944c9ad98d1d3dddc6d85_
@@ -357,6 +365,13 @@ RAFTKV_PORT
 
 RAFTKV_CONNECTIONS
 	How many connections clients have to this node.
+
+RAFTKV_USER, RAFTKV_REQUEST
+	Who has asked for what: the name of a user, _root_ for root and the account of the node, _nobody_; and the name of the request, such as
+	_put_.
+
+RAFTKV_SUBJECT
+	The name of the user or the role that was changed.
 
 RAFTKV_ALARM
 	_no-space_, or empty when it has ended.

@@ -51,3 +51,11 @@ def journal_fields():
     """Of each kind of message in the journal: its id, and the names of its fields, as raftkvd(8) says."""
     listed = re.findall(r"^_([0-9a-f]{32})_\n\t(.*)$", section("man/raftkvd.8.scd", "# JOURNAL"), re.MULTILINE)
     return {message_id: re.findall(r"RAFTKV_[A-Z_]+", text) for message_id, text in listed}
+
+
+def documented_rights():
+    """Of each request: its name, and who may make it, a letter (y or n) for each column of docs/users.md."""
+    table = section("docs/users.md", "## What a role allows")
+    lines = [line for line in table.splitlines() if line.startswith("| ")]
+    rows = [[cell.strip() for cell in line.strip("|").split("|")] for line in lines]
+    return {request: "".join(cell[0] for cell in who) for request, *who in rows[1:]}

@@ -35,9 +35,18 @@ enum {
     LEASE_KEYS_LISTED = 1000,           /* with one lease */
     SESSION_WRITES_MAX = 1024,          /* of one session whose answers the client has not got */
     SESSION_ANSWER_MAX = 64 * 1024,     /* bytes of the answer of a write of a session */
-    WATCHES_MAX = 50000,                /* of one node */
-    WATCHES_OF_WATCHER_MAX = 10000,     /* on one connection */
-    WATCH_KEYS_MAX = 128,               /* keys and ranges of one watch */
+    ROLES_MAX = 1000,
+    USERS_MAX = 10000,
+    USER_NAME_MAX = 64, /* characters; of a role's name, too */
+    ROLES_OF_USER_MAX = 32,
+    PERMISSIONS_MAX = 64,                    /* of one role */
+    PASSWORD_MAX = 1024,                     /* bytes */
+    ACCESS_BYTES_MAX = 2 * 1024 * 1024,      /* of all roles and users */
+    ACCESS_RECORD_MAX = 1024 * 1024,         /* of one of them */
+    PASSWORDS_WAITING_MAX = 64,              /* to be checked or hashed on one node */
+    WATCHES_MAX = 50000,                     /* of one node */
+    WATCHES_OF_WATCHER_MAX = 10000,          /* on one connection */
+    WATCH_KEYS_MAX = 128,                    /* keys and ranges of one watch */
     WATCH_KEYS_BYTES_MAX = 64 * 1024 * 1024, /* of the keys and ranges of all watches of a node */
     MEMBER_NAME_MAX = 63,                    /* characters: [A-Za-z_][A-Za-z0-9_]* */
     ADDRESS_MAX = 261,                       /* characters of HOST:PORT; a host has at most 253 */
@@ -117,10 +126,11 @@ enum {
     UNREACHED_MS = 30 * 1000,          /* until a node that could not be asked who it is is asked */
     UNREACHED_MAX_MS = 10 * 60 * 1000, /* again by itself; twice as long each time, up to this */
     PROTOCOL_MIN = 1,
-    PROTOCOL_MAX = 2,
+    PROTOCOL_MAX = 3,
     PROTOCOL_OF_TRANSACTIONS = 2, /* the first that knows them */
     PROTOCOL_OF_CONFIRMATIONS = 2,
     PROTOCOL_OF_LEASES = 2, /* and of sessions */
+    PROTOCOL_OF_USERS = 3,  /* and of roles */
     FORMAT_VERSION = 1,     /* of the data directory */
 };
 

@@ -85,6 +85,10 @@ static bool is_trusted(const struct sender *sender) {
     return sender->user == 0 || sender->user == geteuid();
 }
 
+struct asker authorize_asker(const struct sender *sender) {
+    return (struct asker){.account = sender->user, .machine = is_trusted(sender)};
+}
+
 /* Decides on calls in their order, up to the first that polkit has to be asked about. */
 static void advance(struct sender *sender) {
     struct method_call *call;
@@ -126,6 +130,7 @@ static void begin_identified(struct sender *sender, uint32_t user) {
     struct method_call *call;
 
     sender_identify(sender, user);
+    sender->watches.asker = authorize_asker(sender);
     while ((call = first_open(sender)))
         call->decided(call, NULL);
     advance(sender);

@@ -21,6 +21,8 @@ struct bus;
  * order, but that those which anyone may make wait for nothing but to learn whose they are.
  */
 void authorize(struct method_call *call);
+/* Who that is for the service, which looks at his roles; once the user is known. */
+struct asker authorize_asker(const struct sender *sender);
 /* Asks the bus which user the sender is, if that is not known. */
 void authorize_identify(struct sender *sender);
 /* Polkit may be asked about more calls now. */

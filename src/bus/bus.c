@@ -123,6 +123,7 @@ static int export_objects(struct bus *bus) {
     } interfaces[] = {
         {KV_INTERFACE, kv_vtable},
         {CLUSTER_INTERFACE, cluster_vtable},
+        {ACCESS_INTERFACE, access_vtable},
     };
 
     int r = sd_bus_add_filter(bus->connection, NULL, on_message, bus);

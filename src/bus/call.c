@@ -154,6 +154,14 @@ static size_t items_of_transaction(const Raftkv__V1__TransactionResponse *transa
     return items;
 }
 
+static size_t items_of_access(const Raftkv__V1__AccessResponse *access) {
+    size_t items = access->n_roles + access->n_users;
+
+    for (size_t i = 0; i < access->n_roles; i++)
+        items += 2 * access->roles[i]->n_permissions;
+    return 2 * items;
+}
+
 static size_t items_of(const Raftkv__V1__Response *response) {
     switch (response->body_case) {
     case RAFTKV__V1__RESPONSE__BODY_LIST:
@@ -162,6 +170,8 @@ static size_t items_of(const Raftkv__V1__Response *response) {
         return response->delete_->n_previous;
     case RAFTKV__V1__RESPONSE__BODY_TRANSACTION:
         return items_of_transaction(response->transaction);
+    case RAFTKV__V1__RESPONSE__BODY_ACCESS:
+        return items_of_access(response->access);
     default:
         return 0;
     }
@@ -260,9 +270,13 @@ static void begin(struct method_call *call) {
         act(call);
         return;
     }
-    handle = service_handle_for(
-        call->bus->service, TAKE(call->request),
-        &(struct service_caller){.door = "D-Bus", .reply = on_response, .data = call});
+    handle = service_handle_for(call->bus->service, TAKE(call->request),
+                                &(struct service_caller){
+                                    .door = "D-Bus",
+                                    .asker = authorize_asker(call->sender),
+                                    .reply = on_response,
+                                    .data = call,
+                                });
 
     /* Without a handle it was answered, and may be gone. */
     if (handle)

@@ -11,6 +11,7 @@
 
 #define KV_INTERFACE "org.raftkv1.KV"
 #define CLUSTER_INTERFACE "org.raftkv1.Cluster"
+#define ACCESS_INTERFACE "org.raftkv1.Access"
 
 struct bus {
     sd_bus *connection;
@@ -33,4 +34,5 @@ struct bus {
 /* What is served; the user data of each is the struct bus. */
 extern const sd_bus_vtable kv_vtable[];
 extern const sd_bus_vtable cluster_vtable[];
+extern const sd_bus_vtable access_vtable[];
 extern const sd_bus_vtable watch_vtable[];

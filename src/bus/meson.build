@@ -1,6 +1,7 @@
 lib_bus = static_library(
   'bus',
   [
+    'access_interface.c',
     'actions.c',
     'authorize.c',
     'backups.c',

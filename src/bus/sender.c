@@ -136,7 +136,10 @@ static void end_backups(struct sender *sender) {
         raftkv__v1__backup_request__init(request->backup);
         request->backup->token = sender->backups[i];
         request->backup->end = true;
-        (void)service_handle(sender->bus->service, request, nobody_cares, NULL);
+        (void)service_handle_for(sender->bus->service, request,
+                                 &(struct service_caller){.door = "D-Bus",
+                                                          .asker = {.machine = true},
+                                                          .reply = nobody_cares});
     }
 }
 

@@ -170,7 +170,8 @@ int bus_watch_start(struct bus_watches *watches, struct bus_watch *watch, sd_bus
     if (!watches->watcher)
         watches->watcher = watcher_new(
             watches->service,
-            &(struct watcher_options){.send = on_response, .takes = takes, .data = watches});
+            &(struct watcher_options){
+                .asker = watches->asker, .send = on_response, .takes = takes, .data = watches});
     watch->start = sd_bus_message_ref(call);
     watcher_handle(watches->watcher, TAKE(watch->request));
     return 0;

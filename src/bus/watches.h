@@ -29,6 +29,7 @@ struct bus_watch;
 struct bus_watches {
     LIST_HEAD(, bus_watch) list;
     struct service *service;
+    struct asker asker;    /* known before the first watch is started */
     struct unread *unread; /* of the connection, whose bus, name and share are there */
     struct backlog *backlog;
     struct watcher *watcher; /* of the service; NULL: none was started */

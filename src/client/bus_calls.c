@@ -200,6 +200,24 @@ const struct dictionary_method *bus_dictionary_method_of(const Request *request)
     case RAFTKV__V1__REQUEST__BODY_LEASES:
         name = "ListLeases";
         break;
+    case RAFTKV__V1__REQUEST__BODY_SET_ROLE:
+        name = "SetRole";
+        break;
+    case RAFTKV__V1__REQUEST__BODY_REMOVE_ROLE:
+        name = "RemoveRole";
+        break;
+    case RAFTKV__V1__REQUEST__BODY_SET_USER:
+        name = "SetUser";
+        break;
+    case RAFTKV__V1__REQUEST__BODY_REMOVE_USER:
+        name = "RemoveUser";
+        break;
+    case RAFTKV__V1__REQUEST__BODY_ACCESS:
+        name = "GetAccess";
+        break;
+    case RAFTKV__V1__REQUEST__BODY_WHO_AM_I:
+        name = "WhoAmI";
+        break;
     default:
         break;
     }
@@ -217,7 +235,7 @@ int bus_call_new(sd_bus *bus, const char *destination, const Request *request, b
     const struct dictionary_method *dictionary =
         without_options && bus_needs_no_options(request) ? NULL : bus_dictionary_method_of(request);
     struct method method =
-        dictionary ? (struct method){"org.raftkv1.KV", dictionary->name} : method_of(request);
+        dictionary ? (struct method){dictionary->interface, dictionary->name} : method_of(request);
     _cleanup_free_ char *path = path_of(request);
     sd_bus_message *m = NULL;
     int r;

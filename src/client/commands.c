@@ -76,6 +76,23 @@ const struct command commands[] = {
      "  show ID        show it, with its keys\n"
      "  list           show all",
      0, 1, 2, run_lease},
+    {"user", "ACTION [ARGUMENT...]", "Make, change and show users",
+     "From the first role on a request needs a user, and one of his roles has to allow it.\n\n"
+     "  set NAME [ROLE...]  make a user, or replace his roles and his account\n"
+     "  password NAME       give him a password, from the terminal or --file=\n"
+     "  remove NAME         remove him\n"
+     "  list                show all",
+     OPTION_BIT(OPTION_ACCOUNT) | OPTION_BIT(OPTION_FILE), 1, INT_MAX, run_user},
+    {"role", "ACTION [ARGUMENT...]", "Make, change and show roles",
+     "A role has permissions: read:PREFIX, write:PREFIX and read-write:PREFIX for the keys that "
+     "begin so (all, when the prefix is empty), and administer for everything.\n\n"
+     "  set NAME PERMISSION...  make a role, or replace its permissions\n"
+     "  remove NAME             remove it; without any everyone may do everything\n"
+     "  list                    show all",
+     0, 1, INT_MAX, run_role},
+    {"whoami", "", "Show who you are for a node",
+     "Shows the user that the node takes you for, his roles, and whether he may do everything.", 0,
+     0, 0, run_exchange},
     {"lock", "NAME -- COMMAND...", "Run a command while holding a lock",
      "Waits until nobody else has the lock NAME, and runs the command. Ends with its exit status, "
      "and with 4 when the lock was lost: then the command was ended before anybody else could get "

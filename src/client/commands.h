@@ -62,7 +62,7 @@ int run_import(struct session *session, const struct arguments *arguments);
 
 /* watch.c */
 int run_watch(struct session *session, const struct arguments *arguments);
-/* For raftkvctl in a command that this one runs: it asks the same nodes. */
+/* For raftkvctl in a command that this one runs: it asks the same nodes, as the same user. */
 void pass_endpoints_on(const struct arguments *arguments);
 
 /* lock.c */
@@ -73,6 +73,10 @@ int show_elected(struct session *session, const struct arguments *arguments);
 
 /* lease.c */
 int run_lease(struct session *session, const struct arguments *arguments);
+
+/* access.c */
+int run_role(struct session *session, const struct arguments *arguments);
+int run_user(struct session *session, const struct arguments *arguments);
 
 /* joins.c */
 int run_members(struct session *session, const struct arguments *arguments);

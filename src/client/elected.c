@@ -146,6 +146,7 @@ static int follow_from_here(struct candidates *candidates, int signals, struct f
     struct follow follow = {
         .endpoints = arguments->endpoints,
         .count = arguments->endpoints_count,
+        .login = &arguments->login,
         .request = &request,
         .timeout_ms = arguments->timeout_ms,
         .signals = signals,

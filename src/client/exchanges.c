@@ -34,6 +34,7 @@ union body {
     Raftkv__V1__BarrierRequest barrier;
     Raftkv__V1__VerifyLeaderRequest verify_leader;
     Raftkv__V1__SnapshotRequest snapshot;
+    Raftkv__V1__WhoAmIRequest who_am_i;
 };
 
 struct exchange {
@@ -194,6 +195,11 @@ static int show_barrier(struct session *session, const Response *response) {
 
 /* ---- a node ---- */
 
+static int show_who_am_i(struct session *session, const Response *response) {
+    output_who_am_i(&session->output, response->who_am_i);
+    return 0;
+}
+
 static int show_stats(struct session *session, const Response *response) {
     output_stats(&session->output, response->stats);
     return 0;
@@ -297,6 +303,8 @@ static const struct exchange exchanges[] = {
     {"barrier", KIND(BARRIER, barrier), NULL, show_barrier},
     {"stats", KIND(STATS, stats), NULL, show_stats},
     {"snapshot", KIND(SNAPSHOT, snapshot), NULL, show_snapshot},
+    {"whoami", RAFTKV__V1__REQUEST__BODY_WHO_AM_I, &raftkv__v1__who_am_irequest__descriptor, NULL,
+     show_who_am_i},
     {"operations", KIND(OPERATIONS, operations), NULL, show_operations},
     {"await", KIND(OPERATION, operation), fill_await, show_awaited},
     {"cancel", KIND(OPERATION, operation), fill_cancel, show_operation},

@@ -58,12 +58,10 @@ static int follow_over_tcp(struct follow *follow, struct failure *failure) {
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
     struct raftkv_client *client;
     struct raftkv_pending *call;
-    int r = raftkv_client_new(&client, endpoints);
+    int r = login_new_client(follow->login, endpoints, &client, failure);
 
-    if (r < 0) {
-        failure_set(failure, ERROR_UNAVAILABLE, "%s.", strerror(-r));
+    if (r < 0)
         return r;
-    }
     f.client = client;
     request.body_case = RAFTKV__V1__REQUEST__BODY_WATCH;
     request.watch = follow->request;

@@ -10,12 +10,14 @@
 #include <stdint.h>
 
 #include "base/error.h"
+#include "client/login.h"
 #include "proto/unpack.h"
 
 struct follow {
     const char *bus;        /* over this D-Bus bus; NULL: over TCP */
     char *const *endpoints; /* HOST:PORT, at least one; over D-Bus the name of one node */
     size_t count;
+    const struct login *login; /* as of a transport */
     Raftkv__V1__WatchRequest *request;
     uint32_t timeout_ms; /* without an answer of any endpoint; then it gives up */
     int signals;         /* a signalfd: it ends when one comes */

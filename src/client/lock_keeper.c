@@ -60,6 +60,12 @@ static void sleep_until(uint64_t at) {
         continue;
 }
 
+static void connect_to_first(struct keeper *keeper) {
+    keeper->transport =
+        transport_tcp_new((const char *const *)keeper->endpoints, keeper->count, transport_now());
+    keeper->transport->login = &keeper->lock->session->arguments->login;
+}
+
 /* After an endpoint that was no help, whatever it said. */
 static void turn_to_next(struct keeper *keeper) {
     char *first = keeper->endpoints[0];
@@ -68,8 +74,7 @@ static void turn_to_next(struct keeper *keeper) {
             (keeper->count - 1) * sizeof *keeper->endpoints);
     keeper->endpoints[keeper->count - 1] = first;
     transport_free(keeper->transport);
-    keeper->transport =
-        transport_tcp_new((const char *const *)keeper->endpoints, keeper->count, transport_now());
+    connect_to_first(keeper);
 }
 
 /* A grant that was lost on the way back ends by itself. Returns an exit status. */
@@ -150,8 +155,7 @@ int lock_keep(const struct lock *lock, int pipe) {
         return EXIT_STATUS_LOCAL;
     }
     keeper.endpoints = xmemdup(arguments->endpoints, keeper.count * sizeof *keeper.endpoints);
-    keeper.transport =
-        transport_tcp_new((const char *const *)keeper.endpoints, keeper.count, transport_now());
+    connect_to_first(&keeper);
     status = grant(&keeper, &lease);
     if (status == 0 && write(pipe, &lease, sizeof lease) != sizeof lease)
         status = EXIT_STATUS_LOST; /* the waiter has gone */

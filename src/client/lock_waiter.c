@@ -134,6 +134,7 @@ static void wait_for_delete(const struct waiter *waiter, ProtobufCBinaryData key
     struct follow follow = {
         .endpoints = arguments->endpoints,
         .count = arguments->endpoints_count,
+        .login = &arguments->login,
         .request = &request,
         .timeout_ms = arguments->timeout_ms,
         .signals = -1,

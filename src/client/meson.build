@@ -1,6 +1,7 @@
 lib_client = static_library(
   'client',
   [
+    'access.c',
     'backup.c',
     'bus.c',
     'bus_awaited.c',
@@ -27,8 +28,10 @@ lib_client = static_library(
     'lock_command.c',
     'lock_keeper.c',
     'lock_waiter.c',
+    'login.c',
     'options.c',
     'output.c',
+    'output_access.c',
     'output_keys.c',
     'output_leases.c',
     'output_operations.c',

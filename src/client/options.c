@@ -28,6 +28,9 @@ static const struct {
     [OPTION_OUTPUT] = {"output", "FORMAT", "table (the default) or json; -o FORMAT is the same"},
     [OPTION_TIMEOUT] = {"timeout", "SECONDS",
                         "Give up after this time (20); 500ms, 2min and the like, too"},
+    [OPTION_USER] = {"user", "NAME", "The user to be, with a password ($RAFTKV_USER)"},
+    [OPTION_PASSWORD_FILE] = {"password-file", "PATH",
+                              "The file that has it ($RAFTKV_PASSWORD_FILE, or it is asked for)"},
     [OPTION_HELP] = {"help", NULL, "Show this help"},
     [OPTION_VERSION] = {"version", NULL, "Show the version"},
     [OPTION_FILE] = {"file", "PATH", "Read it from this file"},
@@ -64,6 +67,7 @@ static const struct {
     [OPTION_AUTHORITY] = {"authority", "DIR", "Where the authority is (/etc/raftkv/authority)"},
     [OPTION_DAYS] = {"days", "NUMBER", "How long it is valid (365; an authority: 3650)"},
     [OPTION_DIRECTORY] = {"directory", "DIR", "Where the files are, or go to"},
+    [OPTION_ACCOUNT] = {"account", "ID", "The id of his account on the nodes, for D-Bus"},
 };
 
 static int wrong(const char *format, ...) __attribute__((format(printf, 1, 2)));
@@ -96,6 +100,18 @@ static int parse_number(const char *option, const char *text, uint64_t *ret) {
         return wrong("--%s takes a whole number from 1, not \"%s\".", option, text);
     *ret = number;
     return 0;
+}
+
+static int parse_account(const char *text, uint32_t *ret) {
+    uint64_t number;
+    int r = parse_number("account", text, &number);
+
+    if (r == 0 && number >= UINT32_MAX)
+        return wrong("--account takes the id of an account, below %u, not \"%s\".", UINT32_MAX,
+                     text);
+    if (r == 0)
+        *ret = (uint32_t)number;
+    return r;
 }
 
 /* How many seconds the unit at the beginning of the text has; 0: it is none. systemd.time(7) */
@@ -217,6 +233,12 @@ static int take_option(struct arguments *arguments, enum option_id id, const cha
     case OPTION_TIMEOUT:
         arguments->timeout_given = true;
         return parse_timeout(value, &arguments->timeout_ms);
+    case OPTION_USER:
+        arguments->login.user = value;
+        return 0;
+    case OPTION_PASSWORD_FILE:
+        arguments->password_file = value;
+        return 0;
     case OPTION_HELP:
         arguments->help = true;
         return 0;
@@ -303,6 +325,8 @@ static int take_option(struct arguments *arguments, enum option_id id, const cha
     case OPTION_DIRECTORY:
         arguments->directory = value;
         return 0;
+    case OPTION_ACCOUNT:
+        return parse_account(value, &arguments->account);
     default:
         return -EINVAL; /* unknown: getopt has said so */
     }
@@ -393,6 +417,28 @@ static int check_transport(struct arguments *arguments) {
     return parse_endpoints(arguments, variable && *variable ? variable : ENDPOINT_DEFAULT);
 }
 
+static const char *variable(const char *name) {
+    const char *value = getenv(name);
+
+    return value && *value ? value : NULL;
+}
+
+/* Over D-Bus the node knows the account. */
+static int check_user(struct arguments *arguments) {
+    if (arguments->bus && arguments->login.user)
+        return wrong("--user and --bus exclude each other: over D-Bus your account says who you "
+                     "are.");
+    if (arguments->bus)
+        return 0;
+    if (!arguments->login.user)
+        arguments->login.user = variable("RAFTKV_USER");
+    if (!arguments->password_file)
+        arguments->password_file = variable("RAFTKV_PASSWORD_FILE");
+    else if (!arguments->login.user)
+        return wrong("--password-file needs --user=NAME.");
+    return 0;
+}
+
 int arguments_parse(struct arguments *arguments, int argc, char **argv,
                     const struct command *commands) {
     int at;
@@ -423,6 +469,8 @@ int arguments_parse(struct arguments *arguments, int argc, char **argv,
     arguments->positional_count = at - 1;
     if (check_positional(arguments) < 0)
         return -EINVAL;
+    if (check_user(arguments) < 0)
+        return -EINVAL;
     return check_transport(arguments);
 }
 
@@ -430,6 +478,7 @@ void arguments_deinit(struct arguments *arguments) {
     free(arguments->endpoints);
     free(arguments->endpoints_text);
     free(arguments->addresses);
+    password_free(arguments->login.password);
     *arguments = (struct arguments){0};
 }
 

@@ -6,12 +6,16 @@
 #include <stdint.h>
 #include <stdio.h>
 
+#include "client/login.h"
+
 enum option_id {
     OPTION_ENDPOINTS,
     OPTION_BUS,
     OPTION_NODE,
     OPTION_OUTPUT,
     OPTION_TIMEOUT,
+    OPTION_USER,
+    OPTION_PASSWORD_FILE,
     OPTION_HELP,
     OPTION_VERSION,
     OPTION_FILE,
@@ -44,6 +48,7 @@ enum option_id {
     OPTION_AUTHORITY,
     OPTION_DAYS,
     OPTION_DIRECTORY,
+    OPTION_ACCOUNT,
     OPTION_COUNT
 };
 
@@ -74,6 +79,8 @@ struct arguments {
     size_t endpoints_count;
     char *endpoints_text;
     const char *bus, *node;
+    struct login login;        /* the password is the caller's to read */
+    const char *password_file; /* NULL: the terminal */
     bool json;
     uint32_t timeout_ms;
     bool timeout_given;
@@ -95,13 +102,15 @@ struct arguments {
     char *addresses; /* of a certificate, all that were given, with commas; NULL: none */
     const char *authority, *directory;
     uint64_t days;     /* 0: not given */
+    uint32_t account;  /* 0: none */
     char **positional; /* of the command, in argv */
     int positional_count;
     int command_at; /* of them, the first one behind "--", or positional_count */
 };
 
 /*
- * Reads argv, whose elements may be reordered, and the variable RAFTKV_ENDPOINTS. Returns 0, or
+ * Reads argv, whose elements may be reordered, and the variables RAFTKV_ENDPOINTS, RAFTKV_USER and
+ * RAFTKV_PASSWORD_FILE. Returns 0, or
  * -EINVAL for wrong usage, after saying on standard error what is wrong.
  */
 int arguments_parse(struct arguments *arguments, int argc, char **argv,

@@ -29,6 +29,13 @@
  * "keys":
  *             [{"key"}]}
  *   lease list                               {"leases": [as show, without "keys"]}
+ *   role set, role remove, user set, user password, user remove   {"revision"}
+ *   role list                                {"roles": [{"name", "administer", "permissions":
+ *             [{"read", "write", "prefix", and of a range "from" and "to"}]}]}
+ *   user list                                {"users": [{"name", "roles": [string], "account" (0:
+ *             none), "has_password"}]}
+ *   whoami                                   {"user" ("": none), "roles": [string], "administers",
+ *             "open": there are no roles, so everyone may do everything}
  *   elect --show, elect --follow             as get, of the key of who is elected
  *   status   {"node", "members": [{"name", "id", "role", "state", "term", "leader",
  *             "commit_index", "applied_index", "first_index", "last_index", "lag", "answers",
@@ -124,6 +131,11 @@ void output_transaction(const struct output *output, const Raftkv__V1__Transacti
                         const Raftkv__V1__TransactionResponse *response);
 
 void output_count(const struct output *output, uint64_t count, uint64_t revision);
+
+void output_access_changed(const struct output *output, uint64_t revision);
+void output_roles(const struct output *output, const Raftkv__V1__AccessResponse *access);
+void output_users(const struct output *output, const Raftkv__V1__AccessResponse *access);
+void output_who_am_i(const struct output *output, const Raftkv__V1__WhoAmIResponse *response);
 
 void output_lease_granted(const struct output *output, uint64_t lease);
 void output_lease_renewed(const struct output *output, uint64_t lease);

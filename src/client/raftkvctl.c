@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/memory.h"
 #include "base/version.h"
 #include "client/commands.h"
 #include "client/options.h"
@@ -20,6 +21,21 @@ static int run_help(const struct arguments *arguments) {
     return 0;
 }
 
+/* The others read files. */
+static bool asks_a_node(const struct command *command) {
+    return command->run != run_check && command->run != run_certificate;
+}
+
+static int read_password(struct arguments *arguments) {
+    _cleanup_free_ char *prompt = NULL;
+
+    if (!arguments->login.user || !asks_a_node(arguments->command))
+        return 0;
+    prompt = xasprintf("Password of %s: ", arguments->login.user);
+    arguments->login.password = password_read(arguments->password_file, prompt, stderr);
+    return arguments->login.password ? 0 : -EINVAL;
+}
+
 static int run(const struct arguments *arguments) {
     uint64_t deadline = transport_now() + arguments->timeout_ms;
     struct session session = {
@@ -32,6 +48,7 @@ static int run(const struct arguments *arguments) {
     else
         session.transport = transport_tcp_new((const char *const *)arguments->endpoints,
                                               arguments->endpoints_count, deadline);
+    session.transport->login = &arguments->login;
     if (isatty(STDERR_FILENO) == 1) {
         session.progress.file = stderr;
         session.transport->progress = progress_line_show;
@@ -42,7 +59,7 @@ static int run(const struct arguments *arguments) {
     return status;
 }
 
-static int dispatch(const struct arguments *arguments) {
+static int dispatch(struct arguments *arguments) {
     if (arguments->version) {
         printf("raftkvctl %s\n", raftkv_version);
         return 0;
@@ -53,7 +70,7 @@ static int dispatch(const struct arguments *arguments) {
     }
     if (!arguments->command->run)
         return run_help(arguments);
-    return run(arguments);
+    return read_password(arguments) < 0 ? EXIT_STATUS_LOCAL : run(arguments);
 }
 
 int main(int argc, char **argv) {

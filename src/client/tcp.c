@@ -58,12 +58,10 @@ static int tcp_call(struct transport *base, Raftkv__V1__Request *request,
     uint32_t timeout_ms = (uint32_t)transport_left(t->deadline);
     struct waiter waiter = {.transport = t};
     struct raftkv_pending *call;
-    int r = t->client ? 0 : raftkv_client_new(&t->client, t->endpoints);
+    int r = t->client ? 0 : login_new_client(base->login, t->endpoints, &t->client, failure);
 
-    if (r < 0) {
-        failure_set(failure, ERROR_UNAVAILABLE, "%s.", strerror(-r));
+    if (r < 0)
         return r;
-    }
     request->progress = base->progress != NULL;
     call =
         call_new(t->client, request, timeout_ms, (struct receiver){.take = take, .data = &waiter});

@@ -21,6 +21,8 @@ static bool is_answer(int r, const Raftkv__V1__Response *response) {
     case ERROR_TIMEOUT:
     case ERROR_BUSY:
     case ERROR_UNAVAILABLE:
+    case ERROR_UNAUTHENTICATED:
+    case ERROR_PERMISSION_DENIED: /* that says nothing of an earlier try */
         return false;
     default:
         return true;

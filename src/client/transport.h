@@ -13,6 +13,7 @@
 #include <stdint.h>
 
 #include "base/error.h"
+#include "client/login.h"
 #include "proto/unpack.h"
 
 struct transport;
@@ -31,6 +32,7 @@ struct transport {
      * wants to know. */
     void (*progress)(void *data, const Raftkv__V1__Operation *operation);
     void *progress_data;
+    const struct login *login; /* over TCP: who asks; NULL, or without a user: nobody */
     bool repeats; /* of the call under way: a write may be sent again, and is then, as a read */
 };
 

@@ -80,6 +80,10 @@ void pass_endpoints_on(const struct arguments *arguments) {
         endpoints_join((const char *const *)arguments->endpoints, arguments->endpoints_count, 0);
 
     setenv("RAFTKV_ENDPOINTS", list, true);
+    if (arguments->login.user)
+        setenv("RAFTKV_USER", arguments->login.user, true);
+    if (arguments->password_file)
+        setenv("RAFTKV_PASSWORD_FILE", arguments->password_file, true);
 }
 
 static int report(const struct watch *watch, const struct follow *follow, int r,
@@ -137,6 +141,7 @@ int run_watch(struct session *session, const struct arguments *arguments) {
         .bus = arguments->bus,
         .endpoints = arguments->bus ? &node : arguments->endpoints,
         .count = arguments->bus ? 1 : arguments->endpoints_count,
+        .login = &arguments->login,
         .request = &request,
         .timeout_ms = arguments->timeout_ms,
         .output = runs ? -1 : STDOUT_FILENO,

@@ -458,6 +458,7 @@ static int open_clients(struct daemon *daemon, unsigned max_connections) {
         .max_connections = max_connections,
         .max_in_flight = (unsigned)daemon->options->max_in_flight,
         .rules = certificates_rules(&daemon->certificates, daemon->options),
+        .plain_passwords = daemon->options->plain_passwords,
     };
     struct failure failure;
     int r = client_door_open(&daemon->clients, &door_options, &failure);

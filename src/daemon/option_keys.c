@@ -48,6 +48,11 @@ const struct option_key option_keys[KEY_COUNT] = {
                            CLIENT_IN_FLIGHT_MAX,
                            "Requests under way on one client connection; further ones wait.",
                            .reloads = true},
+    [KEY_PLAIN_PASSWORDS] = {"Node", "PlainPasswords", OPTION_BOOLEAN, AT(plain_passwords), "no", 0,
+                             0,
+                             "Takes passwords from other machines, too, though everyone on the way "
+                             "can read them.",
+                             .reloads = false},
     [KEY_STATE_CACHE_BYTES] = {"Node", "StateCacheBytes", OPTION_SIZE, AT(state_cache_size), "16M",
                                1 * MIB, 65536 * MIB, "Memory for pages of the state.",
                                .reloads = false},

@@ -26,6 +26,7 @@ struct options {
     uint64_t allow_join;                               /* enum join_policy */
     uint64_t max_connections;
     uint64_t max_in_flight;
+    bool plain_passwords;
     uint64_t state_cache_size; /* bytes */
     uint64_t entry_cache_size; /* bytes */
     uint64_t stop_timeout;     /* ms */
@@ -72,6 +73,7 @@ enum {
     KEY_ALLOW_JOIN,
     KEY_MAX_CONNECTIONS,
     KEY_MAX_IN_FLIGHT,
+    KEY_PLAIN_PASSWORDS,
     KEY_STATE_CACHE_BYTES,
     KEY_ENTRY_CACHE_BYTES,
     KEY_STOP_TIMEOUT,

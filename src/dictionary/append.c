@@ -80,6 +80,8 @@ static int append_value(sd_bus_message *message, const ProtobufCFieldDescriptor 
         return append_message(message, *(ProtobufCMessage *const *)value, omitted);
     case PROTOBUF_C_TYPE_ENUM:
         return append_word(message, field->descriptor, *(const int *)value);
+    case PROTOBUF_C_TYPE_STRING:
+        return sd_bus_message_append_basic(message, SD_BUS_TYPE_STRING, *(char *const *)value);
     default:
         return sd_bus_message_append_basic(message, *field_type(field), value);
     }
@@ -117,6 +119,8 @@ static bool is_omitted(const ProtobufCFieldDescriptor *field, const ProtobufCMes
         return false;
     if (field->type == PROTOBUF_C_TYPE_BYTES)
         return ((const ProtobufCBinaryData *)value)->len == 0;
+    if (field->type == PROTOBUF_C_TYPE_STRING)
+        return **(char *const *)value == 0;
     return field_size(field) == sizeof(int) ? *(const int *)value == 0
                                             : *(const uint64_t *)value == 0;
 }

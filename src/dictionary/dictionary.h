@@ -19,7 +19,7 @@
 /* A method whose last argument is an a{sv} of options. Its one result is an a{sv}, but for Watch.
  */
 struct dictionary_method {
-    const char *name;
+    const char *interface, *name;
     /* Fields of the request's body: arguments of their own, in this order, and options. A field of
      * bytes that is an argument is a variant, as it may be "s" or "ay". Both end with NULL. */
     const char *const *arguments, *const *options;

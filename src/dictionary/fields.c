@@ -63,6 +63,7 @@ const char *field_type(const ProtobufCFieldDescriptor *field) {
     case PROTOBUF_C_TYPE_UINT32:
         return "u";
     case PROTOBUF_C_TYPE_ENUM:
+    case PROTOBUF_C_TYPE_STRING:
         return "s";
     case PROTOBUF_C_TYPE_BYTES:
         return "ay";
@@ -81,6 +82,8 @@ size_t field_size(const ProtobufCFieldDescriptor *field) {
         return sizeof(ProtobufCBinaryData);
     case PROTOBUF_C_TYPE_MESSAGE:
         return sizeof(ProtobufCMessage *);
+    case PROTOBUF_C_TYPE_STRING:
+        return sizeof(char *);
     case PROTOBUF_C_TYPE_BOOL:
     case PROTOBUF_C_TYPE_UINT32:
     case PROTOBUF_C_TYPE_ENUM:

@@ -4,29 +4,39 @@
 
 #define NAMES(...) ((const char *const[]){__VA_ARGS__, NULL})
 #define NONE ((const char *const[]){NULL})
+#define KV "org.raftkv1.KV"
+#define ACCESS "org.raftkv1.Access"
 
 const struct dictionary_method dictionary_methods[] = {
-    {"PutWithOptions", NAMES("key", "value"), NAMES("only_if", "previous", "lease"),
+    {KV, "PutWithOptions", NAMES("key", "value"), NAMES("only_if", "previous", "lease"),
      RAFTKV__V1__REQUEST__BODY_PUT, true},
-    {"GetWithOptions", NAMES("key"), NAMES("stale", "min_revision"), RAFTKV__V1__REQUEST__BODY_GET,
-     false},
-    {"DeleteWithOptions", NAMES("key"), NAMES("only_if", "previous"),
+    {KV, "GetWithOptions", NAMES("key"), NAMES("stale", "min_revision"),
+     RAFTKV__V1__REQUEST__BODY_GET, false},
+    {KV, "DeleteWithOptions", NAMES("key"), NAMES("only_if", "previous"),
      RAFTKV__V1__REQUEST__BODY_DELETE, true},
-    {"DeleteRange", NAMES("range"), NAMES("previous"), RAFTKV__V1__REQUEST__BODY_DELETE, true},
-    {"ListWithOptions", NONE,
+    {KV, "DeleteRange", NAMES("range"), NAMES("previous"), RAFTKV__V1__REQUEST__BODY_DELETE, true},
+    {KV, "ListWithOptions", NONE,
      NAMES("prefix", "from", "to", "reverse", "limit", "max_bytes", "keys_only", "count_only",
            "continuation", "stale", "min_revision"),
      RAFTKV__V1__REQUEST__BODY_LIST, false},
-    {"Transact", NAMES("compares", "operations"), NAMES("otherwise"),
+    {KV, "Transact", NAMES("compares", "operations"), NAMES("otherwise"),
      RAFTKV__V1__REQUEST__BODY_TRANSACTION, true},
-    {"Watch", NONE,
+    {KV, "Watch", NONE,
      NAMES("keys", "ranges", "from_revision", "keys_only", "previous", "without_puts",
            "without_deletes"),
      RAFTKV__V1__REQUEST__BODY_WATCH, false},
-    {"GrantLease", NAMES("ttl_ms"), NONE, RAFTKV__V1__REQUEST__BODY_GRANT_LEASE, true},
-    {"RenewLeases", NAMES("leases"), NONE, RAFTKV__V1__REQUEST__BODY_RENEW_LEASES, false},
-    {"RevokeLease", NAMES("lease"), NONE, RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE, true},
-    {"ListLeases", NONE, NAMES("lease", "from", "limit"), RAFTKV__V1__REQUEST__BODY_LEASES, false},
+    {KV, "GrantLease", NAMES("ttl_ms"), NONE, RAFTKV__V1__REQUEST__BODY_GRANT_LEASE, true},
+    {KV, "RenewLeases", NAMES("leases"), NONE, RAFTKV__V1__REQUEST__BODY_RENEW_LEASES, false},
+    {KV, "RevokeLease", NAMES("lease"), NONE, RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE, true},
+    {KV, "ListLeases", NONE, NAMES("lease", "from", "limit"), RAFTKV__V1__REQUEST__BODY_LEASES,
+     false},
+    {ACCESS, "SetRole", NAMES("role"), NONE, RAFTKV__V1__REQUEST__BODY_SET_ROLE, false},
+    {ACCESS, "RemoveRole", NAMES("name"), NONE, RAFTKV__V1__REQUEST__BODY_REMOVE_ROLE, false},
+    {ACCESS, "SetUser", NAMES("user"), NAMES("password", "remove_password", "only_password"),
+     RAFTKV__V1__REQUEST__BODY_SET_USER, false},
+    {ACCESS, "RemoveUser", NAMES("name"), NONE, RAFTKV__V1__REQUEST__BODY_REMOVE_USER, false},
+    {ACCESS, "GetAccess", NONE, NONE, RAFTKV__V1__REQUEST__BODY_ACCESS, false},
+    {ACCESS, "WhoAmI", NONE, NONE, RAFTKV__V1__REQUEST__BODY_WHO_AM_I, false},
     {.name = NULL},
 };
 

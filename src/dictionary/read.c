@@ -130,6 +130,16 @@ static int read_message(const struct reader *reader, const ProtobufCFieldDescrip
     return read_dictionary(reader, field->name, *ret);
 }
 
+static int read_text(sd_bus_message *message, char **ret) {
+    const char *text;
+    int r = sd_bus_message_read_basic(message, SD_BUS_TYPE_STRING, &text);
+
+    if (r < 0)
+        return r;
+    *ret = xstrdup(text);
+    return 0;
+}
+
 static int read_value(const struct reader *reader, const ProtobufCFieldDescriptor *field,
                       void *ret) {
     int r;
@@ -141,6 +151,8 @@ static int read_value(const struct reader *reader, const ProtobufCFieldDescripto
         return read_message(reader, field, ret);
     case PROTOBUF_C_TYPE_ENUM:
         return read_word(reader, field, ret);
+    case PROTOBUF_C_TYPE_STRING:
+        return read_text(reader->message, ret);
     default:
         r = sd_bus_message_read_basic(reader->message, *field_type(field), ret);
         return r < 0 ? r : 0;

@@ -50,7 +50,8 @@ void backup_writer_begin(struct backup_writer *writer, const struct backup_heade
     snapshot_reader_init(&writer->reader, header->snapshot.index);
     backup_header_encode(header, &encoded);
     buffer_append(buffer, BACKUP_MAGIC, BACKUP_MAGIC_SIZE);
-    append_number32(buffer, header->snapshot.protocol >= PROTOCOL_OF_LEASES
+    append_number32(buffer, header->snapshot.protocol >= PROTOCOL_OF_USERS ? BACKUP_FORMAT_OF_USERS
+                            : header->snapshot.protocol >= PROTOCOL_OF_LEASES
                                 ? BACKUP_FORMAT_OF_LEASES
                                 : BACKUP_FORMAT);
     append_number32(buffer, (uint32_t)encoded.size);

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "base/memory.h"
+#include "kv/access_write.h"
 #include "kv/command.h"
 #include "kv/delete_range.h"
 #include "kv/lease.h"
@@ -28,7 +29,9 @@ static int apply_body(const struct writer *writer, const Raftkv__V1__Command *co
         return transaction_run(writer, command->transaction, &result->transaction);
     case RAFTKV__V1__COMMAND__BODY_GRANT_LEASE:
         result->granted_ttl_ms = command->grant_lease->ttl_ms;
-        return lease_grant(writer->state, writer->revision, command->grant_lease->ttl_ms);
+        result->granted_to = writer->user;
+        return lease_grant(writer->state, writer->user, writer->revision,
+                           command->grant_lease->ttl_ms);
     case RAFTKV__V1__COMMAND__BODY_END_LEASE:
         r = write_end_lease(writer, command->end_lease->lease, &result->deleted);
         result->ended_lease = command->end_lease->lease;
@@ -37,6 +40,11 @@ static int apply_body(const struct writer *writer, const Raftkv__V1__Command *co
         return delete_range_begin(writer, command, result);
     case RAFTKV__V1__COMMAND__BODY_CONTINUE_DELETE:
         return delete_range_continue(writer, command->continue_delete, result);
+    case RAFTKV__V1__COMMAND__BODY_SET_ROLE:
+    case RAFTKV__V1__COMMAND__BODY_REMOVE_ROLE:
+    case RAFTKV__V1__COMMAND__BODY_SET_USER:
+    case RAFTKV__V1__COMMAND__BODY_REMOVE_USER:
+        return access_write(writer, command, &result->access);
     default:
         return ERROR_INTERNAL;
     }
@@ -70,11 +78,24 @@ static bool is_plain(const Raftkv__V1__Command *command) {
            command->body_case == RAFTKV__V1__COMMAND__BODY_DELETE;
 }
 
+/* The version of the peers' protocol that came with a command that is not plain. */
+static uint32_t protocol_of(const Raftkv__V1__Command *command) {
+    switch (command->body_case) {
+    case RAFTKV__V1__COMMAND__BODY_SET_ROLE:
+    case RAFTKV__V1__COMMAND__BODY_REMOVE_ROLE:
+    case RAFTKV__V1__COMMAND__BODY_SET_USER:
+    case RAFTKV__V1__COMMAND__BODY_REMOVE_USER:
+        return PROTOCOL_OF_USERS;
+    default:
+        return PROTOCOL_OF_LEASES;
+    }
+}
+
 static int apply_in_session(const struct writer *writer, const Raftkv__V1__Command *command,
                             struct kv_result *result) {
     struct kv_session_write write = {command->session, command->number, command->answered};
     bool answered = false;
-    int r = session_begin_write(writer->state, &write, result, &answered);
+    int r = session_begin_write(writer->state, writer->user, &write, result, &answered);
 
     if (r == 0 && answered && !session_answer_fits(result, command)) {
         kv_result_deinit(result);
@@ -88,7 +109,7 @@ static int apply_in_session(const struct writer *writer, const Raftkv__V1__Comma
     return r != 0 ? r : session_end_write(writer->state, &write, result);
 }
 
-static int apply_command(const struct writer *writer, struct decoder *decoder,
+static int apply_command(struct writer *writer, struct decoder *decoder,
                          const struct log_entry *entry, struct kv_result *result) {
     const Raftkv__V1__Command *command = decoder_decode(decoder, entry->data, entry->size);
     int r;
@@ -97,9 +118,16 @@ static int apply_command(const struct writer *writer, struct decoder *decoder,
         result->code = ERROR_INTERNAL;
         return 0;
     }
+    r = access_check_unchanged(writer->state, command->access);
+    if (r != 0) {
+        result->code = r > 0 ? r : 0;
+        result->roles_changed = r > 0;
+        return r < 0 ? r : 0;
+    }
+    writer->user = command->user;
     if (is_plain(command) && !command->session)
         return apply_body(writer, command, result);
-    r = state_set_protocol(writer->state, PROTOCOL_OF_LEASES);
+    r = state_set_protocol(writer->state, protocol_of(command));
     if (r != 0)
         return r;
     return (command->session ? apply_in_session : apply_in_part)(writer, command, result);
@@ -108,9 +136,10 @@ static int apply_command(const struct writer *writer, struct decoder *decoder,
 void kv_result_deinit(struct kv_result *result) {
     if (result->transaction)
         raftkv__v1__transaction_response__free_unpacked(TAKE(result->transaction), NULL);
+    result->access = kv_access_unref(result->access);
 }
 
-static int apply_entry(const struct writer *writer, struct decoder *decoder,
+static int apply_entry(struct writer *writer, struct decoder *decoder,
                        const struct log_entry *entry, struct kv_result *result) {
     *result = (struct kv_result){.code = ERROR_OK, .revision = writer->revision};
     switch (entry->type) {

@@ -73,8 +73,8 @@ static void make_room(struct decoder *decoder, size_t wanted) {
     decoder->capacity = wanted;
 }
 
-/* The schema of commands does not nest without end and holds no strings: nothing to check
- * beforehand. */
+/* The schema of commands does not nest without end, and its strings were checked at the door:
+ * nothing to check beforehand. */
 const Raftkv__V1__Command *decoder_decode(struct decoder *decoder, const uint8_t *data,
                                           size_t size) {
     clear(decoder);
@@ -154,6 +154,19 @@ void kv_encode_session(const struct kv_session_write *write, uint8_t **data, siz
     command.answered = write->answered;
     *data = xrealloc(*data, *size + raftkv__v1__command__get_packed_size(&command));
     *size += raftkv__v1__command__pack(&command, *data + *size);
+}
+
+void kv_encode_asker(uint64_t user, uint64_t access, uint8_t **data, size_t *size) {
+    Raftkv__V1__Command command = RAFTKV__V1__COMMAND__INIT;
+
+    command.user = user;
+    command.access = access;
+    *data = xrealloc(*data, *size + raftkv__v1__command__get_packed_size(&command));
+    *size += raftkv__v1__command__pack(&command, *data + *size);
+}
+
+void kv_encode_access(const Raftkv__V1__Command *command, uint8_t **ret_data, size_t *ret_size) {
+    encode(command, ret_data, ret_size);
 }
 
 void kv_encode_delete_range(const Raftkv__V1__KeyRange *range, const struct kv_step *step,

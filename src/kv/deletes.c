@@ -53,7 +53,7 @@ static int load(struct state *state) {
     if (r == 0)
         r = loading.result;
     if (r == 0)
-        *state_memory(state) = (struct state_memory){loading.deletes, free_deletes};
+        *state_memory(state) = (struct state_memory){.data = loading.deletes, .free = free_deletes};
     else
         free_deletes(loading.deletes);
     return r;

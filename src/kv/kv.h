@@ -11,6 +11,7 @@
 
 #include "base/error.h"
 #include "base/memory.h"
+#include "kv/access.h"
 #include "kv/range.h"
 #include "proto/unpack.h"
 #include "store/log.h"
@@ -27,8 +28,11 @@ struct kv_result {
      *
      * Of leases: ERROR_NOT_FOUND when there is none of that id; ERROR_TOO_LARGE above
      * LEASE_KEYS_MAX or LEASE_BYTES_MAX; ERROR_BUSY above LEASES_MAX. Of writes of sessions also
-     * those of src/kv/session.h. */
+     * those of src/kv/session.h. Of changes of users and roles: those of access_write().
+     * ERROR_PERMISSION_DENIED: the lease that was to end has a key that its owner may not write any
+     * more; or `roles_changed`. */
     enum error_code code;
+    bool roles_changed; /* since the command was allowed, as kv_encode_asker() says */
     /* The entry's index. When a write of a session comes again: that of the first one, as all of
      * the answer is. */
     uint64_t revision;
@@ -36,8 +40,10 @@ struct kv_result {
     /* What happened to leases now, so 0 when a write of a session comes again: one of this time to
      * live was granted, with the revision as its id; this one has ended. */
     uint64_t granted_ttl_ms;
+    uint64_t granted_to; /* `user` of that lease, as in Command */
     uint64_t ended_lease;
-    uint64_t deleted; /* how many keys the lease had that was to end, or a range */
+    struct kv_access *access; /* users and roles as they are now; NULL: this changed none */
+    uint64_t deleted;         /* how many keys the lease had that was to end, or a range */
     /* Of a delete of a range that the entry has begun, or gone on with: its revision. `deleted` is
      * how many keys it has removed so far; while keys are left it needs further entries. */
     uint64_t range_delete;
@@ -165,7 +171,12 @@ struct kv_lease {
     uint64_t id;
     uint64_t ttl_ms;
     uint64_t keys, bytes; /* of keys, and of them and their values */
+    uint64_t user;        /* as in Command */
 };
+/* The keys of a lease, in their order, until the callback returns false. One that belongs to a
+ * deleted range may still be there. */
+typedef bool (*kv_visit_key)(void *data, struct bytes key);
+int kv_walk_lease_keys(struct state *state, uint64_t lease, kv_visit_key visit, void *data);
 /* Leases in the order of their ids, from this one on, at most `count`; returns how many in
  * *ret_count. The last argument is the caller's array. */
 int kv_read_leases(struct state *state, uint64_t from, size_t count, struct kv_lease *ret,
@@ -213,3 +224,11 @@ struct kv_session_write {
     uint64_t session, number, answered; /* as in Request */
 };
 void kv_encode_session(const struct kv_session_write *write, uint8_t **data, size_t *size);
+/* Whose command it is, and by which users and roles it was allowed, as in Command; appended in the
+ * same way. When those have changed since, kv_apply() says so (`roles_changed`), and nothing
+ * happens.
+ */
+void kv_encode_asker(uint64_t user, uint64_t access, uint8_t **data, size_t *size);
+
+/* A change of users or roles, whose body is one of these. */
+void kv_encode_access(const Raftkv__V1__Command *command, uint8_t **ret_data, size_t *ret_size);

@@ -29,6 +29,19 @@ int lease_read(struct state *state, uint64_t lease, Raftkv__V1__StoredLease *ret
     return r != 0 ? r : decode(data, ret);
 }
 
+int lease_read_for(struct state *state, uint64_t user, uint64_t lease,
+                   Raftkv__V1__StoredLease *ret) {
+    Raftkv__V1__StoredLease stored;
+    int r = lease_read(state, lease, &stored);
+
+    if (r != 0)
+        return r;
+    if (user > 0 && stored.user != user)
+        return ERROR_NOT_FOUND;
+    *ret = stored;
+    return 0;
+}
+
 int lease_write(struct state *state, uint64_t lease, const Raftkv__V1__StoredLease *stored) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
     uint8_t data[64]; /* five numbers take at most 55 */
@@ -52,11 +65,12 @@ static int count_lease(struct state *state, int more) {
     return shared_put_number(state, name, count + (uint64_t)more);
 }
 
-int lease_grant(struct state *state, uint64_t lease, uint64_t ttl_ms) {
+int lease_grant(struct state *state, uint64_t user, uint64_t lease, uint64_t ttl_ms) {
     Raftkv__V1__StoredLease stored = RAFTKV__V1__STORED_LEASE__INIT;
     int r = count_lease(state, 1);
 
     stored.ttl_ms = ttl_ms;
+    stored.user = user;
     return r != 0 ? r : lease_write(state, lease, &stored);
 }
 
@@ -188,6 +202,7 @@ static bool add_lease(void *data, struct bytes name, struct bytes content) {
         .ttl_ms = stored.ttl_ms,
         .keys = stored.keys,
         .bytes = stored.bytes,
+        .user = stored.user,
     };
     return true;
 }
@@ -206,20 +221,38 @@ int kv_read_leases(struct state *state, uint64_t from, size_t count, struct kv_l
     return r;
 }
 
+struct walking_keys {
+    uint64_t lease;
+    kv_visit_key visit;
+    void *data;
+};
+
+static bool visit_key(void *data, struct bytes name, struct bytes content) {
+    const struct walking_keys *walking = data;
+
+    (void)content;
+    return name.data[0] == SHARED_KEY && shared_lease_of(name) == walking->lease &&
+           walking->visit(walking->data, shared_key_of(name));
+}
+
+int kv_walk_lease_keys(struct state *state, uint64_t lease, kv_visit_key visit, void *data) {
+    _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
+    struct walking_keys walking = {.lease = lease, .visit = visit, .data = data};
+
+    return state_walk_shared(state, shared_name(SHARED_KEY, lease, (struct bytes){0}, &memory),
+                             visit_key, &walking);
+}
+
 struct reading_keys {
     uint64_t lease;
     size_t limit;
     struct kv_list list;
 };
 
-static bool add_key(void *data, struct bytes name, struct bytes content) {
+static bool add_key(void *data, struct bytes key) {
     struct reading_keys *reading = data;
     struct kv_list *list = &reading->list;
-    struct bytes key = shared_key_of(name);
 
-    (void)content;
-    if (name.data[0] != SHARED_KEY || shared_lease_of(name) != reading->lease)
-        return false;
     list->more = list->count == reading->limit;
     if (list->more)
         return false;
@@ -257,11 +290,9 @@ static int drop_deleted(struct state *state, struct kv_list *list) {
 }
 
 int kv_read_lease_keys(struct state *state, uint64_t lease, size_t count, struct kv_list *ret) {
-    _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
     struct reading_keys reading = {.lease = lease, .limit = count};
     uint64_t term;
-    int r = state_walk_shared(state, shared_name(SHARED_KEY, lease, (struct bytes){0}, &memory),
-                              add_key, &reading);
+    int r = kv_walk_lease_keys(state, lease, add_key, &reading);
 
     if (r == 0)
         r = drop_deleted(state, &reading.list);

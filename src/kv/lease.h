@@ -6,10 +6,14 @@
 
 /* ERROR_NOT_FOUND when there is none. */
 int lease_read(struct state *state, uint64_t lease, Raftkv__V1__StoredLease *ret);
+/* The same for a user who does not administer: only his own leases are there (ERROR_NOT_FOUND).
+ * `user` is that of Command; 0: all are. */
+int lease_read_for(struct state *state, uint64_t user, uint64_t lease,
+                   Raftkv__V1__StoredLease *ret);
 int lease_write(struct state *state, uint64_t lease, const Raftkv__V1__StoredLease *stored);
 
 /* ERROR_BUSY: there are LEASES_MAX already. */
-int lease_grant(struct state *state, uint64_t lease, uint64_t ttl_ms);
+int lease_grant(struct state *state, uint64_t user, uint64_t lease, uint64_t ttl_ms);
 /* Removes a lease that there is, the list of its keys, and the answers of its session; the keys
  * themselves are the caller's. */
 int lease_remove(struct state *state, uint64_t lease);

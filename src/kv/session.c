@@ -56,11 +56,11 @@ static int read_answer(struct state *state, const struct kv_session_write *write
     return 0;
 }
 
-int session_begin_write(struct state *state, const struct kv_session_write *write,
+int session_begin_write(struct state *state, uint64_t user, const struct kv_session_write *write,
                         struct kv_result *result, bool *ret_answered) {
     Raftkv__V1__StoredLease lease;
     uint64_t answered;
-    int r = lease_read(state, write->session, &lease);
+    int r = lease_read_for(state, user, write->session, &lease);
 
     if (r < 0)
         return r;
@@ -79,17 +79,52 @@ int session_begin_write(struct state *state, const struct kv_session_write *writ
     return r < 0 ? r : 0;
 }
 
-static bool results_fit(const Raftkv__V1__TransactionResponse *response,
-                        Raftkv__V1__TransactionOperation **operations, size_t count) {
-    if (response->n_results != count)
-        return false;
+static bool is_key(const Raftkv__V1__KeyValue *item, ProtobufCBinaryData key) {
+    return bytes_compare(bytes_of(item->key), bytes_of(key)) == 0;
+}
+
+static bool are_in(Raftkv__V1__KeyValue **items, size_t count, const struct kv_range *range) {
     for (size_t i = 0; i < count; i++)
-        if ((int)response->results[i]->body_case != (int)operations[i]->body_case)
+        if (!range_holds(range, bytes_of(items[i]->key)))
             return false;
     return true;
 }
 
 /* An operation and its result have the same number. */
+static bool result_fits(const Raftkv__V1__TransactionResult *result,
+                        const Raftkv__V1__TransactionOperation *operation) {
+    const Raftkv__V1__DeleteRequest *delete = operation->delete_;
+    struct kv_range range;
+
+    if ((int)result->body_case != (int)operation->body_case)
+        return false;
+    switch (operation->body_case) {
+    case RAFTKV__V1__TRANSACTION_OPERATION__BODY_GET:
+        return !result->get->item || is_key(result->get->item, operation->get->key);
+    case RAFTKV__V1__TRANSACTION_OPERATION__BODY_LIST:
+        range = kv_list_options_of(operation->list).range;
+        return are_in(result->list->items, result->list->n_items, &range);
+    case RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT:
+        return !result->put->previous || is_key(result->put->previous, operation->put->key);
+    default:
+        if (!delete->range)
+            return result->delete_->n_previous == 0 ||
+                   is_key(result->delete_->previous[0], delete->key);
+        range = kv_range_of(delete->range);
+        return are_in(result->delete_->previous, result->delete_->n_previous, &range);
+    }
+}
+
+static bool results_fit(const Raftkv__V1__TransactionResponse *response,
+                        Raftkv__V1__TransactionOperation **operations, size_t count) {
+    if (response->n_results != count)
+        return false;
+    for (size_t i = 0; i < count; i++)
+        if (!result_fits(response->results[i], operations[i]))
+            return false;
+    return true;
+}
+
 bool session_answer_fits(const struct kv_result *result, const Raftkv__V1__Command *command) {
     const Raftkv__V1__TransactionResponse *response = result->transaction;
     const Raftkv__V1__TransactionRequest *request = command->transaction;

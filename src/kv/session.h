@@ -13,14 +13,15 @@
 /*
  * Before the write is carried out. True in *ret_answered: it is not to be, as *result has its
  * answer: that of the first time, or one of these errors, with which nothing has changed:
- * ERROR_SESSION_ENDED; ERROR_INVALID_ARGUMENT, when the client already has the answer of this
- * number or of a later one; ERROR_BUSY, when the number is more than SESSION_WRITES_MAX above those
- * of which it has the answers.
+ * ERROR_SESSION_ENDED (also when it is another user's, as of Command); ERROR_INVALID_ARGUMENT, when
+ * the client already has the answer of this number or of a later one; ERROR_BUSY, when the number
+ * is more than SESSION_WRITES_MAX above those of which it has the answers.
  */
-int session_begin_write(struct state *state, const struct kv_session_write *write,
+int session_begin_write(struct state *state, uint64_t user, const struct kv_session_write *write,
                         struct kv_result *result, bool *ret_answered);
 /* Whether a remembered answer can be that of the command: its transaction has results of the same
- * kinds. Otherwise the client has used the number for another write before. */
+ * kinds, and shows no keys but those that the command is about, which the client may read.
+ * Otherwise he has used the number for another write before. */
 bool session_answer_fits(const struct kv_result *result, const Raftkv__V1__Command *command);
 /* Whether an answer is small enough to be remembered: at most SESSION_ANSWER_MAX. */
 bool session_can_remember(const struct kv_result *result);

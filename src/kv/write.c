@@ -1,5 +1,6 @@
 #include "kv/write.h"
 
+#include "kv/access.h"
 #include "kv/keys.h"
 #include "kv/lease.h"
 
@@ -40,12 +41,25 @@ static int remove_deleted(const struct writer *writer, struct bytes key, bool fo
     return 0;
 }
 
+/* Whether the writer may put keys with the lease. */
+static int check_lease(const struct writer *writer, uint64_t lease) {
+    Raftkv__V1__StoredLease stored;
+
+    return lease > 0 && writer->user > 0
+               ? lease_read_for(writer->state, writer->user, lease, &stored)
+               : 0;
+}
+
 int write_put(const struct writer *writer, struct bytes key, struct bytes value, uint64_t lease,
               bool *ret_existed) {
     struct state_record old = {0}, record;
     struct kv_change change;
     bool replaces_deleted;
-    int r = remove_deleted(writer, key, true, &replaces_deleted);
+    int r = check_lease(writer, lease);
+
+    if (r != 0)
+        return r;
+    r = remove_deleted(writer, key, true, &replaces_deleted);
 
     if (r == 0)
         r = (recorder_wants_previous(writer->recorder) ? keys_get : keys_get_header)(
@@ -100,16 +114,33 @@ int write_delete(const struct writer *writer, struct bytes key, bool *ret_existe
     return 0;
 }
 
+/* A right may have been taken away since he has put the key with his lease. */
+static int check_keys_of_lease(const struct writer *writer, struct bytes names) {
+    struct kv_access *access;
+    struct bytes name;
+    int r = kv_get_access(writer->state, &access);
+
+    if (r != 0)
+        return r;
+    while (r == 0 && shared_next_name(&names, &name))
+        if (!kv_may_write(access, writer->user, shared_key_of(name)))
+            r = ERROR_PERMISSION_DENIED;
+    kv_access_unref(access);
+    return r;
+}
+
 int write_end_lease(const struct writer *writer, uint64_t lease, uint64_t *ret_deleted) {
     _cleanup_(buffer_deinit) struct buffer names = BUFFER_NULL;
     Raftkv__V1__StoredLease stored;
     struct bytes rest, name;
     uint64_t deleted = 0;
     bool removed;
-    int r = lease_read(writer->state, lease, &stored);
+    int r = lease_read_for(writer->state, writer->user, lease, &stored);
 
     if (r == 0)
         r = shared_find(writer->state, SHARED_KEY, lease, &names);
+    if (r == 0 && writer->user > 0)
+        r = check_keys_of_lease(writer, (struct bytes){names.data, names.size});
     if (r != 0)
         return r;
     rest = (struct bytes){names.data, names.size};

@@ -13,6 +13,7 @@ struct writer {
     struct recorder *recorder;
     uint64_t revision;
     uint32_t operation; /* as of struct kv_change */
+    uint64_t user;      /* as in Command: whose leases he may use */
 };
 
 /* With a lease the errors are those of lease_move_key(); without one (0) there are none. */

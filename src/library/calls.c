@@ -294,7 +294,9 @@ static bool take_failure(struct raftkv_pending *call, Raftkv__V1__Response *resp
             client_leave(connection);
         return false;
     }
-    if (says_nothing || failure.code == ERROR_SESSION_ENDED)
+    /* These come before a node looks for the answer to an earlier try. */
+    if (says_nothing || failure.code == ERROR_SESSION_ENDED ||
+        failure.code == ERROR_UNAUTHENTICATED || failure.code == ERROR_PERMISSION_DENIED)
         failure.outcome_unknown |= call->outcome_unknown;
     finish(call, response, &failure);
     return true;

@@ -81,6 +81,7 @@ static void on_dialled(struct dial *dial, const struct endpoint *endpoint, int f
     if (connection) {
         TAILQ_INSERT_TAIL(&client->connections, connection, entry);
         client->current = connection;
+        connection_log_in(connection);
         return;
     }
     if (endpoint == &client->leader)
@@ -159,7 +160,7 @@ static void dispatch(struct raftkv_client *client) {
     if (client->current)
         connection_refresh(client->current);
     if (client->current) {
-        while ((call = TAILQ_FIRST(&client->waiting)))
+        while (!client->current->logs_in && (call = TAILQ_FIRST(&client->waiting)))
             connection_send(client->current, call);
     } else if (client->dial_at > loop_now()) {
         loop_wake(&client->loop, client->dial_at);
@@ -201,6 +202,10 @@ static void on_turned(struct loop *loop) {
     struct connection *connection, *next;
     uint64_t now = loop_now();
 
+    for (connection = TAILQ_FIRST(&client->connections); connection; connection = next) {
+        next = TAILQ_NEXT(connection, entry);
+        connection_check_handshake(connection, now);
+    }
     do {
         calls_deliver(client);
         sessions_turn(client, now);
@@ -212,14 +217,15 @@ static void on_turned(struct loop *loop) {
         next = TAILQ_NEXT(connection, entry);
         connection_flush(connection);
         connection_check(connection, now);
-        connection_check_handshake(connection, now);
         if (connection != client->current && is_idle(connection)) {
             TAILQ_REMOVE(&client->connections, connection, entry);
             connection_free(connection);
         }
     }
-    free_closed(client);
-    if (!TAILQ_EMPTY(&client->ended))
+    /* Calls that have ended may still point to their connection. */
+    if (TAILQ_EMPTY(&client->ended))
+        free_closed(client);
+    else
         loop_wake(&client->loop, 0);
 }
 
@@ -344,6 +350,7 @@ struct raftkv_client *raftkv_client_free(struct raftkv_client *client) {
     loop_deinit(&client->loop);
     free_endpoints(client);
     secure_files_deinit(&client->files);
+    raftkv_client_set_user(client, NULL, NULL);
     free(client->message);
     free(client);
     return NULL;

@@ -112,6 +112,7 @@ struct connection {
     uint64_t heard;   /* when something came last */
     uint64_t vouched; /* when the node showed last that it has a leader */
     uint64_t asked;   /* when it was asked for that; 0: there is no question under way */
+    bool logs_in;     /* requests wait until the node knows the user */
     bool useful;      /* it has brought an answer */
     bool doubted;     /* a request was not answered in time, and nothing else either */
     bool abandoned;   /* only writes wait there for their answers */
@@ -146,6 +147,7 @@ struct raftkv_client {
     TAILQ_HEAD(, raftkv_lock) locks;
 
     struct secure_files files;
+    char *user, *password; /* NULL: it does not log in */
     uint32_t timeout_ms;
     bool waits_for_nodes;
     bool follow_leader;
@@ -170,6 +172,11 @@ void client_lost(struct connection *connection, const struct failure *failure, b
 
 /* Asks a node from which nothing comes whether it has a leader. To be called in each turn. */
 void connection_check(struct connection *connection, uint64_t now);
+
+/* ---- login.c ---- */
+
+/* Sends the password on a new connection, if the client has one. */
+void connection_log_in(struct connection *connection);
 
 /* ---- leader.c ---- */
 

@@ -15,7 +15,7 @@
 enum {
     ANSWER_MARGIN_MAX_MS = 500,
     PAUSE_MS = 100,
-    HANDSHAKE_PAUSE_MS = 5000, /* within it */
+    HANDSHAKE_PAUSE_MS = 2000, /* within it, where there is another endpoint to turn to */
     FRAMES_AT_ONCE = 64,
     READ_SIZE = 64 * 1024,
     INPUT_KEPT_MAX = 1024 * 1024, /* a larger buffer is given back when it is empty */
@@ -322,7 +322,9 @@ static void on_ready(struct source *source, uint32_t events) {
 /* ---- its life ---- */
 
 void connection_check_handshake(struct connection *connection, uint64_t now) {
-    uint64_t end = connection->heard + HANDSHAKE_PAUSE_MS;
+    uint64_t end =
+        connection->heard +
+        (connection->client->endpoints_count > 1 ? HANDSHAKE_PAUSE_MS : HANDSHAKE_TIMEOUT_MS);
 
     if (!in_handshake(connection))
         return;

@@ -16,7 +16,8 @@ static void take_answer(void *data, Raftkv__V1__Response **response,
     (void)response;
     connection->asked = 0;
     connection->vouched = loop_now();
-    if (!failure || connection->source.fd < 0)
+    /* It takes a leader to refuse the question, too. */
+    if (!failure || failure->code == ERROR_UNAUTHENTICATED || connection->source.fd < 0)
         return;
     /* With one endpoint there is no better node, unless the connection itself is dead. */
     if (was_silent || connection->client->endpoints_count > 1)

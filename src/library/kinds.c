@@ -24,6 +24,9 @@ bool request_writes(const Raftkv__V1__Request *request) {
     case REQUEST(LEASES):
     case REQUEST(STATUS):
     case REQUEST(MEMBERS):
+    case REQUEST(ACCESS):
+    case REQUEST(AUTHENTICATE):
+    case REQUEST(WHO_AM_I):
     case REQUEST(SNAPSHOT): /* once more does no harm, as with those below */
     case REQUEST(BACKUP):
     case REQUEST(STATS):

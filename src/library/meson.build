@@ -12,6 +12,7 @@ lib_library = static_library(
     'health.c',
     'kinds.c',
     'leader.c',
+    'login.c',
     'lookup.c',
     'lock.c',
     'loop.c',

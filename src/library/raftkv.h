@@ -117,15 +117,23 @@ struct raftkv_client *raftkv_client_free(struct raftkv_client *client);
 /* How long a request may take in all, on however many nodes; 20000 ms unless set. */
 void raftkv_client_set_timeout(struct raftkv_client *client, uint32_t milliseconds);
 /*
- * The files with which the client speaks TLS with the nodes, in PEM: authorities that it trusts, and
- * the certificate and the private key that it shows, or NULL for both to show none. `authority` NULL:
- * no TLS. They are read for each connection, so that renewed ones are used from the next one on; when
- * something is wrong with them, requests fail with RAFTKV_ERROR_INVALID_ARGUMENT and say what.
+ * The files with which the client speaks TLS with the nodes, in PEM: authorities that it trusts,
+ * and the certificate and the private key that it shows, or NULL for both to show none. `authority`
+ * NULL: no TLS. They are read for each connection, so that renewed ones are used from the next one
+ * on; when something is wrong with them, requests fail with RAFTKV_ERROR_INVALID_ARGUMENT and say
+ * what.
  *
- * Not called: the files of the user, where raftkvctl(1) has them too; without those there is no TLS.
+ * Not called: the files of the user, where raftkvctl(1) has them too; without those there is no
+ * TLS.
  */
 void raftkv_client_set_tls(struct raftkv_client *client, const char *authority,
                            const char *certificate, const char *key);
+/*
+ * The user as whom the client logs in on each connection from now on, and his password or token;
+ * both are copied. NULL for both: it does not, and is who its certificate says. When they are
+ * wrong, requests fail with RAFTKV_ERROR_UNAUTHENTICATED.
+ */
+void raftkv_client_set_user(struct raftkv_client *client, const char *user, const char *password);
 /* Whether requests wait, within their timeout, when no node can be reached. Not set (0), they fail
  * at once, with RAFTKV_ERROR_UNAVAILABLE, when all endpoints have been tried. What has begun once,
  * a watch, a mirror or a lock, waits in any case. */

@@ -268,6 +268,16 @@ bool doors_all_sent(const struct node *node) {
     return true;
 }
 
+/* Only members vouch for those who ask. A follower also has links to nodes that were removed, or
+ * that it has not heard of yet. */
+static void receive_forwarded(struct node *node, uint64_t from,
+                              Raftkv__V1__ForwardRequest *message) {
+    if (!doors_is_peer(node, from))
+        raftkv__v1__asker__free_unpacked(TAKE(message->asker), NULL);
+    if (message->request)
+        service_forward_request(node->service, from, message);
+}
+
 int node_receive(struct node *node, uint64_t from, const uint8_t *data, size_t size,
                  const char **ret_reason) {
     ProtobufCMessage *base = NULL;
@@ -281,8 +291,7 @@ int node_receive(struct node *node, uint64_t from, const uint8_t *data, size_t s
     switch (message->body_case) {
     case RAFTKV__V1__PEER_MESSAGE__BODY_FORWARD_REQUEST:
         note_forwarded(node, from, message->forward_request->forward_id);
-        if (message->forward_request->request)
-            service_forward_request(node->service, from, message->forward_request);
+        receive_forwarded(node, from, message->forward_request);
         break;
     case RAFTKV__V1__PEER_MESSAGE__BODY_FAREWELL:
         hear_farewell(node, from, message->farewell);

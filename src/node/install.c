@@ -64,7 +64,7 @@ static void reset_done(struct job *job) {
     journal_with(LOG_NOTICE, event.fields, "The state at index %llu is installed.",
                  (unsigned long long)install->mark->index);
     compaction_begin(node, install->mark->index, 0, 0);
-    service_state_replaced(node->service, install->mark->index);
+    service_state_replaced(node->service, install->mark->index, TAKE(install->access));
     install->mark = NULL;
     retry_end(&install->retry);
     space_update(node);
@@ -84,6 +84,10 @@ static void run_switch(struct job *job) {
     ballast_use_more(true);
     node->install.result = state_switch(node->state, node->install.stage, &node->install.failure);
     ballast_use_more(false);
+    /* It was just opened: whatever fails now is damage. */
+    if (node->install.result == 0 && kv_get_access(node->state, &node->install.access) != 0)
+        node->install.result = failure_set(&node->install.failure, ERROR_INTERNAL,
+                                           "The users and roles of the new state can't be read.");
 }
 
 static void switch_done(struct job *job) {

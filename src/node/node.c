@@ -127,6 +127,7 @@ struct node *node_close(struct node *node) {
     backups_deinit(node);
     staging_deinit(node);
     node->install.stage = stage_discard(node->install.stage);
+    node->install.access = kv_access_unref(node->install.access);
     log_mark_deinit(&node->compaction.mark);
     storage_deinit(node);
     runs_deinit(node);

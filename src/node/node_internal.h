@@ -173,6 +173,7 @@ struct install {
     const struct log_mark *mark;
     int result;
     struct failure failure;
+    struct kv_access *access; /* of the new state */
     struct retry retry;
 };
 

@@ -252,6 +252,27 @@ static void note_changed(void *data) {
     node->changed = true;
 }
 
+static int make_service(struct node *node, const struct node_options *options,
+                        struct failure *failure) {
+    struct kv_access *access;
+    int result = kv_get_access(node->state, &access);
+
+    if (result != 0)
+        return name_failure(result, node, failure);
+    node->service = service_new(&(struct service_options){
+        .node = &node->service_node,
+        .host = node->host,
+        .member = node->member,
+        .state = node->state,
+        .access = access,
+        .identity = &node->identity,
+        .joins = options->join && options->join[0],
+        .delete_step_keys = options->delete_step_keys,
+    });
+    service_set_log(node->service, history_read_log, node);
+    return 0;
+}
+
 int node_open(struct node **ret, struct host *host, const struct node_options *options,
               struct failure *failure) {
     struct node *node = xcalloc(1, sizeof *node);
@@ -293,16 +314,11 @@ int node_open(struct node **ret, struct host *host, const struct node_options *o
         .measure = measure_start,
         .add_statistics = measure_add,
     };
-    node->service = service_new(&(struct service_options){
-        .node = &node->service_node,
-        .host = host,
-        .member = node->member,
-        .state = node->state,
-        .identity = &node->identity,
-        .joins = options->join && options->join[0],
-        .delete_step_keys = options->delete_step_keys,
-    });
-    service_set_log(node->service, history_read_log, node);
+    result = make_service(node, options, failure);
+    if (result != 0) {
+        node_close(node);
+        return result;
+    }
     if (member_start(node->member) < 0) {
         node_close(node);
         return failure_set(failure, ERROR_INTERNAL, "raft could not be started.");

@@ -144,6 +144,7 @@ int client_door_open(struct client_door **ret, const struct client_door_options 
         return r;
     door = xcalloc(1, sizeof *door);
     client_door_set_limits(door, options->max_connections, options->max_in_flight);
+    door->sessions.plain_passwords = options->plain_passwords;
     door->sessions.service = options->service;
     door->sessions.unsent_max = CLIENT_OUTPUT_TOTAL_MAX;
     door->sessions.overfull = drop_largest_output;

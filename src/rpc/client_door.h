@@ -25,6 +25,7 @@ struct client_door_options {
     unsigned max_in_flight; /* requests under way on one connection; above it the connection is not
                                read */
     struct secure_rules rules; /* the credentials stay the caller's */
+    bool plain_passwords;      /* also from other machines, though they can be read on their way */
 };
 
 /* Listens. ERROR_UNAVAILABLE with a failure that names the address and the reason (in use, no such

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/memory.h"
 #include "base/without_const.h"
@@ -107,6 +108,53 @@ static bool has_too_much(const struct client_session *session) {
            (pending > 0 && all->network.unsent > all->unsent_max / 2);
 }
 
+/* ---- who asks ---- */
+
+static bool is_same_machine(const struct sockaddr_storage *a, const struct sockaddr_storage *b) {
+    const struct sockaddr_in6 *a6 = (const void *)a, *b6 = (const void *)b;
+    const struct sockaddr_in *a4 = (const void *)a, *b4 = (const void *)b;
+
+    if (a->ss_family != b->ss_family)
+        return false;
+    return a->ss_family == AF_INET6 ? IN6_ARE_ADDR_EQUAL(&a6->sin6_addr, &b6->sin6_addr)
+                                    : a4->sin_addr.s_addr == b4->sin_addr.s_addr;
+}
+
+/* Whether what it sends goes over no network. */
+static bool comes_from_here(const uv_tcp_t *tcp) {
+    struct sockaddr_storage from = {0}, to = {0};
+    int from_size = sizeof from, to_size = sizeof to;
+
+    return uv_tcp_getpeername(tcp, (struct sockaddr *)&from, &from_size) == 0 &&
+           uv_tcp_getsockname(tcp, (struct sockaddr *)&to, &to_size) == 0 &&
+           (listen_is_loopback(&from) || is_same_machine(&from, &to));
+}
+
+/* Once the first request is there; with TLS a certificate came before it. */
+static void identify(struct client_session *session) {
+    const char *name = connection_peer_name(&session->connection);
+    struct asker *asker = &session->asker;
+
+    session->identified = true;
+    asker->exposed = !session->sessions->plain_passwords &&
+                     !connection_is_secure(&session->connection) &&
+                     !comes_from_here(&session->connection.tcp);
+    /* A longer one is no user's, and not that of whom it begins with. */
+    if (name && strlen(name) <= USER_NAME_MAX)
+        strcpy(asker->user, name);
+}
+
+/* What comes from now on is asked by the user who has said who he is. */
+static void take_user(struct client_session *session,
+                      const Raftkv__V1__AuthenticateResponse *response) {
+    struct asker *asker = &session->asker;
+
+    snprintf(asker->user, sizeof asker->user, "%s", response->user);
+    asker->password_revision = response->password_revision;
+    if (session->watcher)
+        watcher_set_asker(session->watcher, &session->asker);
+}
+
 static void on_reply(void *data, const Raftkv__V1__Response *response) {
     struct client_request *request = data;
     struct client_session *session = request->session;
@@ -116,6 +164,8 @@ static void on_reply(void *data, const Raftkv__V1__Response *response) {
 
         LIST_REMOVE(request, entry);
         session->in_flight--;
+        if (response->body_case == RAFTKV__V1__RESPONSE__BODY_AUTHENTICATE)
+            take_user(session, response->authenticate);
         connection_send(&session->connection, &response->base);
         if (connection_pending(&session->connection) > CLIENT_OUTPUT_MAX)
             client_session_close(session);
@@ -146,6 +196,7 @@ static void handle(struct client_session *session, Raftkv__V1__Request *message)
     call = service_handle_for(service, message,
                               &(struct service_caller){
                                   .door = "TCP",
+                                  .asker = session->asker,
                                   .reply = on_reply,
                                   .progress = on_progress,
                                   .data = request,
@@ -180,6 +231,7 @@ static bool takes_changes(void *data) {
 static void handle_watch(struct client_session *session, Raftkv__V1__Request *message) {
     if (!session->watcher)
         session->watcher = watcher_new(session->sessions->service, &(struct watcher_options){
+                                                                       .asker = session->asker,
                                                                        .send = on_watch_answer,
                                                                        .takes = takes_changes,
                                                                        .data = session,
@@ -212,6 +264,8 @@ static void on_frame(struct connection *connection, const uint8_t *data, size_t 
                               reason);
         return;
     }
+    if (!session->identified)
+        identify(session);
     (is_about_watches((Raftkv__V1__Request *)message) ? handle_watch : handle)(
         session, (Raftkv__V1__Request *)message);
     if (!session->ended && has_too_much(session))

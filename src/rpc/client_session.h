@@ -7,7 +7,7 @@
 
 #include <sys/queue.h>
 
-#include "rpc/complaints.h"
+#include "base/complaints.h"
 #include "rpc/connection.h"
 #include "rpc/listen.h"
 #include "service/service.h"
@@ -24,7 +24,8 @@ struct client_sessions {
     unsigned max_in_flight; /* requests under way on one connection */
     size_t unsent_max;      /* bytes of answers that wait for all clients to read them */
     struct complaints complaints;
-    bool draining; /* a session ends as soon as none of its requests is under way */
+    bool plain_passwords; /* as of the door's options */
+    bool draining;        /* a session ends as soon as none of its requests is under way */
     /* More than unsent_max wait: the door has to close a session. */
     void (*overfull)(struct client_sessions *sessions);
     /* The connection is closed, and the memory of the session goes after this. */
@@ -37,6 +38,8 @@ struct client_session {
     struct connection connection;
     LIST_HEAD(, client_request) requests; /* under way */
     unsigned in_flight;
+    struct asker asker;      /* by his certificate, or by the password that he has given since */
+    bool identified;         /* the asker is known, as far as he is */
     struct watcher *watcher; /* NULL: it has had no watches yet */
     bool ended;              /* the connection is being finished or closed */
     bool turned_away;        /* for the door: it was one connection too many */

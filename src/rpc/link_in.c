@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "rpc/complaints.h"
+#include "base/complaints.h"
 #include "rpc/hello.h"
 #include "rpc/links_private.h"
 

@@ -3,7 +3,7 @@
 
 #include <sys/queue.h>
 
-#include "rpc/complaints.h"
+#include "base/complaints.h"
 #include "rpc/link_in.h"
 #include "rpc/link_out.h"
 #include "rpc/links.h"

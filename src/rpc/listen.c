@@ -77,7 +77,7 @@ static in_port_t *port_of(struct sockaddr_storage *address) {
                                           : &((struct sockaddr_in *)address)->sin_port;
 }
 
-static bool is_loopback(const struct sockaddr_storage *address) {
+bool listen_is_loopback(const struct sockaddr_storage *address) {
     const struct in6_addr *ipv6 = &((const struct sockaddr_in6 *)address)->sin6_addr;
 
     if (address->ss_family == AF_INET6)
@@ -185,7 +185,7 @@ static void open_socket(struct listener *listener, uv_tcp_t *tcp, int fd) {
     check(uv_listen((uv_stream_t *)tcp, LISTEN_BACKLOG, on_connection) == 0);
     check(uv_tcp_getsockname(tcp, (struct sockaddr *)&name, &size) == 0);
     listener->port = ntohs(*port_of(&name));
-    listener->only_loopback = listener->only_loopback && is_loopback(&name);
+    listener->only_loopback = listener->only_loopback && listen_is_loopback(&name);
 }
 
 void listener_open(struct listener *listener, struct network *network,

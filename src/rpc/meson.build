@@ -3,7 +3,6 @@ lib_rpc = static_library(
   [
     'client_door.c',
     'client_session.c',
-    'complaints.c',
     'connection.c',
     'dial.c',
     'frame.c',

@@ -42,6 +42,7 @@ static void free_if_unused(struct call *call) {
         call->service->bytes -= call->bytes;
     }
     raftkv__v1__request__free_unpacked(call->request, NULL);
+    raftkv__v1__password_hash__free_unpacked(call->new_password, NULL);
     free(call);
 }
 

@@ -50,11 +50,9 @@ void answer_revoked(struct call *call, const struct kv_result *result) {
 /* ---- renewals ---- */
 
 void execute_renew_leases(struct call *call) {
-    const Raftkv__V1__RenewLeasesRequest *renew = call->request->renew_leases;
-
     if (!members_understand(call, "leases") || !leases_ready(call))
         return;
-    leases_renew(call->service, renew->leases, renew->n_leases);
+    leases_renew(call);
     if (DEFECT(RENEWAL_WITHOUT_ROUND))
         answer_renewed(call);
     else
@@ -68,7 +66,7 @@ static bool wait_for_end(struct call *call, size_t from) {
     const Raftkv__V1__RenewLeasesRequest *renew = call->request->renew_leases;
 
     for (size_t i = from; i < renew->n_leases; i++) {
-        const struct lease *lease = leases_find(call->service, renew->leases[i]);
+        const struct lease *lease = leases_find_for(call, renew->leases[i]);
 
         if (!lease || !lease->ending)
             continue;
@@ -95,7 +93,7 @@ void answer_renewed(struct call *call) {
     call->stage = &stage_routing;
     ended = xmalloc(renew->n_leases * sizeof *ended);
     for (size_t i = 0; i < renew->n_leases; i++)
-        if (!leases_find(service, renew->leases[i]))
+        if (!leases_find_for(call, renew->leases[i]))
             ended[renewed.n_ended++] = renew->leases[i];
     service->leases.renewed += renew->n_leases - renewed.n_ended;
     renewed.ended = ended;
@@ -111,7 +109,7 @@ void execute_leases(struct call *call) {
         read_index_wait(call);
 }
 
-int read_leases(struct state *state, const Raftkv__V1__LeasesRequest *request,
+int read_leases(struct state *state, const Raftkv__V1__LeasesRequest *request, uint64_t user,
                 struct leases_read *ret) {
     uint64_t from = request->lease > 0 ? request->lease : request->from;
     size_t count = request->limit > 0 ? request->limit : LEASES_LISTED_DEFAULT;
@@ -127,7 +125,8 @@ int read_leases(struct state *state, const Raftkv__V1__LeasesRequest *request,
         ret->count = ret->count > count ? count : ret->count;
         return r;
     }
-    if (ret->count == 0 || ret->leases[0].id != request->lease)
+    if (ret->count == 0 || ret->leases[0].id != request->lease ||
+        (user > 0 && ret->leases[0].user != user))
         return ERROR_NOT_FOUND;
     ret->count = 1;
     return kv_read_lease_keys(state, request->lease, LEASE_KEYS_LISTED, &ret->keys);

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "service/rights.h"
 #include "service/continuation.h"
 #include "service/internal.h"
 #include "service/response.h"
@@ -15,8 +16,9 @@ static const struct stage stage_reading = {.name = "reading"};
 struct read {
     struct call *call; /* held; not for the lane */
     const Raftkv__V1__Request *request;
-    bool done;  /* false: the batch was full before */
-    int result; /* of kv_get(), kv_list() or kv_read_transaction() */
+    bool done;               /* false: the batch was full before */
+    int result;              /* of kv_get(), kv_list() or kv_read_transaction() */
+    struct failure *refused; /* whoever asks may not read that */
     struct kv_item item;
     struct kv_list_options options;
     struct kv_list list;
@@ -30,6 +32,7 @@ struct read_batch {
     struct job job;
     struct service *service; /* NULL once it is gone */
     struct state *state;
+    struct kv_access *access; /* of that state */
     size_t count;
     struct read reads[];
 };
@@ -57,27 +60,57 @@ static void run_transaction(struct state *state, struct read *read, size_t *byte
         *bytes += raftkv__v1__transaction_response__get_packed_size(read->transaction);
 }
 
-static void run_leases(struct state *state, struct read *read, size_t *bytes) {
-    read->result = read_leases(state, read->request->leases, &read->leases);
+static void run_leases(const struct read_batch *batch, struct read *read, size_t *bytes) {
+    uint64_t user = rights_lease_owner(batch->access, &read->call->asker);
+
+    read->result = read_leases(batch->state, read->request->leases, user, &read->leases);
     *bytes += read->leases.count * sizeof *read->leases.leases;
+}
+
+/* A list that goes on may begin elsewhere than its request says. */
+static bool is_refused(const struct read_batch *batch, struct read *read) {
+    const struct asker *asker = &read->call->asker;
+    struct failure failure;
+    int r = read->request->body_case == RAFTKV__V1__REQUEST__BODY_LIST
+                ? rights_check_reading(batch->access, asker, &read->options.range, &failure)
+                : rights_check(batch->access, asker, read->request, &failure);
+
+    if (r != 0)
+        read->refused = xmemdup(&failure, sizeof failure);
+    return r != 0;
+}
+
+static void run(const struct read_batch *batch, struct read *read, size_t *bytes) {
+    switch (read->request->body_case) {
+    case RAFTKV__V1__REQUEST__BODY_GET:
+        run_get(batch->state, read, bytes);
+        break;
+    case RAFTKV__V1__REQUEST__BODY_LIST:
+        run_list(batch->state, read, bytes);
+        break;
+    case RAFTKV__V1__REQUEST__BODY_LEASES:
+        run_leases(batch, read, bytes);
+        break;
+    case RAFTKV__V1__REQUEST__BODY_TRANSACTION:
+        run_transaction(batch->state, read, bytes);
+        break;
+    default: /* about users and roles, which the batch has */
+        break;
+    }
 }
 
 /* On the state lane. */
 static void run_batch(struct job *job) {
     struct read_batch *batch = container_of(job, struct read_batch, job);
+    int result = kv_get_access(batch->state, &batch->access);
     size_t bytes = 0;
 
     for (size_t i = 0; i < batch->count && bytes < READ_BATCH_BYTES_MAX; i++) {
         struct read *read = &batch->reads[i];
 
-        if (read->request->body_case == RAFTKV__V1__REQUEST__BODY_GET)
-            run_get(batch->state, read, &bytes);
-        else if (read->request->body_case == RAFTKV__V1__REQUEST__BODY_LIST)
-            run_list(batch->state, read, &bytes);
-        else if (read->request->body_case == RAFTKV__V1__REQUEST__BODY_LEASES)
-            run_leases(batch->state, read, &bytes);
-        else
-            run_transaction(batch->state, read, &bytes);
+        read->result = result;
+        if (result == 0 && !is_refused(batch, read))
+            run(batch, read, &bytes);
         read->done = true;
     }
 }
@@ -143,10 +176,14 @@ static void answer_unreadable(struct call *call, int error) {
         service->node->state_failed(service->node->data, error);
 }
 
-static void answer_read(struct call *call, struct read *read) {
+static void answer_read(struct call *call, struct read *read, struct kv_access *access) {
     call->stage = &stage_routing;
     if (read->result < 0)
         answer_unreadable(call, read->result);
+    else if (read->refused)
+        refuse_call(call, read->refused);
+    else if (call->kind->execute == execute_look_at_access)
+        answer_look_at_access(call, access);
     else if (read->result == ERROR_NOT_FOUND &&
              call->request->body_case == RAFTKV__V1__REQUEST__BODY_LEASES)
         call_fail_with(call, ERROR_NOT_FOUND, "There is no lease %llu.",
@@ -201,14 +238,16 @@ static void batch_done(struct job *job) {
         struct read *read = &batch->reads[i];
 
         if (read->done && !read->call->ended)
-            answer_read(read->call, read);
+            answer_read(read->call, read, batch->access);
         kv_item_deinit(&read->item);
         kv_list_deinit(&read->list);
         leases_read_deinit(&read->leases);
         if (read->transaction)
             raftkv__v1__transaction_response__free_unpacked(read->transaction, NULL);
+        free(read->refused);
         call_release(read->call);
     }
+    kv_access_unref(batch->access);
     free(batch);
 }
 
@@ -318,6 +357,10 @@ void read_enqueue(struct call *call) {
 }
 
 void call_read(struct call *call) {
+    if (call->doubted) {
+        call_execute_doubted(call);
+        return;
+    }
     switch (call->request->body_case) {
     case RAFTKV__V1__REQUEST__BODY_MEMBERS:
         answer_members(call);

@@ -10,13 +10,21 @@
 
 enum { SENTENCE_MAX = 256 };
 
+static bool all_speak(const struct service *service, uint32_t protocol) {
+    return kv_protocol(service->state) >= protocol ||
+           service->node->common_protocol(service->node->data) >= protocol;
+}
+
 bool service_has_transactions(const struct service *service) {
-    return kv_protocol(service->state) >= PROTOCOL_OF_TRANSACTIONS ||
-           service->node->common_protocol(service->node->data) >= PROTOCOL_OF_TRANSACTIONS;
+    return all_speak(service, PROTOCOL_OF_TRANSACTIONS);
 }
 
 bool members_understand(struct call *call, const char *what) {
-    if (service_has_transactions(call->service))
+    return members_speak(call, PROTOCOL_OF_TRANSACTIONS, what);
+}
+
+bool members_speak(struct call *call, uint32_t protocol, const char *what) {
+    if (all_speak(call->service, protocol))
         return true;
     call_fail_with(call, ERROR_UNAVAILABLE,
                    "Not all members are known to understand %s: one runs an older raftkv, or was "

@@ -1,6 +1,7 @@
 /* Writes on the leader: one proposal each. */
 #include "base/check.h"
 #include "base/memory.h"
+#include "service/rights.h"
 #include "service/internal.h"
 
 /* The lease that a request is about; 0: it is a transaction, and may be about several. */
@@ -69,6 +70,12 @@ static void explain(const struct call *call, const struct kv_result *result,
                     "when it was sent before is unknown.",
                     (unsigned long long)request->session);
         break;
+    case ERROR_PERMISSION_DENIED:
+        failure_set(failure, ERROR_PERMISSION_DENIED,
+                    "Lease %llu has a key that its owner may not write any more, so it can't be "
+                    "revoked by him. It ends when its time is over.",
+                    (unsigned long long)lease_of(request));
+        break;
     case ERROR_INVALID_ARGUMENT:
         failure_set(failure, ERROR_INVALID_ARGUMENT,
                     "Number %llu of session %llu belongs to another write, or to one whose answer "
@@ -115,7 +122,7 @@ static void answer_written(struct call *call, const struct kv_result *result) {
         answer_transacted(call, result->transaction);
         return;
     }
-    if (result->code != ERROR_OK) {
+    if (result->code != ERROR_OK && call->kind->execute != execute_change_of_access) {
         explain(call, result, &failure);
         call_fail(call, &failure);
         return;
@@ -129,6 +136,12 @@ static void answer_written(struct call *call, const struct kv_result *result) {
         break;
     case RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE:
         answer_revoked(call, result);
+        break;
+    case RAFTKV__V1__REQUEST__BODY_SET_ROLE:
+    case RAFTKV__V1__REQUEST__BODY_REMOVE_ROLE:
+    case RAFTKV__V1__REQUEST__BODY_SET_USER:
+    case RAFTKV__V1__REQUEST__BODY_REMOVE_USER:
+        answer_access_changed(call, result);
         break;
     default:
         if (call->request->delete_->range)
@@ -145,8 +158,9 @@ static void written(struct proposal *proposal, const struct failure *failure, co
     /* An ended call was only kept for the proposal's sake. */
     if (!call->ended) {
         call->stage = &stage_routing;
-        if (!failure) {
-            check(result);
+        if (!failure && ((const struct kv_result *)result)->roles_changed) {
+            route_call(call);
+        } else if (!failure) {
             answer_written(call, result);
         } else if (failure->code == ERROR_NOT_LEADER ||
                    call_tries_again(call, failure->outcome_unknown)) {
@@ -158,6 +172,18 @@ static void written(struct proposal *proposal, const struct failure *failure, co
     call_release(call);
 }
 
+/* Whether it is about leases, a session included: then the state machine needs to know whose. */
+static bool uses_leases(const Raftkv__V1__Request *request) {
+    switch (request->body_case) {
+    case RAFTKV__V1__REQUEST__BODY_PUT:
+        return request->session > 0 || request->put->lease > 0;
+    case RAFTKV__V1__REQUEST__BODY_DELETE:
+        return request->session > 0;
+    default:
+        return true;
+    }
+}
+
 static const struct stage stage_proposed = {.name = "proposed", .may_take_effect = true};
 
 void write_propose(struct call *call, uint8_t *data, size_t size) {
@@ -166,6 +192,8 @@ void write_propose(struct call *call, uint8_t *data, size_t size) {
         .number = call->request->number,
         .answered = call->request->answered,
     };
+    uint64_t user = rights_lease_owner(call->service->access, &call->asker);
+    uint64_t access = rights_version(call->service->access, &call->asker);
 
     if (write.session > 0 && !members_understand(call, "sessions")) {
         free(data);
@@ -173,6 +201,8 @@ void write_propose(struct call *call, uint8_t *data, size_t size) {
     }
     if (write.session > 0)
         kv_encode_session(&write, &data, &size);
+    if (access > 0)
+        kv_encode_asker(uses_leases(call->request) ? user : 0, access, &data, &size);
     call->proposal = (struct proposal){
         .data = data,
         .size = size,

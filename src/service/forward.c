@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "service/internal.h"
 #include "service/response.h"
+#include "service/rights.h"
 
 enum { PLACE_BITS = 20, PLACE_MASK = (1 << PLACE_BITS) - 1, NO_PLACE = PLACE_MASK };
 
@@ -74,12 +75,20 @@ uint64_t forward_send(struct call *call, Raftkv__V1__Request *request, uint64_t 
     uint32_t as_asked = request->timeout_ms;
     bool progress = request->progress;
     uint64_t id = forward->id;
+    Raftkv__V1__Asker asker;
 
     forward->member = member;
     forward->call = call;
     forward->seat = seat;
     question.forward_id = id;
     question.request = request;
+    raftkv__v1__asker__init(&asker);
+    asker.user = call->asker.user;
+    asker.account = call->asker.account;
+    asker.machine = call->asker.machine;
+    asker.password_revision = call->asker.password_revision;
+    question.asker = &asker;
+    question.new_password = call->new_password;
     message.body_case = RAFTKV__V1__PEER_MESSAGE__BODY_FORWARD_REQUEST;
     message.forward_request = &question;
     request->timeout_ms = (uint32_t)timeout;
@@ -227,6 +236,13 @@ void forward_call(struct call *call, uint64_t leader) {
                        "Too much waits to be sent to the leader; nothing happened.");
         return;
     }
+    if (rights_has_password(call->request)) {
+        call_fail_with(call, ERROR_BUSY,
+                       "The state of member %s is behind, so it can't check passwords yet, and it "
+                       "gives none away. Ask another one.",
+                       service->identity->name);
+        return;
+    }
     forward_recall_reads(service, leader);
     call->stage = &stage_forwarded;
     call->forward_id = forward_send(call, call->request, left, leader, 0);
@@ -334,6 +350,19 @@ static void send_answer(void *data, const Raftkv__V1__Response *response) {
     send_message(call->service, call->from, &message);
 }
 
+/* A name that no user can have is nobody's, and not that of whom it begins with. */
+static struct asker read_asker(const Raftkv__V1__Asker *message) {
+    struct asker asker = {0};
+
+    if (!message || strlen(message->user) > USER_NAME_MAX)
+        return asker;
+    strcpy(asker.user, message->user);
+    asker.password_revision = message->password_revision;
+    asker.account = message->account;
+    asker.machine = message->machine;
+    return asker;
+}
+
 void service_forward_request(struct service *service, uint64_t from,
                              Raftkv__V1__ForwardRequest *message) {
     Raftkv__V1__Request *request = TAKE(message->request);
@@ -350,5 +379,7 @@ void service_forward_request(struct service *service, uint64_t from,
     call->progress = send_answer;
     call->from = from;
     call->from_forward_id = message->forward_id;
+    call->asker = read_asker(message->asker);
+    call->new_password = TAKE(message->new_password);
     service_start(call);
 }

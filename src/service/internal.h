@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "base/complaints.h"
 #include "kv/kv.h"
 #include "raft/member.h"
 #include "service/deadlines.h"
@@ -36,9 +37,19 @@ struct operations;
 struct joins;
 struct collection;
 
+/* What whoever asks must be, once there are roles. */
+enum request_needs {
+    NEEDS_UNSAID,        /* which a test refuses, and rights_check() takes for the last one */
+    NEEDS_NOTHING,       /* it tells what the nodes do, and nothing of keys */
+    NEEDS_USER,          /* any; leases have to be his */
+    NEEDS_KEYS,          /* with roles that allow the keys that the request is about */
+    NEEDS_ADMINISTRATOR, /* with a role that may administer */
+};
+
 /* What there is to know about one kind of request. */
 struct request_kind {
     const char *name;
+    enum request_needs needs;
     bool writes; /* unless it is a transaction that only reads */
     Raftkv__V1__Response__BodyCase answer;
     bool (*needs_leader)(const Raftkv__V1__Request *request);
@@ -84,7 +95,9 @@ struct call {
     const char *asked_by;        /* static; NULL: a member */
     struct operation *operation; /* NULL: it is none, or has ended */
     bool orphaned;               /* the caller is gone, and it goes on as an operation */
-    uint64_t from;               /* member that forwarded it; 0: it came in through a door here */
+    struct asker asker;
+    Raftkv__V1__PasswordHash *new_password; /* in the place of that in set_user; NULL: none */
+    uint64_t from; /* member that forwarded it; 0: it came in through a door here */
     uint64_t from_forward_id;
     struct deadline deadline;
     uint64_t begun; /* host time */
@@ -104,7 +117,8 @@ struct call {
     uint64_t read_index;       /* of the leader, for a read on another member; 0: none */
     uint64_t read_index_since; /* host time */
     bool leader_reads; /* this member is too far behind for the read, or can't read its state */
-    bool tried; /* a write of a session that a leader may have carried out without an answer */
+    bool tried;   /* a write of a session that a leader may have carried out without an answer */
+    bool doubted; /* it is refused, unless users and roles are others once all is applied */
     uint64_t awaited_lease; /* a renewal waits for the outcome of its end, */
     size_t awaited_place;   /* and it is at this place of the request */
     uint64_t range_delete;  /* revision of the delete whose end it awaits, */
@@ -158,6 +172,9 @@ struct service {
     struct host *host;
     struct member *member;
     struct state *state;
+    struct kv_access *access; /* users and roles, as of what was applied here last */
+    struct complaints complaints;
+    size_t passwords_waiting; /* on their lane */
     const struct identity *identity;
     const struct service_node *node;
     bool asks_to_join;
@@ -247,6 +264,10 @@ void call_abort(struct call *call);
 /* ---- route.c: where a call is carried out ---- */
 
 void route_call(struct call *call);
+/* Carries it out here, if whoever asks may have that. */
+void call_execute(struct call *call);
+/* The same for one with `doubted`, now that everything acknowledged before it came is applied. */
+void call_execute_doubted(struct call *call);
 /* Nothing happened so far, because `refused_by` was not the leader: looks for the right one. */
 void route_call_again(struct call *call, uint64_t refused_by);
 /* Puts it into the queue for a leader. */
@@ -346,6 +367,8 @@ void answer_transacted(struct call *call, Raftkv__V1__TransactionResponse *respo
 bool service_has_transactions(const struct service *service);
 /* False: they do not, which the call was answered; `what` of it the call needs. */
 bool members_understand(struct call *call, const char *what);
+/* The same for what came with this version of the peers' protocol. */
+bool members_speak(struct call *call, uint32_t protocol, const char *what);
 
 /* execute_leases.c */
 void answer_granted(struct call *call, const struct kv_result *result);
@@ -360,10 +383,22 @@ struct leases_read {
     struct kv_list keys;
 };
 /* On the state lane. 0, ERROR_NOT_FOUND or a negative errno. */
-int read_leases(struct state *state, const Raftkv__V1__LeasesRequest *request,
+int read_leases(struct state *state, const Raftkv__V1__LeasesRequest *request, uint64_t user,
                 struct leases_read *ret);
 void leases_read_deinit(struct leases_read *read);
 void answer_leases(struct call *call, const struct leases_read *read);
+
+/* execute_access.c: users and roles. */
+void execute_change_of_access(struct call *call);
+void answer_access_changed(struct call *call, const struct kv_result *result);
+void execute_who_am_i(struct call *call);
+/* access and authenticate, which read; and their answers, by the state that was read. */
+void execute_look_at_access(struct call *call);
+void answer_look_at_access(struct call *call, struct kv_access *access);
+/* Answers a call that is not allowed, and logs it. */
+void refuse_call(struct call *call, const struct failure *failure);
+void journal_refusal(struct service *service, const char *user, const char *request,
+                     enum error_code code);
 
 /* Reads that wait for a revision may have it now. */
 void read_wake_behind(struct service *service);

@@ -173,7 +173,12 @@ static void added(void *data, const Raftkv__V1__Response *response) {
 static void add(struct service *service, struct join *join, enum join_policy policy) {
     Raftkv__V1__Request *request = xmalloc(sizeof *request);
     struct addition *addition = xmalloc(sizeof *addition);
-    struct service_caller caller = {.door = DOOR_JOIN, .reply = added, .data = addition};
+    struct service_caller caller = {
+        .door = DOOR_JOIN,
+        .asker = {.machine = true},
+        .reply = added,
+        .data = addition,
+    };
 
     *addition = (struct addition){.service = service, .id = join->id};
     raftkv__v1__request__init(request);

@@ -28,6 +28,7 @@ static const struct request_kind kinds[] = {
     [RAFTKV__V1__REQUEST__BODY_PUT] =
         {
             .name = "put",
+            .needs = NEEDS_KEYS,
             .writes = true,
             .answer = RAFTKV__V1__RESPONSE__BODY_PUT,
             .needs_leader = always,
@@ -36,6 +37,7 @@ static const struct request_kind kinds[] = {
     [RAFTKV__V1__REQUEST__BODY_GET] =
         {
             .name = "get",
+            .needs = NEEDS_KEYS,
             .answer = RAFTKV__V1__RESPONSE__BODY_GET,
             .needs_leader = unless_stale_get,
             .reads_state = true,
@@ -44,6 +46,7 @@ static const struct request_kind kinds[] = {
     [RAFTKV__V1__REQUEST__BODY_DELETE] =
         {
             .name = "delete",
+            .needs = NEEDS_KEYS,
             .writes = true,
             .answer = RAFTKV__V1__RESPONSE__BODY_DELETE,
             .needs_leader = always,
@@ -52,6 +55,7 @@ static const struct request_kind kinds[] = {
     [RAFTKV__V1__REQUEST__BODY_LIST] =
         {
             .name = "list",
+            .needs = NEEDS_KEYS,
             .answer = RAFTKV__V1__RESPONSE__BODY_LIST,
             .needs_leader = unless_stale_list,
             .reads_state = true,
@@ -60,6 +64,7 @@ static const struct request_kind kinds[] = {
     [RAFTKV__V1__REQUEST__BODY_TRANSACTION] =
         {
             .name = "transaction",
+            .needs = NEEDS_KEYS,
             .writes = true,
             .answer = RAFTKV__V1__RESPONSE__BODY_TRANSACTION,
             .needs_leader = always,
@@ -69,6 +74,7 @@ static const struct request_kind kinds[] = {
     [RAFTKV__V1__REQUEST__BODY_GRANT_LEASE] =
         {
             .name = "grant-lease",
+            .needs = NEEDS_USER,
             .writes = true,
             .answer = RAFTKV__V1__RESPONSE__BODY_GRANT_LEASE,
             .needs_leader = always,
@@ -77,6 +83,7 @@ static const struct request_kind kinds[] = {
     [RAFTKV__V1__REQUEST__BODY_RENEW_LEASES] =
         {
             .name = "renew-leases",
+            .needs = NEEDS_USER,
             .answer = RAFTKV__V1__RESPONSE__BODY_RENEW_LEASES,
             .needs_leader = always,
             .execute = execute_renew_leases,
@@ -84,6 +91,7 @@ static const struct request_kind kinds[] = {
     [RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE] =
         {
             .name = "revoke-lease",
+            .needs = NEEDS_USER,
             .writes = true,
             .answer = RAFTKV__V1__RESPONSE__BODY_REVOKE_LEASE,
             .needs_leader = always,
@@ -92,6 +100,7 @@ static const struct request_kind kinds[] = {
     [RAFTKV__V1__REQUEST__BODY_LEASES] =
         {
             .name = "leases",
+            .needs = NEEDS_ADMINISTRATOR,
             .answer = RAFTKV__V1__RESPONSE__BODY_LEASES,
             .needs_leader = always,
             .execute = execute_leases,
@@ -99,6 +108,7 @@ static const struct request_kind kinds[] = {
     [RAFTKV__V1__REQUEST__BODY_STATUS] =
         {
             .name = "status",
+            .needs = NEEDS_NOTHING,
             .answer = RAFTKV__V1__RESPONSE__BODY_STATUS,
             .needs_leader = never,
             .execute = execute_status,
@@ -106,6 +116,7 @@ static const struct request_kind kinds[] = {
     [RAFTKV__V1__REQUEST__BODY_MEMBERS] =
         {
             .name = "members",
+            .needs = NEEDS_NOTHING,
             .answer = RAFTKV__V1__RESPONSE__BODY_MEMBERS,
             .needs_leader = unless_stale_members,
             .execute = execute_members,
@@ -113,6 +124,7 @@ static const struct request_kind kinds[] = {
     [RAFTKV__V1__REQUEST__BODY_SNAPSHOT] =
         {
             .name = "snapshot",
+            .needs = NEEDS_ADMINISTRATOR,
             .answer = RAFTKV__V1__RESPONSE__BODY_SNAPSHOT,
             .needs_leader = never,
             .execute = execute_snapshot,
@@ -121,6 +133,7 @@ static const struct request_kind kinds[] = {
     [RAFTKV__V1__REQUEST__BODY_BACKUP] =
         {
             .name = "backup",
+            .needs = NEEDS_ADMINISTRATOR,
             .answer = RAFTKV__V1__RESPONSE__BODY_BACKUP,
             .needs_leader = never,
             .execute = execute_backup,
@@ -128,6 +141,7 @@ static const struct request_kind kinds[] = {
     [RAFTKV__V1__REQUEST__BODY_STATS] =
         {
             .name = "stats",
+            .needs = NEEDS_NOTHING,
             .answer = RAFTKV__V1__RESPONSE__BODY_STATS,
             .needs_leader = never,
             .execute = execute_stats,
@@ -135,6 +149,7 @@ static const struct request_kind kinds[] = {
     [RAFTKV__V1__REQUEST__BODY_OPERATION] =
         {
             .name = "operation",
+            .needs = NEEDS_NOTHING,
             .answer = RAFTKV__V1__RESPONSE__BODY_OPERATION,
             .needs_leader = never,
             .execute = execute_operation,
@@ -142,6 +157,7 @@ static const struct request_kind kinds[] = {
     [RAFTKV__V1__REQUEST__BODY_OPERATIONS] =
         {
             .name = "operations",
+            .needs = NEEDS_NOTHING,
             .answer = RAFTKV__V1__RESPONSE__BODY_OPERATIONS,
             .needs_leader = never,
             .execute = execute_operations,
@@ -149,6 +165,7 @@ static const struct request_kind kinds[] = {
     [RAFTKV__V1__REQUEST__BODY_BARRIER] =
         {
             .name = "barrier",
+            .needs = NEEDS_USER,
             .answer = RAFTKV__V1__RESPONSE__BODY_BARRIER,
             .needs_leader = always,
             .execute = execute_barrier,
@@ -156,6 +173,7 @@ static const struct request_kind kinds[] = {
     [RAFTKV__V1__REQUEST__BODY_VERIFY_LEADER] =
         {
             .name = "verify-leader",
+            .needs = NEEDS_USER,
             .answer = RAFTKV__V1__RESPONSE__BODY_VERIFY_LEADER,
             .needs_leader = always,
             .execute = execute_verify_leader,
@@ -163,6 +181,7 @@ static const struct request_kind kinds[] = {
     [RAFTKV__V1__REQUEST__BODY_ADD_NONVOTER] =
         {
             .name = "add-nonvoter",
+            .needs = NEEDS_ADMINISTRATOR,
             .writes = true,
             .answer = RAFTKV__V1__RESPONSE__BODY_CONFIGURATION,
             .needs_leader = always,
@@ -172,6 +191,7 @@ static const struct request_kind kinds[] = {
     [RAFTKV__V1__REQUEST__BODY_ADD_VOTER] =
         {
             .name = "add-voter",
+            .needs = NEEDS_ADMINISTRATOR,
             .writes = true,
             .answer = RAFTKV__V1__RESPONSE__BODY_CONFIGURATION,
             .needs_leader = always,
@@ -181,6 +201,7 @@ static const struct request_kind kinds[] = {
     [RAFTKV__V1__REQUEST__BODY_PENDING] =
         {
             .name = "pending",
+            .needs = NEEDS_NOTHING,
             .answer = RAFTKV__V1__RESPONSE__BODY_PENDING,
             .needs_leader = always,
             .execute = execute_pending,
@@ -188,6 +209,7 @@ static const struct request_kind kinds[] = {
     [RAFTKV__V1__REQUEST__BODY_ACCEPT] =
         {
             .name = "accept",
+            .needs = NEEDS_ADMINISTRATOR,
             .writes = true,
             .answer = RAFTKV__V1__RESPONSE__BODY_CONFIGURATION,
             .needs_leader = always,
@@ -197,6 +219,7 @@ static const struct request_kind kinds[] = {
     [RAFTKV__V1__REQUEST__BODY_REJECT] =
         {
             .name = "reject",
+            .needs = NEEDS_ADMINISTRATOR,
             .answer = RAFTKV__V1__RESPONSE__BODY_REJECT,
             .needs_leader = always,
             .execute = execute_reject,
@@ -204,6 +227,7 @@ static const struct request_kind kinds[] = {
     [RAFTKV__V1__REQUEST__BODY_REMOVE_SERVER] =
         {
             .name = "remove-server",
+            .needs = NEEDS_ADMINISTRATOR,
             .writes = true,
             .answer = RAFTKV__V1__RESPONSE__BODY_CONFIGURATION,
             .needs_leader = always,
@@ -213,6 +237,7 @@ static const struct request_kind kinds[] = {
     [RAFTKV__V1__REQUEST__BODY_DEMOTE_VOTER] =
         {
             .name = "demote-voter",
+            .needs = NEEDS_ADMINISTRATOR,
             .writes = true,
             .answer = RAFTKV__V1__RESPONSE__BODY_CONFIGURATION,
             .needs_leader = always,
@@ -222,11 +247,74 @@ static const struct request_kind kinds[] = {
     [RAFTKV__V1__REQUEST__BODY_TRANSFER_LEADERSHIP] =
         {
             .name = "transfer-leadership",
+            .needs = NEEDS_ADMINISTRATOR,
             .writes = true,
             .answer = RAFTKV__V1__RESPONSE__BODY_TRANSFER_LEADERSHIP,
             .needs_leader = always,
             .execute = execute_change,
             .is_operation = true,
+        },
+    [RAFTKV__V1__REQUEST__BODY_SET_ROLE] =
+        {
+            .name = "set-role",
+            .needs = NEEDS_ADMINISTRATOR,
+            .writes = true,
+            .answer = RAFTKV__V1__RESPONSE__BODY_SET_ROLE,
+            .needs_leader = always,
+            .execute = execute_change_of_access,
+        },
+    [RAFTKV__V1__REQUEST__BODY_REMOVE_ROLE] =
+        {
+            .name = "remove-role",
+            .needs = NEEDS_ADMINISTRATOR,
+            .writes = true,
+            .answer = RAFTKV__V1__RESPONSE__BODY_REMOVE_ROLE,
+            .needs_leader = always,
+            .execute = execute_change_of_access,
+        },
+    [RAFTKV__V1__REQUEST__BODY_SET_USER] =
+        {
+            .name = "set-user",
+            .needs = NEEDS_ADMINISTRATOR,
+            .writes = true,
+            .answer = RAFTKV__V1__RESPONSE__BODY_SET_USER,
+            .needs_leader = always,
+            .execute = execute_change_of_access,
+        },
+    [RAFTKV__V1__REQUEST__BODY_REMOVE_USER] =
+        {
+            .name = "remove-user",
+            .needs = NEEDS_ADMINISTRATOR,
+            .writes = true,
+            .answer = RAFTKV__V1__RESPONSE__BODY_REMOVE_USER,
+            .needs_leader = always,
+            .execute = execute_change_of_access,
+        },
+    [RAFTKV__V1__REQUEST__BODY_ACCESS] =
+        {
+            .name = "access",
+            .needs = NEEDS_ADMINISTRATOR,
+            .answer = RAFTKV__V1__RESPONSE__BODY_ACCESS,
+            .needs_leader = always,
+            .reads_state = true,
+            .execute = execute_look_at_access,
+        },
+    [RAFTKV__V1__REQUEST__BODY_AUTHENTICATE] =
+        {
+            .name = "authenticate",
+            .needs = NEEDS_NOTHING,
+            .answer = RAFTKV__V1__RESPONSE__BODY_AUTHENTICATE,
+            .needs_leader = always,
+            .reads_state = true,
+            .execute = execute_look_at_access,
+        },
+    [RAFTKV__V1__REQUEST__BODY_WHO_AM_I] =
+        {
+            .name = "who-am-i",
+            .needs = NEEDS_NOTHING,
+            .answer = RAFTKV__V1__RESPONSE__BODY_WHO_AM_I,
+            .needs_leader = never,
+            .execute = execute_who_am_i,
         },
 };
 

@@ -6,12 +6,14 @@
 #include "base/check.h"
 #include "base/defect.h"
 #include "base/memory.h"
+#include "service/rights.h"
 #include "service/internal.h"
 
 enum {
     STEP_MS = 100,
     COUNTED_MAX_MS = 150, /* of the time between two looks at the clock */
-    PAGE_LEASES = 4096,   /* read in one job */
+    PAGE_LEASES = 4096,   /* read in one job, */
+    PAGE_KEYS = 10000,    /* and about so many keys of them looked at */
     LOOKS_MAX = 20000,    /* at leases in one step, most of which were renewed */
     ENDS_MAX = 256,       /* proposed at once */
 };
@@ -58,19 +60,22 @@ static void give_time(struct leases *leases, struct lease *lease) {
     deadlines_add(&leases->by_time, &lease->look_at);
 }
 
-static void add(struct leases *leases, uint64_t id, uint64_t ttl_ms) {
+/* Returns it; or the one that there is, as it is. */
+static struct lease *add(struct leases *leases, uint64_t id, uint64_t ttl_ms, uint64_t user) {
     struct lease *lease = xcalloc(1, sizeof *lease), **found;
 
     lease->id = id;
     lease->ttl_ms = ttl_ms;
+    lease->user = user;
     found = tsearch(lease, &leases->by_id, compare_ids);
     check(found);
     if (*found != lease) {
         free(lease);
-        return;
+        return *found;
     }
     leases->count++;
     give_time(leases, lease);
+    return lease;
 }
 
 static void drop(struct service *service, uint64_t id) {
@@ -85,15 +90,24 @@ static void drop(struct service *service, uint64_t id) {
     leases->count--;
 }
 
-void leases_renew(struct service *service, const uint64_t *ids, size_t count) {
-    struct leases *leases = &service->leases;
+struct lease *leases_find_for(const struct call *call, uint64_t id) {
+    struct lease *lease = leases_find(call->service, id);
+    uint64_t user = rights_lease_owner(call->service->access, &call->asker);
 
-    count_time(service);
-    for (size_t i = 0; i < count; i++) {
-        struct lease *lease = leases_find(service, ids[i]);
+    if (!lease || user == 0)
+        return lease;
+    return lease->user == user && !lease->barred ? lease : NULL;
+}
+
+void leases_renew(const struct call *call) {
+    const Raftkv__V1__RenewLeasesRequest *renew = call->request->renew_leases;
+
+    count_time(call->service);
+    for (size_t i = 0; i < renew->n_leases; i++) {
+        struct lease *lease = leases_find_for(call, renew->leases[i]);
 
         if (lease && !lease->ending)
-            give_time(leases, lease);
+            give_time(&call->service->leases, lease);
     }
 }
 
@@ -107,7 +121,7 @@ void leases_applied(struct service *service, const struct service_batch *batch) 
 
         if (result->granted_ttl_ms > 0) {
             count_time(service);
-            add(leases, result->revision, result->granted_ttl_ms);
+            add(leases, result->revision, result->granted_ttl_ms, result->granted_to);
         }
         if (result->ended_lease > 0)
             drop(service, result->ended_lease);
@@ -128,13 +142,54 @@ struct leases_page {
     uint64_t from;
     int result;
     size_t count;
+    bool more;
     struct kv_lease leases[PAGE_LEASES];
+    bool barred[PAGE_LEASES];
 };
+
+struct owner_check {
+    const struct kv_access *access;
+    uint64_t user;
+    size_t keys; /* that were looked at */
+    bool barred;
+};
+
+static bool check_key(void *data, struct bytes key) {
+    struct owner_check *owner = data;
+
+    owner->keys++;
+    owner->barred = !kv_may_write(owner->access, owner->user, key);
+    return !owner->barred;
+}
+
+static int check_owners(struct leases_page *page, const struct kv_access *access) {
+    struct owner_check owner = {.access = access};
+    size_t i;
+    int r = 0;
+
+    for (i = 0; r == 0 && i < page->count && owner.keys < PAGE_KEYS; i++) {
+        owner.user = page->leases[i].user;
+        owner.barred = false;
+        if (owner.user > 0)
+            r = kv_walk_lease_keys(page->state, page->leases[i].id, check_key, &owner);
+        page->barred[i] = owner.barred;
+    }
+    page->more |= i < page->count;
+    page->count = i;
+    return r;
+}
 
 static void run_page(struct job *job) {
     struct leases_page *page = container_of(job, struct leases_page, job);
+    struct kv_access *access = NULL;
 
     page->result = kv_read_leases(page->state, page->from, PAGE_LEASES, page->leases, &page->count);
+    page->more = page->count == PAGE_LEASES;
+    if (page->result == 0)
+        page->result = kv_get_access(page->state, &access);
+    if (page->result == 0 && !kv_access_is_open(access))
+        page->result = check_owners(page, access);
+    kv_access_unref(access);
 }
 
 static void read_page(struct service *service);
@@ -156,13 +211,18 @@ static void take_page(struct service *service, const struct leases_page *page) {
     struct list calls;
 
     count_time(service);
-    for (size_t i = 0; i < page->count; i++)
-        add(leases, page->leases[i].id, page->leases[i].ttl_ms);
-    if (page->count == PAGE_LEASES) {
-        leases->read_from = page->leases[page->count - 1].id + 1;
-        read_page(service);
-        return;
+    for (size_t i = 0; i < page->count; i++) {
+        const struct kv_lease *lease = &page->leases[i];
+
+        add(leases, lease->id, lease->ttl_ms, lease->user)->barred = page->barred[i];
     }
+    if (page->more || leases->outdated) {
+        leases->read_from = page->more ? page->leases[page->count - 1].id + 1 : 0;
+        leases->outdated &= page->more;
+        read_page(service);
+    }
+    if (page->more)
+        return;
     leases->known = true;
     list_init(&calls);
     list_move(&calls, &leases->unready);
@@ -177,7 +237,9 @@ static void page_done(struct job *job) {
         service->leases.page = NULL;
         if (page->result == 0)
             take_page(service, page);
-        else if (page->result != -ENOSPC) /* otherwise it is read again with the next step */
+        else if (page->result == -ENOSPC) /* it is read again with the next step */
+            service->leases.outdated = true;
+        else
             service->node->state_failed(service->node->data, page->result);
     }
     free(page);
@@ -192,6 +254,19 @@ static void read_page(struct service *service) {
     page->from = service->leases.read_from;
     service->leases.page = page;
     service->host->submit(service->host, LANE_STATE, &page->job);
+}
+
+void leases_check_owners(struct service *service) {
+    struct leases *leases = &service->leases;
+
+    if (leases->term == 0)
+        return;
+    if (leases->page || !leases->known) {
+        leases->outdated = true;
+        return;
+    }
+    leases->read_from = 0;
+    read_page(service);
 }
 
 static const struct stage stage_unready = {.name = "waiting for the leases to be read"};
@@ -307,7 +382,7 @@ void leases_tick(struct service *service) {
     if (leases->term == 0 || now < leases->step_at)
         return;
     leases->step_at = now + STEP_MS;
-    if (!leases->known && !leases->page)
+    if ((!leases->known || leases->outdated) && !leases->page)
         read_page(service);
     count_time(service);
     leases->due = leases->stepped;
@@ -334,6 +409,7 @@ static void forget_all(struct leases *leases) {
     tdestroy(TAKE(leases->by_id), free_lease);
     leases->count = 0;
     leases->known = false;
+    leases->outdated = false;
     leases->read_from = 0;
     if (leases->page)
         leases->page->service = NULL;

@@ -33,9 +33,11 @@ struct leases_page;
 struct lease {
     uint64_t id;
     uint64_t ttl_ms;
+    uint64_t user;           /* whose it is, as in Command */
     uint64_t ends;           /* by the clock of leases */
     struct deadline look_at; /* by the same, not later: a renewal moves only `ends` */
     bool ending;             /* its end is proposed */
+    bool barred;             /* it has a key that its owner may not write any more */
 };
 
 struct leases {
@@ -46,6 +48,7 @@ struct leases {
     bool known;               /* all that there are have been read */
     uint64_t read_from;       /* the first id that was not */
     struct leases_page *page; /* being read; NULL: none */
+    bool outdated;            /* users or roles have changed since the first page was read */
 
     uint64_t time;    /* the clock, in ms */
     uint64_t seen_at; /* host time up to which it has counted */
@@ -66,6 +69,11 @@ void leases_deinit(struct service *service);
 void leases_follow(struct service *service);
 /* What was applied may have granted or ended leases. */
 void leases_applied(struct service *service, const struct service_batch *batch);
+/*
+ * Users or roles have changed. A lease with a key that its owner may not write any more can't be
+ * renewed by him, so it ends within its time to live, as that of somebody who is gone.
+ */
+void leases_check_owners(struct service *service);
 void leases_tick(struct service *service);
 uint64_t leases_deadline(const struct service *service);
 
@@ -73,7 +81,10 @@ uint64_t leases_deadline(const struct service *service);
 bool leases_ready(struct call *call);
 /* NULL: there is none of this id. */
 struct lease *leases_find(const struct service *service, uint64_t id);
-/* Gives them their whole time from now on, unless they have ended or their end is proposed. */
-void leases_renew(struct service *service, const uint64_t *ids, size_t count);
+/* The same for who asks: NULL, too, when it is another user's, or he can't renew it any more. */
+struct lease *leases_find_for(const struct call *call, uint64_t id);
+/* Gives those that the call renews their whole time from now on, unless they have ended or their
+ * end is proposed. */
+void leases_renew(const struct call *call);
 /* Until it ends, by the clock. */
 uint64_t lease_remaining(const struct service *service, const struct lease *lease);

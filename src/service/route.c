@@ -1,5 +1,6 @@
 /* Where a call is carried out: here, at the leader, or not yet. */
 #include "base/memory.h"
+#include "service/rights.h"
 #include "service/internal.h"
 
 enum where {
@@ -85,13 +86,51 @@ static bool is_refused(const struct call *call, const struct member_view *view) 
     return call->grows && view->growth_refused;
 }
 
-static void go(struct call *call, enum where where, const struct member_view *view) {
-    if (where == HERE || (where == HERE_SOON && is_refused(call, view)))
+/* Who asks may have got the right already, and others may have shown it, while this leader has not
+ * applied it yet: before it refuses, it applies all that is committed. */
+static void doubt(struct call *call, const struct failure *failure) {
+    (void)failure;
+    call->doubted = true;
+    read_index_wait(call);
+}
+
+/* It can't find out before it serves. */
+static void wait_in_doubt(struct call *call, const struct failure *failure) {
+    (void)failure;
+    route_wait(call);
+}
+
+/* A read is decided on by the state that it is read from. */
+static void execute_or(struct call *call,
+                       void (*refuse)(struct call *call, const struct failure *failure)) {
+    struct failure failure;
+
+    if ((!call->writes && call->kind->reads_state) ||
+        rights_check(call->service->access, &call->asker, call->request, &failure) == 0)
         call->kind->execute(call);
+    else
+        refuse(call, &failure);
+}
+
+void call_execute(struct call *call) {
+    execute_or(call, call->kind->needs_leader(call->request) ? doubt : refuse_call);
+}
+
+void call_execute_doubted(struct call *call) {
+    call->doubted = false;
+    execute_or(call, refuse_call);
+}
+
+static void go(struct call *call, enum where where, const struct member_view *view) {
+    call->doubted = false;
+    if (where == HERE)
+        call_execute(call);
+    else if (where == HERE_SOON && is_refused(call, view))
+        execute_or(call, wait_in_doubt);
     else if (call->from && where != HERE_SOON)
         refuse_forwarded(call); /* at most one hop */
     else if (where == THERE && read_index_suffices(call))
-        call->kind->execute(call);
+        call_execute(call);
     else if (where == THERE)
         forward_call(call, view->leader);
     else if (service_is_outside(call->service))

@@ -5,6 +5,8 @@
 #include "base/journal.h"
 #include "base/memory.h"
 #include "service/internal.h"
+#include "service/passwords.h"
+#include "service/rights.h"
 #include "service/validate.h"
 
 struct service *service_new(const struct service_options *options) {
@@ -13,6 +15,7 @@ struct service *service_new(const struct service_options *options) {
     service->host = options->host;
     service->member = options->member;
     service->state = options->state;
+    service->access = options->access;
     service->identity = options->identity;
     service->asks_to_join = options->joins;
     service->node = options->node;
@@ -70,6 +73,7 @@ struct service *service_free(struct service *service) {
     operations_deinit(service);
     joins_deinit(service);
     stats_deinit(service);
+    kv_access_unref(service->access);
     free(service->forwards.places);
     free(service);
     return NULL;
@@ -124,6 +128,16 @@ static void refuse_draining(struct call *call) {
                    "This node is stopping; nothing happened.");
 }
 
+/* One that is refused anyway takes no place from others. Where users and roles are not up to date
+ * here it may be one that goes on without a place. */
+static bool begin_operation(struct call *call) {
+    struct failure failure;
+
+    return !call->kind->is_operation ||
+           rights_check(call->service->access, &call->asker, call->request, &failure) != 0 ||
+           operation_begin(call);
+}
+
 static void begin(struct call *call) {
     struct service *service = call->service;
     struct failure failure;
@@ -136,6 +150,14 @@ static void begin(struct call *call) {
     }
     call->kind = request_kind(call->request);
     check(call->kind);
+    if (call->asker.exposed && rights_has_password(call->request)) {
+        call_fail_with(call, ERROR_PERMISSION_DENIED,
+                       "This connection is plain, and comes from another machine, so the password "
+                       "could be read on its way. PlainPasswords= in the configuration of member "
+                       "%s allows it.",
+                       service->identity->name);
+        return;
+    }
     call->writes = request_writes(call->request);
     call->grows = request_grows(call->request);
     if (service->draining) {
@@ -152,12 +174,15 @@ static void begin(struct call *call) {
     timeout = call->request->timeout_ms ? call->request->timeout_ms : REQUEST_TIMEOUT_DEFAULT_MS;
     call->deadline.time = call->begun + timeout;
     deadlines_add(&service->deadlines, &call->deadline);
-    if (call->kind->is_operation && !operation_begin(call))
+    if (!begin_operation(call))
         return;
-    if (call->kind->needs_leader(call->request))
+    if (call->request->body_case == RAFTKV__V1__REQUEST__BODY_SET_USER &&
+        call->request->set_user->password[0])
+        password_hide(call, route_call);
+    else if (call->kind->needs_leader(call->request))
         route_call(call);
     else
-        call->kind->execute(call);
+        call_execute(call);
 }
 
 void service_begin_arrived(struct service *service) {
@@ -195,13 +220,15 @@ struct call *service_handle_for(struct service *service, Raftkv__V1__Request *re
     struct call *call = call_new(service, request, caller->reply, caller->data);
 
     call->asked_by = caller->door;
+    call->asker = caller->asker;
     call->progress = caller->progress;
     return service_start(call);
 }
 
 struct call *service_handle(struct service *service, Raftkv__V1__Request *request,
                             service_reply reply, void *data) {
-    struct service_caller caller = {.door = "", .reply = reply, .data = data};
+    struct service_caller caller = {
+        .door = "", .asker = {.machine = true}, .reply = reply, .data = data};
 
     return service_handle_for(service, request, &caller);
 }

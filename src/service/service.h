@@ -21,6 +21,7 @@
 
 struct service;
 struct call;
+struct kv_access;
 
 /* A chunk of a backup; all is the node's. */
 struct service_backup {
@@ -40,13 +41,22 @@ typedef void (*service_reply)(void *data, const Raftkv__V1__Response *response);
 /*
  * Takes over a decoded request (from unpack()) and answers it through `reply`, at the latest at its
  * deadline. `id` is echoed. Returns a handle for service_cancel(), or NULL when it was answered
- * already.
+ * already. It is the node's own, which may do everything.
  */
 struct call *service_handle(struct service *service, Raftkv__V1__Request *request,
                             service_reply reply, void *data);
+/* Who asks, as a door has found out. All zero: nobody that is known. */
+struct asker {
+    char user[USER_NAME_MAX + 1]; /* a user's name; may be empty */
+    uint64_t password_revision;   /* of the password by which he is known; 0: it is none */
+    uint32_t account;             /* or the id of his account, over D-Bus; 0: none */
+    bool machine; /* root, the user that the node runs as, or the node: may do everything */
+    bool exposed; /* what he sends can be read on its way, so he may send no password */
+};
 /* Who asks, and how to reach them. */
 struct service_caller {
-    const char *door;       /* "TCP", "D-Bus": for the list of operations; static */
+    const char *door; /* "TCP", "D-Bus": for the list of operations; static */
+    struct asker asker;
     service_reply reply;    /* the one answer */
     service_reply progress; /* NULL, or called before that with progress, if the request wants it */
     void *data;
@@ -147,6 +157,7 @@ struct service_options {
     struct host *host;
     struct member *member;
     struct state *state;
+    struct kv_access *access;        /* users and roles of the state; taken over */
     const struct identity *identity; /* must outlive the service; cluster_id may change */
     bool joins;                      /* the node asks to join a cluster, when it is in none */
     uint32_t delete_step_keys;       /* of a range, that one entry removes; 0: the default */

@@ -103,6 +103,71 @@ static int validate_leases(const Raftkv__V1__LeasesRequest *leases, struct failu
     return 0;
 }
 
+/* ---- users and roles ---- */
+
+static int validate_user_name(const char *what, const char *name, struct failure *failure) {
+    size_t length = strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+                                 "._-@+");
+
+    if (length == 0 || length > USER_NAME_MAX || name[length])
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "'%s' is not the name of a %s; it has 1 to %d letters, digits and the "
+                           "characters . _ - @ +",
+                           excerpt_of(name).text, what, USER_NAME_MAX);
+    return 0;
+}
+
+static int validate_password(const char *password, struct failure *failure) {
+    if (strlen(password) > PASSWORD_MAX)
+        return failure_set(failure, ERROR_TOO_LARGE,
+                           "The password has %zu bytes; a password has at most %d.",
+                           strlen(password), PASSWORD_MAX);
+    return 0;
+}
+
+static int validate_role(const Raftkv__V1__AccessRole *role, struct failure *failure) {
+    int r;
+
+    if (!role)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT, "The request has no role.");
+    r = validate_user_name("role", role->name, failure);
+    if (r == 0 && role->n_permissions > PERMISSIONS_MAX)
+        r = failure_set(failure, ERROR_TOO_LARGE,
+                        "The role has %zu permissions; a role has at most %d.", role->n_permissions,
+                        PERMISSIONS_MAX);
+    for (size_t i = 0; r == 0 && i < role->n_permissions; i++) {
+        const Raftkv__V1__Permission *permission = role->permissions[i];
+
+        if (!permission->read && !permission->write)
+            return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                               "Permission %zu of the role allows nothing; it allows keys to be "
+                               "read, written, or both.",
+                               i + 1);
+        r = permission->range ? validate_key_range(permission->range, failure) : 0;
+    }
+    return r;
+}
+
+static int validate_set_user(const Raftkv__V1__SetUserRequest *set, struct failure *failure) {
+    int r;
+
+    if (!set->user)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT, "The request has no user.");
+    r = validate_user_name("user", set->user->name, failure);
+    if (r == 0 && set->user->n_roles > ROLES_OF_USER_MAX)
+        r = failure_set(failure, ERROR_TOO_LARGE, "The user has %zu roles; a user has at most %d.",
+                        set->user->n_roles, ROLES_OF_USER_MAX);
+    for (size_t i = 0; r == 0 && i < set->user->n_roles; i++)
+        r = validate_user_name("role", set->user->roles[i], failure);
+    if (r == 0 && set->user->account == UINT32_MAX)
+        r = failure_set(failure, ERROR_INVALID_ARGUMENT,
+                        "%u is the id of no account, but says that one is not known.", UINT32_MAX);
+    if (r == 0 && set->password[0] && set->remove_password)
+        r = failure_set(failure, ERROR_INVALID_ARGUMENT,
+                        "The password is to be set and removed; a request has one of the two.");
+    return r != 0 ? r : validate_password(set->password, failure);
+}
+
 /* Whether it is a command to the state machine, which remembers what it has answered. */
 static bool is_write_of_state(const Raftkv__V1__Request *request) {
     switch (request->body_case) {
@@ -177,7 +242,19 @@ static int validate_body(const Raftkv__V1__Request *request, struct failure *fai
     case RAFTKV__V1__REQUEST__BODY_BARRIER:
     case RAFTKV__V1__REQUEST__BODY_VERIFY_LEADER:
     case RAFTKV__V1__REQUEST__BODY_PENDING:
+    case RAFTKV__V1__REQUEST__BODY_ACCESS:
+    case RAFTKV__V1__REQUEST__BODY_WHO_AM_I:
         return 0;
+    case RAFTKV__V1__REQUEST__BODY_SET_ROLE:
+        return validate_role(request->set_role->role, failure);
+    case RAFTKV__V1__REQUEST__BODY_REMOVE_ROLE:
+        return validate_user_name("role", request->remove_role->name, failure);
+    case RAFTKV__V1__REQUEST__BODY_SET_USER:
+        return validate_set_user(request->set_user, failure);
+    case RAFTKV__V1__REQUEST__BODY_REMOVE_USER:
+        return validate_user_name("user", request->remove_user->name, failure);
+    case RAFTKV__V1__REQUEST__BODY_AUTHENTICATE:
+        return validate_password(request->authenticate->password, failure);
     case RAFTKV__V1__REQUEST__BODY_ACCEPT:
         return validate_name(request->accept->name, failure);
     case RAFTKV__V1__REQUEST__BODY_REJECT:

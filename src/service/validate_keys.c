@@ -122,6 +122,12 @@ static int validate_range(const struct kv_range *range, struct failure *failure)
     return 0;
 }
 
+int validate_key_range(const Raftkv__V1__KeyRange *said, struct failure *failure) {
+    struct kv_range range = kv_range_of(said);
+
+    return validate_range(&range, failure);
+}
+
 int validate_delete(const Raftkv__V1__DeleteRequest *delete, struct failure *failure) {
     struct kv_range range;
     int r;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "service/rights.h"
 #include "service/validate_keys.h"
 
 static uint8_t *copy_bytes(uint8_t *to, const void *data, size_t size, struct bytes *ret) {
@@ -112,6 +113,17 @@ static int check_revision(struct service *service, uint64_t from_revision,
     return 0;
 }
 
+static int check_rights(struct watcher *watcher, const Raftkv__V1__Request *request,
+                        struct failure *failure) {
+    struct service *service = watcher->service;
+    const struct asker *asker = &watcher->options.asker;
+    int r = rights_check(service->access, asker, request, failure);
+
+    if (r != 0)
+        journal_refusal(service, rights_name(service->access, asker), "watch", failure->code);
+    return r;
+}
+
 static int check_watch(struct watcher *watcher, const Raftkv__V1__Request *request,
                        struct failure *failure) {
     struct service *service = watcher->service;
@@ -122,6 +134,8 @@ static int check_watch(struct watcher *watcher, const Raftkv__V1__Request *reque
         return failure_set(failure, ERROR_UNAVAILABLE,
                            "Member %s is stopping; watch on another one.", service->identity->name);
     r = validate_watch(request->watch, failure);
+    if (r == 0)
+        r = check_rights(watcher, request, failure);
     if (r == 0)
         r = check_limits(watcher, request->watch, failure);
     if (r == 0)

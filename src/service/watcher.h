@@ -18,6 +18,7 @@ enum {
  */
 struct watcher;
 struct watcher_options {
+    struct asker asker;
     /*
      * An answer to one of its requests, by its id; valid during the call. An error to the id of a
      * watch is the end of that one. Called from the functions below too, and must not call any of
@@ -35,6 +36,8 @@ struct watcher *watcher_new(struct service *service, const struct watcher_option
 /* Takes over a decoded request with the body watch or unwatch. What is wrong with it is answered as
  * an error. */
 void watcher_handle(struct watcher *watcher, Raftkv__V1__Request *request);
+/* Somebody else asks from now on: watches that he may not have end. */
+void watcher_set_asker(struct watcher *watcher, const struct asker *asker);
 /* It takes more again. Costs nothing when it always has. */
 void watcher_resume(struct watcher *watcher);
 /* It is gone, and its watches with it: nothing is sent any more. Takes NULL; returns NULL. Not
@@ -60,8 +63,8 @@ struct service_batch {
  */
 bool service_wants_changes(const struct service *service, bool *ret_with_previous);
 void service_applied(struct service *service, const struct service_batch *batch);
-/* The state is another one now, of this index. */
-void service_state_replaced(struct service *service, uint64_t index);
+/* The state is another one now, of this index, with these users and roles (taken over). */
+void service_state_replaced(struct service *service, uint64_t index, struct kv_access *access);
 /* What a service_read_log has begun has ended. The entries, one allocation, are the service's now;
  * without any the log no longer has the first one. */
 void service_log_read(struct service *service, struct log_entry *entries, size_t count);

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "service/rights.h"
 #include "service/response.h"
 
 /* ---- answers ---- */
@@ -172,6 +173,45 @@ static void end_all(struct service *service, const struct failure *failure) {
             watch_end(watch, failure, watch_resume_revision(watch));
         }
     }
+}
+
+/* Ends those that whoever watches may not have any more. */
+static void check_watches(struct watcher *watcher) {
+    struct service *service = watcher->service;
+    struct list *next;
+
+    for (struct list *of = watcher->watches.next; of != &watcher->watches; of = next) {
+        struct watch *watch = container_of(of, struct watch, of_watcher);
+        struct failure failure;
+        int r = 0;
+
+        next = of->next;
+        for (size_t i = 0; i < watch->range_count && r == 0; i++) {
+            const struct watched_range *range = &watch->ranges[i].range;
+
+            r = rights_check_reading(service->access, &watcher->options.asker,
+                                     &(struct kv_range){.from = range->first, .to = range->end},
+                                     &failure);
+        }
+        if (r != 0)
+            watch_end(watch, &failure, watch_resume_revision(watch));
+    }
+}
+
+/* Takes over the users and roles that there are now. */
+static void change_access(struct service *service, struct kv_access *access) {
+    struct list *watchers = &service->watches.watchers;
+
+    kv_access_unref(service->access);
+    service->access = access;
+    for (struct list *element = watchers->next; element != watchers; element = element->next)
+        check_watches(container_of(element, struct watcher, link));
+    leases_check_owners(service);
+}
+
+void watcher_set_asker(struct watcher *watcher, const struct asker *asker) {
+    watcher->options.asker = *asker;
+    check_watches(watcher);
 }
 
 void watches_drain(struct service *service) {
@@ -364,6 +404,17 @@ static void leave_behind(struct service *service, uint64_t first_index) {
     }
 }
 
+/* The last change of users or roles in the batch counts. */
+static void follow_access(struct service *service, const struct service_batch *batch) {
+    struct kv_access *access = NULL;
+
+    for (size_t i = 0; i < batch->count; i++)
+        if (batch->results[i].access)
+            access = batch->results[i].access;
+    if (access)
+        change_access(service, kv_access_ref(access));
+}
+
 void service_applied(struct service *service, const struct service_batch *batch) {
     struct watches *watches = &service->watches;
     uint64_t last_index = batch->first_index + batch->count - 1;
@@ -376,6 +427,7 @@ void service_applied(struct service *service, const struct service_batch *batch)
         .entry_count = batch->count,
     };
 
+    follow_access(service, batch);
     leases_applied(service, batch);
     range_deletes_applied(service, batch);
     watches->newest = last_index;
@@ -392,7 +444,7 @@ void service_applied(struct service *service, const struct service_batch *batch)
     watch_history_advance(service);
 }
 
-void service_state_replaced(struct service *service, uint64_t index) {
+void service_state_replaced(struct service *service, uint64_t index, struct kv_access *access) {
     struct failure failure;
 
     failure_set(&failure, ERROR_UNAVAILABLE,
@@ -401,5 +453,6 @@ void service_state_replaced(struct service *service, uint64_t index) {
                 "be listed again.",
                 service->identity->name);
     end_all(service, &failure);
+    change_access(service, access);
     service->watches.newest = index;
 }

@@ -376,11 +376,11 @@ int state_open_environment(struct state *state, bool new, struct failure *failur
         return failure_set(failure, ERROR_INTERNAL,
                            "The state in %s is damaged: it has lost its format. " STATE_REJOIN,
                            state->environment_directory);
-    if (r == 0 && (format < STATE_FORMAT || format > STATE_FORMAT_OF_LEASES))
+    if (r == 0 && (format < STATE_FORMAT || format > STATE_FORMAT_OF_USERS))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "The state in %s has format %" PRIu64
                            ", but this raftkvd reads formats up to %d only. " STATE_REJOIN,
-                           state->environment_directory, format, STATE_FORMAT_OF_LEASES);
+                           state->environment_directory, format, STATE_FORMAT_OF_USERS);
     return new ? initialise(state, failure) : 0;
 }
 
@@ -418,7 +418,7 @@ struct state *state_abandon(struct state *state) {
         state->environment->close(state->environment, 0);
     }
     page_journal_close(state->pages);
-    state_forget(state);
+    state_forget_all(state);
     free_state(state);
     return NULL;
 }
@@ -435,7 +435,7 @@ static bool close_trees(struct state *state) {
 }
 
 bool state_close_environment(struct state *state) {
-    state_forget(state);
+    state_forget_all(state);
     if (state->environment) {
         state_abort(state);
         if (!close_trees(state))

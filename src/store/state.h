@@ -103,8 +103,12 @@ int state_last_shared(struct state *state, struct bytes before, struct bytes *re
 struct state_memory {
     void *data;
     void (*free)(void *data);
+    bool in_doubt; /* see below */
 };
 struct state_memory *state_memory(struct state *state);
+/* Another one, for what takes long to make: when something is undone it stays, `in_doubt`, and the
+ * state machine finds out whether it is still right. */
+struct state_memory *state_lasting_memory(struct state *state);
 
 /*
  * Walks keys in byte order from the first one >= from, until the callback returns false or the keys

@@ -51,7 +51,7 @@ enum { STATE_PAGE_SIZE = 8192 };
  * applied some: what a raftkvd that does not know them must not open. A state gets it with the
  * first of them, so that until then a node can go back to the former release.
  */
-enum { STATE_FORMAT = 1, STATE_FORMAT_OF_LEASES = 2 };
+enum { STATE_FORMAT = 1, STATE_FORMAT_OF_LEASES = 2, STATE_FORMAT_OF_USERS = 3 };
 
 struct page_journal;
 struct snapshot;
@@ -95,7 +95,7 @@ struct state {
     _Atomic uint32_t protocol;
     uint32_t pending_protocol;
 
-    struct state_memory memory; /* the state machine's */
+    struct state_memory memory, lasting_memory; /* the state machine's */
 
     struct buffer record; /* a record on its way to disk */
     struct buffer key;    /* what was read last: capacity is what Berkeley DB may fill */
@@ -198,8 +198,10 @@ void state_set_key_count(struct state *state, uint64_t count);
 
 /* state_shared.c */
 
-/* Frees what state_memory() has. */
+/* Something was undone: frees what state_memory() has. */
 void state_forget(struct state *state);
+/* And what state_lasting_memory() has. */
+void state_forget_all(struct state *state);
 
 /* state_space.c */
 

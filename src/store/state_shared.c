@@ -145,10 +145,24 @@ struct state_memory *state_memory(struct state *state) {
     return &state->memory;
 }
 
-void state_forget(struct state *state) {
-    struct state_memory memory = state->memory;
+struct state_memory *state_lasting_memory(struct state *state) {
+    return &state->lasting_memory;
+}
 
-    state->memory = (struct state_memory){0};
-    if (memory.data)
-        memory.free(memory.data);
+static void free_memory(struct state_memory *memory) {
+    struct state_memory old = *memory;
+
+    *memory = (struct state_memory){0};
+    if (old.data)
+        old.free(old.data);
+}
+
+void state_forget(struct state *state) {
+    free_memory(&state->memory);
+    state->lasting_memory.in_doubt = true;
+}
+
+void state_forget_all(struct state *state) {
+    free_memory(&state->memory);
+    free_memory(&state->lasting_memory);
 }

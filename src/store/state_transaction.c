@@ -113,13 +113,14 @@ int state_set_installed(struct state *state, uint64_t index) {
 }
 
 int state_set_protocol(struct state *state, uint32_t protocol) {
+    uint64_t format =
+        protocol >= PROTOCOL_OF_USERS ? STATE_FORMAT_OF_USERS : STATE_FORMAT_OF_LEASES;
     int r = 0;
 
     if (protocol <= state->pending_protocol)
         return 0;
     if (protocol >= PROTOCOL_OF_LEASES)
-        r = state_write_meta(state, STATE_META_FORMAT, (uint64_t[]){STATE_FORMAT_OF_LEASES}, 1,
-                             NULL);
+        r = state_write_meta(state, STATE_META_FORMAT, &format, 1, NULL);
     state->pending_protocol = protocol;
     return r != 0 ? r
                   : state_write_meta(state, STATE_META_PROTOCOL, (uint64_t[]){protocol}, 1, NULL);

@@ -13,7 +13,7 @@ SCHEMAS = Path(__file__).resolve().parents[2] / "proto"
 
 def _generate():
     with tempfile.TemporaryDirectory(prefix="raftkv-protocol.") as directory:
-        schemas = [str(SCHEMAS / name) for name in ("raftkv.proto", "peer.proto", "snapshot.proto")]
+        schemas = [str(schema) for schema in SCHEMAS.glob("*.proto")]
         subprocess.run(
             ["protoc", f"--proto_path={SCHEMAS}", f"--python_out={directory}", *schemas], check=True
         )

@@ -165,6 +165,21 @@ def test_only_a_node_gets_in_at_the_peer_port_and_only_by_its_own_name(node, aut
     says(node, "Refused a link from 127.0.0.1: the connection is plain, and this port requires TLS.")
 
 
+def test_the_name_in_the_certificate_is_that_of_the_user(node, secured, authority, directory):
+    bob = authority.sign(directory / "bob", "bob", "clientAuth")
+    for words in (
+        ("user", "set", "alice", "admin", "--account=4711"),
+        ("role", "set", "admin", "administer"),
+        ("role", "set", "reader", "read:"),
+    ):
+        assert ask(node, secured.user, *words).returncode == 0
+    result = ask(node, bob, "get", "key")
+    assert result.returncode == 23 and "There is no user bob." in result.stderr
+    assert ask(node, secured.user, "user", "set", "bob", "reader").returncode == 0
+    assert ask(node, bob, "get", "key").returncode == 12
+    assert ask(node, bob, "put", "key", "value").returncode == 24
+
+
 def test_handshakes_that_hang_keep_nobody_out(node):
     """At the port for nodes, which waits for fewer of them."""
     hanging = []

@@ -1,7 +1,7 @@
 """Watches over TCP: one connection that follows changes."""
 
 from collections.abc import Sequence
-from typing import Any, Optional
+from typing import Any, Optional, Union
 
 from client import Client, Refused
 
@@ -15,12 +15,17 @@ class Ended(Refused):
 
 
 class Watch:
-    """One watch on a connection of its own. `revision`: everything up to it has come."""
+    """One watch on a connection of its own: to this port, or one that there is. `revision`: everything up
+    to it has come."""
 
     def __init__(
-        self, port: int, keys: Sequence[bytes] = (), ranges: Sequence[Any] = (), **options: Any
+        self,
+        node: Union[int, Client],
+        keys: Sequence[bytes] = (),
+        ranges: Sequence[Any] = (),
+        **options: Any,
     ) -> None:
-        self.client = Client(port)
+        self.client = Client(node) if isinstance(node, int) else node
         self.id = self.client.send("watch", keys=list(keys), ranges=list(ranges), **options)
         self.events: list[Any] = []
         self.revision: int = self.receive().revision

@@ -11,6 +11,7 @@
 #include "node/node.h"
 #include "oracle.h"
 #include "requests.h"
+#include "rights.h"
 #include "service/service.h"
 #include "sessions.h"
 
@@ -37,6 +38,7 @@ struct request {
     struct request *next; /* of all that wait */
     struct client *client;
     struct machine *machine;
+    struct asker asker;
     uint64_t number;
     Raftkv__V1__Request *message;
     bool writes;
@@ -235,6 +237,8 @@ static void judge(struct request *request, const Raftkv__V1__Response *response)
         record("#%" PRIu64 " = %d%s", request->number, (int)response->error->code,
                response->error->outcome_unknown ? "?" : "");
         remark("%s", response->error->message);
+        rights_check_refusal(&request->asker, response->error,
+                             is_stale(request->message) ? 0 : request->floor);
         judge_error(request, response->error);
         if (request->message->session > 0)
             keep_write(request, response);
@@ -243,6 +247,7 @@ static void judge(struct request *request, const Raftkv__V1__Response *response)
     record("#%" PRIu64 " = ok", request->number);
     answer = answers_check(request->message, request->writes, request->page, response, &rest);
     judge_time(request, &answer);
+    rights_check_answer(&request->asker, answer.revision);
     if (response->body_case == RAFTKV__V1__RESPONSE__BODY_LIST)
         keep_next_page(request, response->list, rest);
     if (request->message->session > 0)
@@ -344,7 +349,10 @@ static void hand_in(struct request *request) {
     all.requests = request;
     request->watched = true;
     world_at(latest(request) + 1, &request->happening, late);
-    service_handle(service_of(request), requests_copy(request->message), answered, request);
+    service_handle_for(
+        service_of(request), requests_copy(request->message),
+        &(struct service_caller){
+            .door = "", .asker = request->asker, .reply = answered, .data = request});
 }
 
 /* Mostly one that is a member. */
@@ -368,6 +376,7 @@ static struct request *new_request(struct machine *machine, struct client *clien
     *request = (struct request){
         .client = client,
         .machine = machine,
+        .asker = rights_asker(client && !client->session ? client->number : 0),
         .number = message->id,
         .message = message,
         .writes = requests_writes(message),

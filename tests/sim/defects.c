@@ -42,6 +42,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_RENEWAL_WITHOUT_ROUND] = "renewal-without-round",
     [DEFECT_ANSWERS_NOT_IN_SNAPSHOTS] = "answers-not-in-snapshots",
     [DEFECT_DELETE_HIDDEN_BY_PUT] = "delete-hidden-by-put",
+    [DEFECT_ALLOWED_BY_OLDER_ROLES] = "allowed-by-older-roles",
 };
 
 bool defects_choose(const char *name) {

@@ -208,7 +208,7 @@ static void let_lag(struct machine *machine) {
 
 static void slow_lane(void) {
     struct machine *machine = &machines[chance_between(1, machine_count)];
-    struct lane_queue *lane = &machine->lanes[chance_below(LANE_COUNT)];
+    struct lane_queue *lane = &machine->lanes[chance_below(LANE_PASSWORDS)];
 
     lane->latency_high = chance_latency(1 * MS, 3 * SECOND);
     record("a lane of %s takes up to %llu us", machine->name,

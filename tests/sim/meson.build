@@ -20,6 +20,7 @@ sim_rooms = files(
   'old_disks.c',
   'oracle.c',
   'requests.c',
+  'rights.c',
   'sessions.c',
   'strays.c',
   'watch_answers.c',
@@ -39,6 +40,7 @@ raftkv_sim = executable(
 # those in the rooms' libraries.
 defect_sources = []
 foreach name : [
+  'access_write',
   'apply',
   'codec',
   'compaction',
@@ -140,6 +142,7 @@ foreach defect, how : {
   'renewal-without-round': ['60', '--faults=pause,block'],
   'answers-not-in-snapshots': ['60', '--faults=lag'],
   'delete-hidden-by-put': ['200'],
+  'allowed-by-older-roles': ['60'],
   'farewell-to-all': ['1500', '--seconds=10', '--faults=stop,break,block,heal'],
 }
   options = []

@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "model_deletes.h"
 #include "model_leases.h"
+#include "rights.h"
 #include "world.h"
 
 struct applied {
@@ -348,7 +349,7 @@ void model_apply(uint64_t index, const struct log_entry *entry) {
     must(command, "entry %" PRIu64 " is not a command", index);
     if (command->body_case == RAFTKV__V1__COMMAND__BODY_CONTINUE_DELETE)
         continue_delete(index, command->continue_delete);
-    else
+    else if (rights_apply(index, command))
         run_command(index, command);
     raftkv__v1__command__free_unpacked(command, NULL);
 }

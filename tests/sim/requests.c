@@ -477,6 +477,13 @@ const char *requests_describe(const Raftkv__V1__Request *request) {
     case RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE:
         snprintf(text, sizeof text, "revoke lease %" PRIu64, request->revoke_lease->lease);
         return text;
+    case RAFTKV__V1__REQUEST__BODY_SET_USER:
+        snprintf(text, sizeof text, "set user %s", request->set_user->user->name);
+        return text;
+    case RAFTKV__V1__REQUEST__BODY_SET_ROLE:
+        snprintf(text, sizeof text, "set role %s, %zu permissions", request->set_role->role->name,
+                 request->set_role->role->n_permissions);
+        return text;
     default:
         snprintf(text, sizeof text, "transaction, %zu compares, %zu operations, otherwise %zu",
                  transaction->n_compares, transaction->n_operations, transaction->n_otherwise);

@@ -15,6 +15,7 @@
 #include "network.h"
 #include "old_disks.h"
 #include "oracle.h"
+#include "rights.h"
 #include "sessions.h"
 #include "store/log.h"
 #include "store/sync.h"
@@ -166,6 +167,7 @@ static void converge(void) {
 
     faults_stop();
     admin_stop();
+    rights_stop();
     must(run_while(not_settled, limit), "members can't be changed after all faults have stopped");
     clients_stop();
     must(run_while(clients_busy, limit), "requests stay without an answer");
@@ -238,6 +240,7 @@ void seed_run(uint64_t seed, unsigned seconds, bool trace, struct figures *ret) 
     store_sync_init();
     db_env_set_func_yield(store_work_in_pause);
     begin();
+    rights_start(seed);
     run_until(world_now() + seconds * (uint64_t)SECOND);
     converge();
     gather(ret);

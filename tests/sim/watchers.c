@@ -125,7 +125,8 @@ static void read_on(struct reader *reader) {
 }
 
 static void connect_to(struct reader *reader, struct machine *machine) {
-    struct watcher_options options = {.send = take_answer, .takes = takes_more, .data = reader};
+    struct watcher_options options = {
+        .asker = {.machine = true}, .send = take_answer, .takes = takes_more, .data = reader};
 
     reader->machine = machine;
     reader->connection = watcher_new(node_service(machine->node), &options);

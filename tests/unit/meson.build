@@ -42,7 +42,7 @@ foreach name : ['page_journal', 'state', 'state_damage', 'state_shared']
     timeout: 120,
   )
 endforeach
-foreach name : ['kv', 'kv_history', 'kv_lease_model', 'kv_leases', 'kv_range_deletes', 'kv_transactions']
+foreach name : ['kv', 'kv_access', 'kv_history', 'kv_lease_model', 'kv_leases', 'kv_range_deletes', 'kv_transactions']
   test(
     name,
     executable(
@@ -300,6 +300,25 @@ foreach name : ['service_validate', 'service_forward', 'service_execute', 'servi
     suite: 'unit',
   )
 endforeach
+
+documented_rights = custom_target(
+  'documented-rights',
+  output: 'documented_rights.inc',
+  command: find_program('documented_rights.py'),
+  depend_files: ['../documents.py', '../../docs/users.md'],
+  capture: true,
+)
+test(
+  'service_rights',
+  executable(
+    'test_service_rights',
+    ['test_service_rights.c', documented_rights],
+    link_with: [lib_service, service_world, lib_kv, lib_proto, lib_proto_generated, lib_base],
+    dependencies: [dep_proto, cmocka, libprotobuf_c, threads],
+    include_directories: includes,
+  ),
+  suite: 'unit',
+)
 
 # node: what ties the rooms together, as far as it needs no member
 foreach name : ['node_storage', 'node_staging']

@@ -787,7 +787,7 @@ static void begin_to_ask(unsigned number, Raftkv__V1__Request *request) {
     node_flush(world.nodes[number].node);
 }
 
-static enum error_code ask(unsigned number, Raftkv__V1__Request *request) {
+enum error_code world_ask(unsigned number, Raftkv__V1__Request *request) {
     begin_to_ask(number, request);
     assert_true(world_run(is_answered, 30000));
     return answered_code;
@@ -824,7 +824,7 @@ enum error_code world_delete(unsigned number, const char *key) {
     delete.key = bytes_field_of(key);
     request.body_case = RAFTKV__V1__REQUEST__BODY_DELETE;
     request.delete_ = &delete;
-    return ask(number, &request);
+    return world_ask(number, &request);
 }
 
 enum error_code world_compact(unsigned number) {
@@ -833,7 +833,7 @@ enum error_code world_compact(unsigned number) {
 
     request.body_case = RAFTKV__V1__REQUEST__BODY_SNAPSHOT;
     request.snapshot = &snapshot;
-    return ask(number, &request);
+    return world_ask(number, &request);
 }
 
 enum error_code world_add_voter(unsigned number, unsigned added) {
@@ -845,7 +845,7 @@ enum error_code world_add_voter(unsigned number, unsigned added) {
     add.peer_address = world.nodes[added].address;
     request.body_case = RAFTKV__V1__REQUEST__BODY_ADD_VOTER;
     request.add_voter = &add;
-    return ask(number, &request);
+    return world_ask(number, &request);
 }
 
 enum error_code world_remove(unsigned number, unsigned removed) {
@@ -856,7 +856,7 @@ enum error_code world_remove(unsigned number, unsigned removed) {
     remove_request.name = world.nodes[removed].name;
     request.body_case = RAFTKV__V1__REQUEST__BODY_REMOVE_SERVER;
     request.remove_server = &remove_request;
-    return ask(number, &request);
+    return world_ask(number, &request);
 }
 
 void world_leave_behind(unsigned number, unsigned first, unsigned count) {

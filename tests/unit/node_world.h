@@ -98,6 +98,7 @@ uint64_t world_applied(unsigned number);
 bool world_agrees(void);
 
 /* Asks a node and waits for the answer; the code of its error. */
+enum error_code world_ask(unsigned number, Raftkv__V1__Request *request);
 enum error_code world_put(unsigned number, const char *key, size_t value_size);
 /* The same without waiting for the answer; and what it is: -1: not there yet. */
 void world_begin_put(unsigned number, const char *key, size_t value_size);

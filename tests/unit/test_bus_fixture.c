@@ -49,6 +49,7 @@ struct call *service_handle(struct service *service, Raftkv__V1__Request *reques
 
 struct call *service_handle_for(struct service *service, Raftkv__V1__Request *request,
                                 const struct service_caller *caller) {
+    fake.asker = caller->asker;
     return service_handle(service, request, caller->reply, caller->data);
 }
 

@@ -78,7 +78,8 @@ struct fake {
     /* What every request is answered with, at once unless `hold`. */
     const Raftkv__V1__Response *response;
     bool hold;
-    Raftkv__V1__Request *last; /* the newest request */
+    Raftkv__V1__Request *last; /* the newest request, */
+    struct asker asker;        /* and who asks */
     size_t handled;
     size_t cancelled;
     struct call *held[FAKE_CALLS_MAX]; /* those under way, in order */

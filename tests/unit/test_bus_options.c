@@ -241,6 +241,9 @@ static void fill_value(const ProtobufCFieldDescriptor *field, void *value) {
         *(ProtobufCMessage **)value = message;
         break;
     }
+    case PROTOBUF_C_TYPE_STRING:
+        *(char **)value = xasprintf("text %u", number);
+        break;
     case PROTOBUF_C_TYPE_UINT64:
         *(uint64_t *)value = UINT64_MAX - number;
         break;
@@ -319,7 +322,7 @@ static void all_that_tcp_asks_can_be_asked(void **state) {
     struct fixture *f = *state;
 
     for (const struct dictionary_method *m = dictionary_methods; m->name; m++) {
-        _cleanup_message_ sd_bus_message *message = new_call(f->client, KV, m->name);
+        _cleanup_message_ sd_bus_message *message = new_call(f->client, m->interface, m->name);
         Raftkv__V1__Request *request =
             (Raftkv__V1__Request *)filled(&raftkv__v1__request__descriptor, m->body);
         Raftkv__V1__Request *read = xmalloc(sizeof *read);
@@ -346,7 +349,8 @@ static void all_that_tcp_answers_is_answered(void **state) {
     struct fixture *f = *state;
 
     for (const struct dictionary_method *m = dictionary_methods; m->name; m++) {
-        _cleanup_message_ sd_bus_message *message = new_call(f->client, KV, m->name), *reply = NULL;
+        _cleanup_message_ sd_bus_message *message = new_call(f->client, m->interface, m->name),
+                                         *reply = NULL;
         Raftkv__V1__Request *request;
         Raftkv__V1__Response *response, *read;
 

@@ -400,6 +400,7 @@ static void each_method_takes_the_permission_that_is_documented(void **state) {
     polkit_start(f);
     try_methods(f, nobody, OBJECT, KV, kv_vtable);
     try_methods(f, nobody, OBJECT, CLUSTER, cluster_vtable);
+    try_methods(f, nobody, OBJECT, ACCESS_INTERFACE, access_vtable);
     try_methods(f, nobody, OBJECT, node_object.interface, node_object.vtable);
     try_methods(f, nobody, OBJECT "/operation/7", operation_objects.interface,
                 operation_objects.vtable);
@@ -425,6 +426,24 @@ static void polkit_is_not_asked_about_root(void **state) {
     reply = call(f, KV, "Put", "ss", "k", "v");
     assert_success(reply);
     assert_int_equal(polkit.count, 0);
+}
+
+static void the_service_learns_whose_call_it_is(void **state) {
+    struct fixture *f = *state;
+    sd_bus *nobody = connect_nobody(f);
+    _cleanup_message_ sd_bus_message *root = NULL, *other = NULL;
+
+    polkit_start(f);
+    polkit.authorized = true;
+    fake.response = any_response(RAFTKV__V1__RESPONSE__BODY_PUT);
+    other = call_from(f, nobody, KV, "Put", "ss", "k", "v");
+    assert_success(other);
+    assert_int_equal(fake.asker.account, 65534);
+    assert_false(fake.asker.machine);
+    root = call(f, KV, "Put", "ss", "k", "v");
+    assert_success(root);
+    assert_true(fake.asker.machine);
+    disconnect(nobody);
 }
 
 static bool polkit_was_asked(void *data) {
@@ -590,6 +609,7 @@ int main(void) {
         with_polkit(anyone_may_look_and_await_but_not_cancel),
         with_polkit(each_method_takes_the_permission_that_is_documented),
         with_polkit(polkit_is_not_asked_about_root),
+        with_polkit(the_service_learns_whose_call_it_is),
         with_polkit(calls_keep_their_order_while_polkit_thinks_and_the_loop_goes_on),
         with_polkit(a_caller_may_leave_while_polkit_thinks),
         with_polkit(dialogs_of_one_user_do_not_keep_out_others),

@@ -33,6 +33,7 @@ struct service {
     size_t handled;
     size_t cancelled;
     size_t holding;
+    struct asker asker;       /* of the last request */
     size_t watchers, changes; /* the latter: that were given */
     TAILQ_HEAD(calls, call) calls;
 };
@@ -69,8 +70,28 @@ struct call *service_handle(struct service *service, Raftkv__V1__Request *reques
     return call;
 }
 
+/* All passwords are right. */
+static void let_in(const struct service_caller *caller, Raftkv__V1__Request *request) {
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+    Raftkv__V1__AuthenticateResponse body;
+
+    raftkv__v1__authenticate_response__init(&body);
+    body.user = request->authenticate->user;
+    body.password_revision = 7;
+    response.id = request->id;
+    response.body_case = RAFTKV__V1__RESPONSE__BODY_AUTHENTICATE;
+    response.authenticate = &body;
+    caller->reply(caller->data, &response);
+    protobuf_c_message_free_unpacked(&request->base, NULL);
+}
+
 struct call *service_handle_for(struct service *service, Raftkv__V1__Request *request,
                                 const struct service_caller *caller) {
+    service->asker = caller->asker;
+    if (request->body_case == RAFTKV__V1__REQUEST__BODY_AUTHENTICATE) {
+        let_in(caller, request);
+        return NULL;
+    }
     return service_handle(service, request, caller->reply, caller->data);
 }
 
@@ -110,6 +131,10 @@ struct watcher *watcher_new(struct service *service, const struct watcher_option
     *watcher = (struct watcher){.service = service, .options = *options};
     service->watchers++;
     return watcher;
+}
+
+void watcher_set_asker(struct watcher *watcher, const struct asker *asker) {
+    watcher->options.asker = *asker;
 }
 
 void watcher_resume(struct watcher *watcher) {
@@ -284,6 +309,44 @@ static void a_request_is_answered(void **state) {
     send_get(&wire, 5);
     expect_answer(&wire, 5);
     wire_close(&wire);
+}
+
+static void log_in(struct wire *wire, char *user) {
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    Raftkv__V1__AuthenticateRequest authenticate;
+
+    raftkv__v1__authenticate_request__init(&authenticate);
+    authenticate.user = user;
+    request.id = 1;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_AUTHENTICATE;
+    request.authenticate = &authenticate;
+    assert_true(wire_send_message(wire, &request.base));
+    expect_answer(wire, 1);
+}
+
+static void a_connection_is_that_of_the_user_whose_password_it_gave_last(void **state) {
+    struct world *world = *state;
+    char alice[] = "alice", bob[] = "bob";
+    struct wire wire, other;
+
+    connect_wire(world, &wire);
+    connect_wire(world, &other);
+    log_in(&wire, alice);
+    assert_string_equal(world->service.asker.user, "");
+    assert_false(world->service.asker.exposed);
+    send_get(&wire, 2);
+    expect_answer(&wire, 2);
+    assert_string_equal(world->service.asker.user, "alice");
+    assert_int_equal(world->service.asker.password_revision, 7);
+    log_in(&wire, bob);
+    send_get(&wire, 2);
+    expect_answer(&wire, 2);
+    assert_string_equal(world->service.asker.user, "bob");
+    send_get(&other, 2);
+    expect_answer(&other, 2);
+    assert_string_equal(world->service.asker.user, "");
+    wire_close(&wire);
+    wire_close(&other);
 }
 
 static void a_request_that_comes_byte_by_byte_is_answered(void **state) {
@@ -786,6 +849,7 @@ static void names_and_wildcards_can_be_listened_on(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_request_is_answered),
+        TEST(a_connection_is_that_of_the_user_whose_password_it_gave_last),
         TEST(a_request_that_comes_byte_by_byte_is_answered),
         TEST(pipelined_requests_are_answered_in_any_order),
         TEST(a_request_of_the_greatest_length_is_taken),

@@ -102,6 +102,37 @@ static struct command put_with(const char *key, size_t value_size, uint64_t leas
     return put_many(key, 0, 1, value_size, lease, false);
 }
 
+/* Looks at the keys in each way that there is, and deletes them. */
+static struct command take(const char *prefix) {
+    Raftkv__V1__TransactionRequest request = RAFTKV__V1__TRANSACTION_REQUEST__INIT;
+    Raftkv__V1__TransactionOperation operations[3], *pointers[3];
+    Raftkv__V1__GetRequest get = RAFTKV__V1__GET_REQUEST__INIT;
+    Raftkv__V1__ListRequest list = RAFTKV__V1__LIST_REQUEST__INIT;
+    Raftkv__V1__DeleteRequest delete = RAFTKV__V1__DELETE_REQUEST__INIT;
+    Raftkv__V1__KeyRange range = RAFTKV__V1__KEY_RANGE__INIT;
+    _cleanup_free_ char *first = xasprintf("%s0", prefix);
+    struct command command;
+
+    for (size_t i = 0; i < 3; i++) {
+        raftkv__v1__transaction_operation__init(&operations[i]);
+        pointers[i] = &operations[i];
+    }
+    get.key = bytes_field_of(first);
+    list.prefix = range.prefix = bytes_field_of(prefix);
+    delete.range = &range;
+    delete.previous = true;
+    operations[0].body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_GET;
+    operations[0].get = &get;
+    operations[1].body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_LIST;
+    operations[1].list = &list;
+    operations[2].body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE;
+    operations[2].delete_ = &delete;
+    request.operations = pointers;
+    request.n_operations = 3;
+    kv_encode_transaction(&request, &command.data, &command.size);
+    return command;
+}
+
 static struct command grant(void) {
     struct command command;
 
@@ -320,6 +351,24 @@ static void the_answer_of_another_write_is_not_given(void **data) {
     assert_int_equal(count_keys(fixture), 2);
 }
 
+/* He may have been allowed to read them then. */
+static void nobody_gets_an_answer_about_other_keys_than_he_asks_for(void **data) {
+    struct fixture *fixture = *data;
+    uint64_t session = new_lease(fixture);
+
+    assert_int_equal(code_of(apply(fixture, put_many("k", 0, 2, 1, 0, false))), ERROR_OK);
+    assert_int_equal(
+        code_of(apply(fixture, in_session(put_many("k", 0, 2, 1, 0, true), session, 1, 0))),
+        ERROR_OK);
+    assert_int_equal(
+        code_of(apply(fixture, in_session(put_many("l", 0, 2, 1, 0, true), session, 1, 0))),
+        ERROR_INVALID_ARGUMENT);
+    assert_int_equal(code_of(apply(fixture, in_session(take("k"), session, 2, 0))), ERROR_OK);
+    assert_int_equal(code_of(apply(fixture, in_session(take("l"), session, 2, 0))),
+                     ERROR_INVALID_ARGUMENT);
+    assert_int_equal(code_of(apply(fixture, in_session(take("k"), session, 2, 0))), ERROR_OK);
+}
+
 static void values_are_found_in_entries_of_sessions(void **data) {
     struct command commands[] = {in_session(put("k0", 7), 100, 200, 300),
                                  in_session(put_with("k", 7, 5), 100, 200, 300)};
@@ -350,6 +399,7 @@ int main(void) {
         TEST(what_is_answered_is_forgotten),
         TEST(an_error_is_the_answer_for_good),
         TEST(the_answer_of_another_write_is_not_given),
+        TEST(nobody_gets_an_answer_about_other_keys_than_he_asks_for),
         cmocka_unit_test(values_are_found_in_entries_of_sessions),
     };
 

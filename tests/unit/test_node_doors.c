@@ -174,6 +174,73 @@ static void a_farewell_of_a_former_run_says_nothing_about_this_one(void **state)
     assert_int_equal(world_answer(), ERROR_OK);
 }
 
+/* From now on only the user with the account 1 may do everything. */
+static void make_administrator(void) {
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    Raftkv__V1__SetUserRequest set_user;
+    Raftkv__V1__SetRoleRequest set_role = RAFTKV__V1__SET_ROLE_REQUEST__INIT;
+    Raftkv__V1__AccessRole role;
+    Raftkv__V1__User user;
+    char name[] = "admin", *roles[] = {name};
+
+    raftkv__v1__set_user_request__init(&set_user);
+    raftkv__v1__user__init(&user);
+    raftkv__v1__access_role__init(&role);
+    user.name = role.name = name;
+    user.account = 1;
+    user.roles = roles;
+    user.n_roles = 1;
+    role.administer = true;
+    set_user.user = &user;
+    set_role.role = &role;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_SET_USER;
+    request.set_user = &set_user;
+    assert_int_equal(world_ask(1, &request), ERROR_OK);
+    request.body_case = RAFTKV__V1__REQUEST__BODY_SET_ROLE;
+    request.set_role = &set_role;
+    assert_int_equal(world_ask(1, &request), ERROR_OK);
+    assert_true(world_run(world_agrees, 30000));
+}
+
+/* Has a node say to node 2 that its root wants a snapshot. Returns how many node 2 has begun. */
+static size_t forward_snapshot_for_root(uint64_t from) {
+    struct service_operation operations[OPERATIONS_MAX];
+    Raftkv__V1__PeerMessage message = RAFTKV__V1__PEER_MESSAGE__INIT;
+    Raftkv__V1__ForwardRequest forward = RAFTKV__V1__FORWARD_REQUEST__INIT;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    Raftkv__V1__SnapshotRequest snapshot = RAFTKV__V1__SNAPSHOT_REQUEST__INIT;
+    Raftkv__V1__Asker root;
+    _cleanup_free_ uint8_t *data = NULL;
+    const char *reason = "";
+    size_t size;
+
+    raftkv__v1__asker__init(&root);
+    root.machine = true;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_SNAPSHOT;
+    request.snapshot = &snapshot;
+    forward.forward_id = 1;
+    forward.request = &request;
+    forward.asker = &root;
+    message.body_case = RAFTKV__V1__PEER_MESSAGE__BODY_FORWARD_REQUEST;
+    message.forward_request = &forward;
+    data = pack(&message.base, 0, &size);
+    assert_int_equal(node_receive(world_node(2), from, data, size, &reason), 0);
+    world_settle();
+    return service_local_operations(node_service(world_node(2)), operations);
+}
+
+static void only_members_vouch_for_those_who_ask(void **state) {
+    uint64_t removed = node_identity(world_node(3))->member_id;
+
+    (void)state;
+    make_administrator();
+    assert_int_equal(forward_snapshot_for_root(removed), 1);
+    world_kill(3);
+    assert_int_equal(world_remove(1, 3), ERROR_OK);
+    assert_true(world_run(world_agrees, 30000));
+    assert_int_equal(forward_snapshot_for_root(removed), 1);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_replaced_member_is_let_in_by_who_has_not_heard_of_it,
@@ -182,6 +249,7 @@ int main(void) {
                                         start_four, stop),
         cmocka_unit_test_setup_teardown(a_member_at_an_address_where_nobody_answers_is_asked_rarely,
                                         start_four, stop),
+        cmocka_unit_test_setup_teardown(only_members_vouch_for_those_who_ask, start_four, stop),
         cmocka_unit_test_setup_teardown(a_farewell_of_a_former_run_says_nothing_about_this_one,
                                         start_four, stop),
         cmocka_unit_test_setup_teardown(

@@ -26,9 +26,15 @@ static uint64_t host_random(struct host *host) {
     return 0x1234567890abcdef;
 }
 
+static void do_nothing(struct job *job) {
+    (void)job;
+}
+
 static void host_submit(struct host *host, enum lane lane, struct job *job) {
     (void)host;
-    assert_int_equal(lane, LANE_STATE);
+    assert_true(lane == LANE_STATE || lane == LANE_PASSWORDS);
+    if (lane == LANE_PASSWORDS && world.skips_passwords)
+        job->run = do_nothing;
     job->next = NULL;
     *world.jobs_end = job;
     world.jobs_end = &job->next;
@@ -85,6 +91,11 @@ size_t run_jobs(void) {
 }
 
 /* ---- the member ---- */
+
+void member_event(struct journal_event *event, const struct member *member, const char *about) {
+    (void)member, (void)about;
+    journal_field(event, "RAFTKV_TERM=%llu", (unsigned long long)world.view.term);
+}
 
 void member_event_at(struct journal_event *event, const struct member *member, const char *about,
                      const char *peer_address) {
@@ -284,6 +295,12 @@ int kv_list(struct state *state, const struct kv_list_options *options, struct k
     return 0;
 }
 
+int kv_get_access(struct state *state, struct kv_access **ret) {
+    (void)state;
+    *ret = kv_access_ref(world.access);
+    return 0;
+}
+
 int kv_read_leases(struct state *state, uint64_t from, size_t count, struct kv_lease *ret,
                    size_t *ret_count) {
     (void)state;
@@ -291,7 +308,15 @@ int kv_read_leases(struct state *state, uint64_t from, size_t count, struct kv_l
     if (world.read_error)
         return world.read_error;
     for (uint64_t id = from > 0 ? from : 1; id <= world.lease_count && *ret_count < count; id++)
-        ret[(*ret_count)++] = (struct kv_lease){.id = id, .ttl_ms = LEASE_TTL, .keys = 2};
+        ret[(*ret_count)++] =
+            (struct kv_lease){.id = id, .ttl_ms = LEASE_TTL, .keys = 2, .user = world.lease_user};
+    return 0;
+}
+
+int kv_walk_lease_keys(struct state *state, uint64_t lease, kv_visit_key visit, void *data) {
+    (void)state, (void)lease;
+    if (visit(data, (struct bytes){(const uint8_t *)"k1", 2}))
+        visit(data, (struct bytes){(const uint8_t *)"k2", 2});
     return 0;
 }
 
@@ -331,8 +356,8 @@ void kv_encode_delete_range(const Raftkv__V1__KeyRange *range, const struct kv_s
 
 void kv_encode_continue_delete(uint64_t revision, const struct kv_step *step, uint8_t **ret_data,
                                size_t *ret_size) {
-    *ret_data = (uint8_t *)xasprintf("go on with %llu, %u keys", (unsigned long long)revision,
-                                     step->keys);
+    *ret_data =
+        (uint8_t *)xasprintf("go on with %llu, %u keys", (unsigned long long)revision, step->keys);
     *ret_size = strlen((char *)*ret_data);
 }
 
@@ -342,6 +367,17 @@ void kv_encode_session(const struct kv_session_write *write, uint8_t **data, siz
     *data = (uint8_t *)xasprintf("write %llu of %llu", (unsigned long long)write->number,
                                  (unsigned long long)write->session);
     *size = strlen((char *)*data);
+}
+
+void kv_encode_asker(uint64_t user, uint64_t access, uint8_t **data, size_t *size) {
+    free(*data);
+    *data = (uint8_t *)xasprintf("by %llu at %llu", (unsigned long long)user,
+                                 (unsigned long long)access);
+    *size = strlen((char *)*data);
+}
+
+void kv_encode_access(const Raftkv__V1__Command *command, uint8_t **ret_data, size_t *ret_size) {
+    *ret_data = pack(&command->base, 0, ret_size);
 }
 
 uint32_t kv_protocol(const struct state *state) {
@@ -444,6 +480,11 @@ static void add_server(uint64_t id, const char *name, const char *peer, const ch
     strcpy(server->client_address, client);
 }
 
+void set_access(struct kv_access *access) {
+    kv_access_unref(world.access);
+    world.access = access;
+}
+
 int world_setup(void **state) {
     struct service_options options = {
         .node = &world.node, .host = &world.host, .identity = &world.identity};
@@ -505,6 +546,7 @@ int world_teardown(void **state) {
     if (world.change)
         world.change->done(world.change, NULL, 10, NULL);
     run_jobs();
+    set_access(NULL);
     for (size_t i = 0; i < world.sent_count; i++)
         raftkv__v1__peer_message__free_unpacked(world.sent[i].message, NULL);
     return 0;

@@ -39,6 +39,7 @@ struct world {
     size_t sent_count;
     struct job *jobs, **jobs_end;
     size_t jobs_submitted;
+    bool skips_passwords; /* as they take long: none is right then */
 
     struct member_view view;
     struct member_statistics statistics;
@@ -56,9 +57,11 @@ struct world {
     int read_error;
     struct kv_list_options listed; /* of the last kv_list() */
     bool list_more;
-    uint64_t lease_count; /* the state has leases of LEASE_TTL, with ids from 1 */
-    bool hears_nobody;    /* the leader: no majority answers its heartbeats */
+    uint64_t lease_count;       /* the state has leases of LEASE_TTL, with ids from 1 */
+    bool hears_nobody;          /* the leader: no majority answers its heartbeats */
     uint64_t next_range_delete; /* the state has a delete of a range with keys left; 0: none */
+    struct kv_access *access;   /* what the state has of users and roles */
+    uint64_t lease_user;        /* whose the leases are */
     uint32_t applied_protocol, common_protocol; /* the latter 2 unless a test says otherwise */
 
     struct service *service;
@@ -70,6 +73,9 @@ extern struct world world;
 int world_setup(void **state);
 int world_teardown(void **state);
 
+/* What the state has of users and roles from now on; taken over. The service hears of it when it is
+ * applied. */
+void set_access(struct kv_access *access);
 void become_leader(void);  /* serving, and it has read the leases */
 void begin_to_serve(void); /* the job that reads them is not run yet */
 void follow(uint64_t leader);

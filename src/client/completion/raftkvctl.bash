@@ -14,13 +14,13 @@ __raftkvctl_listed() {
         --endpoints | --bus | --node) name=$word ;;
         esac
     done
-    # Below the members stands "Cluster ID, ...".
-    raftkvctl "${options[@]}" --timeout=1 "$@" 2> /dev/null | awk 'NR > 1 && $2 !~ /,$/ { print $1 }'
+    # It takes no user, so no password is asked for. Below the members stands "Cluster ID, ...".
+    RAFTKV_USER='' raftkvctl "${options[@]}" --timeout=1 "$@" 2> /dev/null | awk 'NR > 1 && $2 !~ /,$/ { print $1 }'
 }
 
 _raftkvctl() {
-    local commands='accept add-nonvoter add-voter await backup barrier cancel certificate check delete demote-voter elect get health help import lease list lock members operations put reject remove-server snapshot stats status transfer-leadership txn verify-leader watch'
-    local global='--endpoints= --bus= --node= --output= --timeout= --help --version'
+    local commands='accept add-nonvoter add-voter await backup barrier cancel certificate check delete demote-voter elect get health help import lease list lock members operations put reject remove-server role snapshot stats status transfer-leadership txn user verify-leader watch whoami'
+    local global='--endpoints= --bus= --node= --output= --timeout= --user= --password-file= --help --version'
     local -A own=(
         [accept]='--nonvoter --expected-index='
         [add-nonvoter]='--expected-index='
@@ -37,6 +37,7 @@ _raftkvctl() {
         [put]='--file= --if-absent --if-revision= --if-value= --previous --lease='
         [remove-server]='--expected-index= --force'
         [txn]='--file='
+        [user]='--account= --file='
         [watch]='--prefix= --from= --to= --from-revision= --previous --keys-only'
     )
     local current=${COMP_WORDS[COMP_CWORD]} command= positional=0 word i words
@@ -60,7 +61,7 @@ _raftkvctl() {
         case ${COMP_WORDS[i]} in
         -o | --endpoints | --bus | --node | --output | --timeout | --file | --from | --to | --prefix | --limit | --expected-index | \
             --if-revision | --if-value | --min-revision | --skip | --from-revision | --lease | --ttl | --value | \
-            --address | --authority | --days | --directory)
+            --address | --authority | --days | --directory | --user | --password-file | --account)
             i=$((i + 1))
             ;;
         -*) ;;
@@ -84,7 +85,7 @@ _raftkvctl() {
     case $word in
     --output=*) mapfile -t COMPREPLY < <(compgen -W 'table json' -- "${word#*=}") && return ;;
     --bus=*) mapfile -t COMPREPLY < <(compgen -W 'system session' -- "${word#*=}") && return ;;
-    --file=*) compopt -o filenames && mapfile -t COMPREPLY < <(compgen -f -- "${word#*=}") && return ;;
+    --file=* | --password-file=*) compopt -o filenames && mapfile -t COMPREPLY < <(compgen -f -- "${word#*=}") && return ;;
     --authority=* | --directory=*) compopt -o filenames && mapfile -t COMPREPLY < <(compgen -d -- "${word#*=}") && return ;;
     --*=*) return ;;
     -*)
@@ -113,6 +114,8 @@ _raftkvctl() {
     case $command in
     certificate) words='authority node user request sign install renew show' ;;
     lease) words='grant renew revoke show list' ;;
+    role) words='set remove list' ;;
+    user) words='set password remove list' ;;
     help) words=$commands ;;
     members | remove-server | demote-voter | transfer-leadership) words=$(__raftkvctl_listed members) ;;
     accept | reject) words=$(__raftkvctl_listed members --pending) ;;

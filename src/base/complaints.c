@@ -1,4 +1,4 @@
-#include "rpc/complaints.h"
+#include "base/complaints.h"
 
 #include <stdarg.h>
 #include <stdbool.h>

@@ -1,0 +1,242 @@
+/* user and role: change and show who may do what. */
+#include <errno.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "base/without_const.h"
+#include "client/commands.h"
+
+typedef Raftkv__V1__Request Request;
+typedef Raftkv__V1__Response Response;
+
+static int refuse(struct session *session, const char *wrong) {
+    fprintf(session->errors, "raftkvctl: %s\n", wrong);
+    return EXIT_STATUS_USAGE;
+}
+
+/* The bodies of all kinds are pointers at one place, and so are their answers. */
+static int change(struct session *session, Raftkv__V1__Request__BodyCase kind, void *body) {
+    Request request = RAFTKV__V1__REQUEST__INIT;
+    _cleanup_(response_free) Response *response = NULL;
+    int status;
+
+    request.body_case = kind;
+    request.set_role = body;
+    status = session_call(session, &request, &response);
+    if (status == 0)
+        output_access_changed(&session->output, response->set_role->revision);
+    return status;
+}
+
+static int look(struct session *session, Response **ret) {
+    Raftkv__V1__AccessRequest body = RAFTKV__V1__ACCESS_REQUEST__INIT;
+    Request request = RAFTKV__V1__REQUEST__INIT;
+
+    request.body_case = RAFTKV__V1__REQUEST__BODY_ACCESS;
+    request.access = &body;
+    return session_call(session, &request, ret);
+}
+
+/* ---- roles ---- */
+
+/* "read:PREFIX". */
+static bool read_permission(const char *word, Raftkv__V1__Permission *permission) {
+    static const struct {
+        const char *name;
+        bool read, write;
+    } kinds[] = {{"read:", true, false}, {"write:", false, true}, {"read-write:", true, true}};
+
+    raftkv__v1__permission__init(permission);
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+        size_t length = strlen(kinds[i].name);
+
+        if (strncmp(word, kinds[i].name, length) != 0)
+            continue;
+        permission->read = kinds[i].read;
+        permission->write = kinds[i].write;
+        permission->range = xmalloc(sizeof *permission->range);
+        raftkv__v1__key_range__init(permission->range);
+        permission->range->prefix = bytes_of(word + length);
+        return true;
+    }
+    return false;
+}
+
+static int set_role(struct session *session, char **words, int count) {
+    _cleanup_free_ Raftkv__V1__Permission *permissions =
+        xcalloc((size_t)count, sizeof *permissions);
+    _cleanup_free_ Raftkv__V1__Permission **list = xcalloc((size_t)count, sizeof *list);
+    Raftkv__V1__SetRoleRequest body = RAFTKV__V1__SET_ROLE_REQUEST__INIT;
+    Raftkv__V1__AccessRole role;
+    int status = 0;
+
+    raftkv__v1__access_role__init(&role);
+    role.name = words[0];
+    role.permissions = list;
+    body.role = &role;
+    for (int i = 1; i < count && status == 0; i++) {
+        if (strcmp(words[i], "administer") == 0) {
+            role.administer = true;
+        } else if (read_permission(words[i], &permissions[role.n_permissions])) {
+            list[role.n_permissions] = &permissions[role.n_permissions];
+            role.n_permissions++;
+        } else {
+            fprintf(session->errors,
+                    "raftkvctl: \"%s\" is no permission; there are read:PREFIX, write:PREFIX, "
+                    "read-write:PREFIX and administer.\n",
+                    words[i]);
+            status = EXIT_STATUS_USAGE;
+        }
+    }
+    if (status == 0)
+        status = change(session, RAFTKV__V1__REQUEST__BODY_SET_ROLE, &body);
+    for (size_t i = 0; i < role.n_permissions; i++)
+        free(permissions[i].range);
+    return status;
+}
+
+static int remove_role(struct session *session, char **words, int count) {
+    Raftkv__V1__RemoveRoleRequest body;
+
+    (void)count;
+    raftkv__v1__remove_role_request__init(&body);
+    body.name = words[0];
+    return change(session, RAFTKV__V1__REQUEST__BODY_REMOVE_ROLE, &body);
+}
+
+static int list_roles(struct session *session, char **words, int count) {
+    _cleanup_(response_free) Response *response = NULL;
+    int status = look(session, &response);
+
+    (void)words, (void)count;
+    if (status == 0)
+        output_roles(&session->output, response->access);
+    return status;
+}
+
+/* ---- users ---- */
+
+static int set_user(struct session *session, char **words, int count) {
+    Raftkv__V1__SetUserRequest body;
+    Raftkv__V1__User user;
+
+    raftkv__v1__set_user_request__init(&body);
+    raftkv__v1__user__init(&user);
+    user.name = words[0];
+    user.roles = words + 1;
+    user.n_roles = (size_t)count - 1;
+    user.account = session->arguments->account;
+    body.user = &user;
+    return change(session, RAFTKV__V1__REQUEST__BODY_SET_USER, &body);
+}
+
+/* What a person types blindly is asked for twice. */
+static char *read_new_password(struct session *session, const char *name) {
+    _cleanup_free_ char *prompt = xasprintf("Password of %s: ", name);
+    const char *path = session->arguments->file;
+    char *password = password_read(path, prompt, session->errors), *again;
+
+    if (!password || path)
+        return password;
+    again = password_read(NULL, "The same again: ", session->errors);
+    if (again && strcmp(password, again) != 0) {
+        refuse(session, "these were two different passwords; nothing happened.");
+        password = password_free(password);
+    } else if (!again) {
+        password = password_free(password);
+    }
+    password_free(again);
+    return password;
+}
+
+static int set_password(struct session *session, char **words, int count) {
+    char *password = read_new_password(session, words[0]);
+    Raftkv__V1__SetUserRequest body;
+    Raftkv__V1__User user;
+    int status;
+
+    (void)count;
+    if (!password)
+        return EXIT_STATUS_LOCAL;
+    raftkv__v1__set_user_request__init(&body);
+    raftkv__v1__user__init(&user);
+    user.name = words[0];
+    body.user = &user;
+    body.password = password;
+    body.only_password = true;
+    /* Typing it took time. */
+    transport_set_deadline(session->transport, transport_now() + session->arguments->timeout_ms);
+    status = change(session, RAFTKV__V1__REQUEST__BODY_SET_USER, &body);
+    password_free(password);
+    return status;
+}
+
+static int remove_user(struct session *session, char **words, int count) {
+    Raftkv__V1__RemoveUserRequest body;
+
+    (void)count;
+    raftkv__v1__remove_user_request__init(&body);
+    body.name = words[0];
+    return change(session, RAFTKV__V1__REQUEST__BODY_REMOVE_USER, &body);
+}
+
+static int list_users(struct session *session, char **words, int count) {
+    _cleanup_(response_free) Response *response = NULL;
+    int status = look(session, &response);
+
+    (void)words, (void)count;
+    if (status == 0)
+        output_users(&session->output, response->access);
+    return status;
+}
+
+/* ---- actions ---- */
+
+struct action {
+    const char *name, *arguments;
+    int count_min, count_max; /* of the arguments */
+    /* Gets them. Returns an exit status. */
+    int (*run)(struct session *session, char **words, int count);
+};
+
+static int run(struct session *session, const struct arguments *arguments,
+               const struct action *action, const char *allowed) {
+    int count = arguments->positional_count - 1;
+
+    while (action->name && strcmp(action->name, arguments->positional[0]) != 0)
+        action++;
+    if (!action->name)
+        return refuse(session, allowed);
+    if (count < action->count_min || count > action->count_max) {
+        fprintf(session->errors, "raftkvctl: Usage: raftkvctl %s %s%s%s\n",
+                arguments->command->name, action->name, *action->arguments ? " " : "",
+                action->arguments);
+        return EXIT_STATUS_USAGE;
+    }
+    return action->run(session, arguments->positional + 1, count);
+}
+
+int run_role(struct session *session, const struct arguments *arguments) {
+    static const struct action actions[] = {
+        {"set", "NAME PERMISSION...", 2, 65, set_role},
+        {"remove", "NAME", 1, 1, remove_role},
+        {"list", "", 0, 0, list_roles},
+        {.name = NULL},
+    };
+
+    return run(session, arguments, actions,
+               "role takes set NAME PERMISSION..., remove NAME, or list.");
+}
+
+int run_user(struct session *session, const struct arguments *arguments) {
+    static const struct action actions[] = {
+        {"set", "NAME [ROLE...]", 1, 33, set_user},
+        {"password", "NAME", 1, 1, set_password},
+        {"remove", "NAME", 1, 1, remove_user},
+        {"list", "", 0, 0, list_users},
+        {.name = NULL},
+    };
+
+    return run(session, arguments, actions,
+               "user takes set NAME [ROLE...], password NAME, remove NAME, or list.");
+}

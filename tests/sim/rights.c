@@ -1,0 +1,164 @@
+#include "rights.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "clients.h"
+#include "model.h"
+#include "requests.h"
+
+/* What is done one after the other, each until it is answered; the last two for ever. */
+enum step { STEP_ADMINISTRATOR, STEP_USER, STEP_CLOSE, STEP_GIVE, STEP_TAKE };
+
+static struct {
+    bool active, stopping;
+    enum step step;
+    struct happening happening;
+    struct {
+        uint64_t revision;
+        bool allowed;
+    } * changes;
+    size_t count, capacity;
+} all;
+
+/* ---- what the log says ---- */
+
+static bool allowed_at(uint64_t revision) {
+    size_t i = all.count;
+
+    while (i > 0 && all.changes[i - 1].revision > revision)
+        i--;
+    return i == 0 || all.changes[i - 1].allowed;
+}
+
+/* While there is no role everyone may do everything. */
+static bool allows(const Raftkv__V1__Command *command) {
+    if (command->body_case == RAFTKV__V1__COMMAND__BODY_SET_ROLE)
+        return command->set_role->n_permissions > 0;
+    return all.count == 0 || all.changes[all.count - 1].allowed;
+}
+
+bool rights_apply(uint64_t index, const Raftkv__V1__Command *command) {
+    uint64_t last = all.count > 0 ? all.changes[all.count - 1].revision : 0;
+
+    if (command->body_case != RAFTKV__V1__COMMAND__BODY_SET_ROLE &&
+        command->body_case != RAFTKV__V1__COMMAND__BODY_SET_USER)
+        return command->access == 0 || command->access == last;
+    if (all.count == all.capacity) {
+        all.capacity = all.capacity ? 2 * all.capacity : 64;
+        all.changes = xrealloc(all.changes, all.capacity * sizeof *all.changes);
+    }
+    all.changes[all.count].allowed = allows(command);
+    all.changes[all.count++].revision = index;
+    return false;
+}
+
+/* ---- answers ---- */
+
+void rights_check_answer(const struct asker *asker, uint64_t revision) {
+    must(asker->machine || allowed_at(revision),
+         "the user was answered from revision %" PRIu64 ", when he had no right to it", revision);
+}
+
+void rights_check_refusal(const struct asker *asker, const Raftkv__V1__Error *error,
+                          uint64_t revision) {
+    if (error->code != RAFTKV__V1__ERROR_CODE__ERROR_CODE_PERMISSION_DENIED &&
+        error->code != RAFTKV__V1__ERROR_CODE__ERROR_CODE_UNAUTHENTICATED)
+        return;
+    while (revision < model_last() && allowed_at(revision))
+        revision++;
+    must(!asker->machine && !allowed_at(revision), "a request was refused that is allowed: %s",
+         error->message);
+}
+
+/* ---- the administrator ---- */
+
+struct asker rights_asker(unsigned client) {
+    struct asker asker = {.machine = !all.active || client % 2 == 0};
+
+    if (!asker.machine)
+        strcpy(asker.user, "user");
+    return asker;
+}
+
+static Raftkv__V1__Request *set_user(char *name, uint32_t account, char *role) {
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    Raftkv__V1__SetUserRequest set;
+    Raftkv__V1__User user;
+
+    raftkv__v1__set_user_request__init(&set);
+    raftkv__v1__user__init(&user);
+    user.name = name;
+    user.account = account;
+    user.roles = &role;
+    user.n_roles = 1;
+    set.user = &user;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_SET_USER;
+    request.set_user = &set;
+    return requests_copy(&request);
+}
+
+/* With a right to all keys, or none. */
+static Raftkv__V1__Request *set_role(char *name, bool administer, bool allowed) {
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    Raftkv__V1__SetRoleRequest set = RAFTKV__V1__SET_ROLE_REQUEST__INIT;
+    Raftkv__V1__Permission permission = RAFTKV__V1__PERMISSION__INIT, *permissions = &permission;
+    Raftkv__V1__AccessRole role;
+
+    raftkv__v1__access_role__init(&role);
+    role.name = name;
+    role.administer = administer;
+    permission.read = permission.write = true;
+    role.permissions = &permissions;
+    role.n_permissions = allowed;
+    set.role = &role;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_SET_ROLE;
+    request.set_role = &set;
+    return requests_copy(&request);
+}
+
+static Raftkv__V1__Request *make_request(void) {
+    switch (all.step) {
+    case STEP_ADMINISTRATOR:
+        return set_user("admin", 1, "admin");
+    case STEP_USER:
+        return set_user("user", 2, "user");
+    case STEP_CLOSE:
+        return set_role("admin", true, false);
+    default:
+        return set_role("user", false, all.step == STEP_GIVE);
+    }
+}
+
+static void next(struct happening *happening);
+
+/* NULL: the node has died. */
+static void told(void *data, const Raftkv__V1__Response *response) {
+    (void)data;
+    if (response && !response->error)
+        all.step = all.step == STEP_TAKE ? STEP_GIVE : all.step + 1;
+    if (!all.stopping)
+        world_after(chance_latency(MS, 2 * SECOND), &all.happening, next);
+}
+
+static void next(struct happening *happening) {
+    struct machine *machine = clients_choose_machine();
+
+    if (all.stopping)
+        return;
+    if (machine)
+        clients_ask(machine, make_request(), chance_latency(50 * MS, 5 * SECOND), told, NULL);
+    else
+        world_after(SECOND, happening, next);
+}
+
+void rights_start(uint64_t seed) {
+    all.active = seed % 4 == 0;
+    if (all.active)
+        world_after(SECOND, &all.happening, next);
+}
+
+void rights_stop(void) {
+    all.stopping = true;
+}

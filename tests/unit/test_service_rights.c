@@ -1,0 +1,771 @@
+/* Who may do what, through each door, as docs/users.md has it; and what becomes of rights that are
+ * taken away. */
+#include "test_service_world.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/limits.h"
+#include "base/without_const.h"
+#include "kv/access_write.h"
+#include "proto/bytes.h"
+#include "service/internal.h"
+#include "service/watcher.h"
+
+/* ---- requests out of words ---- */
+
+static void *new_message(const ProtobufCMessageDescriptor *type) {
+    ProtobufCMessage *message = xmalloc(type->sizeof_message);
+
+    protobuf_c_message_init(type, message);
+    return message;
+}
+
+/* The place of one more element. */
+static void *append_element(const ProtobufCFieldDescriptor *field, char *message, size_t size) {
+    size_t *count = (size_t *)(message + field->quantifier_offset);
+    char **elements = (char **)(message + field->offset);
+
+    *elements = xrealloc(*elements, (*count + 1) * size);
+    memset(*elements + *count * size, 0, size);
+    return *elements + (*count)++ * size;
+}
+
+/* "lease=7", "range.prefix=a/": sets one field. A repeated one gets one more element; with ":" it
+ * is the last one. */
+static void set_field(ProtobufCMessage *message, const char *word) {
+    size_t length = strcspn(word, ".:=");
+    _cleanup_free_ char *name = xmemdup(word, length + 1);
+    const char *rest = word + length + 1;
+    const ProtobufCFieldDescriptor *field;
+    void *at;
+
+    name[length] = 0;
+    field = protobuf_c_message_descriptor_get_field_by_name(message->descriptor, name);
+    assert_non_null(field);
+    at = (char *)message + field->offset;
+    if (word[length] == ':')
+        at = *(void ***)at + *(size_t *)((char *)message + field->quantifier_offset) - 1;
+    else if (field->label == PROTOBUF_C_LABEL_REPEATED)
+        at = append_element(field, (char *)message,
+                            field->type == PROTOBUF_C_TYPE_BYTES    ? sizeof(ProtobufCBinaryData)
+                            : field->type == PROTOBUF_C_TYPE_UINT64 ? sizeof(uint64_t)
+                                                                    : sizeof(void *));
+    else if (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF)
+        *(uint32_t *)((char *)message + field->quantifier_offset) = field->id;
+    switch (field->type) {
+    case PROTOBUF_C_TYPE_MESSAGE:
+        if (!*(void **)at)
+            *(void **)at = new_message(field->descriptor);
+        set_field(*(void **)at, rest);
+        break;
+    case PROTOBUF_C_TYPE_STRING:
+        *(char **)at = xstrdup(rest);
+        break;
+    case PROTOBUF_C_TYPE_BYTES:
+        *(ProtobufCBinaryData *)at = bytes_field(xstrdup(rest), strlen(rest));
+        break;
+    case PROTOBUF_C_TYPE_BOOL:
+        *(protobuf_c_boolean *)at = atoi(rest);
+        break;
+    case PROTOBUF_C_TYPE_ENUM:
+        *(int *)at = atoi(rest);
+        break;
+    case PROTOBUF_C_TYPE_UINT32:
+        *(uint32_t *)at = (uint32_t)atoi(rest);
+        break;
+    default:
+        *(uint64_t *)at = strtoull(rest, NULL, 10);
+        break;
+    }
+}
+
+/* "put key=a value=b". */
+static Raftkv__V1__Request *make_request(const char *text) {
+    Raftkv__V1__Request *request = new_message(&raftkv__v1__request__descriptor);
+    _cleanup_free_ char *words = xstrdup(text);
+    char *rest = words, *word = strsep(&rest, " ");
+    const ProtobufCFieldDescriptor *body =
+        protobuf_c_message_descriptor_get_field_by_name(&raftkv__v1__request__descriptor, word);
+
+    assert_non_null(body);
+    request->id = 42;
+    request->body_case = (Raftkv__V1__Request__BodyCase)body->id;
+    request->put = new_message(body->descriptor);
+    while ((word = strsep(&rest, " ")))
+        set_field(&request->put->base, word);
+    return request;
+}
+
+/* ---- those who ask ---- */
+
+enum { READER = 1, OTHER_READER, WRITER, ADMINISTRATOR, USERS }; /* 0: no user */
+
+/* Their ids, accounts and the revisions of their passwords are their numbers. */
+static const char *const names[USERS] = {NULL, "reader", "other", "writer", "admin"};
+
+static void add_role(struct kv_access *access, const char *name, const char *prefix, bool read,
+                     bool write) {
+    Raftkv__V1__AccessRole *role = new_message(&raftkv__v1__access_role__descriptor);
+    char word[64];
+
+    role->name = xstrdup(name);
+    role->administer = !prefix;
+    if (prefix) {
+        snprintf(word, sizeof word, "permissions.range.prefix=%s", prefix);
+        set_field(&role->base, word);
+        role->permissions[0]->read = read;
+        role->permissions[0]->write = write;
+    }
+    access_add_role(access, role);
+}
+
+static void add_user(struct kv_access *access, uint64_t number, const char *role,
+                     uint64_t password_revision) {
+    Raftkv__V1__StoredUser *user = new_message(&raftkv__v1__stored_user__descriptor);
+
+    user->id = number;
+    user->password_revision = password_revision;
+    user->user = new_message(&raftkv__v1__user__descriptor);
+    user->user->name = xstrdup(names[number]);
+    user->user->account = (uint32_t)number;
+    if (*role) {
+        user->user->n_roles = 1;
+        user->user->roles = xmalloc(sizeof(char *));
+        user->user->roles[0] = xstrdup(role);
+    }
+    access_add_user(access, user);
+}
+
+/* The role of the writer, and the revision of his password, can be others. */
+static void have_users(uint64_t version, const char *writer, uint64_t password_revision) {
+    struct kv_access *access = access_new(version);
+    struct kv_result result = {.revision = version};
+    struct service_batch batch = {
+        .first_index = version, .entries = &(struct log_entry){0}, .results = &result, .count = 1};
+
+    add_role(access, "admin", NULL, false, false);
+    add_role(access, "reads-a", "a/", true, false);
+    add_role(access, "reads-b", "b/", true, false);
+    add_role(access, "writes-a", "a/", false, true);
+    add_user(access, ADMINISTRATOR, "admin", ADMINISTRATOR);
+    add_user(access, OTHER_READER, "reads-b", OTHER_READER);
+    add_user(access, READER, "reads-a", READER);
+    add_user(access, WRITER, writer, password_revision);
+    access_complete(access);
+    set_access(access);
+    result.access = access;
+    service_applied(world.service, &batch);
+}
+
+enum door { DOOR_PASSWORD, DOOR_CERTIFICATE, DOOR_ACCOUNT, DOOR_FORWARDED, DOORS };
+
+static struct asker asker_through(enum door door, uint64_t user) {
+    struct asker asker = {0};
+
+    if (user == 0)
+        return asker;
+    if (door == DOOR_ACCOUNT)
+        asker.account = (uint32_t)user;
+    else
+        strcpy(asker.user, names[user]);
+    if (door == DOOR_PASSWORD)
+        asker.password_revision = user;
+    return asker;
+}
+
+static void ask_as(struct caller *caller, const struct asker *asker, Raftkv__V1__Request *request) {
+    service_handle_for(world.service, request,
+                       &(struct service_caller){
+                           .door = "", .asker = *asker, .reply = caller_reply, .data = caller});
+}
+
+static void forward_as(const struct asker *asker, Raftkv__V1__Request *request) {
+    Raftkv__V1__ForwardRequest message = RAFTKV__V1__FORWARD_REQUEST__INIT;
+    Raftkv__V1__Asker who;
+
+    raftkv__v1__asker__init(&who);
+    who.user = without_const(asker->user);
+    message.forward_id = 5;
+    message.request = request;
+    message.asker = &who;
+    service_forward_request(world.service, NODE_B, &message);
+}
+
+/* Reads need the leader confirmed, which is a barrier here, and the state. */
+static void let_read(void) {
+    run_jobs();
+    while (world.proposed_count > 0 && world.proposed[0]->type == ENTRY_BARRIER)
+        apply_proposal(22, false);
+    run_jobs();
+}
+
+static bool is_refusal(const Raftkv__V1__Response *response) {
+    return response->error &&
+           (response->error->code == RAFTKV__V1__ERROR_CODE__ERROR_CODE_UNAUTHENTICATED ||
+            response->error->code == RAFTKV__V1__ERROR_CODE__ERROR_CODE_PERMISSION_DENIED);
+}
+
+/* ---- the table ---- */
+
+/* The request of each row. */
+static const struct {
+    const char *row, *request;
+} requests[] = {
+    {"put", "put key=a/x value=v"},
+    {"put, if the key has a value", "put key=a/x value=v only_if.value=u"},
+    {"put, with what was there", "put key=a/x value=v previous=1"},
+    {"get", "get key=a/x"},
+    {"delete", "delete key=a/x"},
+    {"delete, with what was there", "delete key=a/x previous=1"},
+    {"delete of a range", "delete range.prefix=a/"},
+    {"list", "list prefix=a/"},
+    {"list of all keys", "list"},
+    {"transaction that reads", "transaction operations.get.key=a/x"},
+    {"transaction that compares whether there is the key",
+     "transaction compares.key=a/x compares:exists=1"},
+    {"transaction that writes", "transaction operations.delete.key=a/x"},
+    {"transaction that reads and writes",
+     "transaction operations.delete.key=a/x otherwise.list.prefix=a/"},
+    {"watch", "watch keys=a/x ranges.prefix=a/y"},
+    {"unwatch", "unwatch"},
+    {"grant-lease", "grant_lease ttl_ms=1000"},
+    {"renew-leases", "renew_leases leases=1"},
+    {"revoke-lease", "revoke_lease lease=1"},
+    {"leases: all", "leases"},
+    {"leases: his own", "leases lease=1"},
+    {"barrier", "barrier"},
+    {"verify-leader", "verify_leader"},
+    {"status", "status"},
+    {"stats", "stats"},
+    {"members", "members"},
+    {"pending", "pending"},
+    {"operations", "operations"},
+    {"operation: look at it, await it", "operation token=1"},
+    {"operation: cancel it", "operation token=1 action=2"},
+    {"snapshot", "snapshot"},
+    {"backup", "backup token=1 end=1"},
+    {"add-voter", "add_voter name=nodeD peer_address=hostD:4712"},
+    {"add-nonvoter", "add_nonvoter name=nodeD peer_address=hostD:4712"},
+    {"accept", "accept name=nodeD"},
+    {"reject", "reject name=nodeD"},
+    {"remove-server", "remove_server name=nodeB"},
+    {"demote-voter", "demote_voter name=nodeB"},
+    {"transfer-leadership", "transfer_leadership"},
+    {"set-role", "set_role role.name=r"},
+    {"remove-role", "remove_role name=r"},
+    {"set-user", "set_user user.name=u"},
+    {"remove-user", "remove_user name=u"},
+    {"access", "access"},
+    {"authenticate", "authenticate user=u"},
+    {"who-am-i", "who_am_i"},
+};
+enum { ROWS = sizeof requests / sizeof *requests };
+
+static const struct {
+    const char *row, *who;
+} documented[] = {
+#include "documented_rights.inc"
+};
+
+static const char *documented_for(const char *row) {
+    for (size_t i = 0; i < sizeof documented / sizeof *documented; i++)
+        if (strcmp(documented[i].row, row) == 0)
+            return documented[i].who;
+    fail_msg("docs/users.md has no row \"%s\"", row);
+    return NULL;
+}
+
+static int end_backup(void *data, uint64_t token, struct failure *failure) {
+    (void)data, (void)token;
+    return failure_set(failure, ERROR_NOT_FOUND, "There is no such backup.");
+}
+
+static bool takes(void *data) {
+    (void)data;
+    return true;
+}
+
+static bool watch_is_allowed(const struct asker *asker, Raftkv__V1__Request *request) {
+    struct caller caller = {0};
+    struct watcher *watcher = watcher_new(
+        world.service, &(struct watcher_options){
+                           .asker = *asker, .send = caller_reply, .takes = takes, .data = &caller});
+    bool allowed;
+
+    watcher_handle(watcher, request);
+    allowed = !caller.response || !is_refusal(caller.response);
+    watcher_free(watcher);
+    caller_clear(&caller);
+    return allowed;
+}
+
+static bool is_allowed(const char *text, enum door door, uint64_t user) {
+    struct asker asker = asker_through(door, user);
+    Raftkv__V1__Request *request = make_request(text);
+    struct caller caller = {0};
+    bool allowed;
+
+    if (request->body_case == RAFTKV__V1__REQUEST__BODY_WATCH ||
+        request->body_case == RAFTKV__V1__REQUEST__BODY_UNWATCH)
+        return watch_is_allowed(&asker, request);
+    if (door != DOOR_FORWARDED) {
+        ask_as(&caller, &asker, request);
+        let_read();
+        allowed = !caller.response || !is_refusal(caller.response);
+        /* It is answered when the service ends, too. */
+        caller_clear(&caller);
+        world.service = service_free(world.service);
+        caller_clear(&caller);
+        return allowed;
+    }
+    forward_as(&asker, request);
+    let_read();
+    for (size_t i = 0; i < world.sent_count; i++)
+        if (world.sent[i].message->forward_response &&
+            world.sent[i].message->body_case == RAFTKV__V1__PEER_MESSAGE__BODY_FORWARD_RESPONSE &&
+            is_refusal(world.sent[i].message->forward_response->response))
+            return false;
+    return true;
+}
+
+static void each_request_is_for_those_whom_the_documentation_names(void **state) {
+    for (size_t i = 0; i < ROWS; i++) {
+        const char *who = documented_for(requests[i].row);
+
+        for (uint64_t user = 0; user < USERS; user++)
+            for (enum door door = 0; door < DOORS; door++) {
+                bool allowed;
+
+                world_setup(state);
+                world.node.backup_end = end_backup;
+                world.skips_passwords = true;
+                world.lease_count = 1;
+                world.lease_user = user;
+                have_users(10, "writes-a", WRITER);
+                become_leader();
+                allowed = is_allowed(requests[i].request, door, user);
+                world_teardown(state);
+                if (allowed != (who[user] == 'y'))
+                    fail_msg("%s by %s through door %d was %s", requests[i].row,
+                             user ? names[user] : "nobody", door, allowed ? "allowed" : "refused");
+            }
+    }
+}
+
+static void each_kind_of_request_is_in_the_documentation(void **state) {
+    const ProtobufCMessageDescriptor *type = &raftkv__v1__request__descriptor;
+
+    (void)state;
+    assert_int_equal(sizeof documented / sizeof *documented, ROWS);
+    for (unsigned i = 0; i < type->n_fields; i++) {
+        const ProtobufCFieldDescriptor *field = &type->fields[i];
+        Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+        size_t rows = 0, length = strlen(field->name);
+
+        if (!(field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF))
+            continue;
+        for (size_t j = 0; j < ROWS; j++)
+            rows += strncmp(requests[j].request, field->name, length) == 0 &&
+                    strchr(" ", requests[j].request[length]);
+        if (rows == 0)
+            fail_msg("docs/users.md does not say who may make the request %s", field->name);
+        request.body_case = (Raftkv__V1__Request__BodyCase)field->id;
+        if (request_kind(&request))
+            assert_int_not_equal(request_kind(&request)->needs, NEEDS_UNSAID);
+    }
+}
+
+/* What the rights look at in requests about keys, or need not look at. */
+static const struct {
+    const ProtobufCMessageDescriptor *type;
+    const char *fields;
+} looked_at[] = {
+    {&raftkv__v1__put_request__descriptor, "key value only_if previous lease"},
+    {&raftkv__v1__get_request__descriptor, "key stale min_revision"},
+    {&raftkv__v1__delete_request__descriptor, "key range only_if previous"},
+    {&raftkv__v1__list_request__descriptor, "prefix from limit max_bytes stale keys_only "
+                                            "continuation to reverse count_only min_revision"},
+    {&raftkv__v1__transaction_request__descriptor, "compares operations otherwise"},
+    {&raftkv__v1__transaction_operation__descriptor, "get list put delete"},
+    {&raftkv__v1__compare__descriptor,
+     "key relation exists create_revision modify_revision version value"},
+    {&raftkv__v1__key_range__descriptor, "prefix from to"},
+    {&raftkv__v1__watch_request__descriptor,
+     "keys ranges from_revision keys_only previous without_puts without_deletes"},
+};
+enum { LOOKED_AT = sizeof looked_at / sizeof *looked_at };
+
+static bool is_looked_at(const ProtobufCMessageDescriptor *type) {
+    for (size_t i = 0; i < LOOKED_AT; i++)
+        if (looked_at[i].type == type)
+            return true;
+    return false;
+}
+
+/* Such as one that asks for more in the answer. */
+static void no_request_about_keys_has_a_field_that_the_rights_do_not_know(void **state) {
+    (void)state;
+    for (size_t i = 0; i < LOOKED_AT; i++) {
+        const ProtobufCMessageDescriptor *type = looked_at[i].type;
+        char fields[256] = "";
+
+        for (unsigned j = 0; j < type->n_fields; j++) {
+            const ProtobufCFieldDescriptor *field = &type->fields[j];
+
+            snprintf(fields + strlen(fields), sizeof fields - strlen(fields), "%s%s",
+                     j > 0 ? " " : "", field->name);
+            if (field->type == PROTOBUF_C_TYPE_MESSAGE)
+                assert_true(is_looked_at(field->descriptor));
+        }
+        assert_string_equal(fields, looked_at[i].fields);
+    }
+}
+
+static void without_roles_everyone_may_do_everything(void **state) {
+    const struct asker nobody = {0};
+    struct caller caller = {0};
+
+    (void)state;
+    become_leader();
+    ask_as(&caller, &nobody, make_request("set_user user.name=u"));
+    assert_int_equal(world.proposed_count, 1);
+    apply_proposal(22, false);
+    assert_body(&caller, RAFTKV__V1__RESPONSE__BODY_SET_USER);
+    caller_clear(&caller);
+}
+
+/* Writes that say by no users that they are allowed would come behind the role in the log. */
+static void the_first_role_waits_for_the_first_user_to_be_known(void **state) {
+    const struct asker nobody = {0};
+    struct caller user = {0}, role = {0};
+
+    (void)state;
+    become_leader();
+    ask_as(&user, &nobody, make_request("set_user user.name=u user.account=7 user.roles=r"));
+    ask_as(&role, &nobody, make_request("set_role role.name=r role.administer=1"));
+    assert_error(&role, ERROR_COMPARE_FAILED);
+    assert_int_equal(world.proposed_count, 1);
+    apply_proposal(22, false);
+    assert_body(&user, RAFTKV__V1__RESPONSE__BODY_SET_USER);
+    caller_clear(&user);
+    caller_clear(&role);
+}
+
+static void users_need_members_that_all_know_them(void **state) {
+    const struct asker nobody = {0};
+    struct caller caller = {0};
+
+    (void)state;
+    world.common_protocol = PROTOCOL_OF_USERS - 1;
+    become_leader();
+    ask_as(&caller, &nobody, make_request("set_user user.name=u"));
+    assert_error(&caller, ERROR_UNAVAILABLE);
+    caller_clear(&caller);
+    /* What older members get is what they know. */
+    ask_as(&caller, &nobody, make_request("put key=a/x value=v"));
+    assert_int_equal(world.proposed_count, 1);
+    assert_memory_not_equal(world.proposed[0]->data, "by ", 3);
+    apply_proposal(22, false);
+    caller_clear(&caller);
+}
+
+/* ---- ranges ---- */
+
+static void assert_refused(enum door door, uint64_t user, const char *request, const char *part) {
+    const struct asker asker = asker_through(door, user);
+    struct caller caller = {0};
+
+    ask_as(&caller, &asker, make_request(request));
+    let_read();
+    assert_non_null(strstr(assert_error(&caller, ERROR_PERMISSION_DENIED)->message, part));
+    caller_clear(&caller);
+}
+
+static void the_part_of_a_range_that_is_allowed_is_named(void **state) {
+    (void)state;
+    have_users(10, "writes-a", WRITER);
+    become_leader();
+    assert_refused(DOOR_ACCOUNT, READER, "list", "from \"a/\" before \"a0\"");
+    assert_refused(DOOR_ACCOUNT, READER, "list from=a/5", "from \"a/5\" before \"a0\"");
+    assert_refused(DOOR_ACCOUNT, READER, "list prefix=b", "may not read the keys from \"b\"");
+    assert_refused(DOOR_ACCOUNT, WRITER, "delete range.from=a/5", "from \"a/5\" before \"a0\"");
+}
+
+/* What goes on with a list says itself from where. */
+static void a_continuation_leads_to_no_other_keys(void **state) {
+    (void)state;
+    have_users(10, "writes-a", WRITER);
+    become_leader();
+    assert_refused(DOOR_ACCOUNT, READER, "list from=a/ to=a/9 continuation=Z", "from \"a/\"");
+    assert_int_equal(world.reads, 0);
+}
+
+/* ---- rights that are taken away ---- */
+
+static void a_write_that_older_roles_allowed_is_looked_at_again(void **state) {
+    const struct asker writer = asker_through(DOOR_ACCOUNT, WRITER);
+    const struct kv_result refused = {
+        .code = ERROR_PERMISSION_DENIED, .roles_changed = true, .revision = 31};
+    struct caller kept = {0}, lost = {0};
+
+    (void)state;
+    have_users(10, "writes-a", WRITER);
+    become_leader();
+    ask_as(&kept, &writer, make_request("put key=a/x value=v"));
+    assert_int_equal(world.proposed_count, 1);
+    assert_memory_equal(world.proposed[0]->data, "by 0 at 10", 10);
+    have_users(30, "writes-a", WRITER);
+    finish_proposal(NULL, &refused);
+    assert_int_equal(world.proposed_count, 1);
+    assert_memory_equal(world.proposed[0]->data, "by 0 at 30", 10);
+    apply_proposal(32, false);
+    assert_body(&kept, RAFTKV__V1__RESPONSE__BODY_PUT);
+
+    ask_as(&lost, &writer, make_request("put key=a/x value=v"));
+    have_users(33, "reads-a", WRITER);
+    finish_proposal(NULL, &refused);
+    let_read();
+    assert_int_equal(world.proposed_count, 0);
+    assert_error(&lost, ERROR_PERMISSION_DENIED);
+    caller_clear(&kept);
+    caller_clear(&lost);
+}
+
+static void a_leader_that_lags_behind_refuses_nothing_before_it_has_caught_up(void **state) {
+    const struct asker writer = asker_through(DOOR_ACCOUNT, WRITER);
+    struct caller caller = {0};
+
+    (void)state;
+    have_users(10, "reads-a", WRITER);
+    become_leader();
+    ask_as(&caller, &writer, make_request("put key=a/x value=v"));
+    assert_int_equal(caller.answers, 0);
+    assert_int_equal(world.proposed[0]->type, ENTRY_BARRIER);
+    have_users(30, "writes-a", WRITER);
+    apply_proposal(31, false);
+    assert_int_equal(world.proposed_count, 1);
+    assert_memory_equal(world.proposed[0]->data, "by 0 at 30", 10);
+    apply_proposal(32, false);
+    assert_body(&caller, RAFTKV__V1__RESPONSE__BODY_PUT);
+    caller_clear(&caller);
+}
+
+static size_t renew(const struct asker *asker) {
+    struct caller caller = {0};
+    size_t ended;
+
+    ask_as(&caller, asker, make_request("renew_leases leases=1"));
+    apply_proposal(22, false);
+    assert_body(&caller, RAFTKV__V1__RESPONSE__BODY_RENEW_LEASES);
+    ended = caller.response->renew_leases->n_ended;
+    caller_clear(&caller);
+    return ended;
+}
+
+/* The keys of leases are k1 and k2 here. */
+static void a_lease_with_a_key_that_its_owner_may_not_write_is_not_renewed(void **state) {
+    const struct asker admin = asker_through(DOOR_ACCOUNT, ADMINISTRATOR);
+    const struct asker writer = asker_through(DOOR_ACCOUNT, WRITER);
+
+    (void)state;
+    world.lease_count = 1;
+    world.lease_user = WRITER;
+    have_users(10, "admin", WRITER);
+    become_leader();
+    assert_int_equal(renew(&writer), 0);
+    have_users(30, "writes-a", WRITER);
+    run_jobs();
+    assert_int_equal(renew(&writer), 1);
+    assert_int_equal(renew(&admin), 0);
+    have_users(31, "admin", WRITER);
+    run_jobs();
+    assert_int_equal(renew(&writer), 0);
+}
+
+static void the_lease_of_another_user_is_not_renewed(void **state) {
+    const struct asker writer = asker_through(DOOR_ACCOUNT, WRITER);
+
+    (void)state;
+    world.lease_count = 1;
+    have_users(10, "writes-a", WRITER);
+    become_leader();
+    assert_int_equal(renew(&writer), 1);
+}
+
+static void a_watch_ends_with_the_right_to_it(void **state) {
+    struct caller caller = {0};
+    struct watcher *watcher;
+
+    (void)state;
+    have_users(10, "reads-a", WRITER);
+    watcher = watcher_new(world.service,
+                          &(struct watcher_options){.asker = asker_through(DOOR_ACCOUNT, WRITER),
+                                                    .send = caller_reply,
+                                                    .takes = takes,
+                                                    .data = &caller});
+    watcher_handle(watcher, make_request("watch keys=a/x"));
+    have_users(30, "reads-a", WRITER);
+    assert_true(!caller.response || !caller.response->error);
+    caller_clear(&caller);
+    have_users(31, "writes-a", WRITER);
+    assert_error(&caller, ERROR_PERMISSION_DENIED);
+    watcher_free(watcher);
+    caller_clear(&caller);
+}
+
+static void with_a_new_password_the_old_one_is_nobodys(void **state) {
+    const struct asker writer = asker_through(DOOR_PASSWORD, WRITER);
+    struct caller caller = {0};
+
+    (void)state;
+    have_users(10, "writes-a", WRITER);
+    become_leader();
+    have_users(30, "writes-a", 30);
+    ask_as(&caller, &writer, make_request("put key=a/x value=v"));
+    let_read();
+    assert_error(&caller, ERROR_UNAUTHENTICATED);
+    caller_clear(&caller);
+}
+
+/* ---- passwords ---- */
+
+static void a_password_is_not_taken_where_others_can_read_it(void **state) {
+    const struct asker exposed = {.exposed = true};
+    struct caller caller = {0};
+
+    (void)state;
+    become_leader();
+    ask_as(&caller, &exposed, make_request("authenticate user=u password=p"));
+    assert_error(&caller, ERROR_PERMISSION_DENIED);
+    caller_clear(&caller);
+    ask_as(&caller, &exposed, make_request("set_user user.name=u password=p"));
+    assert_error(&caller, ERROR_PERMISSION_DENIED);
+    caller_clear(&caller);
+    ask_as(&caller, &exposed, make_request("set_user user.name=u"));
+    assert_int_equal(caller.answers, 0);
+    apply_proposal(22, false);
+    caller_clear(&caller);
+}
+
+/* What set_user has proposed, in a user that there is. */
+static void have_user_of_proposal(void) {
+    struct kv_access *access = access_new(40);
+    Raftkv__V1__Command *command =
+        raftkv__v1__command__unpack(NULL, world.proposed[0]->size, world.proposed[0]->data);
+    Raftkv__V1__StoredUser *stored = new_message(&raftkv__v1__stored_user__descriptor);
+
+    assert_non_null(command);
+    stored->id = stored->password_revision = 40;
+    stored->user = TAKE(command->set_user->user);
+    stored->password = TAKE(command->set_user->password);
+    raftkv__v1__command__free_unpacked(command, NULL);
+    access_add_user(access, stored);
+    access_complete(access);
+    set_access(access);
+}
+
+static void only_the_right_password_is_taken(void **state) {
+    const struct asker nobody = {0};
+    struct caller caller = {0};
+
+    (void)state;
+    become_leader();
+    ask_as(&caller, &nobody, make_request("set_user user.name=u password=right"));
+    run_jobs();
+    assert_int_equal(world.proposed_count, 1);
+    assert_null(memmem(world.proposed[0]->data, world.proposed[0]->size, "right", 5));
+    have_user_of_proposal();
+    apply_proposal(40, false);
+    caller_clear(&caller);
+
+    ask_as(&caller, &nobody, make_request("authenticate user=u password=right"));
+    let_read();
+    run_jobs();
+    assert_body(&caller, RAFTKV__V1__RESPONSE__BODY_AUTHENTICATE);
+    assert_int_equal(caller.response->authenticate->password_revision, 40);
+    caller_clear(&caller);
+    ask_as(&caller, &nobody, make_request("authenticate user=u password=wrong"));
+    let_read();
+    run_jobs();
+    assert_error(&caller, ERROR_UNAUTHENTICATED);
+    caller_clear(&caller);
+}
+
+static const Raftkv__V1__PeerMessage *last_sent(void) {
+    assert_true(world.sent_count > 0);
+    return world.sent[world.sent_count - 1].message;
+}
+
+/* What is between nodes may be plain. */
+static void a_new_password_is_forwarded_as_its_hash(void **state) {
+    const struct asker root = {.machine = true};
+    Raftkv__V1__ForwardRequest *forwarded;
+    const struct proposal *proposal;
+    Raftkv__V1__Command *command;
+    struct caller caller = {0};
+
+    (void)state;
+    follow(NODE_B);
+    ask_as(&caller, &root, make_request("set_user user.name=u password=secret"));
+    assert_int_equal(world.sent_count, 0);
+    run_jobs();
+    assert_int_equal(last_sent()->body_case, RAFTKV__V1__PEER_MESSAGE__BODY_FORWARD_REQUEST);
+    forwarded = last_sent()->forward_request;
+    assert_string_equal(forwarded->request->set_user->password, "");
+    assert_true(forwarded->new_password->hash.len > 0);
+
+    become_leader();
+    service_forward_request(world.service, NODE_B, forwarded);
+    proposal = world.proposed[world.proposed_count - 1];
+    command = raftkv__v1__command__unpack(NULL, proposal->size, proposal->data);
+    assert_non_null(command);
+    assert_true(command->set_user->password->hash.len > 0);
+    raftkv__v1__command__free_unpacked(command, NULL);
+    caller_clear(&caller);
+}
+
+static void a_password_to_check_is_not_forwarded(void **state) {
+    Raftkv__V1__ReadIndexResponse response = RAFTKV__V1__READ_INDEX_RESPONSE__INIT;
+    const struct asker nobody = {0};
+    struct caller caller = {0};
+
+    (void)state;
+    follow(NODE_B);
+    ask_as(&caller, &nobody, make_request("authenticate user=u password=secret"));
+    assert_int_equal(last_sent()->body_case, RAFTKV__V1__PEER_MESSAGE__BODY_READ_INDEX_REQUEST);
+    response.number = last_sent()->read_index_request->number;
+    response.index = 1000000; /* which this node will not have for long */
+    service_read_index_response(world.service, NODE_B, &response);
+    assert_error(&caller, ERROR_BUSY);
+    assert_int_equal(world.sent_count, 1);
+    caller_clear(&caller);
+}
+
+#define IN_A_WORLD(test) cmocka_unit_test_setup_teardown(test, world_setup, world_teardown)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(each_request_is_for_those_whom_the_documentation_names),
+        cmocka_unit_test(each_kind_of_request_is_in_the_documentation),
+        cmocka_unit_test(no_request_about_keys_has_a_field_that_the_rights_do_not_know),
+        IN_A_WORLD(without_roles_everyone_may_do_everything),
+        IN_A_WORLD(the_first_role_waits_for_the_first_user_to_be_known),
+        IN_A_WORLD(users_need_members_that_all_know_them),
+        IN_A_WORLD(the_part_of_a_range_that_is_allowed_is_named),
+        IN_A_WORLD(a_continuation_leads_to_no_other_keys),
+        IN_A_WORLD(a_write_that_older_roles_allowed_is_looked_at_again),
+        IN_A_WORLD(a_leader_that_lags_behind_refuses_nothing_before_it_has_caught_up),
+        IN_A_WORLD(a_lease_with_a_key_that_its_owner_may_not_write_is_not_renewed),
+        IN_A_WORLD(the_lease_of_another_user_is_not_renewed),
+        IN_A_WORLD(a_watch_ends_with_the_right_to_it),
+        IN_A_WORLD(with_a_new_password_the_old_one_is_nobodys),
+        IN_A_WORLD(a_password_is_not_taken_where_others_can_read_it),
+        IN_A_WORLD(only_the_right_password_is_taken),
+        IN_A_WORLD(a_new_password_is_forwarded_as_its_hash),
+        IN_A_WORLD(a_password_to_check_is_not_forwarded),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
