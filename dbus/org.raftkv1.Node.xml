@@ -145,6 +145,10 @@
         watches.behind: those that have not been sent all that is applied;
         watches.bytes (bytes): the keys and ranges of them;
         watches.events: changes sent to watches so far;
+        users.USER.requests: requests of this user under way;
+        users.USER.bytes (bytes): size of these requests;
+        users.USER.watches: open watches of this user;
+        users.USER.refused: requests and watches beyond this user's limits so far;
         clients.connections: open client connections;
         clients.accepted: client connections so far;
         clients.turned_away: connections refused because there were too many;

@@ -40,6 +40,7 @@ static void free_if_unused(struct call *call) {
     if (call->service) {
         call->service->count--;
         call->service->bytes -= call->bytes;
+        quota_release(&call->service->quotas, &call->charge);
     }
     raftkv__v1__request__free_unpacked(call->request, NULL);
     raftkv__v1__password_hash__free_unpacked(call->new_password, NULL);

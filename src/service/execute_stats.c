@@ -153,6 +153,7 @@ void service_measured(struct service *service) {
     service->node->add_statistics(service->node->data, &statistics);
     add_requests(service, &statistics);
     watches_add_statistics(service, &statistics);
+    quotas_add_statistics(&service->quotas, &statistics);
     if (service->doors)
         service->doors(service->doors_data, &statistics);
     list_init(&calls);

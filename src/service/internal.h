@@ -12,6 +12,7 @@
 #include "service/deadlines.h"
 #include "service/leases.h"
 #include "service/list.h"
+#include "service/quotas.h"
 #include "service/range_deletes.h"
 #include "service/service.h"
 #include "service/watches.h"
@@ -103,6 +104,7 @@ struct call {
     uint64_t begun; /* host time */
     uint64_t begun_microseconds;
     size_t bytes; /* counted against REQUESTS_WAITING_BYTES_MAX */
+    struct quota_charge charge;
     const struct stage *stage;
     bool ended;
     unsigned holds;
@@ -173,6 +175,7 @@ struct service {
     struct member *member;
     struct state *state;
     struct kv_access *access; /* users and roles, as of what was applied here last */
+    struct quotas quotas;
     struct complaints complaints;
     size_t passwords_waiting; /* on their lane */
     const struct identity *identity;

@@ -30,6 +30,7 @@ lib_service = static_library(
     'leases.c',
     'operations.c',
     'passwords.c',
+    'quotas.c',
     'range_deletes.c',
     'read_index.c',
     'read_index_ask.c',

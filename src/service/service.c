@@ -73,6 +73,7 @@ struct service *service_free(struct service *service) {
     operations_deinit(service);
     joins_deinit(service);
     stats_deinit(service);
+    quotas_deinit(&service->quotas);
     kv_access_unref(service->access);
     free(service->forwards.places);
     free(service);
@@ -169,6 +170,11 @@ static void begin(struct call *call) {
                        "Too many requests are under way on this node (at most %d with %d bytes); "
                        "nothing happened.",
                        REQUESTS_WAITING_MAX, REQUESTS_WAITING_BYTES_MAX);
+        return;
+    }
+    if (quota_charge(service, &call->asker, QUOTA_REQUESTS, call->bytes, &call->charge, &failure) !=
+        0) {
+        call_fail(call, &failure);
         return;
     }
     timeout = call->request->timeout_ms ? call->request->timeout_ms : REQUEST_TIMEOUT_DEFAULT_MS;

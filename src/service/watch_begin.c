@@ -155,13 +155,17 @@ static void begin_watch(struct watcher *watcher, const Raftkv__V1__Request *requ
     struct watches *watches = &service->watches;
     uint64_t from = request->watch->from_revision;
     struct failure failure;
+    struct quota_charge charge;
     struct watch *watch;
 
-    if (check_watch(watcher, request, &failure) != 0) {
+    if (check_watch(watcher, request, &failure) != 0 ||
+        quota_charge(service, &watcher->options.asker, QUOTA_WATCHES, count_bytes(request->watch),
+                     &charge, &failure) != 0) {
         watcher_send_error(watcher, request->id, &failure, 0);
         return;
     }
     watch = new_watch(watcher, request);
+    watch->charge = charge;
     watch->next.revision = from ? from : watches->newest + 1;
     if (watch->next.revision > watches->newest + 1) {
         watch->expires_at =

@@ -129,6 +129,7 @@ void watch_remove(struct watch *watch) {
     watches->count--;
     watches->with_previous -= watch->previous && !watch->keys_only;
     watches->bytes -= watch->bytes;
+    quota_release(&watcher->service->quotas, &watch->charge);
     free(watch);
 }
 

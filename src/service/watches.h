@@ -18,6 +18,7 @@
 
 #include "kv/kv.h"
 #include "service/list.h"
+#include "service/quotas.h"
 #include "service/watch_index.h"
 #include "service/watcher.h"
 
@@ -55,6 +56,7 @@ struct watch {
     uint64_t stopped_in; /* the number of the feed of which it did not take everything */
 
     size_t bytes; /* of its keys and ranges */
+    struct quota_charge charge;
     size_t range_count;
     struct watch_range ranges[]; /* their bytes come behind them */
 };

@@ -406,7 +406,7 @@ def test_the_statistics_are_those_that_are_documented(cluster, door, asked):
     for name in statistics:
         assert any(re.fullmatch(pattern, name) for pattern in patterns), name
     for pattern in patterns:
-        if not re.search(r"peers\\\.node|leader_contact|leases\\\.count", pattern):
+        if not re.search(r"peers\\\.node|^users|leader_contact|leases\\\.count", pattern):
             assert any(re.fullmatch(pattern, name) for name in statistics), pattern
     assert statistics["raft.elections"] + statistics["raft.elections_won"] < 1000
     assert statistics["log.flushes"] >= statistics["log.write_latency"]["count"] > 0

@@ -743,6 +743,75 @@ static void a_password_to_check_is_not_forwarded(void **state) {
     caller_clear(&caller);
 }
 
+/* ---- quotas ---- */
+
+static void count_busy(void *data, const Raftkv__V1__Response *response) {
+    *(size_t *)data += response->error && (int)response->error->code == ERROR_BUSY;
+}
+
+/* Without a leader all of them wait. Returns how many were refused. */
+static size_t put_many(uint32_t user, size_t count, size_t size) {
+    static size_t busy;
+    const struct service_caller caller = {
+        .door = "", .asker = {.account = user}, .reply = count_busy, .data = &busy};
+
+    busy = 0;
+    for (size_t i = 0; i < count; i++) {
+        Raftkv__V1__Request *request = make_request("put key=a/x");
+
+        request->put->value = bytes_field(xcalloc(1, size), size);
+        service_handle_for(world.service, request, &caller);
+    }
+    return busy;
+}
+
+static void a_user_with_too_many_requests_leaves_room_for_the_others(void **state) {
+    (void)state;
+    have_users(10, "writes-a", WRITER);
+    for (int round = 0; round < 2; round++) {
+        assert_int_equal(put_many(WRITER, USER_REQUESTS_MAX + 7, 1), 7);
+        assert_int_equal(
+            put_many(ADMINISTRATOR, USER_REQUESTS_BYTES_MAX / VALUE_SIZE_MAX, VALUE_SIZE_MAX), 1);
+        assert_int_equal(put_many(READER, 1, 1), 0);
+        world.now += REQUEST_TIMEOUT_DEFAULT_MS;
+        service_tick(world.service);
+    }
+}
+
+static void without_roles_there_are_no_quotas(void **state) {
+    (void)state;
+    assert_int_equal(put_many(WRITER, USER_REQUESTS_MAX + 1, 1), 0);
+}
+
+static void the_watches_of_a_user_count_over_all_connections(void **state) {
+    const struct asker reader = {.account = READER}, other = {.account = OTHER_READER};
+    size_t busy = 0;
+    struct watcher_options options = {
+        .asker = reader, .send = count_busy, .takes = takes, .data = &busy};
+    struct watcher *watchers[3];
+
+    (void)state;
+    have_users(10, "writes-a", WRITER);
+    become_leader();
+    watchers[0] = watcher_new(world.service, &options);
+    watchers[1] = watcher_new(world.service, &options);
+    options.asker = other;
+    watchers[2] = watcher_new(world.service, &options);
+    for (size_t i = 0; i < USER_WATCHES_MAX + 3; i++) {
+        Raftkv__V1__Request *request = make_request("watch keys=a/x");
+
+        request->id = 100 + i;
+        watcher_handle(watchers[i % 2], request);
+    }
+    assert_int_equal(busy, 3);
+    watcher_handle(watchers[2], make_request("watch keys=b/x"));
+    watcher_free(watchers[0]);
+    watcher_handle(watchers[1], make_request("watch keys=a/x"));
+    assert_int_equal(busy, 3);
+    watcher_free(watchers[1]);
+    watcher_free(watchers[2]);
+}
+
 #define IN_A_WORLD(test) cmocka_unit_test_setup_teardown(test, world_setup, world_teardown)
 
 int main(void) {
@@ -765,6 +834,9 @@ int main(void) {
         IN_A_WORLD(only_the_right_password_is_taken),
         IN_A_WORLD(a_new_password_is_forwarded_as_its_hash),
         IN_A_WORLD(a_password_to_check_is_not_forwarded),
+        IN_A_WORLD(a_user_with_too_many_requests_leaves_room_for_the_others),
+        IN_A_WORLD(without_roles_there_are_no_quotas),
+        IN_A_WORLD(the_watches_of_a_user_count_over_all_connections),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
