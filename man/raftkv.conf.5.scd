@@ -75,7 +75,7 @@ min, h, d), or several of them as in _1min 30s_; a number alone is seconds.
 	Requests under way on one client connection; further ones wait. Allowed is a whole number from 1 to 1024. Default: _1024_. A reload takes it over.
 
 *PlainPasswords*=
-	Takes passwords of users from other machines, too. The port for clients is plain, so everyone on the way can read them:
+	Takes passwords of users from other machines also without TLS, where everyone on the way can read them:
 	_yes_ is for networks where nobody else is. Default: _no_.
 
 *StateCacheBytes*=

@@ -218,6 +218,7 @@ Without a role everyone may do everything. From the first one on a request needs
 
 	*set* _NAME_ [_ROLE_...]: makes a user, or replaces his roles and his account.++
 *password* _NAME_: gives him a password, or another one; who has logged in with the old one is nobody from then on.++
+*token* _NAME_: the same with a random password, for a program, which is printed this once. Nodes check it much faster.++
 *remove* _NAME_: removes him. His leases end when their time is over.++
 *list*: shows all.
 
@@ -484,7 +485,7 @@ These stand before or after the command.
 	The user to be, who has a password; also in the variable RAFTKV_USER. Over D-Bus your account says who you are.
 
 *--password-file*=_PATH_
-	The file whose first line is the password; also in RAFTKV_PASSWORD_FILE. Otherwise it is asked for on the terminal. A node
+	The file whose first line is the password; also in RAFTKV_PASSWORD_FILE. Otherwise it is asked for on the terminal. Without TLS a node
 	takes passwords only from its own machine, unless _PlainPasswords_= allows others (*raftkv.conf*(5)).
 
 *--help*

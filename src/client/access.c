@@ -1,8 +1,11 @@
 /* user and role: change and show who may do what. */
 #include <errno.h>
 #include <string.h>
+#include <sys/random.h>
 
+#include "base/check.h"
 #include "base/memory.h"
+#include "base/token.h"
 #include "base/without_const.h"
 #include "client/commands.h"
 
@@ -149,25 +152,58 @@ static char *read_new_password(struct session *session, const char *name) {
     return password;
 }
 
-static int set_password(struct session *session, char **words, int count) {
-    char *password = read_new_password(session, words[0]);
+static int send_password(struct session *session, char *name, char *password,
+                         uint64_t *ret_revision) {
+    Request request = RAFTKV__V1__REQUEST__INIT;
+    _cleanup_(response_free) Response *response = NULL;
     Raftkv__V1__SetUserRequest body;
     Raftkv__V1__User user;
+    int status;
+
+    raftkv__v1__set_user_request__init(&body);
+    raftkv__v1__user__init(&user);
+    user.name = name;
+    body.user = &user;
+    body.password = password;
+    body.only_password = true;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_SET_USER;
+    request.set_user = &body;
+    status = session_call(session, &request, &response);
+    if (status == 0)
+        *ret_revision = response->set_user->revision;
+    return status;
+}
+
+static int set_password(struct session *session, char **words, int count) {
+    char *password = read_new_password(session, words[0]);
+    uint64_t revision = 0;
     int status;
 
     (void)count;
     if (!password)
         return EXIT_STATUS_LOCAL;
-    raftkv__v1__set_user_request__init(&body);
-    raftkv__v1__user__init(&user);
-    user.name = words[0];
-    body.user = &user;
-    body.password = password;
-    body.only_password = true;
     /* Typing it took time. */
     transport_set_deadline(session->transport, transport_now() + session->arguments->timeout_ms);
-    status = change(session, RAFTKV__V1__REQUEST__BODY_SET_USER, &body);
+    status = send_password(session, words[0], password, &revision);
+    if (status == 0)
+        output_access_changed(&session->output, revision);
     password_free(password);
+    return status;
+}
+
+static int set_token(struct session *session, char **words, int count) {
+    char token[TOKEN_LENGTH + 1] = TOKEN_PREFIX;
+    uint8_t bits[TOKEN_RANDOM_BYTES];
+    uint64_t revision = 0;
+    int status;
+
+    (void)count;
+    check(getentropy(bits, sizeof bits) == 0);
+    for (size_t i = 0; i < sizeof bits; i++)
+        snprintf(token + TOKEN_PREFIX_LENGTH + 2 * i, 3, "%02x", bits[i]);
+    status = send_password(session, words[0], token, &revision);
+    if (status == 0)
+        output_token(&session->output, token, revision);
     return status;
 }
 
@@ -232,11 +268,12 @@ int run_user(struct session *session, const struct arguments *arguments) {
     static const struct action actions[] = {
         {"set", "NAME [ROLE...]", 1, 33, set_user},
         {"password", "NAME", 1, 1, set_password},
+        {"token", "NAME", 1, 1, set_token},
         {"remove", "NAME", 1, 1, remove_user},
         {"list", "", 0, 0, list_users},
         {.name = NULL},
     };
 
     return run(session, arguments, actions,
-               "user takes set NAME [ROLE...], password NAME, remove NAME, or list.");
+               "user takes set NAME [ROLE...], password NAME, token NAME, remove NAME, or list.");
 }

@@ -80,6 +80,7 @@ const struct command commands[] = {
      "From the first role on a request needs a user, and one of his roles has to allow it.\n\n"
      "  set NAME [ROLE...]  make a user, or replace his roles and his account\n"
      "  password NAME       give him a password, from the terminal or --file=\n"
+     "  token NAME          give him a random one, for a program, and print it\n"
      "  remove NAME         remove him\n"
      "  list                show all",
      OPTION_BIT(OPTION_ACCOUNT) | OPTION_BIT(OPTION_FILE), 1, INT_MAX, run_user},

@@ -133,6 +133,7 @@ void output_transaction(const struct output *output, const Raftkv__V1__Transacti
 void output_count(const struct output *output, uint64_t count, uint64_t revision);
 
 void output_access_changed(const struct output *output, uint64_t revision);
+void output_token(const struct output *output, const char *token, uint64_t revision);
 void output_roles(const struct output *output, const Raftkv__V1__AccessResponse *access);
 void output_users(const struct output *output, const Raftkv__V1__AccessResponse *access);
 void output_who_am_i(const struct output *output, const Raftkv__V1__WhoAmIResponse *response);

@@ -19,6 +19,19 @@ void output_access_changed(const struct output *output, uint64_t revision) {
     json_print(output, object);
 }
 
+void output_token(const struct output *output, const char *token, uint64_t revision) {
+    struct json_object *object;
+
+    if (!output->json) {
+        fprintf(output->file, "%s\n", token);
+        return;
+    }
+    object = json_object_new_object();
+    json_add_string(object, "token", token);
+    json_add_number(object, "revision", revision);
+    json_print(output, object);
+}
+
 static struct json_object *json_names(char *const *names, size_t count) {
     struct json_object *list = json_object_new_array();
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/token.h"
 #include "proto/bytes.h"
 #include "service/internal.h"
 
@@ -12,6 +13,7 @@ enum {
     SALT_SIZE = 16,
     HASH_SIZE = 32,
     COST = 15,
+    COST_OF_TOKEN = 4,
     COST_MAX = 20, /* of one that another version has made */
     BLOCK_SIZE = 8,
     MEMORY_OF_COST = 128 * BLOCK_SIZE, /* bytes, times 2^cost */
@@ -102,9 +104,13 @@ static void begin(struct call *call, const char *password, const struct password
     service->host->submit(service->host, LANE_PASSWORDS, &work->job);
 }
 
+static uint32_t cost_of(const char *password) {
+    return is_token(password) ? COST_OF_TOKEN : COST;
+}
+
 void password_hide(struct call *call, void (*next)(struct call *call)) {
     struct host *host = call->service->host;
-    struct password_job work = {.cost = COST, .next = next};
+    struct password_job work = {.cost = cost_of(call->request->set_user->password), .next = next};
     const uint64_t salt[] = {host->random(host), host->random(host)};
 
     memcpy(work.salt, salt, SALT_SIZE);
@@ -113,10 +119,12 @@ void password_hide(struct call *call, void (*next)(struct call *call)) {
 
 void password_check(struct call *call, const char *password, const Raftkv__V1__StoredUser *user,
                     password_checked checked) {
-    struct password_job work = {.cost = COST, .checked = checked};
+    struct password_job work = {.cost = cost_of(password), .checked = checked};
     const Raftkv__V1__PasswordHash *hash = user ? user->password : NULL;
 
-    if (hash && hash->salt.len == SALT_SIZE && hash->hash.len == HASH_SIZE && hash->cost > 0 &&
+    /* How long it takes depends on what was sent, and does not tell which users there are. */
+    if (hash && (hash->cost == COST_OF_TOKEN) == is_token(password) &&
+        hash->salt.len == SALT_SIZE && hash->hash.len == HASH_SIZE && hash->cost > 0 &&
         hash->cost <= COST_MAX) {
         memcpy(work.salt, hash->salt.data, SALT_SIZE);
         memcpy(work.expected, hash->hash.data, HASH_SIZE);

@@ -122,3 +122,30 @@ def test_a_right_that_is_taken_away_is_gone_on_every_node(make_cluster: Any, dir
     assert refusal(workers[0], "barrier") == "UNAUTHENTICATED"
     for client in [admin, watch.client, *workers]:
         client.close()
+
+
+def test_a_program_logs_in_with_a_token_until_there_is_a_new_one(make_cluster: Any, directory: Path) -> None:
+    cluster: Cluster = make_cluster()
+    token = directory / "token"
+    endpoints = "--endpoints=" + ",".join(node.client_address for node in cluster.nodes)
+    login = [RAFTKVCTL, endpoints, "--user=deploy", f"--password-file={token}"]
+    run(RAFTKVCTL, endpoints, "user", "set", "deploy", "admin", check=True)
+    secret = run(RAFTKVCTL, endpoints, "user", "token", "deploy", check=True).stdout.strip()
+    token.write_bytes(secret.encode() + b"\r\n")
+    run(RAFTKVCTL, endpoints, "role", "set", "admin", "administer", check=True)
+    assert run(RAFTKVCTL, endpoints, "get", "key").returncode == 23
+    assert "users.deploy.requests" in run(*login, "stats").stdout
+
+    # A watch logs in again where it goes on.
+    with Terminal(*login, "watch", "--from-revision=1", "key") as watch:
+        run(*login, "put", "key", "first", check=True)
+        wait_until("the watch has begun", lambda: "first" in watch.read())
+        cluster.nodes[0].kill()
+        run(*login, "put", "key", "second", check=True)
+        wait_until("the watch has gone on", lambda: "second" in watch.read())
+        assert run(*login, "user", "token", "deploy", check=True).stdout.strip() != secret
+        wait_until("the watch has ended", lambda: watch.process.poll() is not None)
+        assert watch.process.returncode == 23, watch.read()
+    result = run(*login, "put", "key", "third")
+    assert result.returncode == 23 and "another password" in result.stderr
+    assert_nowhere(secret, *(node.journal for node in cluster.nodes), cluster.nodes[0].data)

@@ -115,7 +115,7 @@ _raftkvctl() {
     certificate) words='authority node user request sign install renew show' ;;
     lease) words='grant renew revoke show list' ;;
     role) words='set remove list' ;;
-    user) words='set password remove list' ;;
+    user) words='set password token remove list' ;;
     help) words=$commands ;;
     members | remove-server | demote-voter | transfer-leadership) words=$(__raftkvctl_listed members) ;;
     accept | reject) words=$(__raftkvctl_listed members --pending) ;;
