@@ -309,6 +309,9 @@ _b1dcdf03ea9841d588363e9f0e0fa04a_
 _ab46d7cc57234bb8a1f6f2a4a4e8c2d1_
 	A user or a role was changed; the leader logs it. RAFTKV_TERM, RAFTKV_USER, RAFTKV_REQUEST, RAFTKV_SUBJECT.
 
+_0c7f3b52d9e84a61b5a2c48e17f09d63_
+	A change of the members or of the leader was requested; the leader logs it. RAFTKV_TERM, RAFTKV_USER, RAFTKV_REQUEST, RAFTKV_SUBJECT.
+
 _5e0dba38a1c84d0e9d4b87c1f62b9e37_
 	A request was refused: there is no such user, or he may not do that. The same once a minute at most. RAFTKV_TERM, RAFTKV_USER, RAFTKV_REQUEST.
 
@@ -367,11 +370,11 @@ RAFTKV_CONNECTIONS
 	How many connections clients have to this node.
 
 RAFTKV_USER, RAFTKV_REQUEST
-	Who has asked for what: the name of a user, _root_ for root and the account of the node, _nobody_; and the name of the request, such as
+	Who has asked for what: the name of a user, _root_ for root and the account of the node, _account ID_ for another one that is no user's, or _nobody_; and the name of the request, such as
 	_put_.
 
 RAFTKV_SUBJECT
-	The name of the user or the role that was changed.
+	The name of the user, the role or the member that is changed.
 
 RAFTKV_ALARM
 	_no-space_, or empty when it has ended.

@@ -1,53 +1,24 @@
 /* Users and roles: changed on the leader, and looked at with the state of any member. */
+#include <stdio.h>
+
 #include "base/memory.h"
-#include "base/message_ids.h"
+#include "service/audit.h"
 #include "base/without_const.h"
 #include "service/rights.h"
 #include "service/internal.h"
 #include "service/passwords.h"
 
-/* ---- the journal ---- */
-
-static void add_fields(const struct service *service, const char *user, const char *request,
-                       struct journal_event *event) {
-    member_event(event, service->member, NULL);
-    journal_field(event, "RAFTKV_USER=%s", user);
-    journal_field(event, "RAFTKV_REQUEST=%s", request);
-}
-
-/* Keys are not named: they may say as much as values. */
-void journal_refusal(struct service *service, const char *user, const char *request,
-                     enum error_code code) {
-    struct journal_event event = JOURNAL_EVENT(MESSAGE_REQUEST_REFUSED);
-
-    add_fields(service, user, request, &event);
-    complain(&service->complaints, service->host->now(service->host), &event,
-             "Refused the request %s of %s: %s.", request, user, error_name(code));
-}
-
-/* Whose password was wrong; but no name that nobody has, as it may be a password in its place. */
-static const char *user_of(const struct call *call) {
-    const struct kv_user *user =
-        call->request->body_case == RAFTKV__V1__REQUEST__BODY_AUTHENTICATE
-            ? kv_find_user(call->service->access, call->request->authenticate->user)
-            : NULL;
-
-    return user ? user->stored->user->name : rights_name(call->service->access, &call->asker);
-}
-
 void refuse_call(struct call *call, const struct failure *failure) {
-    journal_refusal(call->service, user_of(call), call->kind->name, failure->code);
+    const Raftkv__V1__Request *request = call->request;
+    struct asker asker = call->asker;
+
+    /* Whose password was wrong; but no name that nobody has, as it may be a password in its place.
+     */
+    if (request->body_case == RAFTKV__V1__REQUEST__BODY_AUTHENTICATE &&
+        kv_find_user(call->service->access, request->authenticate->user))
+        snprintf(asker.user, sizeof asker.user, "%s", request->authenticate->user);
+    audit_refusal(call->service, &asker, call->kind->name, failure->code);
     call_fail(call, failure);
-}
-
-static void journal_change(const struct call *call, const char *subject) {
-    const char *user = rights_name(call->service->access, &call->asker);
-    struct journal_event event = JOURNAL_EVENT(MESSAGE_ACCESS_CHANGED);
-
-    add_fields(call->service, user, call->kind->name, &event);
-    journal_field(&event, "RAFTKV_SUBJECT=%s", subject);
-    journal_with(LOG_NOTICE, event.fields, "User %s has made the request %s: %s.", user,
-                 call->kind->name, subject);
 }
 
 /* ---- changes ---- */
@@ -176,7 +147,7 @@ void answer_access_changed(struct call *call, const struct kv_result *result) {
         fail_change(call, result);
         return;
     }
-    journal_change(call, changed_name(call->request));
+    audit_access(call, changed_name(call->request));
     changed.revision = result->revision;
     response.body_case = call->kind->answer;
     response.set_role = &changed; /* the pointers to all four are one */

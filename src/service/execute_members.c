@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "service/audit.h"
 #include "service/internal.h"
 #include "service/response.h"
 
@@ -162,6 +163,7 @@ void execute_change(struct call *call) {
     struct change_run *run = xcalloc(1, sizeof *run);
 
     describe(call->service, call->request, &run->change);
+    audit_membership(call, run->change.name);
     run->change.deadline = call->deadline.time;
     run->change.done = changed;
     run->call = call;

@@ -400,8 +400,6 @@ void execute_look_at_access(struct call *call);
 void answer_look_at_access(struct call *call, struct kv_access *access);
 /* Answers a call that is not allowed, and logs it. */
 void refuse_call(struct call *call, const struct failure *failure);
-void journal_refusal(struct service *service, const char *user, const char *request,
-                     enum error_code code);
 
 /* Reads that wait for a revision may have it now. */
 void read_wake_behind(struct service *service);

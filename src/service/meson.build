@@ -9,6 +9,7 @@ lib_statistics = static_library(
 lib_service = static_library(
   'service',
   [
+    'audit.c',
     'call.c',
     'continuation.c',
     'deadlines.c',

@@ -46,15 +46,6 @@ uint64_t rights_version(const struct kv_access *access, const struct asker *aske
     return asker->machine ? 0 : kv_access_version(access);
 }
 
-const char *rights_name(const struct kv_access *access, const struct asker *asker) {
-    const struct kv_user *user;
-
-    if (asker->machine)
-        return "root";
-    user = rights_find_user(access, asker);
-    return user ? user->stored->user->name : asker->user[0] ? asker->user : "nobody";
-}
-
 /* ---- keys ---- */
 
 enum { SHOWN_MAX = 32, SPAN_TEXT_MAX = 2 * (4 * SHOWN_MAX + 32) };

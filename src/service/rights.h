@@ -32,5 +32,3 @@ bool rights_administers(const struct kv_access *access, const struct asker *aske
 uint64_t rights_lease_owner(const struct kv_access *access, const struct asker *asker);
 /* What Command.access is for him. */
 uint64_t rights_version(const struct kv_access *access, const struct asker *asker);
-/* Who asks, for people; valid as long as what it is given. */
-const char *rights_name(const struct kv_access *access, const struct asker *asker);

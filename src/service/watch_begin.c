@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "service/audit.h"
 #include "service/rights.h"
 #include "service/validate_keys.h"
 
@@ -120,7 +121,7 @@ static int check_rights(struct watcher *watcher, const Raftkv__V1__Request *requ
     int r = rights_check(service->access, asker, request, failure);
 
     if (r != 0)
-        journal_refusal(service, rights_name(service->access, asker), "watch", failure->code);
+        audit_refusal(service, asker, "watch", failure->code);
     return r;
 }
 

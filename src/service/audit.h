@@ -1,0 +1,15 @@
+/*
+ * audit: logs who changes members, users and roles, and who is refused. It never logs a key, a
+ * value or a password.
+ */
+#pragma once
+
+#include "service/service.h"
+
+/* Not more often than once a minute for the same user and request. */
+void audit_refusal(struct service *service, const struct asker *asker, const char *request,
+                   enum error_code code);
+/* The call has changed this user or role. */
+void audit_access(const struct call *call, const char *subject);
+/* The call begins a change of this member. Its end may come under another leader. */
+void audit_membership(const struct call *call, const char *subject);
