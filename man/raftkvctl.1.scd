@@ -287,7 +287,8 @@ These work over TCP only. _NAME_ has no "/".
 *status*
 	Shows every member: its role, its state, the term, the revision of its data, how many log entries it lags behind, and
 	whether it answers. While states are sent from one member to another, a second table shows how far each has come. When too few
-	voters answer for a majority, or none leads, standard error says so; the exit status is 0 even then.
+	voters answer for a majority, or none leads, standard error says so; the exit status is 0 even then. Over TCP it also names
+	each member that other machines can reach without TLS; in JSON these have _"unprotected": true_.
 
 *health*
 	For scripts and load balancers. Ends with 0 when the leader has confirmed with a majority of the voters that it leads, so that

@@ -74,10 +74,20 @@ static int fill_status(union body *body, const struct session *session) {
     return 0;
 }
 
+static void report_unprotected(FILE *errors, const Raftkv__V1__StatusResponse *status) {
+    Raftkv__V1__MemberStatus *const *members = status->n_members ? status->members : &status->self;
+
+    for (size_t i = 0; i < (status->n_members ? status->n_members : 1); i++)
+        if (members[i]->unprotected)
+            fprintf(errors, "raftkvctl: Other machines can reach %s without TLS.\n",
+                    members[i]->name);
+}
+
 static int show_status(struct session *session, const Response *response) {
     output_status(&session->output, response->status);
     fflush(session->output.file);
     report_majority(session->errors, response->status);
+    report_unprotected(session->errors, response->status);
     return 0;
 }
 

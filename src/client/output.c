@@ -100,6 +100,8 @@ static struct json_object *json_member_status(const Raftkv__V1__MemberStatus *me
     json_add_string(object, "client_address", member->client_address);
     json_add_id(object, "cluster_id", member->cluster_id);
     json_add_string(object, "alarm", member->alarm);
+    if (member->unprotected)
+        json_add_boolean(object, "unprotected", true);
     add_snapshots(object, member);
     return object;
 }

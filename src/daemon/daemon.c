@@ -359,6 +359,8 @@ static void warn_of_listeners(const struct daemon *daemon) {
                      options->advertise_clients, client_door_only_local(daemon->clients), plain);
     warn_of_listener("ListenPeers", options->listen_peers, "AdvertisePeers",
                      options->advertise_peers, links_only_local(daemon->links), plain);
+    if (plain && !(client_door_only_local(daemon->clients) && links_only_local(daemon->links)))
+        service_set_unprotected(node_service(daemon->node));
 }
 
 /* Says why the node does not start. Returns -1. */

@@ -37,11 +37,16 @@ Raftkv__V1__MemberStatus *service_local_status(struct service *service) {
     status->peer_address = xstrdup(service->identity->peer_address);
     status->client_address = xstrdup(service->identity->client_address);
     status->cluster_id = service->identity->cluster_id;
+    status->unprotected = service->unprotected;
     if (service->node)
         service->node->fill_status(service->node->data, status);
     if (!*status->alarm && service->alarm)
         status->alarm = xstrdup(service->alarm);
     return status;
+}
+
+void service_set_unprotected(struct service *service) {
+    service->unprotected = true;
 }
 
 void service_set_alarm(struct service *service, const char *alarm) {

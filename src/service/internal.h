@@ -196,6 +196,7 @@ struct service {
     service_doors doors;
     void *doors_data;
     const char *alarm; /* NULL: none */
+    bool unprotected;
 
     unsigned replying;    /* reply callbacks on the stack */
     bool beginning;       /* calls in `arrived` are being begun */

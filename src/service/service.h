@@ -121,6 +121,8 @@ void service_set_doors(struct service *service, service_doors doors, void *data)
 /* What is wrong around the node, as the status says it while the node has no alarm of its own.
  * NULL: nothing. Static. */
 void service_set_alarm(struct service *service, const char *alarm);
+/* Has the status say that other machines can reach the node without TLS. */
+void service_set_unprotected(struct service *service);
 
 /* ---- for the node room (src/node), which makes and feeds the service ---- */
 
