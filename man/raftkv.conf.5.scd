@@ -161,6 +161,10 @@ systemd gives a node when that starts.
 	With _yes_ the node also serves clients and nodes that speak no TLS, and turns to nodes without it when they don't know it.
 	That protects nothing: it is for moving a running cluster to TLS, node by node. Default: _no_.
 
+*Required*=
+	With _yes_ a node without a certificate does not start, rather than speak no TLS. The example configuration sets it.
+	Default: _no_.
+
 # EXAMPLE
 
 The first node of a cluster of three, which others reach from elsewhere:

@@ -98,6 +98,11 @@ int certificates_load(const struct options *options, const char *file, struct tl
     struct tls_credentials *credentials;
     int r;
 
+    if (options->tls_required && !missing->is_there)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "%.300s is missing, and TLS is required (Required=yes). raftkvctl "
+                           "certificate node %s makes it.",
+                           missing->path, options->name);
     if (is_plain(&certificate, &key, &authority)) {
         *ret = NULL;
         return 0;

@@ -117,6 +117,8 @@ const struct option_key option_keys[KEY_COUNT] = {
     [KEY_TLS_ALLOW_PLAIN] = {"TLS", "AllowPlain", OPTION_BOOLEAN, AT(allow_plain), "no", 0, 0,
                              "Also talks to those who speak no TLS, while a cluster moves to it.",
                              .reloads = false},
+    [KEY_TLS_REQUIRED] = {"TLS", "Required", OPTION_BOOLEAN, AT(tls_required), "no", 0, 0,
+                          "Refuses to start without a certificate.", .reloads = false},
 };
 
 const char *option_allowed(const struct option_key *key, char *buffer, size_t size) {

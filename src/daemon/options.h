@@ -45,6 +45,7 @@ struct options {
     char tls_authority[PATH_MAX];
     uint64_t client_certificates; /* enum tls_demand */
     bool allow_plain;
+    bool tls_required;
 };
 
 enum option_type {
@@ -91,6 +92,7 @@ enum {
     KEY_TLS_AUTHORITY,
     KEY_TLS_CLIENT_CERTIFICATES,
     KEY_TLS_ALLOW_PLAIN,
+    KEY_TLS_REQUIRED,
     KEY_COUNT
 };
 

@@ -2,6 +2,7 @@
 
 import socket
 import ssl
+from pathlib import Path
 from signal import SIGHUP
 
 import pytest
@@ -240,6 +241,16 @@ def test_files_that_are_wrong_end_the_start(secured, authority, directory):
     fails(sentence)
     status, said = node.fails_to_start()
     assert status == 1 and sentence in said
+
+
+def test_the_example_configuration_needs_a_certificate(authority, directory):
+    file = directory / "nodeA.conf"
+    file.write_text((Path(__file__).parents[2] / "systemd/raftkv.conf.example").read_text())
+    check = (RAFTKVD, "--check-config", f"--config={file}", "nodeA")
+    result = run(*check)
+    assert result.returncode == 78 and "tls.crt is missing, and TLS is required" in result.stderr
+    authority.sign(directory / "nodeA", "nodeA")
+    assert run(*check).returncode == 0
 
 
 def serial_number(node):
