@@ -1,7 +1,9 @@
 """TLS on both ports: who gets in, who does not and why, certificates that change, clusters that move."""
 
+import resource
 import socket
 import ssl
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from signal import SIGHUP
 
@@ -203,6 +205,35 @@ def test_handshakes_that_hang_keep_nobody_out(node):
         connection.close()
 
 
+def client_hello(context):
+    sent = ssl.MemoryBIO()
+    with pytest.raises(ssl.SSLWantReadError):
+        context.wrap_bio(ssl.MemoryBIO(), sent, server_hostname="127.0.0.1").do_handshake()
+    return sent.read()
+
+
+def test_thousands_of_unfinished_handshakes_leave_the_node_serving(node):
+    """A third send nothing, a third a part of their first message, and a third all of it."""
+    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    whole = client_hello(node.tls)
+    with node.client() as client, ExitStack() as hanging:
+        for number in range(3000):
+            connection = hanging.enter_context(socket.create_connection(("127.0.0.1", node.client_port)))
+            with suppress(ConnectionError):
+                connection.sendall((b"", whole[:20], whole)[number % 3])
+            if number % 50 == 0:
+                client.put(b"key", b"%d" % number)
+                assert client.get(b"key") == b"%d" % number
+        wait_until("a new client gets in", node.status)
+
+
+def test_a_client_turns_from_a_node_that_answers_no_handshake(node, secured):
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        endpoints = f"--endpoints=127.0.0.1:{silent.getsockname()[1]},{node.client_address}"
+        run(RAFTKVCTL, endpoints, "put", "key", "value", variables={"RAFTKV_TLS": str(secured.user)}, check=True)
+
+
 def test_programs_with_libraftkv_speak_tls(node, secured, directory):
     def use(*words, tls):
         return run(USER, node.client_address, *words, variables={"RAFTKV_TLS": str(tls)}).stdout
@@ -285,6 +316,36 @@ def test_a_cluster_takes_over_new_certificates_without_losing_a_connection(secur
     writers.stop()
     assert writers.acknowledged and not writers.unanswered
     assert_nothing_is_lost(cluster, writers)
+
+
+def test_the_authority_is_replaced_under_load(secured, authority, directory):
+    secured.start(3)
+    cluster, new = secured.cluster, Authority(directory, "new")
+    old_user = authority.sign(directory / "old", "old", "clientAuth")
+    holders = [(secured.files(node), node.name, "serverAuth,clientAuth") for node in cluster.nodes]
+    holders.append((secured.user, "alice", "clientAuth"))
+    writers = Writers(cluster.nodes, count=3, writes=100000).start()
+    for step, (signer, trusted) in enumerate([(authority, [authority, new]), (new, [authority, new]), (new, [new])]):
+        for files, name, usage in holders:
+            signer.sign(files, name, usage)
+            (files / "ca.crt").write_bytes(b"".join(each.certificate.read_bytes() for each in trusted))
+        for node in cluster.nodes:
+            node.tls = client_context(secured.user)
+            before = serial_number(node)
+            node.send_signal(SIGHUP)
+            wait_until("it has reloaded", lambda node=node, before=before: serial_number(node) != before)
+            assert ask(node, secured.user, "put", "step", step).returncode == 0
+    writers.stop()
+    assert writers.acknowledged and not writers.unanswered
+    assert_nothing_is_lost(cluster, writers)
+
+    (old_user / "ca.crt").write_bytes(new.certificate.read_bytes())
+    assert "does not trust the authority" in ask(cluster.nodes[0], old_user, "status").stderr
+    # Links that are made anew need the new certificates.
+    cluster.nodes[1].stop()
+    cluster.nodes[1].start()
+    cluster.wait_until_all_have_met()
+    cluster.assert_serves()
 
 
 # Moving to TLS
