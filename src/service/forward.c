@@ -352,7 +352,7 @@ static void send_answer(void *data, const Raftkv__V1__Response *response) {
 
 /* A name that no user can have is nobody's, and not that of whom it begins with. */
 static struct asker read_asker(const Raftkv__V1__Asker *message) {
-    struct asker asker = {0};
+    struct asker asker = {.unvouched = !message};
 
     if (!message || strlen(message->user) > USER_NAME_MAX)
         return asker;

@@ -249,6 +249,10 @@ static enum request_needs needs_of(const Raftkv__V1__Request *request) {
 }
 
 static int refuse_unknown(const struct asker *asker, struct failure *failure) {
+    if (asker->unvouched)
+        return failure_set(failure, ERROR_UNAVAILABLE,
+                           "The node that was asked is no member of the cluster; ask another one. "
+                           "Nothing happened.");
     if (asker->password_revision > 0)
         return failure_set(failure, ERROR_UNAUTHENTICATED,
                            "There is no user %s any more, or he has another password.",

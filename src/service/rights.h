@@ -14,7 +14,8 @@
 #include "kv/access.h"
 #include "service/service.h"
 
-/* 0; or ERROR_UNAUTHENTICATED or ERROR_PERMISSION_DENIED with the failure. On any thread. */
+/* 0; or with the failure ERROR_UNAUTHENTICATED, ERROR_PERMISSION_DENIED, or ERROR_UNAVAILABLE when
+ * no member vouches for who asks. On any thread. */
 int rights_check(const struct kv_access *access, const struct asker *asker,
                  const Raftkv__V1__Request *request, struct failure *failure);
 /* The same for reading a range of keys. */

@@ -50,8 +50,9 @@ struct asker {
     char user[USER_NAME_MAX + 1]; /* a user's name; may be empty */
     uint64_t password_revision;   /* of the password by which he is known; 0: it is none */
     uint32_t account;             /* or the id of his account, over D-Bus; 0: none */
-    bool machine; /* root, the user that the node runs as, or the node: may do everything */
-    bool exposed; /* what he sends can be read on its way, so he may send no password */
+    bool machine;   /* root, the user that the node runs as, or the node: may do everything */
+    bool unvouched; /* the node that has forwarded the request is no member */
+    bool exposed;   /* what he sends can be read on its way, so he may send no password */
 };
 /* Who asks, and how to reach them. */
 struct service_caller {
