@@ -103,7 +103,7 @@ static int parse_number(const char *option, const char *text, uint64_t *ret) {
 }
 
 static int parse_account(const char *text, uint32_t *ret) {
-    uint64_t number;
+    uint64_t number = 0;
     int r = parse_number("account", text, &number);
 
     if (r == 0 && number >= UINT32_MAX)
