@@ -82,7 +82,7 @@ def test_who_does_not_belong_is_refused_with_the_cause(machines, tmp_path):
     stranger = make_user(first, "stranger", "--authority=/root/foreign")
     first.run("cp", "/etc/raftkv/authority/ca.crt", stranger)
     late = make_user(first, "late")
-    end_certificate(first, f"{late}/tls.crt", tmp_path)
+    end_certificate(first, late, tmp_path)
     for files, hears, journal in (
         (stranger, "does not trust the authority", "from an authority that is not trusted here"),
         (late, "has ended", "the certificate of the other side has ended"),
@@ -92,12 +92,15 @@ def test_who_does_not_belong_is_refused_with_the_cause(machines, tmp_path):
         logged(machines, journal)
 
 
-def end_certificate(host, path, directory):
-    """Has the authority sign it again, to end yesterday."""
-    for name in ("ca.crt", "ca.key"):
-        (directory / name).write_text(host.run("cat", f"/etc/raftkv/authority/{name}"))
-    command = ["openssl", "x509", "-CA", "ca.crt", "-CAkey", "ca.key", "-days", "-1"]
-    host.write(path, subprocess.check_output(command, input=host.run("cat", path), cwd=directory, text=True))
+def end_certificate(host, files, directory):
+    """Has the authority sign another one for the key among these files, which ended yesterday."""
+    for place, name in [("/etc/raftkv/authority", "ca.crt"), ("/etc/raftkv/authority", "ca.key"), (files, "tls.key")]:
+        (directory / name).write_text(host.run("cat", f"{place}/{name}"))
+    command = (
+        "openssl req -new -key tls.key -subj /CN=late -addext extendedKeyUsage=clientAuth"
+        " | openssl x509 -req -copy_extensions copy -CA ca.crt -CAkey ca.key -days -1"
+    )
+    host.write(f"{files}/tls.crt", subprocess.check_output(["sh", "-c", command], cwd=directory, text=True))
 
 
 def test_a_node_does_not_start_with_the_certificate_of_a_member(machines):
