@@ -3,6 +3,7 @@ lib_store = static_library(
   [
     'backup_restore.c',
     'ballast.c',
+    'checksum.c',
     'directory.c',
     'directory_tools.c',
     'log.c',

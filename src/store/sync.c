@@ -15,6 +15,7 @@
 #include "base/crc32c.h"
 #include "base/memory.h"
 #include "store/ballast.h"
+#include "store/checksum.h"
 #include "store/log.h"
 
 static void print_and_exit(const char *reason) {
@@ -85,6 +86,9 @@ static void set_hooks(void) {
     db_env_set_func_malloc(xmalloc);
     db_env_set_func_realloc(xrealloc);
 }
+
+/* Only Berkeley DB calls it, which is no reason for the linker to take it in. */
+__attribute__((used)) static __typeof__(store_checksum) *const checksum = store_checksum;
 
 void store_sync_init(void) {
     pthread_once(&once, set_hooks);

@@ -7,7 +7,6 @@
 #undef _FORTIFY_SOURCE
 
 #include <dirent.h>
-#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdarg.h>
@@ -329,32 +328,6 @@ int closedir(DIR *directory) {
     free(directory->names);
     free(directory);
     return 0;
-}
-
-/* ---- Berkeley DB's checksum ---- */
-
-uint32_t __ham_func4(void *tree, const void *data, uint32_t size);
-
-/* The sum of all bytes, each times 33 to the power of the number of bytes behind it. The library
- * takes them one by one, which is most of what the simulator would do. */
-uint32_t __ham_func4(void *tree, const void *data, uint32_t size) {
-    const uint64_t bytes = 0x00ff00ff00ff00ffu, pairs = 0x0000ffff0000ffffu;
-    const uint8_t *p = data;
-    uint32_t hash = 0;
-
-    (void)tree;
-    for (; size >= 8; size -= 8, p += 8) {
-        uint64_t sum;
-
-        memcpy(&sum, p, 8);
-        sum = le64toh(sum);
-        sum = (sum & bytes) * 33 + (sum >> 8 & bytes);
-        sum = (sum & pairs) * (33 * 33) + (sum >> 16 & pairs);
-        hash = hash * 0x747c7101u + (uint32_t)sum * (33u * 33 * 33 * 33) + (uint32_t)(sum >> 32);
-    }
-    while (size-- > 0)
-        hash = hash * 33 + *p++;
-    return hash;
 }
 
 /* ---- what would differ between two runs ---- */

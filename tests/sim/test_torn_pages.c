@@ -13,14 +13,13 @@
 
 #include "base/memory.h"
 #include "disk.h"
+#include "store/checksum.h"
 #include "store/sync.h"
 #include "world.h"
 
 #define DIRECTORY DISK_PREFIX "1/state"
 
 enum { VALUE_SIZE = 6000, CACHE_SIZE = 160 * 1024, JOURNAL_PAGES = 12, WORKLOADS = 5 };
-
-uint32_t __ham_func4(void *tree, const void *data, uint32_t size); /* calls.c */
 
 static struct disk *pausing; /* the disk under test */
 static unsigned crashes_in_writes_back;
@@ -121,26 +120,26 @@ static void a_state_survives_a_power_failure_at_each_write(void **fixture) {
     assert_true(crashes_in_writes_back > 50);
 }
 
-/* Otherwise nobody would see it: the simulated nodes only read what they have written. */
-static void the_checksum_of_the_simulator_is_that_of_berkeley_db(void **fixture) {
+/* Otherwise nobody would see it: nodes in tests only read what they have written. */
+static void the_own_checksum_is_that_of_berkeley_db(void **fixture) {
     uint32_t (*library)(void *tree, const void *data, uint32_t size);
-    uint8_t data[100];
+    uint8_t data[1000];
 
     (void)fixture;
     *(void **)&library = dlsym(RTLD_NEXT, "__ham_func4");
     assert_non_null(library);
-    assert_ptr_not_equal(library, __ham_func4);
+    assert_ptr_not_equal(library, store_checksum);
     for (size_t i = 0; i < sizeof data; i++)
         data[i] = (uint8_t)(i * 151 + 77);
     for (uint32_t from = 0; from < 8; from++)
         for (uint32_t size = 0; size < sizeof data - from; size++)
-            assert_int_equal(__ham_func4(NULL, data + from, size),
+            assert_int_equal(store_checksum(NULL, data + from, size),
                              library(NULL, data + from, size));
 }
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_checksum_of_the_simulator_is_that_of_berkeley_db),
+        cmocka_unit_test(the_own_checksum_is_that_of_berkeley_db),
         cmocka_unit_test(a_state_survives_a_power_failure_at_each_write),
     };
 
