@@ -253,6 +253,28 @@ int log_write_floor(struct log_store *log, uint32_t file, uint32_t first_file) {
     return 0;
 }
 
+/*
+ * A flush into a hole has to write where the new blocks are, too, which takes as long again. So
+ * zeros are written ahead of small flushes, and only one of many finds new blocks. When that fails,
+ * the hole stays.
+ */
+static void fill_ahead(struct log_store *log) {
+    enum { BLOCK = 4096, PARTS = 32 };
+    uint32_t size = log->current_file_size / PARTS, small = size / 4;
+    struct position before = log->flushed, end = log->end;
+    struct position from = {end.file, (end.offset + BLOCK - 1) / BLOCK * BLOCK};
+
+    log->flushed = end;
+    if (before.file != end.file || end.offset - before.offset > small)
+        return;
+    if (log->filled.file == from.file && log->filled.offset > from.offset)
+        from = log->filled;
+    if (from.offset - end.offset > small || from.offset + size > log->current_file_size)
+        return;
+    (void)log_file_fill(log->directory, from, size);
+    log->filled = (struct position){from.file, from.offset + size};
+}
+
 int log_store_flush(struct log_store *log) {
     int r = log->failed;
 
@@ -264,6 +286,8 @@ int log_store_flush(struct log_store *log) {
      * begun. */
     if (r == 0 && log->put_file > log->floor_file)
         r = log_write_floor(log, log->put_file, log->first_file);
+    if (r == 0)
+        fill_ahead(log);
     return log_keep_failure(log, r);
 }
 

@@ -188,6 +188,13 @@ int log_file_prepare(const char *directory, uint32_t file, uint32_t size) {
     return store_sync_directory(directory);
 }
 
+int log_file_fill(const char *directory, struct position from, uint32_t size) {
+    _cleanup_close_ int fd = open_file(directory, from.file, O_RDWR);
+    _cleanup_free_ uint8_t *zeros = xcalloc(1, size);
+
+    return fd < 0 ? fd : store_write_if_free(fd, zeros, size, from.offset);
+}
+
 int log_files_remove(const char *directory, uint32_t first) {
     struct count count = {0};
     int r = walk(directory, count_file, &count);

@@ -44,6 +44,9 @@ char *log_file_path(const char *directory, uint32_t file);
 /* Makes an empty file of that size, durably; what was there under that name goes. Negative errno:
  * nothing that matters has happened. */
 int log_file_prepare(const char *directory, uint32_t file, uint32_t size);
+/* Writes zeros where a file has a hole, without a sync, and takes nothing of the ballast. Negative
+ * errno. */
+int log_file_fill(const char *directory, struct position from, uint32_t size);
 
 /* Removes the files below number `first`, the oldest one first. Negative errno: some may be left.
  */

@@ -53,6 +53,8 @@ struct log_store {
     size_t batch_size;          /* bytes of a record with several entries */
     uint32_t current_file_size; /* of the file that `end` is in */
     struct position end;        /* where the next record goes, unless it begins a new file */
+    struct position flushed;    /* `end` at the last flush */
+    struct position filled;     /* up to where zeros were written behind it */
     uint64_t sequence;          /* of the last record that was encoded ... */
     uint64_t put_sequence;      /* ... that the library has ... */
     uint64_t durable_sequence;  /* ... that is durable */
