@@ -179,6 +179,7 @@ struct install {
 
 /* The free space as a lane has seen it. */
 struct space_look {
+    bool wanted; /* false: it is left out */
     int result;
     uint64_t free;
 };
@@ -188,6 +189,7 @@ struct space {
     bool under_way, failed;
     struct job job;
     uint64_t look_at; /* host time */
+    uint64_t seen_at; /* host time of the last look */
     uint64_t reserve; /* bytes below which there is no room for what grows */
     struct space_look found;
     uint64_t free;   /* bytes on the disk that nothing is on its way to */
@@ -398,6 +400,8 @@ void space_init(struct node *node);
 void space_update(struct node *node);
 /* On any lane; and what it has seen, on the loop. */
 struct space_look space_look(const struct node *node);
+/* Whether the next write is to look at the free space. */
+bool space_wants_look(const struct node *node);
 void space_seen(struct node *node, struct space_look look);
 /* The state has grown by about so much. */
 void space_taken(struct node *node, uint64_t bytes);

@@ -17,6 +17,10 @@
 
 enum {
     LOOK_MS = 1000,
+    /* With so much beyond twice the reserve, writes look only so often: no disk is filled that
+       fast. */
+    PLENTY = 1024 * 1024 * 1024,
+    PLENTY_LOOK_MS = 20,
     MEBIBYTE = 1024 * 1024,
     LOG_MIN = 8 * MEBIBYTE, /* a file of the log, which goes as a whole */
 };
@@ -167,7 +171,8 @@ static void say_ballast(struct node *node) {
 /* What is on its way from the state to the disk has its space already. */
 struct space_look space_look(const struct node *node) {
     uint64_t log, state, unwritten = state_get_room(node->state).unwritten;
-    struct space_look look = {.result = store_free_space(node->directory.log_path, &log)};
+    struct space_look look = {.wanted = true,
+                              .result = store_free_space(node->directory.log_path, &log)};
 
     if (look.result == 0)
         look.result = store_free_space(node->directory.state_path, &state);
@@ -178,9 +183,19 @@ struct space_look space_look(const struct node *node) {
     return look;
 }
 
+bool space_wants_look(const struct node *node) {
+    const struct space *space = &node->space;
+
+    return space->alarm || space->free < 2 * space->reserve + PLENTY ||
+           node->host->now(node->host) >= space->seen_at + PLENTY_LOOK_MS;
+}
+
 void space_seen(struct node *node, struct space_look look) {
     struct space *space = &node->space;
 
+    if (!look.wanted)
+        return;
+    space->seen_at = node->host->now(node->host);
     if (look.result == 0)
         space->free = look.free;
     else if (!space->failed)

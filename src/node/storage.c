@@ -45,7 +45,8 @@ static void run_write(struct job *job) {
     uint64_t begun = node->host->microseconds(node->host);
 
     node->write_result = write_log(node);
-    node->write_look = space_look(node);
+    if (node->write_look.wanted)
+        node->write_look = space_look(node);
     node->write_microseconds = node->host->microseconds(node->host) - begun;
 }
 
@@ -75,6 +76,7 @@ void storage_persist(void *data, const struct member_write *write) {
     struct node *node = data;
 
     node->write = *write;
+    node->write_look.wanted = space_wants_look(node);
     node->write_put = node->write_overtaken = false;
     node->host->submit(node->host, LANE_LOG, &node->persist_job);
 }
@@ -97,7 +99,8 @@ static void run_apply(struct job *job) {
         node->apply_count - node->apply_done, node->apply_logged_max,
         node->apply_results[node->apply_turn].items + node->apply_done, &node->apply_part,
         node->apply_wants_changes ? &node->apply_changes : NULL);
-    node->apply_look = space_look(node);
+    if (node->apply_look.wanted)
+        node->apply_look = space_look(node);
 }
 
 static void tell_changes(struct node *node) {
@@ -165,6 +168,7 @@ static void submit_apply(struct node *node) {
         node->apply_look_at = node->host->now(node->host) + LOOK_MS;
         return;
     }
+    node->apply_look.wanted = space_wants_look(node);
     node->apply_hurries = checkpoint_is_late(node);
     node->apply_logged_max = checkpoint_limit(node) / 4;
     node->apply_history_first = node->log_first;
