@@ -305,9 +305,13 @@ void member_tick(struct member *member) {
 }
 
 uint64_t member_deadline(const struct member *member) {
-    uint64_t raft = raft_deadline(member), membership = membership_deadline(member);
+    const uint64_t others[] = {membership_deadline(member), propose_deadline(member)};
+    uint64_t deadline = raft_deadline(member);
 
-    return raft < membership ? raft : membership;
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++)
+        if (others[i] < deadline)
+            deadline = others[i];
+    return deadline;
 }
 
 void member_flush(struct member *member) {

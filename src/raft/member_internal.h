@@ -143,6 +143,7 @@ struct member {
 
     /* propose.c */
     struct proposal_queue gathered, in_log;
+    uint64_t gathers_until;   /* host time; 0: no proposals are held back */
     struct proposal *orphans; /* in the log of a leader that lost its office */
     size_t orphan_count;
     bool own_barrier_wanted;
@@ -252,6 +253,8 @@ void snapshot_deinit(struct member *member);
 /* Ends the proposals up to index, of whose fate the state that was installed says nothing. */
 void propose_installed(struct member *member, uint64_t index);
 void propose_flush(struct member *member);
+/* When propose_flush() submits what it holds back; UINT64_MAX: nothing is. */
+uint64_t propose_deadline(const struct member *member);
 void propose_applied(struct member *member, uint64_t first_index, const struct log_entry *entries,
                      size_t count, const void *results, size_t result_size);
 void propose_lost_office(struct member *member);

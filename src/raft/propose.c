@@ -5,6 +5,12 @@
  */
 #include "raft/member_internal.h"
 
+enum {
+    BUSY_ENTRIES = 8,   /* under way: from there on small submissions are held back, */
+    FULL_ENTRIES = 256, /* but none of so many, */
+    GATHER_MS = 2,      /* and none for longer */
+};
+
 static void queue_push(struct proposal_queue *queue, struct proposal *proposal) {
     if (!queue->first)
         queue->last = &queue->first;
@@ -131,14 +137,38 @@ static void submit_own_barrier(struct member *member) {
     member_step(member, &event);
 }
 
+/*
+ * A submission costs each member a flush, a message and a transaction, however small it is. So a
+ * busy leader waits until as many proposals have gathered as are under way. One with little to do
+ * waits for nothing.
+ */
+static bool wants_more(const struct member *member) {
+    size_t gathered = member->gathered.count, under_way = member->in_log.count;
+
+    return under_way >= BUSY_ENTRIES && gathered < under_way && gathered < FULL_ENTRIES;
+}
+
+uint64_t propose_deadline(const struct member *member) {
+    return member->gathers_until > 0 ? member->gathers_until : UINT64_MAX;
+}
+
 void propose_flush(struct member *member) {
+    uint64_t until = member->gathers_until;
+
+    member->gathers_until = 0;
     if (!member_is_leader(member) || member->write_under_way || member->failed)
         return;
     if (raft_transferee(&member->raft) != 0 || transferring_holds_submissions(member))
         return;
     if (member->own_barrier_wanted)
         submit_own_barrier(member);
-    if (member_is_leader(member) && !member->failed && member->gathered.count > 0)
+    if (!member_is_leader(member) || member->failed || member->gathered.count == 0)
+        return;
+    if (until == 0)
+        until = member_now(member) + GATHER_MS;
+    if (wants_more(member) && member_now(member) < until)
+        member->gathers_until = until;
+    else
         submit_gathered(member);
 }
 
