@@ -98,8 +98,10 @@ static void take_update(struct member *member, struct raft_update *update) {
         snapshot_begin_install(member, update);
     if (update->flags & (RAFT_UPDATE_MESSAGES))
         send_messages(member, update->messages.batch, update->messages.n);
-    if (commit > member->commit_index)
+    if (commit > member->commit_index) {
         member->commit_index = commit;
+        send_committed(member);
+    }
 }
 
 bool member_step(struct member *member, struct raft_event *event) {
@@ -299,13 +301,15 @@ void member_tick(struct member *member) {
     if (raft_deadline(member) <= member_now(member))
         fire_timeout(member);
     space_advance(member);
+    send_tick(member);
     replacement_advance(member);
     membership_advance(member);
     member_flush(member);
 }
 
 uint64_t member_deadline(const struct member *member) {
-    const uint64_t others[] = {membership_deadline(member), propose_deadline(member)};
+    const uint64_t others[] = {membership_deadline(member), propose_deadline(member),
+                               send_deadline(member)};
     uint64_t deadline = raft_deadline(member);
 
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)

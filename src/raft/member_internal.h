@@ -142,6 +142,7 @@ struct member {
     struct log_mark installing_mark;
 
     /* propose.c */
+    uint64_t commit_news_at; /* host time at which a leader sends its commit index; 0: it has */
     struct proposal_queue gathered, in_log;
     uint64_t gathers_until;   /* host time; 0: no proposals are held back */
     struct proposal *orphans; /* in the log of a leader that lost its office */
@@ -266,6 +267,11 @@ bool propose_configuration(struct member *member, const struct configuration *co
 void send_messages(struct member *member, struct raft_message *messages, unsigned count);
 void send_release(struct member *member);
 void send_flush(struct member *member);
+/* The commit index has risen. Unless entries carry it soon, send_tick() does, at send_deadline().
+ */
+void send_committed(struct member *member);
+uint64_t send_deadline(const struct member *member);
+void send_tick(struct member *member);
 void send_loaded(struct member *member, uint64_t cookie, uint64_t first_index,
                  const struct log_entry *entries, size_t count);
 void send_lost_office(struct member *member);

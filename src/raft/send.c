@@ -11,6 +11,7 @@
 #include "raft/member_internal.h"
 
 enum {
+    COMMIT_NEWS_MS = 3,
     LINK_BACKLOG_MAX = 4 * 1024 * 1024,
     DELETION_MAX = KEY_SIZE_MAX + 1024, /* bytes of an entry; a larger one makes the state grow */
 };
@@ -380,6 +381,24 @@ void member_send_commit_index(struct member *member, uint64_t id) {
         entries_term(&member->entries, sender->next - 1) == 0)
         return;
     send_entries(member, sender, sender->next, NULL, 0);
+}
+
+void send_committed(struct member *member) {
+    if (member_is_leader(member))
+        member->commit_news_at = member_now(member) + COMMIT_NEWS_MS;
+}
+
+uint64_t send_deadline(const struct member *member) {
+    return member->commit_news_at > 0 ? member->commit_news_at : UINT64_MAX;
+}
+
+void send_tick(struct member *member) {
+    if (send_deadline(member) > member_now(member))
+        return;
+    member->commit_news_at = 0;
+    for (size_t i = 0; i < member->sender_count && member_is_leader(member); i++)
+        if (member_newest_server(member, member->senders[i].id))
+            member_send_commit_index(member, member->senders[i].id);
 }
 
 void send_messages(struct member *member, struct raft_message *messages, unsigned count) {

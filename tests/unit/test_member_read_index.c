@@ -107,6 +107,44 @@ static void a_follower_that_asks_need_not_wait_for_the_next_heartbeat(void **sta
     assert_int_equal(follower->applied, proposal.proposal.index);
 }
 
+static void followers_learn_of_a_commit_without_a_heartbeat(void **state) {
+    uint64_t leader;
+
+    (void)state;
+    start(3);
+    leader = world_leader();
+    for (int i = 0; i < 3; i++) { /* one of them may meet a heartbeat */
+        world_propose(leader, &proposal);
+        world_settle();
+        world_pass(10);
+        assert_int_equal(world_node(follower_of(leader))->applied, proposal.proposal.index);
+    }
+}
+
+static void a_busy_leader_holds_a_small_submission_back_for_a_moment(void **state) {
+    static struct world_proposal under_way[8];
+    struct world_node *leader;
+    unsigned writes;
+
+    (void)state;
+    start(3);
+    leader = world_node(world_leader());
+    leader->hold_applies = true;
+    writes = leader->writes;
+    for (unsigned i = 0; i < 8; i++) {
+        world_propose(world_leader(), &under_way[i]);
+        world_settle();
+        assert_int_equal(leader->writes, ++writes);
+    }
+    world_propose(world_leader(), &proposal);
+    world_settle();
+    assert_int_equal(leader->writes, writes);
+    world_pass(10);
+    assert_int_equal(leader->writes, writes + 1);
+    leader->hold_applies = false;
+    assert_true(world_run(proposal_is_done, 100));
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, stop)
 
 int main(void) {
@@ -115,6 +153,8 @@ int main(void) {
         TEST(a_confirmation_gives_the_index_that_was_committed_when_it_began),
         TEST(one_of_three_voters_confirms_the_term_by_asking),
         TEST(one_of_five_voters_is_not_enough),
+        TEST(followers_learn_of_a_commit_without_a_heartbeat),
+        TEST(a_busy_leader_holds_a_small_submission_back_for_a_moment),
         TEST(a_follower_that_asks_need_not_wait_for_the_next_heartbeat),
     };
 
