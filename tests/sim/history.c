@@ -116,9 +116,10 @@ static bool take_part(const struct entry *entry, unsigned first, struct operatio
 }
 
 void history_check(void) {
-    struct operation *operations = xcalloc(history.count + 1, sizeof *operations);
+    struct operation *operations;
 
-    find_out();
+    find_out(); /* which may add to the history */
+    operations = xcalloc(history.count + 1, sizeof *operations);
     qsort(history.entries, history.count, sizeof *history.entries, compare);
     for (unsigned first = 0; first < MODEL_KEYS_MAX; first += HISTORY_GROUP) {
         size_t count = 0;
