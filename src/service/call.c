@@ -9,6 +9,28 @@
 
 const struct stage stage_routing = {.name = "routing", .nothing_begun = true};
 
+/* protobuf-c looks at each of the forty bodies that a request may have. So the one that it has is
+ * measured and freed by itself, where the rest is only numbers. NULL: it is not. */
+static ProtobufCMessage *only_body(const Raftkv__V1__Request *request) {
+    bool has_body = request->body_case != RAFTKV__V1__REQUEST__BODY__NOT_SET && request->put;
+
+    return has_body && request->base.n_unknown_fields == 0 ? &request->put->base : NULL;
+}
+
+static size_t measure_request(const Raftkv__V1__Request *request) {
+    const ProtobufCMessage *body = only_body(request);
+
+    return protobuf_c_message_get_packed_size(body ? body : &request->base);
+}
+
+static void free_request(Raftkv__V1__Request *request) {
+    ProtobufCMessage *body = only_body(request);
+
+    protobuf_c_message_free_unpacked(body ? body : &request->base, NULL);
+    if (body)
+        free(request);
+}
+
 struct call *call_new(struct service *service, Raftkv__V1__Request *request, service_reply reply,
                       void *data) {
     struct call *call = xcalloc(1, sizeof *call);
@@ -19,7 +41,7 @@ struct call *call_new(struct service *service, Raftkv__V1__Request *request, ser
     call->data = data;
     call->begun = service->host->now(service->host);
     call->begun_microseconds = service->host->microseconds(service->host);
-    call->bytes = sizeof *call + raftkv__v1__request__get_packed_size(request);
+    call->bytes = sizeof *call + measure_request(request);
     call->stage = &stage_routing;
     list_init(&call->link);
     list_append(&service->calls, &call->all);
@@ -42,7 +64,7 @@ static void free_if_unused(struct call *call) {
         call->service->bytes -= call->bytes;
         quota_release(&call->service->quotas, &call->charge);
     }
-    raftkv__v1__request__free_unpacked(call->request, NULL);
+    free_request(call->request);
     raftkv__v1__password_hash__free_unpacked(call->new_password, NULL);
     free(call);
 }
