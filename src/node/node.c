@@ -70,15 +70,22 @@ static void update_peers(struct node *node) {
     runs_note(node);
 }
 
+/* What the member ends may be routed anew, and want a read index again. */
+static void flush_requests(struct node *node) {
+    service_flush(node->service);
+    member_flush(node->member);
+    service_flush(node->service);
+}
+
 void node_flush(struct node *node) {
     member_require_protocol(node->member, kv_protocol(node->state));
-    member_flush(node->member);
+    flush_requests(node);
     /* Telling the service may propose anew, which changes the member again: that is told the next
      * time. */
     if (node->changed) {
         node->changed = false;
         service_member_changed(node->service);
-        member_flush(node->member);
+        flush_requests(node);
     }
     update_peers(node);
     removal_note(node);

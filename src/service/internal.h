@@ -162,6 +162,7 @@ struct index_asked {
     uint64_t leader;       /* 0: there is none, and no read waits */
     uint64_t number;       /* of the last one; begins at random, as ids of forwards do */
     uint64_t time;         /* host time at which it was sent last */
+    bool due;              /* the next one is sent at the end of this turn */
     struct list gathering; /* reads for the next one */
     struct list reads;     /* for which it was asked */
     struct list applying;  /* that know their index, until it is applied here */
@@ -409,6 +410,8 @@ void read_index_wait(struct call *call);
 void read_index_deinit(struct service *service);
 /* read_index_ask.c: the same on a member that does not lead. */
 void read_index_ask(struct call *call);
+/* Sends the question for the reads that have gathered, if one is due. */
+void read_index_ask_flush(struct service *service);
 /* Whether this member can answer a call itself while another one leads. */
 bool read_index_suffices(const struct call *call);
 /* The leader is another one now (0: none is within reach), or is to be asked once more. False:

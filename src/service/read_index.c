@@ -157,7 +157,11 @@ void read_index_wait(struct call *call) {
     }
     call->stage = &stage_read_index;
     list_append(&service->read_index_gathering, &call->link);
-    if (!service->read_index_round)
+}
+
+void service_flush(struct service *service) {
+    read_index_ask_flush(service);
+    if (!service->read_index_round && is_wanted(service))
         begin_round(service);
 }
 

@@ -2,7 +2,8 @@
  * Linearizable reads on a member that does not lead (dissertation, section 6.4): its state is as
  * good as the leader's once it is applied up to the leader's read index.
  *
- * 1. Reads gather, and one question asks the leader for the read index of all.
+ * 1. Reads gather until the turn of the loop ends, and one question asks the leader for the read
+ * index of all.
  * 2. The leader makes sure that it leads, and answers with what was committed by then
  * (read_index.c).
  * 3. When that is applied here, the reads are carried out here (execute_read.c).
@@ -44,9 +45,16 @@ static void send_question(struct service *service) {
 }
 
 static void ask(struct service *service, uint64_t leader) {
+    service->index_asked.leader = leader;
+    service->index_asked.due = true;
+}
+
+void read_index_ask_flush(struct service *service) {
     struct index_asked *asked = &service->index_asked;
 
-    asked->leader = leader;
+    if (!asked->due)
+        return;
+    asked->due = false;
     if (++asked->number == 0)
         asked->number = 1;
     list_move(&asked->reads, &asked->gathering);
@@ -84,7 +92,7 @@ void service_read_index_response(struct service *service, uint64_t from,
     struct member_view view;
     struct list reads, *element;
 
-    if (asked->leader != from || asked->number != response->number)
+    if (asked->due || asked->leader != from || asked->number != response->number)
         return;
     list_init(&reads);
     list_move(&reads, &asked->reads);
@@ -148,12 +156,14 @@ bool read_index_look_again(struct service *service, uint64_t leader) {
 
     give_up_applying(service);
     if (asked->leader != 0 && asked->leader != leader) {
+        asked->due = false;
         asked->leader = 0;
         list_move(&asked->reads, &asked->gathering);
         while ((element = list_pop(&asked->reads)))
             route_wait(container_of(element, struct call, link));
     }
-    if (asked->leader != 0 && service->host->now(service->host) - asked->time >= RETRY_MS)
+    if (asked->leader != 0 && !asked->due &&
+        service->host->now(service->host) - asked->time >= RETRY_MS)
         send_question(service);
     return asked->leader != 0 || !list_empty(&asked->applying);
 }

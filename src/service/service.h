@@ -200,6 +200,8 @@ void service_member_changed(struct service *service);
 /* The earliest host time at which service_tick() wants to be called; UINT64_MAX: never. */
 uint64_t service_next_deadline(const struct service *service);
 void service_tick(struct service *service);
+/* At the end of each turn of the loop: asks for one read index for all reads that came in it. */
+void service_flush(struct service *service);
 
 /*
  * Peer messages that are the service's. A forwarded request is answered by a ForwardResponse

@@ -291,7 +291,7 @@ static void a_barrier_that_is_refused_at_once_is_tried_again_later(void **state)
     world.refuse_proposals = false;
     pass(50);
     apply_proposal(22, false);
-    apply_proposal(23, false);
+    assert_int_equal(world.proposed_count, 0);
     while (run_jobs() > 0)
         continue;
     for (size_t i = 0; i < 2; i++) {

@@ -17,6 +17,7 @@ static void answer_index(uint64_t from, uint64_t number, uint64_t index) {
     response.number = number;
     response.index = index;
     service_read_index_response(world.service, from, &response);
+    service_flush(world.service);
 }
 
 static void apply_up_to(uint64_t index) {
@@ -66,6 +67,21 @@ static void one_question_is_for_all_reads_that_have_gathered(void **state) {
     assert_int_equal(run_jobs(), 1);
     assert_int_equal(world.sent_count, 2);
     for (size_t i = 0; i < 9; i++)
+        assert_read_here(&callers[i], 18);
+}
+
+static void the_reads_of_one_turn_share_the_first_question(void **state) {
+    struct caller callers[3] = {0};
+
+    (void)state;
+    follow(NODE_B);
+    for (size_t i = 0; i < 3; i++)
+        service_handle(world.service, get_request("key", false), caller_reply, &callers[i]);
+    service_flush(world.service);
+    answer_index(NODE_B, index_question(0)->number, 18);
+    assert_int_equal(run_jobs(), 1);
+    assert_int_equal(world.sent_count, 1);
+    for (size_t i = 0; i < 3; i++)
         assert_read_here(&callers[i], 18);
 }
 
@@ -253,6 +269,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_follower_reads_its_own_state_at_the_leader_s_read_index),
         TEST(one_question_is_for_all_reads_that_have_gathered),
+        TEST(the_reads_of_one_turn_share_the_first_question),
         TEST(a_question_that_is_lost_is_repeated),
         TEST(another_leader_is_asked_anew),
         TEST(without_a_leader_a_read_ends_at_its_deadline),

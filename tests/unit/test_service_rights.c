@@ -179,6 +179,7 @@ static void ask_as(struct caller *caller, const struct asker *asker, Raftkv__V1_
     service_handle_for(world.service, request,
                        &(struct service_caller){
                            .door = "", .asker = *asker, .reply = caller_reply, .data = caller});
+    service_flush(world.service);
 }
 
 static void forward_as(const struct asker *asker, Raftkv__V1__Request *request) {
@@ -191,6 +192,7 @@ static void forward_as(const struct asker *asker, Raftkv__V1__Request *request) 
     message.request = request;
     message.asker = &who;
     service_forward_request(world.service, NODE_B, &message);
+    service_flush(world.service);
 }
 
 /* Reads need the leader confirmed, which is a barrier here, and the state. */
@@ -718,6 +720,7 @@ static void a_new_password_is_forwarded_as_its_hash(void **state) {
 
     become_leader();
     service_forward_request(world.service, NODE_B, forwarded);
+    service_flush(world.service);
     proposal = world.proposed[world.proposed_count - 1];
     command = raftkv__v1__command__unpack(NULL, proposal->size, proposal->data);
     assert_non_null(command);
@@ -761,6 +764,7 @@ static size_t put_many(uint32_t user, size_t count, size_t size) {
 
         request->put->value = bytes_field(xcalloc(1, size), size);
         service_handle_for(world.service, request, &caller);
+        service_flush(world.service);
     }
     return busy;
 }
@@ -775,6 +779,7 @@ static void a_user_with_too_many_requests_leaves_room_for_the_others(void **stat
         assert_int_equal(put_many(READER, 1, 1), 0);
         world.now += REQUEST_TIMEOUT_DEFAULT_MS;
         service_tick(world.service);
+        service_flush(world.service);
     }
 }
 

@@ -71,6 +71,7 @@ void pass(uint64_t ms) {
     world.now += ms;
     if (service_next_deadline(world.service) <= world.now)
         service_tick(world.service);
+    service_flush(world.service);
 }
 
 size_t run_jobs(void) {
@@ -87,6 +88,8 @@ size_t run_jobs(void) {
         job = next;
         count++;
     }
+    if (world.service)
+        service_flush(world.service);
     return count;
 }
 
@@ -219,6 +222,7 @@ void begin_to_serve(void) {
     world.view.serving = true;
     world.view.term++;
     service_member_changed(world.service);
+    service_flush(world.service);
 }
 
 void become_leader(void) {
@@ -236,6 +240,7 @@ void follow(uint64_t leader) {
     world.view.serving = false;
     world.view.term++;
     service_member_changed(world.service);
+    service_flush(world.service);
 }
 
 /* ---- the state machine: every key is there but "missing", and its value is as long as the test
@@ -579,6 +584,7 @@ void caller_reply(void *data, const Raftkv__V1__Response *response) {
 
 void ask(struct caller *caller, Raftkv__V1__Request *request) {
     caller->call = service_handle(world.service, request, caller_reply, caller);
+    service_flush(world.service);
 }
 
 static void caller_progress(void *data, const Raftkv__V1__Response *response) {
@@ -602,6 +608,7 @@ void ask_with_progress(struct caller *caller, Raftkv__V1__Request *request) {
 
     request->progress = true;
     caller->call = service_handle_for(world.service, request, &door);
+    service_flush(world.service);
 }
 
 const Raftkv__V1__Error *assert_error(const struct caller *caller, enum error_code code) {
@@ -739,6 +746,7 @@ void forward_to_us(uint64_t from, uint64_t forward_id, Raftkv__V1__Request *requ
     message.forward_id = forward_id;
     message.request = request;
     service_forward_request(world.service, from, &message);
+    service_flush(world.service);
     assert_null(message.request);
 }
 
