@@ -452,7 +452,7 @@ static int loop(struct engine *e, struct failure *failure) {
     struct epoll_event events[ENGINE_CONNECTIONS_MAX];
     uint64_t tick_at = 0;
 
-    enter(e, e->options->reads > 0 ? PHASE_LOADING : PHASE_WARMING, now());
+    enter(e, e->options->reads > 0 && !e->options->loaded ? PHASE_LOADING : PHASE_WARMING, now());
     e->progress_at = now();
     while (e->phase != PHASE_DONE) {
         int n = wait_for_events(e, events);

@@ -28,6 +28,7 @@ enum {
     OPTION_RATE,
     OPTION_READS,
     OPTION_DISTRIBUTION,
+    OPTION_LOADED,
     OPTION_REMOVE,
     OPTION_CONSISTENCY,
     OPTION_OUTPUT,
@@ -164,6 +165,9 @@ static int take_option(struct bench_options *options, int option, const char *va
         r = parse_word(options, "--output", value, formats, &word);
         options->json = word == 1;
         return r;
+    case OPTION_LOADED:
+        options->loaded = true;
+        return 0;
     case OPTION_REMOVE:
         options->remove = true;
         return 0;
@@ -194,6 +198,7 @@ static void print_help(const struct bench_options *options, const char *default_
          "                              client begins again when it has its answer)\n"
          "  --seconds=SECONDS           How long to measure (10)\n"
          "  --warmup=SECONDS            How long to run before that (1)\n"
+         "  --loaded                    The keys to read are there: do not write them first\n"
          "  --value-size=BYTES          Size of the values (256)\n"
          "  --keys=NUMBER               Distinct keys (100000)\n"
          "  --distribution=WORD         Which of them: uniform (the default), sequential, or zipf: "
@@ -235,6 +240,7 @@ int bench_options_parse(struct bench_options *options, const char *program,
         {"clients", required_argument, NULL, OPTION_CLIENTS},
         {"seconds", required_argument, NULL, OPTION_SECONDS},
         {"warmup", required_argument, NULL, OPTION_WARMUP},
+        {"loaded", no_argument, NULL, OPTION_LOADED},
         {"value-size", required_argument, NULL, OPTION_VALUE_SIZE},
         {"keys", required_argument, NULL, OPTION_KEYS},
         {"seed", required_argument, NULL, OPTION_SEED},

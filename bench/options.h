@@ -27,6 +27,7 @@ struct bench_options {
     uint64_t seed;
     bool stale;
     bool json;
+    bool loaded; /* the keys to read are there already */
     bool leader; /* send everything to the leader's client address */
     bool remove; /* delete the keys at the end */
 };

@@ -60,6 +60,9 @@ cluster that it is pointed at, unless *--remove* is given.
 *--output*=_FORMAT_
 	_table_ (the default) or _json_: one object, whose first member is _throughput_, operations a second.
 
+*--loaded*
+	The keys to read are there from an earlier run: do not write them first.
+
 *--remove*
 	Delete the keys at the end, and whatever else is between the first and the last of them.
 
