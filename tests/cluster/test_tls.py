@@ -231,7 +231,8 @@ def test_thousands_of_unfinished_handshakes_leave_the_node_serving(node):
 def test_a_client_turns_from_a_node_that_answers_no_handshake(node, secured):
     with socket.create_server(("127.0.0.1", 0)) as silent:
         endpoints = f"--endpoints=127.0.0.1:{silent.getsockname()[1]},{node.client_address}"
-        run(RAFTKVCTL, endpoints, "put", "key", "value", variables={"RAFTKV_TLS": str(secured.user)}, check=True)
+        variables = {"RAFTKV_TLS": str(secured.user)}
+        run(RAFTKVCTL, endpoints, "put", "key", "value", variables=variables, check=True)
 
 
 def test_programs_with_libraftkv_speak_tls(node, secured, directory):
@@ -325,7 +326,8 @@ def test_the_authority_is_replaced_under_load(secured, authority, directory):
     holders = [(secured.files(node), node.name, "serverAuth,clientAuth") for node in cluster.nodes]
     holders.append((secured.user, "alice", "clientAuth"))
     writers = Writers(cluster.nodes, count=3, writes=100000).start()
-    for step, (signer, trusted) in enumerate([(authority, [authority, new]), (new, [authority, new]), (new, [new])]):
+    both = [authority, new]
+    for step, (signer, trusted) in enumerate([(authority, both), (new, both), (new, [new])]):
         for files, name, usage in holders:
             signer.sign(files, name, usage)
             (files / "ca.crt").write_bytes(b"".join(each.certificate.read_bytes() for each in trusted))

@@ -94,7 +94,8 @@ def test_who_does_not_belong_is_refused_with_the_cause(machines, tmp_path):
 
 def end_certificate(host, files, directory):
     """Has the authority sign another one for the key among these files, which ended yesterday."""
-    for place, name in [("/etc/raftkv/authority", "ca.crt"), ("/etc/raftkv/authority", "ca.key"), (files, "tls.key")]:
+    authority = "/etc/raftkv/authority"
+    for place, name in [(authority, "ca.crt"), (authority, "ca.key"), (files, "tls.key")]:
         (directory / name).write_text(host.run("cat", f"{place}/{name}"))
     command = (
         "openssl req -new -key tls.key -subj /CN=late -addext extendedKeyUsage=clientAuth"
