@@ -1,20 +1,29 @@
 /* Measures an etcd cluster in the same way as raftkv-bench measures ours, to compare the two. */
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "bench/etcd.pb-c.h"
 #include "bench/grpc.h"
+#include "bench/grpc_tls.h"
 #include "bench/options.h"
 #include "bench/report.h"
 #include "proto/bytes.h"
+#include "tls/user.h"
 
 #define DEFAULT_ENDPOINT "127.0.0.1:2379"
 static const char path_put[] = "/etcdserverpb.KV/Put";
 static const char path_range[] = "/etcdserverpb.KV/Range";
 
+/* With the files in the directory $RAFTKV_TLS, as for raftkv-bench; NULL: no TLS. */
+static SSL_CTX *tls_context;
+
 struct session {
     struct connection *connection;
     struct grpc_session *grpc;
+    SSL *tls;
+    struct buffer received, unsent; /* within TLS */
 };
 
 /* A read that finds nothing succeeds in etcd; it counts as an error, as in raftkv. */
@@ -44,6 +53,7 @@ static void *session_new(struct connection *connection) {
 
     session->connection = connection;
     session->grpc = grpc_session_new("etcd", complete, session);
+    session->tls = tls_context ? grpc_tls_new(tls_context) : NULL;
     return session;
 }
 
@@ -51,6 +61,9 @@ static void session_free(void *data) {
     struct session *session = data;
 
     grpc_session_free(session->grpc);
+    SSL_free(session->tls);
+    buffer_deinit(&session->received);
+    buffer_deinit(&session->unsent);
     free(session);
 }
 
@@ -78,13 +91,22 @@ static int submit(void *data, unsigned client, const struct operation *operation
 }
 
 static int receive(void *data, const uint8_t *input, size_t size) {
-    return grpc_receive(((struct session *)data)->grpc, input, size);
+    struct session *session = data;
+    int r;
+
+    if (!session->tls)
+        return grpc_receive(session->grpc, input, size);
+    session->received.size = 0;
+    r = grpc_tls_receive(session->tls, input, size, &session->received);
+    return r < 0 ? r : grpc_receive(session->grpc, session->received.data, session->received.size);
 }
 
 static int flush(void *data) {
     struct session *session = data;
+    struct buffer *output = connection_output(session->connection);
+    int r = grpc_flush(session->grpc, session->tls ? &session->unsent : output);
 
-    return grpc_flush(session->grpc, connection_output(session->connection));
+    return r < 0 || !session->tls ? r : grpc_tls_send(session->tls, &session->unsent, output);
 }
 
 static const struct protocol etcd_protocol = {
@@ -98,13 +120,22 @@ static const struct protocol etcd_protocol = {
 
 int main(int argc, char **argv) {
     struct bench_options options;
+    const char *files = getenv("RAFTKV_TLS");
     int status, r;
 
+    if (files && strcmp(files, TLS_OF_NOBODY) != 0) {
+        tls_context = grpc_tls_load(files);
+        if (!tls_context) {
+            fprintf(stderr, "etcd-bench: ca.crt, tls.crt and tls.key in %s can't be used\n", files);
+            return 1;
+        }
+    }
     r = bench_options_parse(&options, "etcd-bench", DEFAULT_ENDPOINT, false, argc, argv);
     if (r != 0)
         status = r < 0 ? 2 : 0;
     else
         status = bench_main(&options, &etcd_protocol);
     bench_options_deinit(&options);
+    SSL_CTX_free(tls_context);
     return status;
 }

@@ -31,9 +31,9 @@ if libnghttp2.found()
   )
   executable(
     'etcd-bench',
-    ['etcd-bench.c', 'grpc.c', etcd_generated[1]],
+    ['etcd-bench.c', 'grpc.c', 'grpc_tls.c', etcd_generated[1]],
     link_with: [lib_bench, lib_etcd_generated, client_rooms],
-    dependencies: [dep_proto, client_dependencies, libnghttp2],
+    dependencies: [dep_proto, client_dependencies, libnghttp2, openssl],
     include_directories: includes,
   )
 endif

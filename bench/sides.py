@@ -1,22 +1,25 @@
 """What bench/compare measures beside each other: clusters of etcd and raftkv, and a single Redis."""
 
 import csv
+import itertools
 import json
 import os
 import re
 import shutil
 import signal
 import socket
+import ssl
 import subprocess
 import sys
+import tempfile
 import time
 import urllib.request
 from argparse import Namespace
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Self
 
-NODES = 3
 START_LIMIT = 30  # seconds for a cluster to be ready
 TICKS = os.sysconf("SC_CLK_TCK")
 
@@ -26,7 +29,7 @@ Result = dict[str, Any]  # as raftkv-bench prints it, and node_cpu_seconds
 class Load(NamedTuple):
     """What the clients do."""
 
-    operation: str  # put or get
+    operation: str  # put, get or mixed
     clients: int
     pipeline: int = 1  # clients that share a connection
     rate: int = 0  # operations a second that are due; 0: as answers come
@@ -40,29 +43,49 @@ def free_ports(count: int) -> list[int]:
     return ports
 
 
-def wait_until(what: str, condition: Callable[[], bool]) -> None:
+def wait_until(what: str, condition: Callable[[], object]) -> None:
     end = time.monotonic() + START_LIMIT
     while time.monotonic() < end:
         if condition():
             return
-        time.sleep(0.1)
-    sys.exit(f"compare: {what} within {START_LIMIT} s did not happen")
+        time.sleep(0.02)
+    sys.exit(f"bench: {what} within {START_LIMIT} s did not happen")
 
 
 class Side:
-    """Processes, what they use, and the program that measures them."""
+    """Processes, what they use, and the program that measures them. As a context they run, with all keys."""
 
     open_loop = True  # whether that program can do --rate
+    tls = False
 
-    def __init__(self, title: str, directory: Path, options: Namespace):
+    def __init__(self, title: str, options: Namespace, keys: int = 0, nodes: int = 3, cache: int = 0):
+        """`cache`: bytes for pages of raftkv's state; 0: its default."""
         self.title = title
-        self.directory = directory
         self.options = options
+        self.keys, self.nodes, self.cache = keys or options.keys, nodes, cache
         self.processes: list[subprocess.Popen[bytes]] = []
         self.endpoints: list[str] = []
-        directory.mkdir()
+        self.seeds = itertools.count(1)  # or each round would find the keys of the last one in the cache
+
+    def __enter__(self) -> Self:
+        self.directory = Path(tempfile.mkdtemp(prefix="raftkv-bench-", dir=self.options.directory))
+        try:
+            self.start()
+            self.load()
+        except BaseException:
+            self.__exit__()
+            raise
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.stop(signal.SIGKILL)
+        shutil.rmtree(self.directory)
 
     def start(self) -> None:
+        raise NotImplementedError
+
+    def load(self) -> None:
+        """Writes all keys."""
         raise NotImplementedError
 
     def run(self, load: Load, endpoints: list[str]) -> Result:
@@ -72,12 +95,10 @@ class Side:
         with open(self.directory / f"{name}.log", "wb") as log:
             self.processes.append(subprocess.Popen(command, stdout=log, stderr=log))
 
-    def cpu_seconds(self) -> float:
-        total = 0.0
-        for process in self.processes:
-            fields = Path(f"/proc/{process.pid}/stat").read_text().rsplit(")", 1)[1].split()
-            total += (int(fields[11]) + int(fields[12])) / TICKS
-        return total
+    def cpu_seconds(self) -> list[float]:
+        """Of each process."""
+        lines = [Path(f"/proc/{process.pid}/stat").read_text() for process in self.processes]
+        return [sum(map(int, line.rsplit(")", 1)[1].split()[11:13])) / TICKS for line in lines]
 
     def memory(self, name: str) -> list[float]:
         """MiB of each process, the largest first; name is a line of /proc/PID/status."""
@@ -92,18 +113,13 @@ class Side:
     def check_alive(self) -> None:
         for process in self.processes:
             if process.poll() is not None:
-                sys.exit(f"compare: a node of {self.title} has ended; see {self.directory}")
+                said = "".join(log.read_text()[-1000:] for log in self.directory.glob("*.log"))
+                sys.exit(f"{said}bench: a node of {self.title} has ended")
 
-    def stop(self) -> None:
-        for process in self.processes:
-            if process.poll() is None:
-                process.send_signal(signal.SIGTERM)
-        for process in self.processes:
-            try:
-                process.wait(20)
-            except subprocess.TimeoutExpired:
-                process.kill()
-                process.wait()
+    def stop(self, how: signal.Signals) -> None:
+        while self.processes:
+            self.processes[-1].send_signal(how)
+            self.processes.pop().wait()
 
     def measure(self, load: Load, first: int = 0) -> Result:
         """The clients go to all nodes in turn, beginning with the one of this number."""
@@ -112,13 +128,11 @@ class Side:
         before = self.cpu_seconds()
         result = self.run(load, self.endpoints[first:] + self.endpoints[:first])
         self.check_alive()
-        result["node_cpu_seconds"] = self.cpu_seconds() - before
+        result["node_cpu_seconds"] = [now - then for now, then in zip(self.cpu_seconds(), before)]
         return result
 
     def syncs(self) -> list[int]:
-        """How often each process has asked for its data to be on the disk within a second of puts."""
-        if not shutil.which("strace"):
-            return []
+        """How often each process has asked for its data to be on the disk during a run of puts."""
         tracers = []
         for process in self.processes:
             command = ["strace", "-f", "-c", "-e", "trace=fsync,fdatasync", "-p", str(process.pid)]
@@ -140,80 +154,121 @@ class BenchSide(Side):
 
     program = ""
 
-    def run(self, load: Load, endpoints: list[str]) -> Result:
-        command = [
-            str(self.options.build / "bench" / self.program), load.operation,
-            f"--endpoints={','.join(endpoints)}",
-            f"--clients={load.clients}", f"--pipeline={load.pipeline}", f"--seconds={self.options.seconds}",
-            f"--value-size={self.options.value_size}", f"--keys={self.options.keys}", "--output=json",
-        ]  # fmt: skip
-        if load.rate:
-            command.append(f"--rate={load.rate}")
-        limit = self.options.seconds + 300
-        output = subprocess.run(command, stdout=subprocess.PIPE, timeout=limit, check=False).stdout
-        result: Result = json.loads(output)
+    def call(self, program: str, *words: str) -> subprocess.CompletedProcess[bytes]:
+        """Runs a program of the build."""
+        variables = {**os.environ, "RAFTKV_TLS": str(self.directory / "user") if self.tls else "no"}
+        return subprocess.run([self.options.build / program, *words], capture_output=True, env=variables)
+
+    def make_certificates(self) -> None:
+        """For mutual TLS: in the directories user, n0, n1 ..."""
+        signed = f"--authority={self.directory}/authority"
+        wanted = {"authority": ["authority"], "user": ["user", "bench", signed]}
+        wanted |= {f"n{i}": ["node", f"n{i}", signed] for i in range(self.nodes)}
+        for name, words in wanted.items():
+            place = f"--directory={self.directory / name}"
+            self.call("src/client/raftkvctl", "certificate", *words, place).check_returncode()
+
+    def bench(self, load: Load, endpoints: list[str], *more: str) -> Result:
+        ended = self.call(
+            f"bench/{self.program}", load.operation, f"--endpoints={','.join(endpoints)}",
+            f"--clients={load.clients}", f"--pipeline={load.pipeline}", f"--keys={self.keys}",
+            f"--value-size={self.options.value_size}", "--output=json", *more,
+        )  # fmt: skip
+        if ended.returncode != 0:
+            sys.exit(f"bench: {self.program} has failed: {ended.stderr.decode()}{ended.stdout.decode()}")
+        result: Result = json.loads(ended.stdout)
         return result
+
+    def load(self) -> None:
+        self.bench(Load("get", 64, pipeline=64), self.endpoints, "--warmup=0", "--seconds=0.5")
+
+    def run(self, load: Load, endpoints: list[str]) -> Result:
+        seconds = self.options.seconds
+        warmup = 1 if self.tls else seconds / 5  # the handshakes are not counted
+        more = [f"--seconds={seconds}", f"--warmup={warmup}", "--loaded", f"--seed={next(self.seeds)}"]
+        more += [f"--rate={load.rate}"] if load.rate else []
+        more += ["--reads=50"] if load.operation == "mixed" else []
+        return self.bench(load, endpoints, *more)
 
 
 class Etcd(BenchSide):
     program = "etcd-bench"
 
     def start(self) -> None:
-        ports = free_ports(2 * NODES)
-        clients, peers = ports[:NODES], ports[NODES:]
-        members = ",".join(f"n{i}=http://127.0.0.1:{peers[i]}" for i in range(NODES))
-        for i in range(NODES):
-            client, peer = f"http://127.0.0.1:{clients[i]}", f"http://127.0.0.1:{peers[i]}"
+        addresses = [f"127.0.0.1:{port}" for port in free_ports(2 * self.nodes)]
+        urls = [("https://" if self.tls else "http://") + address for address in addresses]
+        clients, peers = urls[: self.nodes], urls[self.nodes :]
+        members = ",".join(f"n{i}={peer}" for i, peer in enumerate(peers))
+        if self.tls:
+            self.make_certificates()
+        for i, (client, peer) in enumerate(zip(clients, peers)):
             command = [
-                self.options.etcd, "--name", f"n{i}", "--data-dir", str(self.directory / f"n{i}"),
+                self.options.etcd, "--name", f"n{i}", "--data-dir", str(self.directory / f"data{i}"),
                 "--listen-client-urls", client, "--advertise-client-urls", client,
                 "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
                 "--initial-cluster", members, "--initial-cluster-token", self.title,
                 "--logger", "zap", "--log-level", "error", "--quota-backend-bytes", str(8 << 30),
             ]  # fmt: skip
+            files = self.directory / f"n{i}"
+            for port in ("--", "--peer-") if self.tls else ():
+                command += [f"{port}cert-file={files}/tls.crt", f"{port}key-file={files}/tls.key"]
+                command += [f"{port}trusted-ca-file={files}/ca.crt", f"{port}client-cert-auth"]
             self.spawn(f"n{i}", command)
-        self.endpoints = [f"127.0.0.1:{port}" for port in clients]
-        for port in clients:
-            wait_until(f"{self.title} getting ready", lambda p=port: self.is_healthy(p))  # type: ignore[misc]
+        self.endpoints = addresses[: self.nodes]
+        for client in clients:
+            wait_until(f"{self.title} getting ready", partial(self.is_healthy, client))
 
-    def is_healthy(self, port: int) -> bool:
+    def is_healthy(self, url: str) -> bool:
         self.check_alive()
+        context, files = None, self.directory / "user"
+        if self.tls:
+            context = ssl.create_default_context(cafile=files / "ca.crt")
+            context.load_cert_chain(files / "tls.crt", files / "tls.key")
         try:
-            with urllib.request.urlopen(f"http://127.0.0.1:{port}/health", timeout=1) as answer:
+            with urllib.request.urlopen(f"{url}/health", timeout=1, context=context) as answer:
                 return bool(json.load(answer)["health"] == "true")
         except OSError:
             return False
+
+
+class EtcdWithTls(Etcd):
+    tls = True
 
 
 class Raftkv(BenchSide):
     program = "raftkv-bench"
 
     def start(self) -> None:
-        ports = free_ports(2 * NODES)
-        clients, peers = ports[:NODES], ports[NODES:]
-        self.endpoints = [f"127.0.0.1:{port}" for port in clients]
-        for i in range(NODES):
-            configuration = self.directory / f"n{i}.conf"
-            configuration.write_text(
-                f"[Node]\nName=n{i}\nListenClients=127.0.0.1:{clients[i]}\n"
-                f"ListenPeers=127.0.0.1:{peers[i]}\nDataDirectory={self.directory / f'n{i}'}\n"
-                f"Bootstrap={'yes' if i == 0 else 'no'}\n"
+        addresses = [f"127.0.0.1:{port}" for port in free_ports(2 * self.nodes)]
+        self.endpoints, peers = addresses[: self.nodes], addresses[self.nodes :]
+        if self.tls:
+            self.make_certificates()
+        for i, peer in enumerate(peers):
+            (self.directory / f"n{i}.conf").write_text(
+                f"[Node]\nListenClients={self.endpoints[i]}\nListenPeers={peer}\n"
+                f"DataDirectory={self.directory}/data{i}\nBootstrap={'yes' if i == 0 else 'no'}\n"
+                + (f"StateCacheBytes={self.cache}\n" if self.cache else "")
             )
-            daemon = str(self.options.build / "src/daemon/raftkvd")
-            self.spawn(f"n{i}", [daemon, f"n{i}", f"--config={configuration}", "--bus=none"])
-        wait_until(f"{self.title} getting ready", lambda: self.control("status"))
-        for i in range(1, NODES):
-            words = ["add-voter", f"n{i}", f"127.0.0.1:{peers[i]}"]
-            wait_until("adding a voter", lambda w=words: self.control(*w))  # type: ignore[misc]
+        self.launch()
+        for i in range(1, self.nodes):
+            wait_until("adding a voter", partial(self.control, "add-voter", f"n{i}", peers[i]))
 
-    def control(self, *words: str) -> bool:
+    def launch(self) -> None:
+        """Returns when the cluster serves."""
+        daemon = str(self.options.build / "src/daemon/raftkvd")
+        for i in range(self.nodes):
+            self.spawn(f"n{i}", [daemon, f"n{i}", f"--config={self.directory}/n{i}.conf", "--bus=none"])
+        wait_until(f"{self.title} getting ready", partial(self.control, "health"))
+
+    def control(self, *words: str) -> Result:
+        """What raftkvctl prints; empty when it fails."""
         self.check_alive()
-        command = [
-            str(self.options.build / "src/client/raftkvctl"),
-            f"--endpoints={self.endpoints[0]}",
-            *words,
-        ]
-        return subprocess.run(command, capture_output=True, check=False).returncode == 0
+        ended = self.call("src/client/raftkvctl", f"--endpoints={self.endpoints[0]}", "--output=json", *words)
+        return json.loads(ended.stdout) if ended.returncode == 0 else {}
+
+
+class RaftkvWithTls(Raftkv):
+    tls = True
 
 
 class Redis(Side):
@@ -228,8 +283,12 @@ class Redis(Side):
         self.endpoints = [f"127.0.0.1:{port}"]
         command = ["redis-server", "--port", str(port), "--bind", "127.0.0.1", "--dir", str(self.directory)]
         self.spawn("redis", [*command, "--appendonly", "yes", "--appendfsync", "always", "--save", ""])
-        wait_until(f"{self.title} getting ready", lambda: self.ask("set", Load("put", 1), 1) is not None)
-        self.ask("set", Load("put", 64), 10 * self.options.keys)  # so that nearly all keys are there
+        # Not with redis-benchmark, which never ends when it finds no server.
+        ping = partial(subprocess.run, ["redis-cli", "-p", str(port), "ping"], capture_output=True)
+        wait_until(f"{self.title} getting ready", lambda: ping().stdout == b"PONG\n")
+
+    def load(self) -> None:
+        self.ask("set", Load("put", 256, pipeline=64), 5 * self.keys)  # random ones: 99 % are there then
 
     def ask(self, test: str, load: Load, requests: int) -> dict[str, str] | None:
         """The line of redis-benchmark's table."""
@@ -237,9 +296,9 @@ class Redis(Side):
         command = [
             "redis-benchmark", "-p", self.endpoints[0].rsplit(":", 1)[1], "-t", test, "-c", str(connections),
             "-P", str(load.pipeline), "-n", str(requests), "-d", str(self.options.value_size),
-            "-r", str(self.options.keys), "--csv",
+            "-r", str(self.keys), "--csv",
         ]  # fmt: skip
-        result = subprocess.run(command, capture_output=True, text=True, check=False)
+        result = subprocess.run(command, capture_output=True, text=True, timeout=600)
         lines = list(csv.DictReader(result.stdout.splitlines()))
         return lines[0] if result.returncode == 0 and lines else None
 
@@ -250,7 +309,7 @@ class Redis(Side):
         requests = int(float(trial["rps"]) * self.options.seconds) + 1 if trial else 1
         line = self.ask(test, load, requests)
         if not line:
-            sys.exit(f"compare: redis-benchmark has failed; see {self.directory}")
+            sys.exit("bench: redis-benchmark has failed")
         latency = {"p50": float(line["p50_latency_ms"]), "p99": float(line["p99_latency_ms"])}
         done = requests + 50 * load.clients
         return {
@@ -261,4 +320,10 @@ class Redis(Side):
         }
 
 
-SIDES: dict[str, type[Side]] = {"etcd": Etcd, "redis": Redis, "raftkv": Raftkv}
+SIDES: dict[str, type[Side]] = {
+    "etcd": Etcd,
+    "etcd-tls": EtcdWithTls,
+    "redis": Redis,
+    "raftkv": Raftkv,
+    "raftkv-tls": RaftkvWithTls,
+}

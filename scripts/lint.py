@@ -12,6 +12,7 @@ from pathlib import Path
 
 REPOSITORY = Path(__file__).resolve().parent.parent
 MYPY = ["--disallow-untyped-defs", "--ignore-missing-imports", "--follow-imports=silent"]
+MYPY += ["--scripts-are-modules"]  # or all programs without a suffix have the same name
 
 
 def language(path: Path) -> str:

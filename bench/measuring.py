@@ -1,0 +1,121 @@
+"""What compare, growth and budget share: options, rounds, medians, tables and plots."""
+
+import argparse
+import os
+import pathlib
+import signal
+import statistics
+import sys
+import tempfile
+import time
+from collections.abc import Callable
+
+from sides import Load, Result, Side
+
+MEMORY_FILE_SYSTEMS = {"tmpfs", "ramfs", "devtmpfs"}
+Panels = dict[tuple[str, str], dict[str, dict[int, float]]]  # (title, what x is) -> line -> x -> y
+
+
+def make_parser(description: str | None) -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawTextHelpFormatter)
+    parser.add_argument("--build", type=pathlib.Path, required=True)
+    parser.add_argument("--seconds", type=float, default=5)
+    parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--value-size", type=int, default=256)
+    parser.add_argument("--keys", type=int, default=20000)
+    parser.add_argument("--directory", type=pathlib.Path, default=pathlib.Path("/var/tmp"))
+    return parser
+
+
+def begin(options: argparse.Namespace) -> None:
+    """Refuses a disk where fsync does not count, and prints what the figures depend on."""
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    options.build, options.directory = options.build.resolve(), options.directory.resolve()
+    kind = file_system_of(options.directory)
+    if kind in MEMORY_FILE_SYSTEMS:
+        sys.exit(f"{options.directory} is on {kind}, where fsync costs nothing; choose a disk: --directory=")
+    print(
+        f"Values of {options.value_size} bytes, {options.keys:,} keys, {options.rounds} rounds of "
+        f"{options.seconds:g} s through all nodes, {os.cpu_count()} CPUs, {kind}, "
+        f"fdatasync {fsync_milliseconds(options.directory):.2f} ms"
+    )
+
+
+def file_system_of(path: pathlib.Path) -> str:
+    best = ("", "unknown")
+    for line in pathlib.Path("/proc/self/mounts").read_text().splitlines():
+        _, mount, kind = line.split()[:3]
+        if path.is_relative_to(mount) and len(mount) >= len(best[0]):
+            best = (mount, kind)
+    return best[1]
+
+
+def fsync_milliseconds(directory: pathlib.Path) -> float:
+    """The median of appending 280 bytes and syncing them."""
+    times = []
+    with tempfile.NamedTemporaryFile(dir=directory) as file:
+        for _ in range(100):
+            begin = time.monotonic()
+            file.write(b"x" * 280)
+            file.flush()
+            os.fdatasync(file.fileno())
+            times.append((time.monotonic() - begin) * 1000)
+    return statistics.median(times)
+
+
+def median(results: list[Result], key: Callable[[Result], float]) -> float:
+    return statistics.median(key(result) for result in results)
+
+
+def throughput(result: Result) -> float:
+    return float(result["throughput"])
+
+
+def cpu_per_100000(result: Result) -> float:
+    return float(100000 * sum(result["node_cpu_seconds"]) / max(1, result["operations_in_all"]))
+
+
+def latencies(results: list[Result]) -> str:
+    latency = [result["latency_ms"] for result in results]
+    return " / ".join(f"{statistics.median(each[q] for each in latency):.2f}" for q in ("p50", "p99"))
+
+
+def measure(sides: list[Side], loads: list[Load | None], rounds: int) -> list[list[Result]]:
+    """In turn; a side without a load is left out."""
+    results: list[list[Result]] = [[] for _ in sides]
+    for turn in range(rounds):
+        for i, side in enumerate(sides):
+            if load := loads[i]:
+                results[i].append(side.measure(load, first=turn))
+    return results
+
+
+def errors(results: list[Result]) -> int:
+    return sum(sum(result["errors"].values()) for result in results)
+
+
+def print_row(*cells: object) -> None:
+    print("| " + " | ".join(map(str, cells)) + " |", flush=True)
+
+
+def print_head(*cells: str) -> None:
+    print()
+    print_row(*cells)
+    print("|---|" + "---:|" * (len(cells) - 1))
+
+
+def plot(panels: Panels, columns: int, path: pathlib.Path) -> None:
+    from matplotlib.figure import Figure
+
+    rows = -(-len(panels) // columns)
+    figure = Figure(figsize=(4 * columns, 3.2 * rows), dpi=80, layout="tight")
+    for number, ((title, label), lines) in enumerate(panels.items(), 1):
+        axis = figure.add_subplot(rows, columns, number, xscale="log", title=title, xlabel=label)
+        for name, points in lines.items():
+            axis.plot(list(points), list(points.values()), marker="o", label=name)
+            axis.set_xticks(list(points), [f"{x:,}" for x in points])
+        axis.minorticks_off()
+        axis.set_ylim(bottom=0)
+        axis.grid(alpha=0.3)
+        axis.legend()
+    figure.savefig(path)
