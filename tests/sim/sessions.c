@@ -262,6 +262,11 @@ Raftkv__V1__Request *session_draw(struct session *session, uint64_t number) {
 }
 
 static void take_lock(struct session *session, uint64_t token) {
+    uint64_t ended = model_lease(session->lease)->ended;
+
+    /* The answer comes late: the lease had ended before the lock was taken again. */
+    if (token < ended && ended < all.tokens[session->lock])
+        return;
     must(token > all.tokens[session->lock],
          "lock %u is taken with token %" PRIu64 ", but was with %" PRIu64 " before", session->lock,
          token, all.tokens[session->lock]);
