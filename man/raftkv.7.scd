@@ -15,8 +15,8 @@ Keys are 1 to 4096 bytes, values up to 4 MiB, any bytes.
 
 ## Leader and followers
 
-One node is the leader; the others follow it. All writes, and all reads that must be current, go through the leader. Every node
-answers every request: a follower sends it on. When the leader fails, the others elect a new one, mostly within one or two
+One node is the leader; the others follow it. Every node answers every request: a follower sends writes on to the
+leader, and reads from its own state once that is as new as the leader says it must be. When the leader fails, the others elect a new one, mostly within one or two
 seconds (_ElectionTimeoutSec_=). Each election raises the _term_.
 
 ## Revisions
@@ -28,13 +28,41 @@ version, which counts the writes since it was created.
 ## Reads
 
 A read is _linearizable_ unless it asks otherwise: it sees every write that was acknowledged before it began. A _stale_ read is
-answered by the asked node from its own state, without a leader, and says at which revision; it may be old.
+answered by the asked node from its own state, without a leader, and says at which revision; it may be old. With a least
+revision it waits until the node has come that far, so a client reads its own writes on any node. No read writes to the log.
+
+## Ranges
+
+Keys are ordered by their bytes. Lists, deletes and watches take a prefix, or the keys from one key up to before another. A list
+comes in pages, forwards or backwards; a delete of a range takes effect at one revision.
+
+## Conditions and transactions
+
+A put or a delete may depend on its key being absent, or having a given revision or value. A _transaction_ compares keys, and then
+carries out one of two lists of up to 128 gets, lists, puts and deletes. All of it happens at one revision.
+
+## Watches
+
+A _watch_ gets each change of some keys once, in the order of the revisions, from now on or from a revision that is still in the
+log. Every node serves watches. One that can't go on ends with the reason and with the revision to go on from; none skips a
+change silently.
+
+## Leases, sessions and locks
+
+A _lease_ lives as long as its owner renews it, and never ends early. Keys that were put with it are deleted when it ends. A
+_session_ is a lease whose owner numbers its writes, so that one that is sent twice takes effect once. Locks and elections are made
+of keys with leases; each holder gets a higher _fencing token_ than the one before.
+
+## Who gets in
+
+Nodes with certificates speak TLS 1.3 on both ports. Once there is a _role_, each request needs a _user_ whose roles allow it. A
+user is known by certificate, by password or token, or over D-Bus by account. See *certificate*, *user* and *role* in *raftkvctl*(1).
 
 ## Outcomes
 
 A request that is refused did not happen, with one exception that is always marked: when the outcome is unknown, because the
-node that was asked or the leader failed or no answer came in time, a write may or may not take effect. Nobody but the user
-sends such a write again.
+node that was asked or the leader failed or no answer came in time, a write may or may not take effect. Only writes of a
+session are sent again by raftkv itself.
 
 ## Members
 
