@@ -12,6 +12,7 @@ from certificates import Authority, client_context
 from client import Client
 from cluster import BUILD, RAFTKVCTL, RAFTKVD, run
 from fake_member import checked_frame
+from processes import AS_UNITS
 from protocol import peer
 from waiting import wait_until
 from writers import Writers, assert_nothing_is_lost
@@ -235,6 +236,7 @@ def test_a_client_turns_from_a_node_that_answers_no_handshake(node, secured):
         run(RAFTKVCTL, endpoints, "put", "key", "value", variables=variables, check=True)
 
 
+@pytest.mark.skipif(AS_UNITS, reason="the packages do not have the tests' program")
 def test_programs_with_libraftkv_speak_tls(node, secured, directory):
     def use(*words, tls):
         return run(USER, node.client_address, *words, variables={"RAFTKV_TLS": str(tls)}).stdout

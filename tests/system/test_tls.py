@@ -10,6 +10,11 @@ from cluster import Node
 from hosts import Host, wait_until
 
 SIGN = " | ssh db1.example raftkvctl certificate sign | "
+ALL_MAY_READ = """polkit.addRule(function(action) {
+    if (action.id == "org.raftkv1.read-keys")
+        return polkit.Result.YES;
+});
+"""
 
 
 def follow(block, host, hosts, second="db2"):
@@ -74,6 +79,16 @@ def test_users_do_what_their_roles_allow_and_the_journal_names_them(machines):
     logged(machines, "set-role app", "RAFTKV_USER=admin")
     logged(machines, "PermissionDenied", "RAFTKV_USER=shop", "RAFTKV_REQUEST=put")
     assert not any("a-secret-value" in host.journal() for host in machines)
+
+    # The same user over D-Bus: polkit decides first, then his roles.
+    first.run("useradd", "--uid=4711", "shop")
+    first.run(*ctl("user", "set", "shop", "app", "--account=4711"))
+    get = ["raftkvctl", "--bus=system", "--node=db1", "get"]
+    first.fails(*get, "app/x", user="shop")
+    first.write("/etc/polkit-1/rules.d/50-read.rules", ALL_MAY_READ)
+    wait_until("polkit has the rule", lambda: first.run(*get, "app/x", user="shop") == "a-secret-value\n")
+    assert 'may not read the key "x"' in first.fails(*get, "x", user="shop").output
+    assert "No user has the account" in first.fails(*get, "app/x", user="nobody").output
 
 
 def test_who_does_not_belong_is_refused_with_the_cause(machines, tmp_path):
