@@ -14,7 +14,6 @@ enum {
     NODES = 3,
     CLIENTS = 64, /* requests that are under way at the same time */
     KEYS = 2048,
-    ROUNDS = 32, /* of that many requests each are counted */
     VALUE_SIZE = 256
 };
 
@@ -101,18 +100,19 @@ static void do_work(void (*work)(unsigned number), unsigned first, unsigned roun
     }
 }
 
-void counted_work(void (*work)(unsigned number));
+void counted_work(void (*work)(unsigned number), unsigned rounds);
 
 /* Instructions are counted within this function alone (--toggle-collect). */
-__attribute__((noinline)) void counted_work(void (*work)(unsigned number)) {
-    do_work(work, KEYS, ROUNDS);
+__attribute__((noinline)) void counted_work(void (*work)(unsigned number), unsigned rounds) {
+    do_work(work, KEYS, rounds);
 }
 
 int main(int argc, char *argv[]) {
     static const struct {
         const char *name;
         void (*work)(unsigned number);
-    } works[] = {{"puts", ask_put}, {"gets", ask_get}, {"pages", ask_page}};
+        unsigned rounds; /* that are counted, of CLIENTS requests each */
+    } works[] = {{"puts", ask_put, 160}, {"gets", ask_get, 32}, {"pages", ask_page, 32}};
 
     for (size_t i = 0; i < sizeof works / sizeof *works && argc == 2; i++) {
         if (strcmp(argv[1], works[i].name) != 0)
@@ -121,9 +121,9 @@ int main(int argc, char *argv[]) {
         world_start(NODES);
         do_work(ask_put, 0, KEYS / CLIENTS); /* all keys are there */
         world_pass(1000);
-        counted_work(works[i].work);
+        counted_work(works[i].work, works[i].rounds);
         world_stop();
-        printf("%d\n", ROUNDS * CLIENTS);
+        printf("%u\n", works[i].rounds * CLIENTS);
         return EXIT_SUCCESS;
     }
     fprintf(stderr, "Usage: hot_path puts | gets | pages\n");
