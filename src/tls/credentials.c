@@ -105,6 +105,11 @@ void tls_common_name(X509 *certificate, char ret[static TLS_NAME_MAX + 1]) {
     ERR_clear_error();
 }
 
+bool tls_is_of_node(X509 *certificate) {
+    return (X509_get_extension_flags(certificate) & EXFLAG_XKUSAGE) &&
+           (X509_get_extended_key_usage(certificate) & XKU_SSL_SERVER);
+}
+
 static int64_t end_of(const X509 *certificate) {
     struct tm end = {0};
 
@@ -135,7 +140,7 @@ static int load_certificate(struct tls_credentials *credentials, const char *pat
     ERR_clear_error();
     tls_common_name(own, credentials->name);
     credentials->end = end_of(own);
-    credentials->of_node = (X509_get_extended_key_usage(own) & XKU_SSL_SERVER) != 0;
+    credentials->of_node = tls_is_of_node(own);
     return 0;
 }
 

@@ -22,3 +22,7 @@ struct tls_failure {
 
 /* Why the session has just failed; clears OpenSSL's queue of errors. */
 struct tls_failure tls_explain(SSL *ssl, enum tls_role role);
+
+/* Whether it names serverAuth. OpenSSL takes one that names no usage for all, so that a user who
+ * has such a one could be a node. */
+bool tls_is_of_node(X509 *certificate);

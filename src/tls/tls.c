@@ -85,6 +85,13 @@ static int verify_mode(const struct tls_options *options) {
     return options->demand == TLS_ALLOWS_CERTIFICATE ? SSL_VERIFY_PEER : SSL_VERIFY_NONE;
 }
 
+static int verify_node(int verified, X509_STORE_CTX *context) {
+    if (!verified || tls_is_of_node(X509_STORE_CTX_get0_cert(context)))
+        return verified;
+    X509_STORE_CTX_set_error(context, X509_V_ERR_INVALID_PURPOSE);
+    return 0;
+}
+
 /* Only the alternative names count, not the common name. */
 static void expect_host(SSL *ssl, const char *host) {
     if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host) == 1)
@@ -103,7 +110,8 @@ struct tls *tls_new(const struct tls_credentials *credentials, const struct tls_
     tls->ssl = SSL_new(credentials->context);
     check(tls->ssl);
     SSL_set_bio(tls->ssl, bio, bio);
-    SSL_set_verify(tls->ssl, verify_mode(options), NULL);
+    SSL_set_verify(tls->ssl, verify_mode(options),
+                   options->role == TLS_ACCEPTS_CLIENT ? NULL : verify_node);
     /* Otherwise any user could be a node. */
     if (options->role == TLS_ACCEPTS_NODE)
         check(SSL_set_purpose(tls->ssl, X509_PURPOSE_SSL_SERVER) == 1);

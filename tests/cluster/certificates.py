@@ -30,7 +30,7 @@ class Authority:
         """Writes the three files that a node or a user has. Returns their directory."""
         directory.mkdir(parents=True, exist_ok=True)
         key = directory / "tls.key"
-        extensions = [f"extendedKeyUsage={usage}", f"subjectAltName={HOSTS}"]
+        extensions = [f"subjectAltName={HOSTS}", *([f"extendedKeyUsage={usage}"] if usage else [])]
         self._make(directory / "tls.crt", key, name, days, *extensions)
         key.chmod(0o600)
         (directory / "ca.crt").write_bytes(self.certificate.read_bytes())

@@ -165,6 +165,8 @@ def test_only_a_node_gets_in_at_the_peer_port_and_only_by_its_own_name(node, aut
     with pytest.raises(OSError):
         hello(node.peer_port, secured.user, "alice")
     says(node, "the certificate of the other side is not that of a node (serverAuth).")
+    with pytest.raises(OSError):
+        hello(node.peer_port, authority.sign(directory / "bob", "bob", usage=None), "bob")
     swallow(node.peer_port, bytes(12))
     says(node, "Refused a link from 127.0.0.1: the connection is plain, and this port requires TLS.")
 
