@@ -726,6 +726,7 @@ static void a_new_password_is_forwarded_as_its_hash(void **state) {
     assert_non_null(command);
     assert_true(command->set_user->password->hash.len > 0);
     raftkv__v1__command__free_unpacked(command, NULL);
+    world.service = service_free(world.service); /* which answers the caller */
     caller_clear(&caller);
 }
 
