@@ -142,7 +142,7 @@ foreach defect, how : {
   'renewal-without-round': ['60', '--faults=pause,block'],
   'answers-not-in-snapshots': ['60', '--faults=lag'],
   'delete-hidden-by-put': ['200'],
-  'allowed-by-older-roles': ['60'],
+  'allowed-by-older-roles': ['100'],
   'farewell-to-all': ['1500', '--seconds=10', '--faults=stop,break,block,heal'],
 }
   options = []
