@@ -6,26 +6,16 @@
 #include "bus/connection.h"
 #include "bus/text.h"
 #include "bus/words.h"
-
-/* Reads a string into a malloc'd copy. */
-static int read_text(sd_bus_message *message, char **ret) {
-    const char *text;
-    int r = sd_bus_message_read_basic(message, SD_BUS_TYPE_STRING, &text);
-
-    if (r < 0)
-        return r;
-    *ret = xstrdup(text);
-    return 0;
-}
+#include "dictionary/dictionary.h"
 
 /* Reads what a change of a member says: its name, where it is added its address, and the expected
  * configuration index. */
 static int read_change(sd_bus_message *message, char **ret_name, char **ret_peer_address,
                        uint64_t *ret_expected_index) {
-    int r = read_text(message, ret_name);
+    int r = dictionary_read_text(message, ret_name);
 
     if (r >= 0 && ret_peer_address)
-        r = read_text(message, ret_peer_address);
+        r = dictionary_read_text(message, ret_peer_address);
     return r < 0 ? r : sd_bus_message_read_basic(message, SD_BUS_TYPE_UINT64, ret_expected_index);
 }
 
@@ -109,7 +99,7 @@ static int read_reject(sd_bus_message *message, Raftkv__V1__Request *request) {
     raftkv__v1__reject_request__init(body);
     request->body_case = RAFTKV__V1__REQUEST__BODY_REJECT;
     request->reject = body;
-    return read_text(message, &body->name);
+    return dictionary_read_text(message, &body->name);
 }
 
 static int read_pending(sd_bus_message *message, Raftkv__V1__Request *request) {
@@ -154,7 +144,7 @@ static int read_transfer(sd_bus_message *message, Raftkv__V1__Request *request) 
     raftkv__v1__transfer_leadership_request__init(body);
     request->body_case = RAFTKV__V1__REQUEST__BODY_TRANSFER_LEADERSHIP;
     request->transfer_leadership = body;
-    return read_text(message, &body->name);
+    return dictionary_read_text(message, &body->name);
 }
 
 static int write_transfer(sd_bus_message *reply, const Raftkv__V1__Response *response,

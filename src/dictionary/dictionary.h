@@ -53,3 +53,6 @@ int dictionary_read_response(sd_bus_message *message, const struct dictionary_me
 /* The arguments of the signal Changed of a watch, both ways: aa{sv}, t, b. Negative errno. */
 int dictionary_append_changes(sd_bus_message *signal, const Raftkv__V1__WatchResponse *changes);
 int dictionary_read_changes(sd_bus_message *signal, Raftkv__V1__WatchResponse *ret);
+
+/* Reads a string into a malloc'd copy. Returns 0 or a negative errno. */
+int dictionary_read_text(sd_bus_message *message, char **ret);

@@ -130,7 +130,7 @@ static int read_message(const struct reader *reader, const ProtobufCFieldDescrip
     return read_dictionary(reader, field->name, *ret);
 }
 
-static int read_text(sd_bus_message *message, char **ret) {
+int dictionary_read_text(sd_bus_message *message, char **ret) {
     const char *text;
     int r = sd_bus_message_read_basic(message, SD_BUS_TYPE_STRING, &text);
 
@@ -152,7 +152,7 @@ static int read_value(const struct reader *reader, const ProtobufCFieldDescripto
     case PROTOBUF_C_TYPE_ENUM:
         return read_word(reader, field, ret);
     case PROTOBUF_C_TYPE_STRING:
-        return read_text(reader->message, ret);
+        return dictionary_read_text(reader->message, ret);
     default:
         r = sd_bus_message_read_basic(reader->message, *field_type(field), ret);
         return r < 0 ? r : 0;
