@@ -66,6 +66,7 @@ static int tcp_call(struct transport *base, Raftkv__V1__Request *request,
     call =
         call_new(t->client, request, timeout_ms, (struct receiver){.take = take, .data = &waiter});
     call->repeats = base->repeats;
+    call->hasty = true;
     r = client_wait_until(t->client, is_done, &waiter, -1);
     check(r == 0); /* it has descriptors of its own, and no callback */
     if (waiter.response) {

@@ -266,10 +266,15 @@ static bool nothing_happened(const struct failure *failure) {
             failure->code == ERROR_BUSY || failure->code == ERROR_UNAVAILABLE);
 }
 
-/* Whether no endpoint is in a cluster: there is no leader to wait for. */
-static bool is_outside(struct raftkv_pending *call, const Raftkv__V1__Error *error) {
-    call->outside = error->in_no_cluster ? call->outside + 1 : 0;
-    return call->outside >= call->client->endpoints_count;
+/* Whether the answer stands although nothing happened: no endpoint is in a cluster, or worth
+ * waiting for; or an operation has ended, and one that was cancelled must not begin again. */
+static bool is_final(struct raftkv_pending *call, const Raftkv__V1__Error *error) {
+    bool unavailable = (int)error->code == ERROR_UNAVAILABLE && !call->outcome_unknown;
+
+    if (unavailable && request_is_operation(call->kind))
+        return true;
+    call->useless = error->in_no_cluster || (unavailable && call->hasty) ? call->useless + 1 : 0;
+    return call->useless >= call->client->endpoints_count;
 }
 
 /* Takes the response when it returns true; otherwise the request is sent again. */
@@ -286,7 +291,7 @@ static bool take_failure(struct raftkv_pending *call, Raftkv__V1__Response *resp
         call->outcome_unknown |= failure.outcome_unknown;
     says_nothing = nothing_happened(&failure) || (call_repeats(call) && failure.outcome_unknown) ||
                    (failure.code == ERROR_TIMEOUT && call->deadline == LOOP_NEVER);
-    if (!call->here && says_nothing && !is_outside(call, response->error) &&
+    if (!call->here && says_nothing && !is_final(call, response->error) &&
         try_again(call, &failure)) {
         if (*leader && strcmp(leader, connection->address) != 0)
             leader_follow(call->client, leader);

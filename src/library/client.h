@@ -73,7 +73,8 @@ struct raftkv_pending {
     uint64_t deadline, sent_at, not_before;
     unsigned tries;
     uint64_t margin;      /* of the time before the deadline, kept for the answer to arrive */
-    size_t outside;       /* answers in a row of nodes that are in no cluster */
+    size_t useless;       /* answers in a row of nodes that are not worth asking again */
+    bool hasty;           /* a node that answers Unavailable is such a one */
     bool reads;           /* sent twice it does no harm */
     bool moves;           /* it goes to another node when the first hangs */
     bool awaits;          /* its answer has that of another request */

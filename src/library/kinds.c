@@ -60,6 +60,22 @@ bool request_may_move(const Raftkv__V1__Request *request) {
     }
 }
 
+bool request_is_operation(Raftkv__V1__Request__BodyCase request) {
+    switch (request) {
+    case REQUEST(SNAPSHOT):
+    case REQUEST(BACKUP):
+    case REQUEST(ADD_VOTER):
+    case REQUEST(ADD_NONVOTER):
+    case REQUEST(ACCEPT):
+    case REQUEST(REMOVE_SERVER):
+    case REQUEST(DEMOTE_VOTER):
+    case REQUEST(TRANSFER_LEADERSHIP):
+        return true;
+    default:
+        return false;
+    }
+}
+
 bool request_awaits(const Raftkv__V1__Request *request) {
     return request->body_case == REQUEST(OPERATION) &&
            request->operation->action == RAFTKV__V1__OPERATION_ACTION__OPERATION_ACTION_AWAIT;

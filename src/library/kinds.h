@@ -17,3 +17,5 @@ bool response_fits(Raftkv__V1__Request__BodyCase request, bool awaits,
                    const Raftkv__V1__Response *response);
 /* Whether each change says what it is about. */
 bool changes_fit(const Raftkv__V1__WatchResponse *watch);
+/* Whether it may take long, and can be cancelled. */
+bool request_is_operation(Raftkv__V1__Request__BodyCase request);
