@@ -13,6 +13,7 @@ enum step { STEP_ADMINISTRATOR, STEP_USER, STEP_CLOSE, STEP_GIVE, STEP_TAKE };
 
 static struct {
     bool active, stopping;
+    bool closed, given; /* by the log: there is a role; that of the user has its permission */
     enum step step;
     struct happening happening;
     struct {
@@ -32,11 +33,15 @@ static bool allowed_at(uint64_t revision) {
     return i == 0 || all.changes[i - 1].allowed;
 }
 
-/* While there is no role everyone may do everything. */
-static bool allows(const Raftkv__V1__Command *command) {
-    if (command->body_case == RAFTKV__V1__COMMAND__BODY_SET_ROLE)
-        return command->set_role->n_permissions > 0;
-    return all.count == 0 || all.changes[all.count - 1].allowed;
+/* Returns whether the user is allowed after it. A step whose request has timed out may take effect
+ * once more behind later ones. */
+static bool take_change(const Raftkv__V1__Command *command) {
+    if (command->body_case == RAFTKV__V1__COMMAND__BODY_SET_ROLE) {
+        all.closed = true;
+        if (strcmp(command->set_role->name, "user") == 0)
+            all.given = command->set_role->n_permissions > 0;
+    }
+    return !all.closed || all.given;
 }
 
 bool rights_apply(uint64_t index, const Raftkv__V1__Command *command) {
@@ -49,7 +54,7 @@ bool rights_apply(uint64_t index, const Raftkv__V1__Command *command) {
         all.capacity = all.capacity ? 2 * all.capacity : 64;
         all.changes = xrealloc(all.changes, all.capacity * sizeof *all.changes);
     }
-    all.changes[all.count].allowed = allows(command);
+    all.changes[all.count].allowed = take_change(command);
     all.changes[all.count++].revision = index;
     return false;
 }
