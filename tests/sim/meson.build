@@ -100,7 +100,7 @@ test(
   timeout: 1200,
   is_parallel: false,
 )
-test('replay', find_program('test_replay.sh'), args: raftkv_sim, suite: 'sim', timeout: 120)
+test('replay', find_program('test_replay.sh'), args: raftkv_sim, suite: ['sim', 'without-sanitizers'], timeout: 120)
 test(
   'regressions',
   find_program('test_regressions.sh'),
