@@ -237,6 +237,7 @@ static void move(struct machine *machine) {
 
     /* A newcomer that knows nobody yet can't tell anybody, and is taken out after a minute. */
     if (!admin_settled() || !oracle_agree() || !all_are_found() ||
+        node_member(oracle_leader()->node)->change ||
         promotion_under_way(node_member(oracle_leader()->node)))
         return;
     voters = configuration_voters(member_configuration(node_member(oracle_leader()->node)));
