@@ -3,6 +3,7 @@
 #include "base/defect.h"
 #include "base/memory.h"
 #include "service/internal.h"
+#include "service/rights.h"
 
 /* ---- grant and revoke ---- */
 
@@ -85,12 +86,18 @@ void answer_renewed(struct call *call) {
     Raftkv__V1__RenewLeasesResponse renewed = RAFTKV__V1__RENEW_LEASES_RESPONSE__INIT;
     struct service *service = call->service;
     _cleanup_free_ uint64_t *ended = NULL;
+    struct failure failure;
 
     /* Those before the one that it waited for may have come to their end meanwhile. */
     if (!leases_ready(call) || wait_for_end(call, call->awaited_place) ||
         (call->awaited_place > 0 && wait_for_end(call, 0)))
         return;
     call->stage = &stage_routing;
+    /* Users and roles may have changed during the round; the leases have not ended for that. */
+    if (rights_check(service->access, &call->asker, call->request, &failure) != 0) {
+        refuse_call(call, &failure);
+        return;
+    }
     ended = xmalloc(renew->n_leases * sizeof *ended);
     for (size_t i = 0; i < renew->n_leases; i++)
         if (!leases_find_for(call, renew->leases[i]))
