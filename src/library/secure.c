@@ -60,7 +60,8 @@ int secure_begin(struct tls **ret, const struct secure_files *files, const char 
 
 /* ---- bytes ---- */
 
-int secure_flush(struct tls *tls, int fd) {
+/* Sends what was sealed and did not go out. Returns 0 or a negative errno. */
+static int secure_flush(struct tls *tls, int fd) {
     struct buffer *output = tls_output(tls);
     size_t sent = 0;
     int r = 0;

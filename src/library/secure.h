@@ -24,8 +24,6 @@ void secure_files_deinit(struct secure_files *files);
 int secure_begin(struct tls **ret, const struct secure_files *files, const char *address,
                  struct failure *failure);
 
-/* Sends what was sealed and did not go out. Returns 0 or a negative errno. */
-int secure_flush(struct tls *tls, int fd);
 /* Takes all the pieces, after what was sealed before has gone out; the session has to be open.
  * Returns how many bytes they have, or a negative errno. */
 ssize_t secure_write(struct tls *tls, int fd, const struct iovec *pieces, size_t count);
