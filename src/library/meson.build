@@ -2,7 +2,6 @@ lib_library = static_library(
   'library',
   [
     'answers.c',
-    'arena.c',
     'calls.c',
     'carry_out.c',
     'client.c',

@@ -1,7 +1,7 @@
 /* request: what a program wants, until it is given to a call. */
 #pragma once
 
-#include "library/arena.h"
+#include "base/arena.h"
 #include "library/client.h"
 
 struct raftkv_request {

@@ -1,7 +1,7 @@
 #include "library/response.h"
 
 #include "base/memory.h"
-#include "library/arena.h"
+#include "base/arena.h"
 
 enum {
     ROOM_FOR_PARTS = 384, /* of a small answer, beside the bytes that it came as */

@@ -4,8 +4,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
+/* Zero-initialised is empty. */
 struct arena {
-    struct piece *pieces; /* taken when the room is used up, each larger than the one before */
+    struct piece *pieces; /* taken when the room is used up */
     uint8_t *free;
     size_t left;
     size_t last_size;

@@ -1,8 +1,8 @@
-#include "library/arena.h"
+#include "base/arena.h"
 
 #include "base/memory.h"
 
-enum { ALIGNMENT = 16 };
+enum { ALIGNMENT = 16, SPARE_MAX = 64 * 1024 };
 
 struct piece {
     struct piece *next;
@@ -18,9 +18,10 @@ void arena_init(struct arena *arena, uint8_t *room, size_t size) {
 void *arena_take(struct arena *arena, size_t size) {
     size = (size + ALIGNMENT - 1) & ~(size_t)(ALIGNMENT - 1);
     if (size > arena->left) {
+        size_t spare = 2 * arena->last_size;
         struct piece *piece;
 
-        arena->last_size = 2 * arena->last_size + size;
+        arena->last_size = size + (spare < SPARE_MAX ? spare : SPARE_MAX);
         piece = xmalloc(sizeof *piece + arena->last_size);
         piece->next = arena->pieces;
         arena->pieces = piece;
