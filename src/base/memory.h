@@ -63,6 +63,10 @@ struct buffer {
 
 #define BUFFER_NULL ((struct buffer){0})
 
+static inline struct bytes buffer_bytes(const struct buffer *buffer) {
+    return (struct bytes){buffer->data, buffer->size};
+}
+
 /* Makes room for `size` more bytes and returns where they go; add them to buffer->size yourself. */
 uint8_t *buffer_reserve(struct buffer *buffer, size_t size);
 void buffer_append(struct buffer *buffer, const void *data, size_t size);

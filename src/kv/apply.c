@@ -54,22 +54,20 @@ static int apply_body(const struct writer *writer, const Raftkv__V1__Command *co
 static int apply_in_part(const struct writer *writer, const Raftkv__V1__Command *command,
                          struct kv_result *result) {
     struct state *state = writer->state;
-    int r, end_result;
+    int r;
 
-    r = state_begin_part(state);
-    if (r != 0)
-        return r;
+    state_begin_part(state);
     recorder_begin_part(writer->recorder);
     r = apply_body(writer, command, result);
     if (r == 0 && command->session && !session_can_remember(result))
         r = ERROR_TOO_LARGE;
-    end_result = state_end_part(state, r == 0);
+    state_end_part(state, r == 0);
     recorder_end_part(writer->recorder, r == 0);
     if (r != 0) {
         kv_result_deinit(result);
         *result = (struct kv_result){.code = r > 0 ? r : 0, .revision = writer->revision};
     }
-    return r < 0 ? r : end_result;
+    return r < 0 ? r : 0;
 }
 
 /* Most of all commands: they can't fail halfway, and every version knows them. */
@@ -127,9 +125,7 @@ static int apply_command(struct writer *writer, struct decoder *decoder,
     writer->user = command->user;
     if (is_plain(command) && !command->session)
         return apply_body(writer, command, result);
-    r = state_set_protocol(writer->state, protocol_of(command));
-    if (r != 0)
-        return r;
+    state_set_protocol(writer->state, protocol_of(command));
     return (command->session ? apply_in_session : apply_in_part)(writer, command, result);
 }
 
@@ -148,7 +144,8 @@ static int apply_entry(struct writer *writer, struct decoder *decoder,
     case ENTRY_BARRIER:
         return 0;
     case ENTRY_CHANGE:
-        return state_set_configuration(writer->state, writer->revision, entry->data, entry->size);
+        state_set_configuration(writer->state, writer->revision, entry->data, entry->size);
+        return 0;
     default:
         result->code = ERROR_INTERNAL;
         return 0;
@@ -157,11 +154,11 @@ static int apply_entry(struct writer *writer, struct decoder *decoder,
 
 /* Returns how many entries were applied, in the open transaction. */
 static int apply_entries(struct state *state, struct recorder *recorder, uint64_t first_index,
-                         const struct log_entry *entries, size_t count, uint64_t logged_max,
+                         const struct log_entry *entries, size_t count, uint64_t weight_max,
                          struct kv_result *results, size_t *ret_done) {
     _cleanup_(free_decoder) struct decoder *decoder = decoder_new();
     struct writer writer = {.state = state, .recorder = recorder};
-    uint64_t logged = state_logged_now(state);
+    uint64_t weight = state_weight(state);
     size_t done = 0;
     int r;
 
@@ -169,15 +166,15 @@ static int apply_entries(struct state *state, struct recorder *recorder, uint64_
         writer.revision = first_index + done;
         r = apply_entry(&writer, decoder, &entries[done], &results[done]);
         done++;
-    } while (r >= 0 && done < count && state_logged_now(state) - logged < logged_max);
+    } while (r >= 0 && done < count && state_weight(state) - weight < weight_max);
     if (r >= 0)
-        r = recorder_end(recorder, first_index + done - 1);
+        recorder_end(recorder, first_index + done - 1);
     *ret_done = done;
     return r;
 }
 
 int kv_apply_some(struct state *state, uint64_t first_index, const struct log_entry *entries,
-                  size_t count, uint64_t logged_max, struct kv_result *results, size_t *ret_count,
+                  size_t count, uint64_t weight_max, struct kv_result *results, size_t *ret_count,
                   struct kv_changes *ret_changes) {
     struct recorder recorder = {.state = state, .wanted = ret_changes};
     uint64_t applied_index, applied_term;
@@ -190,7 +187,7 @@ int kv_apply_some(struct state *state, uint64_t first_index, const struct log_en
     r = state_begin(state);
     if (r < 0)
         return r;
-    r = apply_entries(state, &recorder, first_index, entries, count, logged_max, results, &done);
+    r = apply_entries(state, &recorder, first_index, entries, count, weight_max, results, &done);
     recorder_deinit(&recorder);
     if (r < 0)
         state_abort(state);

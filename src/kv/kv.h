@@ -115,12 +115,12 @@ int kv_apply(struct state *state, uint64_t first_index, const struct log_entry *
              size_t count, struct kv_result *results);
 
 /*
- * The same for as many of them, at least one, as the state's own log takes about `logged_max` bytes
- * for: a few bytes that delete or replace a large value take as much there as the value. What they
+ * The same for as many of them, at least one, as add about `weight_max` to state_weight():
+ * a few bytes that delete or replace a large value weigh as much as the value. What they
  * change goes to *ret_changes too, unless that is NULL.
  */
 int kv_apply_some(struct state *state, uint64_t first_index, const struct log_entry *entries,
-                  size_t count, uint64_t logged_max, struct kv_result *results, size_t *ret_count,
+                  size_t count, uint64_t weight_max, struct kv_result *results, size_t *ret_count,
                   struct kv_changes *ret_changes);
 
 struct kv_item {

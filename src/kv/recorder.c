@@ -4,20 +4,16 @@
 /* So that four of them fill a page of the tree, and none is on pages of its own. */
 enum { PIECE_SIZE = 1900 };
 
-static int store_piece(struct recorder *recorder) {
-    int r;
-
+static void store_piece(struct recorder *recorder) {
     if (recorder->piece.size == 0)
-        return 0;
+        return;
     if (recorder->before.piece_size > 0 && !recorder->before.stored) {
         recorder->before.piece.size = 0;
         buffer_append(&recorder->before.piece, recorder->piece.data, recorder->before.piece_size);
     }
     recorder->before.stored = true;
-    r = state_add_changes(recorder->state, recorder->last, recorder->piece.data,
-                          recorder->piece.size);
+    state_add_changes(recorder->state, recorder->last, recorder->piece.data, recorder->piece.size);
     recorder->piece.size = 0;
-    return r;
 }
 
 static void hand_on(struct recorder *recorder, struct bytes change, struct bytes previous,
@@ -35,22 +31,18 @@ static void hand_on(struct recorder *recorder, struct bytes change, struct bytes
     buffer_append(&wanted->data, change.data, change.size);
 }
 
-int recorder_add(struct recorder *recorder, const struct kv_change *from, struct bytes previous) {
+void recorder_add(struct recorder *recorder, const struct kv_change *from, struct bytes previous) {
     size_t before = recorder->piece.size, room = CHANGE_OVERHEAD + from->key.size;
     struct kv_change change = *from;
-    int r = 0;
 
     change.number = change.revision == recorder->last.revision ? recorder->last.number + 1 : 0;
     if (before > 0 && before + room > PIECE_SIZE)
-        r = store_piece(recorder);
-    if (r != 0)
-        return r;
+        store_piece(recorder);
     before = recorder->piece.size;
     changes_encode(&change, &recorder->piece);
     hand_on(recorder, (struct bytes){recorder->piece.data + before, recorder->piece.size - before},
             previous, change.previous_revision > 0);
     recorder->last = (struct change_place){change.revision, change.number};
-    return 0;
 }
 
 void recorder_begin_part(struct recorder *recorder) {
@@ -78,10 +70,9 @@ void recorder_end_part(struct recorder *recorder, bool keep) {
     recorder->before.piece_size = 0;
 }
 
-int recorder_end(struct recorder *recorder, uint64_t last_revision) {
-    int r = store_piece(recorder);
-
-    return r != 0 ? r : state_end_changes(recorder->state, last_revision);
+void recorder_end(struct recorder *recorder, uint64_t last_revision) {
+    store_piece(recorder);
+    state_end_changes(recorder->state, last_revision);
 }
 
 void recorder_deinit(struct recorder *recorder) {

@@ -27,9 +27,9 @@ static inline bool recorder_wants_previous(const struct recorder *recorder) {
     return recorder->wanted && recorder->wanted->with_previous;
 }
 /* The number is filled in. */
-int recorder_add(struct recorder *recorder, const struct kv_change *change, struct bytes previous);
+void recorder_add(struct recorder *recorder, const struct kv_change *change, struct bytes previous);
 void recorder_begin_part(struct recorder *recorder);
 void recorder_end_part(struct recorder *recorder, bool keep);
 /* The batch ends with this revision. */
-int recorder_end(struct recorder *recorder, uint64_t last_revision);
+void recorder_end(struct recorder *recorder, uint64_t last_revision);
 void recorder_deinit(struct recorder *recorder);

@@ -5,8 +5,8 @@
 #include "kv/lease.h"
 
 /* Before the key goes; its value may be that of the record. */
-static int record_delete(const struct writer *writer, struct bytes key,
-                         const struct state_record *old, uint64_t ended_lease) {
+static void record_delete(const struct writer *writer, struct bytes key,
+                          const struct state_record *old, uint64_t ended_lease) {
     struct kv_change change = {
         .deleted = true,
         .revision = writer->revision,
@@ -17,7 +17,7 @@ static int record_delete(const struct writer *writer, struct bytes key,
         .lease = ended_lease,
     };
 
-    return recorder_add(writer->recorder, &change, (struct bytes){old->value, old->value_size});
+    recorder_add(writer->recorder, &change, (struct bytes){old->value, old->value_size});
 }
 
 /*
@@ -30,7 +30,7 @@ static int remove_deleted(const struct writer *writer, struct bytes key, bool fo
     int r = keys_get_deleted(writer->state, key.data, key.size, &old);
 
     if (r == 0 && !followed_by_put)
-        r = record_delete(writer, key, &old, 0);
+        record_delete(writer, key, &old, 0);
     if (r == 0 && old.lease)
         r = lease_move_key(writer->state, key, old.lease, 0, 0);
     if (r == 0)
@@ -86,9 +86,10 @@ int write_put(const struct writer *writer, struct bytes key, struct bytes value,
         .lease = lease,
     };
     /* First, as the old value is valid until the next call. */
-    r = recorder_add(writer->recorder, &change, (struct bytes){old.value, old.value_size});
-    if (r == 0 && (old.lease || lease))
-        r = lease_move_key(writer->state, key, old.lease, lease, key.size + value.size);
+    recorder_add(writer->recorder, &change, (struct bytes){old.value, old.value_size});
+    r = old.lease || lease
+            ? lease_move_key(writer->state, key, old.lease, lease, key.size + value.size)
+            : 0;
     return r != 0 ? r : keys_put(writer->state, key.data, key.size, &record);
 }
 
@@ -99,7 +100,7 @@ static int delete_key(const struct writer *writer, struct bytes key, uint64_t en
         writer->state, key.data, key.size, &old);
 
     if (r == 0)
-        r = record_delete(writer, key, &old, ended_lease);
+        record_delete(writer, key, &old, ended_lease);
     if (r == 0 && old.lease && !ended_lease)
         r = lease_move_key(writer->state, key, old.lease, 0, 0);
     return r != 0 ? r : keys_delete(writer->state, key.data, key.size);
@@ -159,11 +160,10 @@ int write_end_lease(const struct writer *writer, uint64_t lease, uint64_t *ret_d
 
 int write_delete_one(const struct writer *writer, struct lease_dropping *dropping, struct bytes key,
                      const struct state_record *record) {
-    int r = record_delete(writer, key, record, 0);
-
-    return r == 0 && record->lease ? lease_drop_key(writer->state, dropping, record->lease, key,
-                                                    key.size + record->value_size)
-                                   : r;
+    record_delete(writer, key, record, 0);
+    return record->lease ? lease_drop_key(writer->state, dropping, record->lease, key,
+                                          key.size + record->value_size)
+                         : 0;
 }
 
 struct range_delete {

@@ -4,7 +4,7 @@
  * counted for the next compaction. A checkpoint of the state alone lets its files go, and says
  * nothing about the raft log.
  *
- * What is applied while a checkpoint runs stays until the next one. So applying keeps in step with
+ * What is merged while a checkpoint runs stays until the next one. So a merge keeps in step with
  * the pages that the disk takes meanwhile, a little at a time: otherwise nothing would bound that
  * log. The checkpoint hurries before it comes to that.
  *
@@ -15,17 +15,7 @@
 
 #include "node/node_internal.h"
 
-enum {
-    ENTRY_OVERHEAD = 256,   /* headers of records, and what else a transaction changes */
-    LARGE_ENTRY = 2 * 1024, /* its value is on pages of its own */
-    LIMIT_MIN = 1024 * 1024,
-};
-
-/* The old and the new value. With large ones no two writes share a page, so that to wait longer
- * spares nothing: these count double, and checkpoints come twice as often. */
-static uint64_t weight(const struct log_entry *entry) {
-    return (entry->size < LARGE_ENTRY ? 2 : 4) * (uint64_t)entry->size + ENTRY_OVERHEAD;
-}
+enum { LIMIT_MIN = 1024 * 1024 };
 
 static void run(struct job *job) {
     struct node *node = container_of(job, struct node, checkpoint.job);
@@ -65,7 +55,7 @@ void checkpoint_begun(struct node *node) {
 void checkpoint_ended(struct node *node) {
     check(node->checkpoint.running > 0);
     node->checkpoint.running--;
-    /* One that waited behind it begins only now, and covers what was applied until now. */
+    /* One that waited behind it begins only now, and covers what was merged until now. */
     if (is_watched(node))
         count_anew(node);
 }
@@ -84,7 +74,7 @@ bool checkpoint_progress(const struct node *node, uint64_t *ret_done, uint64_t *
     return true;
 }
 
-uint64_t checkpoint_limit(const struct node *node) {
+static uint64_t checkpoint_limit(const struct node *node) {
     uint64_t limit = node->space.free / 8;
 
     if (limit > node->limits.checkpoint_bytes)
@@ -92,7 +82,7 @@ uint64_t checkpoint_limit(const struct node *node) {
     return limit < LIMIT_MIN ? LIMIT_MIN : limit;
 }
 
-/* What may be applied beside a checkpoint that has come so far: a quarter at once, so that nothing
+/* What may be merged beside a checkpoint that has come so far: a quarter at once, so that nothing
  * waits for one that takes no time. (A state that was replaced counts its pages anew.) */
 static uint64_t allowed_bytes(const struct node *node) {
     uint64_t all = checkpoint_limit(node), at_once = all / 4;
@@ -107,7 +97,7 @@ bool checkpoint_is_late(const struct node *node) {
     return is_watched(node) && node->checkpoint.bytes >= allowed_bytes(node) / 2;
 }
 
-bool checkpoint_holds_applies(const struct node *node) {
+bool checkpoint_holds_merge(const struct node *node) {
     return is_watched(node) && node->checkpoint.bytes >= allowed_bytes(node);
 }
 
@@ -135,32 +125,26 @@ static void write_back(struct node *node) {
     node->host->submit(node->host, LANE_BACKGROUND, &node->write_back.job);
 }
 
-/* An entry may be small and take much: one that deletes a large value. (A state that was replaced
- * has a log that begins anew.) */
+/* A state that was replaced has a log that begins anew. */
 static uint64_t logged_since(const struct node *node) {
     uint64_t logged = state_get_room(node->state).logged;
 
-    return logged > node->checkpoint.logged ? logged - node->checkpoint.logged : 0;
+    return logged >= node->checkpoint.logged ? logged - node->checkpoint.logged : logged;
 }
 
-void checkpoint_count(struct node *node, const struct log_entry *entries, size_t count) {
-    struct checkpoint *checkpoint = &node->checkpoint;
-    uint64_t logged = logged_since(node);
-
+/* Within a merge it would let nothing of that one's log go; and the next merge may take as much
+ * again. */
+void checkpoint_count(struct node *node, bool merged) {
     write_back(node);
-    for (size_t i = 0; i < count; i++)
-        checkpoint->bytes += weight(&entries[i]);
-    if (checkpoint->bytes < logged)
-        checkpoint->bytes = logged;
-    if (checkpoint->bytes >= checkpoint_limit(node))
+    node->checkpoint.bytes = logged_since(node);
+    if (merged && node->checkpoint.bytes >= checkpoint_limit(node) / 2)
         checkpoint_start(node);
 }
 
 void checkpoint_start(struct node *node) {
     struct checkpoint *checkpoint = &node->checkpoint;
 
-    if (checkpoint->under_way || node->compaction.under_way || node->install.under_way ||
-        node->stopping)
+    if (checkpoint->running > 0 || node->install.under_way || node->stopping)
         return;
     checkpoint_begun(node);
     checkpoint->under_way = true;

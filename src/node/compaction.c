@@ -138,6 +138,23 @@ static void checkpoint_done(struct job *job) {
     node->host->submit(node->host, LANE_LOG, &compaction->job);
 }
 
+void compaction_resume(struct node *node) {
+    struct compaction *compaction = &node->compaction;
+    bool merged = node->merge.backlog.merged_index >= compaction->mark.index;
+
+    if (!compaction->awaits_merge ||
+        !(merged || node->install.under_way || retry_is_needed(&node->merge.retry)))
+        return;
+    compaction->awaits_merge = false;
+    if (!merged || node->install.under_way) {
+        finish(node, node->install.under_way ? -EAGAIN : -ENOSPC);
+        return;
+    }
+    checkpoint_begun(node);
+    compaction->job = (struct job){.run = run_checkpoint, .done = checkpoint_done};
+    node->host->submit(node->host, LANE_BACKGROUND, &compaction->job);
+}
+
 void compaction_begin(struct node *node, uint64_t mark_index, uint64_t entries, uint64_t bytes) {
     node->compaction.stats.index = mark_index;
     node->compaction.entries = entries;
@@ -164,9 +181,8 @@ void compaction_start(struct node *node) {
     compaction->begun = node->host->now(node->host);
     compaction->covered_bytes += compaction->bytes;
     compaction->entries = compaction->bytes = 0;
-    checkpoint_begun(node);
-    compaction->job = (struct job){.run = run_checkpoint, .done = checkpoint_done};
-    node->host->submit(node->host, LANE_BACKGROUND, &compaction->job);
+    compaction->awaits_merge = true;
+    compaction_resume(node);
 }
 
 void compaction_tick(struct node *node) {

@@ -13,6 +13,7 @@ lib_node = static_library(
     'install.c',
     'known.c',
     'measure.c',
+    'merge.c',
     'node.c',
     'open.c',
     'progress.c',

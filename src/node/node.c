@@ -28,6 +28,7 @@ static void ask_to_wake(struct node *node) {
     uint64_t others[] = {
         service_next_deadline(node->service),
         storage_deadline(node),
+        node->merge.deadline,
         streams_deadline(node),
         backups_deadline(node),
         staging_deadline(node),
@@ -90,6 +91,8 @@ void node_flush(struct node *node) {
     update_peers(node);
     removal_note(node);
     storage_resume_apply(node);
+    compaction_resume(node);
+    merge_advance(node);
     if (node->stopping)
         stop_advance(node);
     ask_to_wake(node);
@@ -114,12 +117,12 @@ bool node_is_busy(const struct node *node) {
     return member_busy(node->member) || node->compaction.under_way || node->checkpoint.under_way ||
            node->write_back.under_way || streams_busy(node) || backups_busy(node) ||
            staging_busy(node) || node->install.under_way || space_busy(node) ||
-           node->measure.under_way;
+           node->measure.under_way || node->merge.under_way;
 }
 
 bool node_waits(const struct node *node) {
     return retry_waits(&node->write_retry) || retry_waits(&node->apply_retry) ||
-           retry_waits(&node->install.retry) || node->apply_held;
+           retry_waits(&node->install.retry) || node->apply_held || node->compaction.awaits_merge;
 }
 
 struct node *node_close(struct node *node) {

@@ -45,6 +45,7 @@ struct known_member {
 /* One compaction under way, or what the last ones came to (compaction.c). */
 struct compaction {
     bool under_way;
+    bool awaits_merge; /* of what its mark names */
     struct job job;
     struct log_mark mark;
     uint64_t durable_index, keep_from, first_index;
@@ -58,6 +59,12 @@ struct compaction {
     } stats;
 };
 
+/*
+ * With less free space the state is not changed: it undoes what finds no space, but Berkeley DB
+ * gives up when it can't even make a file, or has no page left to undo it with.
+ */
+enum { STATE_SPACE_MIN = 4 * 1024 * 1024 };
+
 /* What the state's own log may take between two checkpoints of it. */
 enum { CHECKPOINT_BYTES = 16 * 1024 * 1024 };
 
@@ -67,7 +74,7 @@ struct checkpoint {
     struct job job;
     int result;
     unsigned running; /* this one, that of a compaction, or one behind the other */
-    uint64_t bytes;   /* about what the state's own log took since the last one began */
+    uint64_t bytes;   /* what the state's own log took since the last one began */
     uint64_t pages;   /* that the disk had taken then ... */
     uint64_t logged;  /* ... and what that log had taken in all */
 };
@@ -290,6 +297,24 @@ struct measure {
     struct histogram write_latency; /* us, of a write to the log */
 };
 
+/* The state's table on its way to the trees (merge.c). */
+struct merge {
+    struct state_backlog backlog;               /* as of the last job that changed it */
+    uint64_t first_applied_at, last_applied_at; /* host times, of what waits for the next merge */
+    uint64_t pause_until;
+    uint64_t deadline; /* when merge_advance() is to be called at the latest */
+    struct retry retry;
+    bool under_way; /* a step is */
+    struct job job;
+    struct merge_step {
+        size_t rows;
+        bool has_space, hurries_checkpoint;
+        int result;
+        struct state_backlog backlog;
+        struct space_look look;
+    } step;
+};
+
 struct node {
     struct host *host;
     struct identity identity;
@@ -314,17 +339,17 @@ struct node {
     uint64_t apply_first;
     const struct log_entry *apply_entries;
     size_t apply_count, apply_done, apply_part; /* all; applied; by the job under way */
-    uint64_t apply_logged_max; /* what the state's own log may take for that part */
-    uint64_t log_first;        /* entries before it have been dropped from the log; 0: not known */
+    uint64_t apply_weight_max;                  /* of that part, see state_weight() */
+    struct state_backlog apply_backlog;         /* after it */
+    uint64_t log_first; /* entries before it have been dropped from the log; 0: not known */
     uint64_t apply_history_first; /* the same for the job under way */
     struct space_look apply_look;
     struct kv_changes apply_changes; /* of that part, for watches */
     bool apply_wants_changes;
     int apply_result;
     struct retry apply_retry;
-    bool apply_has_space, apply_hurries;
-    bool apply_held; /* while a checkpoint is behind */
-    uint64_t apply_look_at;
+    bool apply_has_space;
+    bool apply_held; /* while a merge is behind */
     /* In turn: the next batch may be under way while the last one's results are handed on. */
     struct apply_results {
         struct kv_result *items;
@@ -332,6 +357,7 @@ struct node {
     } apply_results[2];
     unsigned apply_turn;
 
+    struct merge merge;                   /* merge.c */
     struct compaction compaction;         /* compaction.c */
     struct checkpoint checkpoint;         /* checkpoint.c */
     struct write_back write_back;         /* the same */
@@ -349,7 +375,7 @@ struct node {
     struct runs runs;                     /* runs.c */
     struct {
         uint64_t snapshot_entries, snapshot_bytes, trailing_entries, trailing_bytes;
-        uint64_t checkpoint_bytes;
+        uint64_t checkpoint_bytes, table_bytes;
         size_t chunk_bytes;
     } limits;
     enum join_policy allow_join;
@@ -374,7 +400,7 @@ struct node {
 
 /* node.c */
 /* Whether something is under way. Before node_close() that must have ended, unless it waits for
- * space or for a checkpoint, and so is on no lane. */
+ * space or for a merge, and so is on no lane. */
 bool node_is_busy(const struct node *node);
 bool node_waits(const struct node *node);
 
@@ -387,7 +413,10 @@ void storage_load(void *data, uint64_t first_index, size_t count, size_t max_byt
                   uint64_t cookie);
 void storage_tick(struct node *node);
 uint64_t storage_deadline(const struct node *node);
-/* Goes on with what a checkpoint held, if it holds no longer. */
+/* Whether a change of the state with this result is to be tried again. Says when that begins and
+ * ends. */
+bool storage_waits_for_space(struct node *node, struct retry *retry, int result);
+/* Goes on with what a merge held, if it holds no longer. */
 void storage_resume_apply(struct node *node);
 /* The log begins anew: entries of a write that waits and is not in its buffer must not get there.
  */
@@ -415,21 +444,30 @@ void space_tick(struct node *node);
 uint64_t space_deadline(const struct node *node);
 bool space_busy(const struct node *node);
 
+/* merge.c */
+
+/* The weight of a full table. */
+uint64_t merge_limit(const struct node *node);
+/* No more may be applied until the merge has come further. */
+bool merge_holds_applies(const struct node *node);
+void merge_note_applied(struct node *node, const struct state_backlog *backlog);
+/* At the end of each turn of the loop. */
+void merge_advance(struct node *node);
+
 /* checkpoint.c */
 
-/* Counts entries that were applied, and starts a checkpoint when there are enough. */
-void checkpoint_count(struct node *node, const struct log_entry *entries, size_t count);
+/* Counts what a step of a merge has written. After the last one a checkpoint starts, if that is
+ * enough. */
+void checkpoint_count(struct node *node, bool merged);
 /* Unless one is under way. */
 void checkpoint_start(struct node *node);
-/* Bytes of the state's own log after which one begins. */
-uint64_t checkpoint_limit(const struct node *node);
 /* A checkpoint was submitted; it is done. A compaction begins with one, too. */
 void checkpoint_begun(struct node *node);
 void checkpoint_ended(struct node *node);
-/* So much was applied beside the one under way that it should not take its time; that no more may
+/* So much was merged beside the one under way that it should not take its time; that no more may
  * be until the disk has taken more of its pages. */
 bool checkpoint_is_late(const struct node *node);
-bool checkpoint_holds_applies(const struct node *node);
+bool checkpoint_holds_merge(const struct node *node);
 /* How many pages one under way has written, of how many; false: none is, or it is not known yet. */
 bool checkpoint_progress(const struct node *node, uint64_t *ret_done, uint64_t *ret_total);
 
@@ -438,6 +476,8 @@ bool checkpoint_progress(const struct node *node, uint64_t *ret_done, uint64_t *
  * was applied since. */
 void compaction_begin(struct node *node, uint64_t mark_index, uint64_t entries, uint64_t bytes);
 void compaction_start(struct node *node);
+/* Goes on with one that waits for a merge, if that has ended. */
+void compaction_resume(struct node *node);
 void compaction_tick(struct node *node);
 uint64_t compaction_deadline(const struct node *node);
 /* Counts entries that were applied; when the member knows of it too, a compaction is due if there

@@ -6,7 +6,11 @@
 #include "base/defect.h"
 #include "node/node_internal.h"
 
-enum { ENTRY_CACHE_DEFAULT = 8 * 1024 * 1024 };
+enum {
+    ENTRY_CACHE_DEFAULT = 8 * 1024 * 1024,
+    TABLE_SIZE_DEFAULT = 8 * 1024 * 1024,
+    TABLE_SIZE_MAX = 32 * 1024 * 1024,
+};
 
 static uint64_t random_id(struct host *host) {
     uint64_t id;
@@ -178,6 +182,7 @@ static int open_stores(struct node *node, const struct node_options *options,
         .cache_size = options->state_cache_size,
         .log_file_size = options->state_log_size,
         .journal_pages = options->state_journal_pages,
+        .merges_later = true,
     };
     int result = state_open(&node->state, &state, failure);
 
@@ -213,6 +218,8 @@ static int open_all(struct node *node, const struct node_options *options,
     node->identity.start_index = recovery.last_index;
     if (result == 0)
         result = open_member(node, options, &recovery, failure);
+    if (result == 0)
+        node->merge.backlog = state_get_backlog(node->state);
     runs_load(node);
     log_recovery_deinit(&recovery);
     return name_failure(result, node, failure);
@@ -226,9 +233,20 @@ static uint64_t reserve_of(const struct node_options *options) {
     return reserve > files ? reserve : files;
 }
 
-/* What can't wait takes, at most, a new file of each of the two logs beside the old one. */
-static uint64_t ballast_of(const struct node_options *options) {
-    return 4 * (uint64_t)(options->log_file_size ? options->log_file_size : LOG_FILE_SIZE);
+static uint64_t table_size_of(const struct node_options *options) {
+    uint64_t half = options->state_cache_size ? options->state_cache_size / 2 : TABLE_SIZE_DEFAULT;
+
+    if (options->state_table_size)
+        return options->state_table_size;
+    return half < TABLE_SIZE_MAX ? half : TABLE_SIZE_MAX;
+}
+
+/* What can't wait takes, at most, a new file of each of the two logs beside the old one, or the log
+ * and the pages of a full table. */
+static uint64_t ballast_of(const struct node *node, const struct node_options *options) {
+    uint64_t file = options->log_file_size ? options->log_file_size : LOG_FILE_SIZE;
+
+    return 4 * (file > node->limits.table_bytes ? file : node->limits.table_bytes);
 }
 
 void node_set_limits(struct node *node, const struct node_options *options) {
@@ -241,7 +259,7 @@ void node_set_limits(struct node *node, const struct node_options *options) {
     node->limits.trailing_bytes =
         options->trailing_bytes ? options->trailing_bytes : TRAILING_BYTES_DEFAULT;
     node->space.reserve = reserve_of(options);
-    space_set_ballast(node, ballast_of(options));
+    space_set_ballast(node, ballast_of(node, options));
     member_set_replacement(node->member, options->auto_promote_voters, options->auto_promote_after);
     node->allow_join = options->allow_join;
 }
@@ -294,6 +312,7 @@ int node_open(struct node **ret, struct host *host, const struct node_options *o
     announce_init(node, options->join, options->election_timeout);
     node->limits.checkpoint_bytes =
         options->checkpoint_bytes ? options->checkpoint_bytes : CHECKPOINT_BYTES;
+    node->limits.table_bytes = table_size_of(options);
     node->limits.chunk_bytes =
         options->snapshot_chunk_bytes ? options->snapshot_chunk_bytes : SNAPSHOT_CHUNK_BYTES;
     result = open_all(node, options, failure);

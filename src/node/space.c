@@ -27,7 +27,8 @@ enum {
 
 static bool is_waiting(const struct node *node) {
     return retry_is_needed(&node->write_retry) || retry_is_needed(&node->apply_retry) ||
-           retry_is_needed(&node->install.retry) || retry_is_needed(&node->compaction.retry) ||
+           retry_is_needed(&node->merge.retry) || retry_is_needed(&node->install.retry) ||
+           retry_is_needed(&node->compaction.retry) ||
            node->host->now(node->host) < node->staging_not_before;
 }
 

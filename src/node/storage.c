@@ -1,20 +1,11 @@
 /* storage: carries out a member's effects: writes and loads on the log lane, applies on the state
- * lane, checkpoints in the background. */
+ * lane. */
 #include <errno.h>
 
 #include "base/defect.h"
 #include "node/node_internal.h"
 
-enum {
-    RETRY_MS = 500, /* what found no space is tried again so often */
-    LOOK_MS = 5,    /* and so often is looked whether a checkpoint has come further */
-};
-
-/*
- * With less free space nothing is applied: the state undoes what finds no space, but Berkeley DB
- * gives up when it can't even make a file, or has no page left to undo it with.
- */
-enum { APPLY_SPACE_MIN = 4 * 1024 * 1024 };
+enum { RETRY_MS = 500 }; /* what found no space is tried again so often */
 
 /* ---- writes ---- */
 
@@ -90,15 +81,14 @@ static void run_apply(struct job *job) {
         node->apply_result = -ENOSPC;
         return;
     }
-    if (node->apply_hurries)
-        state_hurry_checkpoint(node->state);
     /* What watches need of the past are the values too, and those are in the log only. */
     state_forget_changes(node->state, node->apply_history_first);
     node->apply_result = kv_apply_some(
         node->state, node->apply_first + node->apply_done, node->apply_entries + node->apply_done,
-        node->apply_count - node->apply_done, node->apply_logged_max,
+        node->apply_count - node->apply_done, node->apply_weight_max,
         node->apply_results[node->apply_turn].items + node->apply_done, &node->apply_part,
         node->apply_wants_changes ? &node->apply_changes : NULL);
+    node->apply_backlog = state_get_backlog(node->state);
     if (node->apply_look.wanted)
         node->apply_look = space_look(node);
 }
@@ -126,31 +116,39 @@ static void hand_on_results(struct node *node) {
         kv_result_deinit(&results[i]);
 }
 
+bool storage_waits_for_space(struct node *node, struct retry *retry, int result) {
+    bool waited = retry_is_needed(&node->apply_retry) || retry_is_needed(&node->merge.retry);
+
+    if (result == -ENOSPC) {
+        retry_later(retry, node->host->now(node->host) + RETRY_MS);
+        if (!waited)
+            journal(LOG_ERR, "The disk of the state is full; applying waits until there is space.");
+        checkpoint_start(node); /* it may give back what the state's own log takes */
+        space_update(node);
+    } else if (retry_end(retry) && !retry_is_needed(&node->apply_retry) &&
+               !retry_is_needed(&node->merge.retry)) {
+        journal(LOG_NOTICE, "The disk of the state has space again.");
+        space_update(node);
+    }
+    return result == -ENOSPC;
+}
+
 static void submit_apply(struct node *node);
 
 static void apply_done(struct job *job) {
     struct node *node = container_of(job, struct node, apply_job);
 
-    if (node->apply_result == -ENOSPC) {
-        if (retry_later(&node->apply_retry, node->host->now(node->host) + RETRY_MS))
-            journal(LOG_ERR, "The disk of the state is full; applying waits until there is space.");
-        checkpoint_start(node); /* it may give back what the state's own log takes */
-        space_update(node);
-        return;
-    }
-    if (node->apply_result != 0) {
+    if (node->apply_result != 0 && node->apply_result != -ENOSPC) {
         node_state_fatal(node, "The state can't be written",
                          node->apply_result < 0 ? node->apply_result : -EIO);
         return;
     }
-    if (retry_end(&node->apply_retry)) {
-        journal(LOG_NOTICE, "The disk of the state has space again.");
-        space_update(node);
-    }
+    if (storage_waits_for_space(node, &node->apply_retry, node->apply_result))
+        return;
+    merge_note_applied(node, &node->apply_backlog);
     for (size_t i = 0; i < node->apply_part; i++)
         space_taken(node, node->apply_entries[node->apply_done + i].size);
     space_seen(node, node->apply_look);
-    checkpoint_count(node, node->apply_entries + node->apply_done, node->apply_part);
     tell_changes(node);
     node->apply_done += node->apply_part;
     if (node->apply_done < node->apply_count) {
@@ -163,19 +161,16 @@ static void apply_done(struct job *job) {
 }
 
 static void submit_apply(struct node *node) {
-    node->apply_held = checkpoint_holds_applies(node);
-    if (node->apply_held) {
-        node->apply_look_at = node->host->now(node->host) + LOOK_MS;
+    node->apply_held = merge_holds_applies(node);
+    if (node->apply_held)
         return;
-    }
     node->apply_look.wanted = space_wants_look(node);
-    node->apply_hurries = checkpoint_is_late(node);
-    node->apply_logged_max = checkpoint_limit(node) / 4;
+    node->apply_weight_max = merge_limit(node) / 4;
     node->apply_history_first = node->log_first;
     kv_changes_deinit(&node->apply_changes);
     node->apply_wants_changes =
         node->service && service_wants_changes(node->service, &node->apply_changes.with_previous);
-    node->apply_has_space = space_is_left(node, APPLY_SPACE_MIN);
+    node->apply_has_space = space_is_left(node, STATE_SPACE_MIN);
     node->host->submit(node->host, LANE_STATE, &node->apply_job);
 }
 
@@ -267,8 +262,6 @@ void storage_tick(struct node *node) {
     }
     if (retry_begin(&node->apply_retry, now))
         submit_apply(node);
-    if (node->apply_held && now >= node->apply_look_at)
-        submit_apply(node);
 }
 
 uint64_t storage_deadline(const struct node *node) {
@@ -276,8 +269,6 @@ uint64_t storage_deadline(const struct node *node) {
 
     if (retry_deadline(&node->apply_retry) < deadline)
         deadline = retry_deadline(&node->apply_retry);
-    if (node->apply_held && node->apply_look_at < deadline)
-        deadline = node->apply_look_at;
     return deadline;
 }
 

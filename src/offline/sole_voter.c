@@ -66,14 +66,9 @@ static int write_state(struct state *state, const struct directory *directory,
     if (r != 0)
         return r;
     encode_sole_voter(directory, identity, &data, &size);
-    r = state_set_configuration(state, index, data, size);
+    state_set_configuration(state, index, data, size);
     raft_free(data);
-    if (r == 0)
-        r = state_set_installed(state, index);
-    if (r != 0) {
-        state_abort(state);
-        return r;
-    }
+    state_set_installed(state, index);
     r = state_commit(state, index, term);
     return r == 0 ? state_checkpoint(state, &durable) : r;
 }

@@ -16,8 +16,9 @@ struct change_place {
  * the open transaction, which then ends the history with its last revision: what is applied without
  * that makes it begin anew at the next start.
  */
-int state_add_changes(struct state *state, struct change_place last, const void *data, size_t size);
-int state_end_changes(struct state *state, uint64_t last_revision);
+void state_add_changes(struct state *state, struct change_place last, const void *data,
+                       size_t size);
+void state_end_changes(struct state *state, uint64_t last_revision);
 /* Nobody needs the changes below this revision any more. */
 void state_forget_changes(struct state *state, uint64_t first_revision);
 /* From this revision on all changes are known. */

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "proto/unpack.h"
+#include "store/state_cursor.h"
 
 /* For the estimate of how many records there are. */
 enum { SAMPLE_RECORDS = 64, SAMPLE_BYTES = 256 * 1024 };
@@ -37,7 +38,6 @@ static int estimate(struct snapshot *snapshot) {
     struct state *state = snapshot->state;
     struct snapshot_header *header = &snapshot->header;
     struct sample sample = {0};
-    DB_BTREE_STAT *statistics;
     uint64_t stored;
     int r;
 
@@ -48,12 +48,8 @@ static int estimate(struct snapshot *snapshot) {
     header->bytes_estimate = sample.bytes;
     if (!sample.cut)
         return 0;
-    r = state_error(state->keys->stat(state->keys, NULL, &statistics, DB_FAST_STAT));
-    if (r != 0)
-        return r;
     /* Pages are full to three quarters or so. */
-    stored = (uint64_t)statistics->bt_pagecnt * STATE_PAGE_SIZE / 4 * 3;
-    free(statistics);
+    stored = state_get_room(state).bytes / 4 * 3;
     header->records_estimate =
         stored / (sample.bytes / sample.records + STATE_RECORD_HEADER_SIZE) + sample.records;
     header->bytes_estimate = header->records_estimate * sample.bytes / sample.records;
@@ -85,7 +81,7 @@ int snapshot_open(struct snapshot **ret, struct state *state) {
     struct snapshot *snapshot;
     int r;
 
-    check(!state->transaction);
+    check(!state->in_transaction);
     if (count_open(state) >= SNAPSHOTS_MAX)
         return ERROR_BUSY;
     if (state->applied_index == 0)
@@ -130,11 +126,8 @@ const struct snapshot_header *snapshot_header(const struct snapshot *snapshot) {
 
 /* One of the two trees: what it has next. */
 struct source {
-    DBC *cursor;
-    struct buffer key;
-    struct buffer value;
-    bool temporary; /* what was kept aside */
-    bool missing;   /* that there was nothing under the key */
+    struct bytes key, value;
+    bool missing; /* that there was nothing under the key */
     bool ended;
 };
 
@@ -144,75 +137,77 @@ struct walk {
     struct source tree;
     struct source aside;
     struct source *next; /* which of the two, or NULL at the end */
+    struct state_cursor in_tree;
+    DBC *in_aside;
+    struct buffer aside_key, aside_value;
 };
 
-static int advance(struct source *source, uint32_t how, const struct buffer *from) {
-    int r;
-
-    state_shrink(&source->value);
-    r = state_move(source->cursor, how, from ? from->data : NULL, from ? from->size : 0, UINT32_MAX,
-                   &source->key, &source->value);
-    source->ended = r == ERROR_NOT_FOUND;
-    if (r == -EIO && source->temporary)
-        return -ECANCELED;
-    source->missing = false;
-    if (r == 0 && source->temporary) {
-        source->missing = source->value.size == 0;
-        source->value.size -= source->missing ? 0 : 1;
-    }
-    return source->ended ? 0 : r;
+/* After the cursor has moved with this result. */
+static int take_from_tree(struct walk *walk, int result) {
+    walk->tree =
+        (struct source){walk->in_tree.key, walk->in_tree.value, .ended = result == ERROR_NOT_FOUND};
+    return walk->tree.ended ? 0 : result;
 }
 
-static int compare(const struct buffer *a, const struct buffer *b) {
-    return bytes_compare((struct bytes){a->data, a->size}, (struct bytes){b->data, b->size});
+static int advance_tree(struct walk *walk) {
+    return take_from_tree(walk, state_cursor_next(&walk->in_tree));
+}
+
+static int advance_aside(struct walk *walk, uint32_t how) {
+    struct source *aside = &walk->aside;
+    int r;
+
+    state_shrink(&walk->aside_value);
+    r = state_move(walk->in_aside, how, (struct bytes){0}, UINT32_MAX, &walk->aside_key,
+                   &walk->aside_value);
+    *aside = (struct source){
+        .key = buffer_bytes(&walk->aside_key),
+        .value = buffer_bytes(&walk->aside_value),
+        .missing = walk->aside_value.size == 0,
+        .ended = r == ERROR_NOT_FOUND,
+    };
+    aside->value.size -= aside->missing ? 0 : 1;
+    if (r == -EIO)
+        return -ECANCELED;
+    return aside->ended ? 0 : r;
 }
 
 /* Opens both cursors behind the last key of the part. What was kept aside up to there is gone
  * already. */
 static int begin_walk(struct snapshot *snapshot, struct walk *walk) {
-    const struct buffer *last = &snapshot->last;
-    const struct state *state = snapshot->state;
-    DB *tree = snapshot->part == SNAPSHOT_KEYS ? state->keys : state->meta;
+    const struct state_scan scan = {
+        .tree = snapshot->part == SNAPSHOT_KEYS ? STATE_TREE_KEYS : STATE_TREE_META,
+        .from = buffer_bytes(&snapshot->last),
+        .size = UINT32_MAX,
+    };
     DB *aside = snapshot->aside[snapshot->part];
-    int r;
+    int r = snapshot_aside_error(aside->cursor(aside, NULL, &walk->in_aside, 0));
 
-    walk->aside.temporary = true;
-    r = state_error(tree->cursor(tree, NULL, &walk->tree.cursor, 0));
     if (r == 0)
-        r = snapshot_aside_error(aside->cursor(aside, NULL, &walk->aside.cursor, 0));
+        r = advance_aside(walk, DB_FIRST);
     if (r == 0)
-        r = advance(&walk->aside, DB_FIRST, NULL);
-    if (r != 0)
-        return r;
-    if (last->size == 0)
-        return advance(&walk->tree, DB_FIRST, NULL);
-    buffer_reserve(&walk->tree.key, last->size);
-    r = advance(&walk->tree, DB_SET_RANGE, last);
-    if (r == 0 && !walk->tree.ended && compare(&walk->tree.key, last) == 0)
-        r = advance(&walk->tree, DB_NEXT, NULL);
+        r = take_from_tree(walk, state_cursor_open(&walk->in_tree, snapshot->state, &scan));
+    if (r == 0 && !walk->tree.ended && bytes_compare(walk->tree.key, scan.from) == 0)
+        r = advance_tree(walk);
     return r;
 }
 
 static int end_walk(struct walk *walk) {
-    int tree_result = 0, aside_result = 0;
+    int tree_result = state_cursor_close(&walk->in_tree, 0), aside_result = 0;
 
-    if (walk->tree.cursor)
-        tree_result = state_error(walk->tree.cursor->close(walk->tree.cursor));
-    if (walk->aside.cursor)
-        aside_result = snapshot_aside_error(walk->aside.cursor->close(walk->aside.cursor));
-    buffer_deinit(&walk->tree.key);
-    buffer_deinit(&walk->tree.value);
-    buffer_deinit(&walk->aside.key);
-    buffer_deinit(&walk->aside.value);
+    if (walk->in_aside)
+        aside_result = snapshot_aside_error(walk->in_aside->close(walk->in_aside));
+    buffer_deinit(&walk->aside_key);
+    buffer_deinit(&walk->aside_value);
     return tree_result != 0 ? tree_result : aside_result;
 }
 
 /* Lets go of what was kept aside under the key that aside has next. */
 static int drop_aside(struct walk *walk) {
-    DBC *cursor = walk->aside.cursor;
+    DBC *cursor = walk->in_aside;
     int r = snapshot_aside_error(cursor->del(cursor, 0));
 
-    return r != 0 ? r : advance(&walk->aside, DB_NEXT, NULL);
+    return r != 0 ? r : advance_aside(walk, DB_NEXT);
 }
 
 static void move_to(struct snapshot *snapshot, const void *key, size_t size) {
@@ -234,13 +229,13 @@ static int find_next_of_part(struct snapshot *snapshot, struct walk *walk) {
 
         if (tree->ended && aside->ended)
             return 0;
-        order = tree->ended ? 1 : aside->ended ? -1 : compare(&tree->key, &aside->key);
+        order = tree->ended ? 1 : aside->ended ? -1 : bytes_compare(tree->key, aside->key);
         if (order < 0) {
             walk->next = tree;
             return 0;
         }
         if (order == 0)
-            r = advance(tree, DB_NEXT, NULL);
+            r = advance_tree(walk);
         if (r != 0)
             return r;
         if (!aside->missing) {
@@ -271,7 +266,7 @@ static int find_next(struct snapshot *snapshot, struct walk *walk) {
 }
 
 static int consume(struct walk *walk) {
-    return walk->next == &walk->aside ? drop_aside(walk) : advance(&walk->tree, DB_NEXT, NULL);
+    return walk->next == &walk->aside ? drop_aside(walk) : advance_tree(walk);
 }
 
 static void append_message(struct buffer *buffer, const Raftkv__V1__SnapshotChunk *message) {
@@ -292,10 +287,10 @@ static int append_record(struct snapshot *snapshot, const struct source *source,
     struct state_record record;
     int r;
 
-    r = state_decode_record(&source->value, &record);
+    r = state_decode_record(source->value, &record);
     if (r != 0)
         return r;
-    item.key = (ProtobufCBinaryData){source->key.size, source->key.data};
+    item.key = bytes_field(source->key.data, source->key.size);
     item.value = bytes_field(record.value, record.value_size);
     item.create_revision = record.create_revision;
     item.modify_revision = record.modify_revision;
@@ -316,7 +311,7 @@ static int append_shared(struct snapshot *snapshot, const struct source *source,
     Raftkv__V1__SharedRecord *items[] = {&item};
     struct bytes name;
 
-    if (!state_decode_shared_name(&source->key, &name))
+    if (!state_decode_shared_name(source->key, &name))
         return -EIO;
     item.name = bytes_field(name.data, name.size);
     item.data = bytes_field(source->value.data, source->value.size);
@@ -376,7 +371,7 @@ int snapshot_next(struct snapshot *snapshot, size_t max_bytes, struct buffer *re
     check(!snapshot->done);
     if (snapshot->error != 0)
         return snapshot->error;
-    check(!snapshot->state->transaction);
+    check(!snapshot->state->in_transaction);
     r = begin_walk(snapshot, &walk);
     if (r == 0)
         r = append_records(snapshot, &walk, max_bytes, ret_chunk);

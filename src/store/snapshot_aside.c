@@ -14,6 +14,7 @@
 #include <sys/stat.h>
 
 #include "base/defect.h"
+#include "store/state_cursor.h"
 
 enum { ASIDE_CACHE_SIZE = 2 * 1024 * 1024 };
 
@@ -93,22 +94,19 @@ void snapshot_remove_aside(struct snapshot *snapshot) {
 }
 
 /* Whether the walk is still to come to this key. */
-static bool ahead(const struct snapshot *snapshot, enum snapshot_part part, const void *key,
-                  size_t key_size) {
-    const struct buffer *last = &snapshot->last;
-
+static bool ahead(const struct snapshot *snapshot, enum snapshot_part part, struct bytes key) {
     if (snapshot->done)
         return false;
     if (part != snapshot->part)
         return part > snapshot->part;
-    return bytes_compare((struct bytes){key, key_size}, (struct bytes){last->data, last->size}) > 0;
+    return bytes_compare(key, buffer_bytes(&snapshot->last)) > 0;
 }
 
 /* Fails with the state; what goes wrong with the temporary tree only ends the snapshot. */
-static int keep(struct snapshot *snapshot, enum snapshot_part part, DB *tree, const void *key,
-                size_t key_size) {
+static int keep(struct snapshot *snapshot, enum snapshot_part part, enum state_tree tree,
+                struct bytes key) {
     DB *aside = snapshot->aside[part];
-    DBT key_thing = {.data = without_const(key), .size = (uint32_t)key_size};
+    DBT key_thing = {.data = without_const(key.data), .size = (uint32_t)key.size};
     DBT thing = {0};
     int r;
 
@@ -120,7 +118,7 @@ static int keep(struct snapshot *snapshot, enum snapshot_part part, DB *tree, co
         return 0;
     }
     state_shrink(&snapshot->record);
-    r = state_read(snapshot->state, tree, key, key_size, UINT32_MAX, &snapshot->record);
+    r = state_read(snapshot->state, tree, key, UINT32_MAX, &snapshot->record);
     if (r < 0)
         return r;
     if (r == 0) {
@@ -136,17 +134,17 @@ static int keep(struct snapshot *snapshot, enum snapshot_part part, DB *tree, co
     return 0;
 }
 
-int state_keep_aside(struct state *state, DB *tree, const void *key, size_t key_size) {
-    enum snapshot_part part = tree == state->keys ? SNAPSHOT_KEYS : SNAPSHOT_SHARED;
+int state_keep_aside(struct state *state, enum state_tree tree, struct bytes key) {
+    enum snapshot_part part = tree == STATE_TREE_KEYS ? SNAPSHOT_KEYS : SNAPSHOT_SHARED;
 
     if (DEFECT(NOTHING_KEPT_ASIDE))
         return 0;
     for (struct snapshot *snapshot = state->snapshots; snapshot; snapshot = snapshot->next) {
         int r;
 
-        if (snapshot->error != 0 || !ahead(snapshot, part, key, key_size))
+        if (snapshot->error != 0 || !ahead(snapshot, part, key))
             continue;
-        r = keep(snapshot, part, tree, key, key_size);
+        r = keep(snapshot, part, tree, key);
         if (r < 0)
             return r;
     }

@@ -213,18 +213,16 @@ static int write_meta(const struct stage *stage, struct state *state) {
     int r;
 
     r = state_begin(state);
-    if (r == 0)
-        r = state_write_meta(state, STATE_META_FORMAT, (uint64_t[]){STATE_FORMAT}, 1, NULL);
-    if (r == 0)
-        r = state_write_meta(state, STATE_META_INSTALLED, &header->index, 1, NULL);
-    if (r == 0 && header->configuration_index > 0)
-        r = state_set_configuration(state, header->configuration_index, header->configuration,
-                                    header->configuration_size);
+    if (r != 0)
+        return r;
+    state_write_meta(state, STATE_META_FORMAT, (uint64_t[]){STATE_FORMAT}, 1, NULL);
+    state_set_installed(state, header->index);
+    if (header->configuration_index > 0)
+        state_set_configuration(state, header->configuration_index, header->configuration,
+                                header->configuration_size);
     state_set_key_count(state, stage->reader.records);
-    if (r == 0)
-        r = state_set_protocol(state, stage->reader.protocol);
-    if (r == 0)
-        r = state_commit(state, header->index, header->term);
+    state_set_protocol(state, stage->reader.protocol);
+    r = state_commit(state, header->index, header->term);
     if (r == 0)
         r = state_checkpoint(state, &durable);
     return r;

@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "store/page_journal.h"
+#include "store/state_cursor.h"
 #include "store/sync.h"
 
 enum {
@@ -173,7 +174,8 @@ static int read_meta(struct state *state, const char *name, uint64_t *numbers, s
     size_t head = count * sizeof *numbers;
     int r;
 
-    r = state_read(state, state->meta, name, strlen(name), UINT32_MAX, &state->value);
+    r = state_read(state, STATE_TREE_META, (struct bytes){(const uint8_t *)name, strlen(name)},
+                   UINT32_MAX, &state->value);
     if (r != 0)
         return r;
     if (state->value.size < head || (!rest && state->value.size != head))
@@ -199,7 +201,6 @@ static int load_history(struct state *state) {
         return r;
     state->history_first =
         r == 0 && reach[1] == state->applied_index ? reach[0] : state->applied_index + 1;
-    state->history_has_old = true;
     return 0;
 }
 
@@ -215,7 +216,7 @@ static int load_meta(struct state *state, uint64_t *ret_format) {
         return r;
     state->applied_index = applied[0];
     state->applied_term = applied[1];
-    state->committed_index = applied[0];
+    state->merged_index = applied[0];
     r = read_meta(state, STATE_META_INSTALLED, &state->installed_index, 1, NULL);
     if (r < 0)
         return r;
@@ -271,10 +272,10 @@ static int initialise(struct state *state, struct failure *failure) {
     int r;
 
     r = state_begin(state);
-    if (r == 0)
-        r = state_write_meta(state, STATE_META_FORMAT, (uint64_t[]){STATE_FORMAT}, 1, NULL);
-    if (r == 0)
+    if (r == 0) {
+        state_write_meta(state, STATE_META_FORMAT, (uint64_t[]){STATE_FORMAT}, 1, NULL);
         r = state_commit(state, 0, 0);
+    }
     if (r == 0)
         r = state_checkpoint(state, &durable);
     if (r == 0)
@@ -381,6 +382,7 @@ int state_open_environment(struct state *state, bool new, struct failure *failur
                            "The state in %s has format %" PRIu64
                            ", but this raftkvd reads formats up to %d only. " STATE_REJOIN,
                            state->environment_directory, format, STATE_FORMAT_OF_USERS);
+    state_measure_room(state);
     return new ? initialise(state, failure) : 0;
 }
 
@@ -392,6 +394,7 @@ static struct state *new_state(const char *directory, size_t cache_size) {
     state->directory = xstrdup(directory);
     state->cache_size = cache_size ? cache_size : CACHE_SIZE_DEFAULT;
     state->log_file_size = STATE_LOG_FILE_SIZE;
+    state->tables[STATE_ACTIVE] = table_new();
     return state;
 }
 
@@ -399,6 +402,8 @@ static void free_state(struct state *state) {
     state_lose_snapshots(state);
     pthread_mutex_destroy(&state->message_lock);
     pthread_mutex_destroy(&state->environment_lock);
+    for (size_t i = 0; i < STATE_TABLES; i++)
+        table_free(state->tables[i]);
     buffer_deinit(&state->configuration);
     buffer_deinit(&state->pending_configuration);
     buffer_deinit(&state->record);
@@ -438,6 +443,7 @@ bool state_close_environment(struct state *state) {
     state_forget_all(state);
     if (state->environment) {
         state_abort(state);
+        state_drop_backlog(state);
         if (!close_trees(state))
             return false;
         /* Berkeley DB would close the log first, and then write the pages: also those whose records
@@ -452,7 +458,7 @@ bool state_close_environment(struct state *state) {
     state->applied_term = 0;
     state->installed_index = 0;
     state->key_count = 0;
-    state->committed_index = 0;
+    state->merged_index = 0;
     state->protocol = 0;
     state->configuration_index = 0;
     return true;
@@ -474,7 +480,8 @@ struct state *state_close(struct state *state) {
     if (state->environment) {
         state_abort(state);
         state_spread_checkpoints(state->environment, false);
-        /* Should it fail, the next start applies again what is not in the state. */
+        /* Should they fail, the next start applies again what is not in the state. */
+        (void)state_merge_all(state);
         (void)state_checkpoint(state, &durable);
     }
     close_and_free(state);
@@ -510,6 +517,7 @@ int state_open(struct state **ret, const struct state_options *options, struct f
         return r;
     }
     remove_leftovers(state);
+    state->merges_later = options->merges_later;
     *ret = state;
     return 0;
 }

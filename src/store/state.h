@@ -2,8 +2,10 @@
  * state: what has been applied, in a transactional Berkeley DB environment: the users' keys, and
  * beside them, in the same transactions, the index up to which the state has come. All functions
  * run on the state lane, one at a time, except state_checkpoint(), which runs on the background
- * lane beside them. Nothing is synced per transaction: the raft log makes writes durable;
- * state_checkpoint() bounds what must be applied again after a crash.
+ * lane beside them.
+ *
+ * Transactions change a table in memory, a merge brings that to the B-trees, and a checkpoint makes
+ * those durable. The raft log has what a crash loses of the rest.
  */
 #pragma once
 
@@ -23,6 +25,7 @@ struct state_options {
     size_t cache_size;      /* bytes; 0: the default, 16 MiB */
     uint32_t log_file_size; /* bytes of one file of its own log; 0: the default, 8 MiB */
     uint32_t journal_pages; /* in a half of its page journal; 0: the default */
+    bool merges_later;      /* the caller does, with state_merge_step(); otherwise each commit */
 };
 
 /*
@@ -31,7 +34,7 @@ struct state_options {
  * ERROR_INTERNAL with what, which file, and how the node rejoins.
  */
 int state_open(struct state **ret, const struct state_options *options, struct failure *failure);
-/* With a last checkpoint. Takes NULL; returns NULL. */
+/* With a last merge and checkpoint. Takes NULL; returns NULL. */
 struct state *state_close(struct state *state);
 /* After a failed disk: forgets everything without writing. Berkeley DB can't free its memory then:
  * for a process that ends. */
@@ -53,23 +56,23 @@ int state_put(struct state *state, const void *key, size_t key_size,
               const struct state_record *record);
 /* ERROR_NOT_FOUND when there is none. */
 int state_delete(struct state *state, const void *key, size_t key_size);
-int state_set_configuration(struct state *state, uint64_t index, const void *data, size_t size);
+void state_set_configuration(struct state *state, uint64_t index, const void *data, size_t size);
 /* Says that the state is as something else than the entries of the log has made it, up to that
  * index: a start then begins the log behind it. */
-int state_set_installed(struct state *state, uint64_t index);
+void state_set_installed(struct state *state, uint64_t index);
 /* Commits with the new applied index and term, atomically. -ENOSPC, -EIO: the transaction is
  * undone. */
 int state_commit(struct state *state, uint64_t applied_index, uint64_t applied_term);
 void state_abort(struct state *state);
 
 /* A part of the open transaction, one at a time, that can be undone alone. */
-int state_begin_part(struct state *state);
-int state_end_part(struct state *state, bool keep);
+void state_begin_part(struct state *state);
+void state_end_part(struct state *state, bool keep);
 
 /* The version of the peers' protocol that a member must speak to understand all that was applied;
  * 0: any. On any thread. */
 uint32_t state_protocol(const struct state *state);
-int state_set_protocol(struct state *state, uint32_t protocol);
+void state_set_protocol(struct state *state, uint32_t protocol);
 
 /* ERROR_NOT_FOUND when there is none. A damaged page is -EIO. */
 int state_get(struct state *state, const void *key, size_t key_size, struct state_record *ret);
@@ -133,8 +136,25 @@ int state_walk_back(struct state *state, const void *before, size_t before_size,
 int state_walk_back_headers(struct state *state, const void *before, size_t before_size,
                             state_visit visit, void *data);
 
+/* What is committed, and not in the trees yet. */
+struct state_backlog {
+    uint64_t merged_index; /* the applied index of the trees */
+    uint64_t weight;  /* of what waits for the next merge, see state_weight(); 0: nothing does */
+    bool slows_walks; /* they have spent more time on deleted records than a merge would take */
+    size_t rows, rows_done; /* of the merge under way; 0: none is */
+};
+struct state_backlog state_get_backlog(const struct state *state);
+/*
+ * Bytes that were changed since the last merge began, with the open transaction: of memory, and of
+ * large values that are replaced or deleted. The state's own log will take about twice as much.
+ */
+uint64_t state_weight(const struct state *state);
+/* Merges so many records at most; begins a merge when none is under way. Between transactions.
+ * After -ENOSPC nothing is lost, and it can be called again. */
+int state_merge_step(struct state *state, size_t rows);
+
 /* Writes dirty pages out, spread over time, and a checkpoint; on the background lane. Returns the
- * applied index that is durable. */
+ * applied index that is durable: that of the last merge. */
 int state_checkpoint(struct state *state, uint64_t *ret_durable_index);
 
 /* The checkpoint under way, or the next one, does not take its time. On the state lane. */
@@ -149,14 +169,12 @@ int state_get_stats(struct state *state, struct state_stats *ret);
 
 /* What the state takes of the disk, as of the last commit. */
 struct state_room {
-    uint64_t bytes;     /* of the pages of the keys */
+    uint64_t bytes;     /* of the pages of the keys, and of what is not merged */
     uint64_t unwritten; /* of those, for which the disk has given no space yet */
     uint64_t logged;    /* that its own log has taken since it was made */
 };
 /* Anywhere. */
 struct state_room state_get_room(const struct state *state);
-/* `logged`, with the open transaction; on the state lane. */
-uint64_t state_logged_now(struct state *state);
 /*
  * Bytes of pages in the tree of the keys that nothing is on: what is put takes them before the tree
  * grows. Counted up to `enough`, as each has to be looked at. On the state lane.

@@ -9,6 +9,7 @@
 #include <stdatomic.h>
 
 #include "base/memory.h"
+#include "store/table.h"
 
 /* What an administrator does with a node whose state can't be used. */
 #define STATE_REJOIN                                                                    \
@@ -56,6 +57,31 @@ enum { STATE_FORMAT = 1, STATE_FORMAT_OF_LEASES = 2, STATE_FORMAT_OF_USERS = 3 }
 struct page_journal;
 struct snapshot;
 
+enum state_tree { STATE_TREE_KEYS, STATE_TREE_META };
+
+/* The table that transactions change, and the one that is being merged. */
+enum { STATE_ACTIVE, STATE_FROZEN, STATE_TABLES };
+
+/* A record from this size on counts with its bytes when it is replaced; see state_weight(). */
+enum { STATE_LARGE_RECORD = 512 };
+
+/* What is known of a table beside its rows. */
+struct table_notes {
+    bool has_commits;
+    uint64_t index;         /* applied by the last of them */
+    uint64_t history_first; /* as that one has stated it */
+    size_t history_added;   /* pieces */
+    uint64_t replaced;      /* bytes, see state_weight() */
+    uint64_t skipped;       /* deleted rows, by walks */
+};
+
+/* How far a merge has come. */
+struct merge_place {
+    const struct table_row *row; /* the next one */
+    size_t rows_done;
+    size_t history_to_remove; /* pieces at most, behind the last row */
+};
+
 struct state {
     char *directory;
     size_t cache_size; /* as the options said */
@@ -67,20 +93,29 @@ struct state {
      * this one. */
     pthread_mutex_t environment_lock;
     DB_ENV *environment;
-    DB *keys;            /* the user's key: record */
-    DB *meta;            /* the names below: what is known about the state itself */
-    DB_TXN *transaction; /* or the part of it that is open */
-    DB_TXN *whole;       /* while a part is */
+    DB *keys; /* the user's key: record */
+    DB *meta; /* the names below: what is known about the state itself */
+
+    struct table *tables[STATE_TABLES]; /* the frozen one is NULL between merges */
+    struct table_notes active, frozen;
+    bool merges_later;
+    struct {
+        DB_TXN *transaction;
+        struct merge_place at;
+    } merge;
+
+    bool in_transaction, in_part;
+    size_t part_savepoint;
     uint64_t key_count_before_part;
 
     uint64_t applied_index;
     uint64_t applied_term;
     uint64_t installed_index;
-    _Atomic uint64_t committed_index; /* applied_index for the background lane */
-    atomic_bool in_a_hurry;           /* until the end of a checkpoint */
-    _Atomic uint64_t checkpoint_end;  /* see state_checkpoint_end() */
+    _Atomic uint64_t merged_index;   /* the applied index of the trees */
+    atomic_bool in_a_hurry;          /* until the end of a checkpoint */
+    _Atomic uint64_t checkpoint_end; /* see state_checkpoint_end() */
     struct {
-        _Atomic uint64_t bytes, unwritten, logged;
+        _Atomic uint64_t bytes, unwritten, logged, in_tables;
     } room; /* see state_get_room() */
 
     uint64_t configuration_index;
@@ -90,8 +125,7 @@ struct state {
     uint64_t pending_installed_index; /* the same */
     uint64_t key_count, pending_key_count;
     uint64_t history_first; /* see state_first_changes() */
-    bool history_has_old;   /* there may be pieces from before it */
-    unsigned history_added; /* pieces, by the open transaction */
+    uint64_t pending_history_first;
     _Atomic uint32_t protocol;
     uint32_t pending_protocol;
 
@@ -100,6 +134,7 @@ struct state {
     struct buffer record; /* a record on its way to disk */
     struct buffer key;    /* what was read last: capacity is what Berkeley DB may fill */
     struct buffer value;
+    size_t last_read_size; /* of all of the record that state_read() has found last */
 
     struct snapshot *snapshots; /* open ones */
     unsigned snapshots_opened;
@@ -115,6 +150,10 @@ struct state {
  */
 static inline bool state_is_open(const struct state *state) {
     return state->meta; /* opened last, closed first */
+}
+
+static inline DB *state_tree_of(const struct state *state, enum state_tree tree) {
+    return tree == STATE_TREE_KEYS ? state->keys : state->meta;
 }
 
 /* The negative errno for what Berkeley DB returned; DB_NOTFOUND becomes ERROR_NOT_FOUND. */
@@ -158,15 +197,8 @@ int state_try_staged(const char *directory, const char *name, char *ret_message,
 
 /* state_read.c */
 
-/* Reads the first `size` bytes of a record into the buffer. */
-int state_read(struct state *state, DB *tree, const void *key, size_t key_size, uint32_t size,
-               struct buffer *ret);
-/* Moves the cursor: DB_NEXT, or DB_FIRST or DB_SET_RANGE (the first key >= from), and reads the key
- * and the first `size` bytes of what belongs to it. The key's buffer holds from_size bytes. */
-int state_move(DBC *cursor, uint32_t how, const void *from, size_t from_size, uint32_t size,
-               struct buffer *ret_key, struct buffer *ret_value);
 /* A record from the bytes on disk, into which it points. -EIO when they are too few. */
-int state_decode_record(const struct buffer *data, struct state_record *ret);
+int state_decode_record(struct bytes data, struct state_record *ret);
 /* state_hash() over a walk: the start, and the step for each record, the shared ones last. */
 uint64_t state_hash_begin(const struct state *state);
 uint64_t state_hash_add(uint64_t hash, const uint8_t *key, size_t key_size,
@@ -182,16 +214,23 @@ struct state_shared_key {
 };
 void state_encode_shared_name(struct bytes name, struct state_shared_key *ret);
 /* The name from the key, into which it points. False: it is no shared record's. */
-bool state_decode_shared_name(const struct buffer *key, struct bytes *ret);
+bool state_decode_shared_name(struct bytes key, struct bytes *ret);
 
 /* state_transaction.c */
 
 /* A record as it is on disk; replaces what the buffer holds. */
 void state_encode_record(const struct state_record *record, struct buffer *ret);
 
+/* Change a key or a shared record, in the open transaction. What is removed is there, and has that
+ * size. */
+int state_write(struct state *state, enum state_tree tree, struct bytes key, struct bytes value);
+int state_remove(struct state *state, enum state_tree tree, struct bytes key, size_t size);
+/* ERROR_NOT_FOUND when it is not there. */
+int state_remove_if_there(struct state *state, enum state_tree tree, struct bytes key);
+
 /* Puts numbers, little-endian, and then bytes, under a name in `meta`. */
-int state_write_meta(struct state *state, const char *name, const uint64_t *numbers, size_t count,
-                     const struct buffer *rest);
+void state_write_meta(struct state *state, const char *name, const uint64_t *numbers, size_t count,
+                      const struct buffer *rest);
 
 /* For a state whose keys were put around state_put(); in a transaction. */
 void state_set_key_count(struct state *state, uint64_t count);
@@ -203,9 +242,24 @@ void state_forget(struct state *state);
 /* And what state_lasting_memory() has. */
 void state_forget_all(struct state *state);
 
+/* state_merge.c */
+
+int state_merge_all(struct state *state);
+/* Forgets what is not in the trees, as a crash does. */
+void state_drop_backlog(struct state *state);
+
+/* state_history.c */
+
+/* How many old pieces the merge of the frozen table may remove. */
+size_t state_history_share(const struct state *state);
+/* Removes `count` of them at most, and takes that from the share, which becomes 0 when there are no
+ * more. */
+int state_remove_history(struct state *state, DB_TXN *step, size_t count, size_t *share);
+
 /* state_space.c */
 
-/* For state_get_room(), after each commit. */
+/* For state_get_room(): after each commit, and after each step of a merge. */
+void state_measure_tables(struct state *state);
 void state_measure_room(struct state *state);
 
 /* state_tail.c */
@@ -246,6 +300,6 @@ int state_is_empty_directory(const char *directory);
 
 /* Before a record of one of the trees changes in the open transaction: keeps it for the snapshots
  * that have not come to it. Fails only when the record can't be read. */
-int state_keep_aside(struct state *state, DB *tree, const void *key, size_t key_size);
+int state_keep_aside(struct state *state, enum state_tree tree, struct bytes key);
 /* Lets go of the snapshots: their state is going. */
 void state_lose_snapshots(struct state *state);

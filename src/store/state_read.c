@@ -1,89 +1,40 @@
 /* Reading the state: one key, keys in order, and a hash over all. */
-#include "base/without_const.h"
 #include "store/state_internal.h"
 
 #include <endian.h>
 #include <errno.h>
 #include <string.h>
 
-#include "base/check.h"
 #include "base/crc32c.h"
+#include "store/state_cursor.h"
 
-enum { FIRST_CAPACITY = 4096 };
-
-/* What Berkeley DB may fill: bytes [0, size) of the data at most, into the buffer. */
-static DBT into(struct buffer *buffer, uint32_t size) {
-    DBT thing = {.flags = DB_DBT_USERMEM};
-
-    if (buffer->capacity < FIRST_CAPACITY) {
-        buffer->size = 0;
-        buffer_reserve(buffer, FIRST_CAPACITY);
-    }
-    thing.data = buffer->data;
-    thing.ulen = buffer->capacity < UINT32_MAX ? (uint32_t)buffer->capacity : UINT32_MAX;
-    if (size < UINT32_MAX) {
-        thing.flags |= DB_DBT_PARTIAL;
-        thing.dlen = size;
-    }
-    return thing;
-}
-
-/* Makes the buffer as large as Berkeley DB asked for. */
-static void grow(struct buffer *buffer, const DBT *thing) {
-    if (thing->size <= buffer->capacity)
-        return;
-    buffer->size = 0;
-    buffer_reserve(buffer, thing->size);
-}
-
-int state_read(struct state *state, DB *tree, const void *key, size_t key_size, uint32_t size,
-               struct buffer *ret) {
-    DBT key_thing = {
-        .data = without_const(key), .size = (uint32_t)key_size, .flags = DB_DBT_READONLY};
-
-    if (!state_is_open(state))
-        return -EIO;
-    for (;;) {
-        DBT thing = into(ret, size);
-        int r = tree->get(tree, state->transaction, &key_thing, &thing, 0);
-
-        if (r == DB_BUFFER_SMALL) {
-            grow(ret, &thing);
-            continue;
-        }
-        if (r == 0)
-            ret->size = thing.size;
-        return state_page_error(r);
-    }
-}
-
-int state_decode_record(const struct buffer *data, struct state_record *ret) {
+int state_decode_record(struct bytes data, struct state_record *ret) {
     uint64_t header[4] = {0}, version;
     size_t size = STATE_RECORD_HEADER_SIZE;
 
-    if (data->size < size)
+    if (data.size < size)
         return -EIO;
-    memcpy(header, data->data, size);
+    memcpy(header, data.data, size);
     version = le64toh(header[2]);
     if (version & STATE_RECORD_HAS_LEASE) {
         size = STATE_RECORD_HEADER_SIZE_MAX;
-        if (data->size < size)
+        if (data.size < size)
             return -EIO;
-        memcpy(header, data->data, size);
+        memcpy(header, data.data, size);
     }
     *ret = (struct state_record){
         .create_revision = le64toh(header[0]),
         .modify_revision = le64toh(header[1]),
         .version = version & ~STATE_RECORD_HAS_LEASE,
         .lease = le64toh(header[3]),
-        .value = data->data + size,
-        .value_size = data->size - size,
+        .value = data.data + size,
+        .value_size = data.size - size,
     };
     return 0;
 }
 
 /* The same of a record of which only so many bytes were read. */
-static int decode_part(const struct buffer *data, uint32_t size, struct state_record *ret) {
+static int decode_part(struct bytes data, uint32_t size, struct state_record *ret) {
     int r = state_decode_record(data, ret);
 
     if (r == 0 && size == STATE_RECORD_HEADER_SIZE_MAX)
@@ -91,151 +42,78 @@ static int decode_part(const struct buffer *data, uint32_t size, struct state_re
     return r;
 }
 
-int state_get(struct state *state, const void *key, size_t key_size, struct state_record *ret) {
+static int get(struct state *state, struct bytes key, uint32_t size, struct state_record *ret) {
     int r;
 
     state_shrink(&state->value);
-    r = state_read(state, state->keys, key, key_size, UINT32_MAX, &state->value);
+    r = state_read(state, STATE_TREE_KEYS, key, size, &state->value);
+    if (r != 0)
+        return r;
+    /* A transaction reads what it replaces, and only here is the size known. */
+    if (state->in_transaction && state->last_read_size >= STATE_LARGE_RECORD)
+        state->active.replaced += state->last_read_size;
+    return decode_part(buffer_bytes(&state->value), size, ret);
+}
 
-    return r != 0 ? r : state_decode_record(&state->value, ret);
+int state_get(struct state *state, const void *key, size_t key_size, struct state_record *ret) {
+    return get(state, (struct bytes){key, key_size}, UINT32_MAX, ret);
 }
 
 int state_get_header(struct state *state, const void *key, size_t key_size,
                      struct state_record *ret) {
-    uint32_t size = STATE_RECORD_HEADER_SIZE_MAX;
-    int r = state_read(state, state->keys, key, key_size, size, &state->value);
-
-    return r != 0 ? r : decode_part(&state->value, size, ret);
+    return get(state, (struct bytes){key, key_size}, STATE_RECORD_HEADER_SIZE_MAX, ret);
 }
 
-int state_move(DBC *cursor, uint32_t how, const void *from, size_t from_size, uint32_t size,
-               struct buffer *ret_key, struct buffer *ret_value) {
-    for (;;) {
-        DBT key = into(ret_key, UINT32_MAX), value = into(ret_value, size);
-        int r;
+enum walk_flags { BACKWARDS = 1, HEADERS = 2, DELETING = 4 };
 
-        if (how == DB_SET_RANGE) {
-            check(from_size <= key.ulen);
-            memcpy(key.data, from, from_size);
-            key.size = (uint32_t)from_size;
-        }
-        r = cursor->get(cursor, &key, &value, how);
-        if (r == DB_BUFFER_SMALL) {
-            grow(ret_key, &key);
-            grow(ret_value, &value);
-            continue;
-        }
-        if (r == 0) {
-            ret_key->size = key.size;
-            ret_value->size = value.size;
-        }
-        return state_page_error(r);
-    }
-}
-
-/* Where a walk begins, and which way it goes. */
-struct start {
-    const void *key;
-    size_t key_size; /* 0: at the end of the tree from which it comes */
-    bool backwards;
-    bool deletes; /* what was visited */
-};
-
-/* Moves to the first record of the walk. */
-static int move_to_start(struct state *state, DBC *cursor, const struct start *start,
-                         uint32_t size) {
-    int r;
-
-    if (start->key_size == 0)
-        return state_move(cursor, start->backwards ? DB_LAST : DB_FIRST, NULL, 0, size, &state->key,
-                          &state->value);
-    r = state_move(cursor, DB_SET_RANGE, start->key, start->key_size, start->backwards ? 0 : size,
-                   &state->key, &state->value);
-    if (!start->backwards || r < 0)
-        return r;
-    /* The last key before: one back from the first that is not, or the last of all. */
-    return state_move(cursor, r == 0 ? DB_PREV : DB_LAST, NULL, 0, size, &state->key,
-                      &state->value);
-}
-
-static int delete_here(struct state *state, DBC *cursor) {
-    int r = state_keep_aside(state, state->keys, state->key.data, state->key.size);
-
-    if (r == 0)
-        r = state_page_error(cursor->del(cursor, 0));
-    if (r == 0 && state->pending_key_count > 0)
-        state->pending_key_count--;
-    return r;
-}
-
-static int visit_all(struct state *state, DBC *cursor, const struct start *start, uint32_t size,
-                     state_visit visit, void *data) {
-    int r = move_to_start(state, cursor, start, size);
-    struct state_record record;
+static int walk(struct state *state, struct bytes from, unsigned flags, state_visit visit,
+                void *data) {
+    const struct state_scan scan = {
+        .tree = STATE_TREE_KEYS,
+        .from = from,
+        .backwards = flags & BACKWARDS,
+        .size = flags & HEADERS ? STATE_RECORD_HEADER_SIZE_MAX : UINT32_MAX,
+    };
+    struct state_cursor cursor;
+    int r = state_cursor_open(&cursor, state, &scan);
 
     while (r == 0) {
-        r = decode_part(&state->value, size, &record);
-        if (r != 0)
-            return r;
-        if (!visit(data, state->key.data, state->key.size, &record))
-            return 0;
-        if (start->deletes)
-            r = delete_here(state, cursor);
-        if (r != 0)
-            return r;
-        r = state_move(cursor, start->backwards ? DB_PREV : DB_NEXT, NULL, 0, size, &state->key,
-                       &state->value);
+        struct state_record record;
+
+        r = decode_part(cursor.value, scan.size, &record);
+        if (r != 0 || !visit(data, cursor.key.data, cursor.key.size, &record))
+            break;
+        if (flags & DELETING)
+            r = state_remove(state, STATE_TREE_KEYS, cursor.key, cursor.value.size);
+        if (r == 0)
+            r = state_cursor_next(&cursor);
     }
-    return r == ERROR_NOT_FOUND ? 0 : r;
-}
-
-static int walk(struct state *state, const struct start *start, uint32_t size, state_visit visit,
-                void *data) {
-    DBC *cursor;
-    int r, close_result;
-
-    if (!state_is_open(state))
-        return -EIO;
-    state_shrink(&state->key);
-    buffer_reserve(&state->key, start->key_size);
-    r = state_page_error(state->keys->cursor(state->keys, state->transaction, &cursor, 0));
-    if (r != 0)
-        return r;
-    r = visit_all(state, cursor, start, size, visit, data);
-    close_result = state_page_error(cursor->close(cursor));
-    state_shrink(&state->value);
-    return r != 0 ? r : close_result;
+    return state_cursor_close(&cursor, r);
 }
 
 int state_walk(struct state *state, const void *from, size_t from_size, state_visit visit,
                void *data) {
-    return walk(state, &(struct start){.key = from, .key_size = from_size}, UINT32_MAX, visit,
-                data);
+    return walk(state, (struct bytes){from, from_size}, 0, visit, data);
 }
 
 int state_walk_headers(struct state *state, const void *from, size_t from_size, state_visit visit,
                        void *data) {
-    return walk(state, &(struct start){.key = from, .key_size = from_size},
-                STATE_RECORD_HEADER_SIZE_MAX, visit, data);
+    return walk(state, (struct bytes){from, from_size}, HEADERS, visit, data);
 }
 
 int state_walk_deleting(struct state *state, const void *from, size_t from_size, state_visit visit,
                         void *data) {
-    check(state->transaction);
-    return walk(state, &(struct start){.key = from, .key_size = from_size, .deletes = true},
-                UINT32_MAX, visit, data);
+    return walk(state, (struct bytes){from, from_size}, DELETING, visit, data);
 }
 
 int state_walk_back(struct state *state, const void *before, size_t before_size, state_visit visit,
                     void *data) {
-    return walk(state, &(struct start){.key = before, .key_size = before_size, .backwards = true},
-                UINT32_MAX, visit, data);
+    return walk(state, (struct bytes){before, before_size}, BACKWARDS, visit, data);
 }
 
 int state_walk_back_headers(struct state *state, const void *before, size_t before_size,
                             state_visit visit, void *data) {
-    return walk(state, &(struct start){.key = before, .key_size = before_size, .backwards = true},
-                STATE_RECORD_HEADER_SIZE_MAX, visit, data);
+    return walk(state, (struct bytes){before, before_size}, BACKWARDS | HEADERS, visit, data);
 }
 
 /* The finalizer of MurmurHash3: every bit of the input reaches every bit of the output. */

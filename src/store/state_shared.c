@@ -3,13 +3,12 @@
  * there begin with STATE_META_SHARED. Unlike the history beside them, they are the same on all
  * members.
  */
-#include "base/without_const.h"
 #include "store/state_internal.h"
 
-#include <errno.h>
 #include <string.h>
 
 #include "base/check.h"
+#include "store/state_cursor.h"
 
 enum { PREFIX_SIZE = sizeof STATE_META_SHARED - 1 };
 
@@ -21,124 +20,69 @@ void state_encode_shared_name(struct bytes name, struct state_shared_key *ret) {
     ret->size = PREFIX_SIZE + name.size;
 }
 
-bool state_decode_shared_name(const struct buffer *key, struct bytes *ret) {
-    if (key->size <= PREFIX_SIZE || memcmp(key->data, STATE_META_SHARED, PREFIX_SIZE) != 0)
+bool state_decode_shared_name(struct bytes key, struct bytes *ret) {
+    if (key.size <= PREFIX_SIZE || memcmp(key.data, STATE_META_SHARED, PREFIX_SIZE) != 0)
         return false;
-    *ret = (struct bytes){key->data + PREFIX_SIZE, key->size - PREFIX_SIZE};
+    *ret = (struct bytes){key.data + PREFIX_SIZE, key.size - PREFIX_SIZE};
     return true;
 }
 
-/* Before the record changes: what it is goes to the snapshots that still need it. */
-static int begin_change(struct state *state, struct bytes name, struct state_shared_key *ret) {
-    check(state->transaction && name.size > 0);
-    state_encode_shared_name(name, ret);
-    return state_keep_aside(state, state->meta, ret->data, ret->size);
+static struct bytes key_of(struct bytes name, struct state_shared_key *memory) {
+    state_encode_shared_name(name, memory);
+    return (struct bytes){memory->data, memory->size};
 }
 
 int state_put_shared(struct state *state, struct bytes name, struct bytes data) {
-    DBT thing = {.data = without_const(data.data), .size = (uint32_t)data.size};
     struct state_shared_key key;
-    DBT key_thing = {.data = key.data};
-    int r;
 
-    check(data.size <= SHARED_DATA_MAX);
-    r = begin_change(state, name, &key);
-    if (r < 0)
-        return r;
-    key_thing.size = (uint32_t)key.size;
-    return state_page_error(
-        state->meta->put(state->meta, state->transaction, &key_thing, &thing, 0));
+    check(name.size > 0 && data.size <= SHARED_DATA_MAX);
+    return state_write(state, STATE_TREE_META, key_of(name, &key), data);
 }
 
 int state_delete_shared(struct state *state, struct bytes name) {
     struct state_shared_key key;
-    DBT key_thing = {.data = key.data};
-    int r;
 
-    r = begin_change(state, name, &key);
-    if (r < 0)
-        return r;
-    key_thing.size = (uint32_t)key.size;
-    return state_page_error(state->meta->del(state->meta, state->transaction, &key_thing, 0));
+    return state_remove_if_there(state, STATE_TREE_META, key_of(name, &key));
 }
 
 int state_get_shared(struct state *state, struct bytes name, struct bytes *ret) {
-    struct state_shared_key key;
+    struct state_shared_key memory;
+    struct bytes key = key_of(name, &memory);
     int r;
 
-    state_encode_shared_name(name, &key);
     state_shrink(&state->value);
-    r = state_read(state, state->meta, key.data, key.size, UINT32_MAX, &state->value);
+    r = state_read(state, STATE_TREE_META, key, UINT32_MAX, &state->value);
     if (r == 0)
-        *ret = (struct bytes){state->value.data, state->value.size};
+        *ret = buffer_bytes(&state->value);
     return r;
-}
-
-static int visit_all(struct state *state, DBC *cursor, const struct state_shared_key *from,
-                     state_visit_shared visit, void *data) {
-    int r = state_move(cursor, DB_SET_RANGE, from->data, from->size, UINT32_MAX, &state->key,
-                       &state->value);
-
-    while (r == 0) {
-        struct bytes name;
-
-        if (!state_decode_shared_name(&state->key, &name) ||
-            !visit(data, name, (struct bytes){state->value.data, state->value.size}))
-            return 0;
-        r = state_move(cursor, DB_NEXT, NULL, 0, UINT32_MAX, &state->key, &state->value);
-    }
-    return r == ERROR_NOT_FOUND ? 0 : r;
 }
 
 int state_walk_shared(struct state *state, struct bytes from, state_visit_shared visit,
                       void *data) {
-    struct state_shared_key start;
-    int r, close_result;
-    DBC *cursor;
+    struct state_shared_key key;
+    struct state_scan scan = {STATE_TREE_META, key_of(from, &key), .size = UINT32_MAX};
+    struct state_cursor cursor;
+    struct bytes name;
+    int r = state_cursor_open(&cursor, state, &scan);
 
-    if (!state_is_open(state))
-        return -EIO;
-    state_encode_shared_name(from, &start);
-    state->key.size = 0;
-    buffer_reserve(&state->key, start.size);
-    r = state_page_error(state->meta->cursor(state->meta, state->transaction, &cursor, 0));
-    if (r != 0)
-        return r;
-    r = visit_all(state, cursor, &start, visit, data);
-    close_result = state_page_error(cursor->close(cursor));
-    state_shrink(&state->value);
-    return r != 0 ? r : close_result;
-}
-
-static int find_last(struct state *state, DBC *cursor, const struct state_shared_key *before,
-                     struct bytes *ret_name) {
-    int r =
-        state_move(cursor, DB_SET_RANGE, before->data, before->size, 0, &state->key, &state->value);
-
-    if (r < 0)
-        return r;
-    r = state_move(cursor, r == 0 ? DB_PREV : DB_LAST, NULL, 0, 0, &state->key, &state->value);
-    if (r != 0)
-        return r;
-    return state_decode_shared_name(&state->key, ret_name) ? 0 : ERROR_NOT_FOUND;
+    while (r == 0 && state_decode_shared_name(cursor.key, &name) && visit(data, name, cursor.value))
+        r = state_cursor_next(&cursor);
+    return state_cursor_close(&cursor, r);
 }
 
 int state_last_shared(struct state *state, struct bytes before, struct bytes *ret_name) {
     struct state_shared_key key;
-    int r, close_result;
-    DBC *cursor;
+    struct state_scan scan = {STATE_TREE_META, key_of(before, &key), .backwards = true};
+    struct state_cursor cursor;
+    int r = state_cursor_open(&cursor, state, &scan);
 
-    if (!state_is_open(state))
-        return -EIO;
-    state_encode_shared_name(before, &key);
     state->key.size = 0;
-    buffer_reserve(&state->key, key.size);
-    r = state_page_error(state->meta->cursor(state->meta, state->transaction, &cursor, 0));
+    if (r == 0)
+        buffer_append(&state->key, cursor.key.data, cursor.key.size);
+    r = state_cursor_close(&cursor, r);
     if (r != 0)
         return r;
-    r = find_last(state, cursor, &key, ret_name);
-    close_result = state_page_error(cursor->close(cursor));
-    return r != 0 ? r : close_result;
+    return state_decode_shared_name(buffer_bytes(&state->key), ret_name) ? 0 : ERROR_NOT_FOUND;
 }
 
 struct state_memory *state_memory(struct state *state) {

@@ -28,11 +28,6 @@ static int measure_log(struct state *state) {
     return 0;
 }
 
-uint64_t state_logged_now(struct state *state) {
-    (void)measure_log(state);
-    return state->room.logged;
-}
-
 /* Bytes of a tree's pages, and for how many of them the disk has given no space yet. */
 static int measure_file(const struct state *state, DB *tree, const char *name, uint64_t *ret_bytes,
                         uint64_t *ret_unwritten) {
@@ -51,21 +46,30 @@ static int measure_file(const struct state *state, DB *tree, const char *name, u
     return 0;
 }
 
+void state_measure_tables(struct state *state) {
+    uint64_t bytes = 0;
+
+    for (size_t i = 0; i < STATE_TABLES && state->tables[i]; i++)
+        bytes += table_bytes(state->tables[i]);
+    state->room.in_tables = bytes;
+}
+
 void state_measure_room(struct state *state) {
     uint64_t bytes, unwritten, meta_bytes, meta_unwritten;
 
+    state_measure_tables(state);
     if (measure_log(state) != 0 ||
         measure_file(state, state->keys, STATE_KEYS, &bytes, &unwritten) != 0 ||
         measure_file(state, state->meta, STATE_META, &meta_bytes, &meta_unwritten) != 0)
-        return; /* what is wrong there the next commit says */
+        return; /* what is wrong there the next merge says */
     state->room.bytes = bytes;
     state->room.unwritten = unwritten + meta_unwritten;
 }
 
 struct state_room state_get_room(const struct state *state) {
     return (struct state_room){
-        .bytes = state->room.bytes,
-        .unwritten = state->room.unwritten,
+        .bytes = state->room.bytes + state->room.in_tables,
+        .unwritten = state->room.unwritten + state->room.in_tables,
         .logged = state->room.logged,
     };
 }

@@ -47,7 +47,7 @@ int state_switch(struct state *state, struct stage *stage, struct failure *failu
     bool done = false;
     int r;
 
-    check(!state->transaction);
+    check(!state->in_transaction);
     /* A checkpoint under way may hurry: nothing has to keep its speed beside it. */
     state_spread_checkpoints(state->environment, false);
     pthread_mutex_lock(&state->environment_lock);

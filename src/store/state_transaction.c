@@ -1,5 +1,4 @@
 /* Changing the state: one transaction at a time, and the checkpoints that make them durable. */
-#include "base/without_const.h"
 #include "store/state_internal.h"
 
 #include <endian.h>
@@ -9,28 +8,48 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "store/page_journal.h"
+#include "store/state_cursor.h"
 #include "store/sync.h"
 
 int state_begin(struct state *state) {
-    check(!state->transaction);
+    check(!state->in_transaction);
     if (!state_is_open(state))
         return -EIO;
     state->pending_configuration_index = 0;
     state->pending_installed_index = 0;
     state->pending_key_count = state->key_count;
     state->pending_protocol = state->protocol;
-    return state_error(
-        state->environment->txn_begin(state->environment, NULL, &state->transaction, 0));
+    state->pending_history_first = 0;
+    state->in_transaction = true;
+    return 0;
 }
 
-static int put(struct state *state, DB *tree, const void *key, size_t key_size, const void *data,
-               size_t size) {
-    DBT key_thing = {.data = without_const(key), .size = (uint32_t)key_size};
-    DBT thing = {.data = without_const(data), .size = (uint32_t)size};
+int state_write(struct state *state, enum state_tree tree, struct bytes key, struct bytes value) {
+    int r = state_keep_aside(state, tree, key);
 
-    check(state->transaction);
-    check(key_size <= UINT32_MAX && size <= UINT32_MAX);
-    return state_page_error(tree->put(tree, state->transaction, &key_thing, &thing, 0));
+    check(state->in_transaction);
+    if (r == 0)
+        table_put(state->tables[STATE_ACTIVE], (struct table_key){tree, key}, value);
+    return r;
+}
+
+int state_remove(struct state *state, enum state_tree tree, struct bytes key, size_t size) {
+    int r = state_keep_aside(state, tree, key);
+
+    check(state->in_transaction);
+    if (r != 0)
+        return r;
+    table_delete(state->tables[STATE_ACTIVE], (struct table_key){tree, key});
+    state->active.replaced += size;
+    if (tree == STATE_TREE_KEYS && state->pending_key_count > 0)
+        state->pending_key_count--;
+    return 0;
+}
+
+int state_remove_if_there(struct state *state, enum state_tree tree, struct bytes key) {
+    int r = state_read(state, tree, key, 0, &state->record);
+
+    return r != 0 ? r : state_remove(state, tree, key, state->last_read_size);
 }
 
 void state_encode_record(const struct state_record *record, struct buffer *ret) {
@@ -48,49 +67,36 @@ void state_encode_record(const struct state_record *record, struct buffer *ret) 
 
 int state_put(struct state *state, const void *key, size_t key_size,
               const struct state_record *record) {
-    int r;
-
-    check(state->transaction);
-    r = state_keep_aside(state, state->keys, key, key_size);
-    if (r < 0)
-        return r;
     if (record->version == 1)
         state->pending_key_count++;
     state_encode_record(record, &state->record);
-    return put(state, state->keys, key, key_size, state->record.data, state->record.size);
+    return state_write(state, STATE_TREE_KEYS, (struct bytes){key, key_size},
+                       buffer_bytes(&state->record));
 }
 
 int state_delete(struct state *state, const void *key, size_t key_size) {
-    DBT key_thing = {.data = without_const(key), .size = (uint32_t)key_size};
-    int r;
-
-    check(state->transaction);
-    r = state_keep_aside(state, state->keys, key, key_size);
-    if (r < 0)
-        return r;
-    r = state_page_error(state->keys->del(state->keys, state->transaction, &key_thing, 0));
-    if (r == 0 && state->pending_key_count > 0)
-        state->pending_key_count--;
-    return r;
+    return state_remove_if_there(state, STATE_TREE_KEYS, (struct bytes){key, key_size});
 }
 
-int state_write_meta(struct state *state, const char *name, const uint64_t *numbers, size_t count,
-                     const struct buffer *rest) {
+void state_write_meta(struct state *state, const char *name, const uint64_t *numbers, size_t count,
+                      const struct buffer *rest) {
+    struct table_key key = {STATE_TREE_META, {(const uint8_t *)name, strlen(name)}};
+
+    check(state->in_transaction);
     state->record.size = 0;
     for (size_t i = 0; i < count; i++)
         buffer_append(&state->record, &(uint64_t){htole64(numbers[i])}, sizeof *numbers);
     if (rest)
         buffer_append(&state->record, rest->data, rest->size);
-    return put(state, state->meta, name, strlen(name), state->record.data, state->record.size);
+    table_put(state->tables[STATE_ACTIVE], key, buffer_bytes(&state->record));
 }
 
-int state_set_configuration(struct state *state, uint64_t index, const void *data, size_t size) {
+void state_set_configuration(struct state *state, uint64_t index, const void *data, size_t size) {
     check(index > 0);
     state->pending_configuration_index = index;
     state->pending_configuration.size = 0;
     buffer_append(&state->pending_configuration, data, size);
-    return state_write_meta(state, STATE_META_CONFIGURATION, &index, 1,
-                            &state->pending_configuration);
+    state_write_meta(state, STATE_META_CONFIGURATION, &index, 1, &state->pending_configuration);
 }
 
 static void adopt_configuration(struct state *state) {
@@ -107,69 +113,60 @@ void state_set_key_count(struct state *state, uint64_t count) {
     state->pending_key_count = count;
 }
 
-int state_set_installed(struct state *state, uint64_t index) {
+void state_set_installed(struct state *state, uint64_t index) {
     state->pending_installed_index = index;
-    return state_write_meta(state, STATE_META_INSTALLED, &index, 1, NULL);
+    state_write_meta(state, STATE_META_INSTALLED, &index, 1, NULL);
 }
 
-int state_set_protocol(struct state *state, uint32_t protocol) {
+void state_set_protocol(struct state *state, uint32_t protocol) {
     uint64_t format =
         protocol >= PROTOCOL_OF_USERS ? STATE_FORMAT_OF_USERS : STATE_FORMAT_OF_LEASES;
-    int r = 0;
 
     if (protocol <= state->pending_protocol)
-        return 0;
+        return;
     if (protocol >= PROTOCOL_OF_LEASES)
-        r = state_write_meta(state, STATE_META_FORMAT, &format, 1, NULL);
+        state_write_meta(state, STATE_META_FORMAT, &format, 1, NULL);
     state->pending_protocol = protocol;
-    return r != 0 ? r
-                  : state_write_meta(state, STATE_META_PROTOCOL, (uint64_t[]){protocol}, 1, NULL);
+    state_write_meta(state, STATE_META_PROTOCOL, (uint64_t[]){protocol}, 1, NULL);
 }
 
-int state_begin_part(struct state *state) {
-    DB_TXN *part;
-    int r;
-
-    check(state->transaction && !state->whole);
-    r = state_error(
-        state->environment->txn_begin(state->environment, state->transaction, &part, 0));
-    if (r != 0)
-        return r;
-    state->whole = state->transaction;
-    state->transaction = part;
+void state_begin_part(struct state *state) {
+    check(state->in_transaction && !state->in_part);
+    state->in_part = true;
+    state->part_savepoint = table_savepoint(state->tables[STATE_ACTIVE]);
     state->key_count_before_part = state->pending_key_count;
-    return 0;
 }
 
-int state_end_part(struct state *state, bool keep) {
-    DB_TXN *part = state->transaction;
-
-    check(state->whole);
-    state->transaction = TAKE(state->whole);
+void state_end_part(struct state *state, bool keep) {
+    check(state->in_part);
+    state->in_part = false;
     if (keep)
-        return state_page_error(part->commit(part, 0));
+        return;
+    table_undo(state->tables[STATE_ACTIVE], state->part_savepoint);
     state->pending_key_count = state->key_count_before_part;
     state_forget(state);
-    return state_page_error(part->abort(part));
+}
+
+static void end_transaction(struct state *state) {
+    table_keep(state->tables[STATE_ACTIVE]);
+    state->in_transaction = state->in_part = false;
+    state_shrink(&state->record);
+    state_measure_tables(state);
 }
 
 int state_commit(struct state *state, uint64_t applied_index, uint64_t applied_term) {
-    uint64_t applied[2] = {applied_index, applied_term};
-    DB_TXN *transaction;
     int r;
 
-    r = state_write_meta(state, STATE_META_APPLIED, applied, 2, NULL);
-    if (r == 0 && state->pending_key_count != state->key_count)
-        r = state_write_meta(state, STATE_META_KEYS, &state->pending_key_count, 1, NULL);
-    if (r < 0) {
-        state_abort(state);
-        return r;
-    }
-    /* The handle is gone in either case: a commit that fails has undone the transaction. */
-    transaction = TAKE(state->transaction);
-    r = state_page_error(transaction->commit(transaction, 0));
-    state_shrink(&state->record);
+    state_write_meta(state, STATE_META_APPLIED, (uint64_t[]){applied_index, applied_term}, 2, NULL);
+    if (state->pending_key_count != state->key_count)
+        state_write_meta(state, STATE_META_KEYS, &state->pending_key_count, 1, NULL);
+    end_transaction(state);
+    state->active.has_commits = true;
+    state->active.index = applied_index;
+    state->active.history_first = state->pending_history_first;
+    r = state->merges_later ? 0 : state_merge_all(state);
     if (r != 0) {
+        state_drop_backlog(state);
         state_forget(state);
         return r;
     }
@@ -180,24 +177,15 @@ int state_commit(struct state *state, uint64_t applied_index, uint64_t applied_t
     atomic_store(&state->protocol, state->pending_protocol);
     state->applied_index = applied_index;
     state->applied_term = applied_term;
-    atomic_store(&state->committed_index, applied_index);
-    state_measure_room(state);
     return 0;
 }
 
 void state_abort(struct state *state) {
-    DB_TXN *transaction;
-
-    if (state->whole)
-        (void)state_end_part(state, false);
-    transaction = TAKE(state->transaction);
-
-    if (!transaction)
+    if (!state->in_transaction)
         return;
+    table_undo(state->tables[STATE_ACTIVE], 0);
+    end_transaction(state);
     state_forget(state);
-    /* When it can't be undone in memory the environment panics, and every later call says so. */
-    (void)transaction->abort(transaction);
-    state_shrink(&state->record);
 }
 
 /* Each dirty page goes to the journal and to its tree, and those in the journal go with them. */
@@ -216,7 +204,7 @@ static int foresee_end(struct state *state) {
 
 static int checkpoint(struct state *state, uint64_t *ret_durable_index) {
     DB_ENV *environment = state->environment;
-    uint64_t durable_index = atomic_load(&state->committed_index);
+    uint64_t durable_index = atomic_load(&state->merged_index);
     uint32_t log_file, log_offset;
     DB_LOG_STAT *statistics;
     int r;

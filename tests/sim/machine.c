@@ -290,6 +290,7 @@ void machine_init(struct machine *machine, unsigned number) {
         .log_file_size = 16384u << chance_below(6),
         .log_batch_bytes = chance_one_in(2) ? chance_latency(50, 4096) : 0,
         .state_log_size = 65536u << chance_below(4),
+        .state_table_size = 2048u << chance_below(7),
     };
     snprintf(machine->name, sizeof machine->name, "n%u", number);
     set_addresses(machine);
@@ -331,7 +332,7 @@ static void forget_work(struct node *node) {
     for (size_t i = 0; i < member->sender_count; i++)
         member->senders[i].loading = false;
     node->compaction.under_way = node->checkpoint.under_way = false;
-    node->install.under_way = node->space.under_way = false;
+    node->install.under_way = node->space.under_way = node->merge.under_way = false;
 }
 
 static void bury(struct machine *machine) {
@@ -462,6 +463,7 @@ void machine_start(struct machine *machine) {
         .log_file_size = machine->log_file_size,
         .log_batch_bytes = machine->log_batch_bytes,
         .state_log_size = machine->state_log_size,
+        .state_table_size = machine->state_table_size,
         .snapshot_entries = machine->snapshot_entries,
         .trailing_entries = machine->trailing_entries,
         .snapshot_chunk_bytes = machine->snapshot_chunk_bytes,

@@ -62,6 +62,8 @@ foreach name : [
   'send',
   'snapshot_aside',
   'stage',
+  'state_cursor',
+  'state_merge',
   'state_switch',
   'storage',
   'streams',
@@ -143,6 +145,8 @@ foreach defect, how : {
   'answers-not-in-snapshots': ['60', '--faults=lag'],
   'delete-hidden-by-put': ['200'],
   'allowed-by-older-roles': ['100'],
+  'frozen-table-not-read': ['30'],
+  'merge-not-atomic': ['150', '--faults=crash,crash-all'],
   'farewell-to-all': ['1500', '--seconds=10', '--faults=stop,break,block,heal'],
 }
   options = []

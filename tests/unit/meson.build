@@ -28,7 +28,7 @@ test_state_fixture = static_library(
   dependencies: [cmocka, libdb],
   include_directories: includes,
 )
-foreach name : ['page_journal', 'state', 'state_damage', 'state_shared']
+foreach name : ['page_journal', 'state', 'state_damage', 'state_merge', 'state_shared']
   test(
     name,
     executable(

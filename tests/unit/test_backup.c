@@ -83,7 +83,7 @@ static struct buffer make_small_backup(struct state *state) {
     assert_int_equal(state_put(state, "second", 6, &record), 0);
     assert_int_equal(state_put(state, "third", 5, &record), 0);
     assert_int_equal(state_put_shared(state, name, data), 0);
-    assert_int_equal(state_set_configuration(state, 3, "members", 7), 0);
+    state_set_configuration(state, 3, "members", 7);
     assert_int_equal(state_commit(state, 5, 1), 0);
     return make_backup(state, cluster, 30);
 }
@@ -244,7 +244,7 @@ static void the_first_release_is_read_and_written_unchanged(void **fixture) {
     backup_summary_deinit(&summary);
     /* With more than that release knows, it refuses the file. */
     assert_int_equal(state_begin(state), 0);
-    assert_int_equal(state_set_protocol(state, PROTOCOL_OF_LEASES), 0);
+    state_set_protocol(state, PROTOCOL_OF_LEASES);
     assert_int_equal(state_commit(state, 100, 1), 0);
     file = make_backup(state, 1, SNAPSHOT_CHUNK_BYTES);
     assert_int_equal(file.data[8], BACKUP_FORMAT_OF_LEASES);

@@ -554,10 +554,10 @@ static void a_range_is_deleted_only_up_to_a_size(void **state) {
     }
     for (unsigned i = 0; i < 2; i++) {
         less = (struct allowance){allowance.keys - (i == 0), allowance.bytes - (i == 1)};
-        assert_int_equal(state_begin_part(world->state), 0);
+        state_begin_part(world->state);
         recorder_begin_part(&recorder);
         assert_int_equal(write_delete_range(&writer, &range, &less, &deleted), ERROR_TOO_LARGE);
-        assert_int_equal(state_end_part(world->state, false), 0);
+        state_end_part(world->state, false);
         recorder_end_part(&recorder, false);
     }
     less = allowance;

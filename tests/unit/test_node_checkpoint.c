@@ -1,4 +1,4 @@
-/* When a checkpoint of the state begins, hurries, and holds what is applied. The lane is the
+/* When a checkpoint of the state begins, hurries, and holds a merge. The lane is the
  * test's, and nothing is written. */
 #include <stdarg.h>
 #include <stddef.h>
@@ -48,7 +48,7 @@ uint64_t state_checkpoint_end(const struct state *state) {
     return 1000 + CHECKPOINT_PAGES;
 }
 
-static uint64_t logged; /* beside what the entries let expect */
+static uint64_t logged;
 
 struct state_room state_get_room(const struct state *state) {
     (void)state;
@@ -81,13 +81,17 @@ static int setup(void **state) {
     return 0;
 }
 
-/* Applies entries until it is so; returns their bytes. */
-static uint64_t apply_until(bool (*condition)(void), size_t size) {
-    struct log_entry entry = {.size = size};
+static void merge(size_t size) {
+    logged += size;
+    checkpoint_count(&node, true);
+}
+
+/* Returns the bytes that the state's log has taken until it is so. */
+static uint64_t merge_until(bool (*condition)(void), size_t size) {
     uint64_t bytes = 0;
 
     while (!condition()) {
-        checkpoint_count(&node, &entry, 1);
+        merge(size);
         bytes += size;
         assert_true(bytes < 100 * MIB);
     }
@@ -103,7 +107,7 @@ static bool is_late(void) {
 }
 
 static bool holds(void) {
-    return checkpoint_holds_applies(&node);
+    return checkpoint_holds_merge(&node);
 }
 
 static void run(void) {
@@ -116,93 +120,77 @@ static void run(void) {
 
 /* ---- tests ---- */
 
-static void deletions_of_large_values_begin_a_checkpoint(void **state) {
-    struct log_entry entry = {.size = 20};
-
+static void no_checkpoint_begins_within_a_merge(void **state) {
     (void)state;
-    for (int i = 0; i < 15; i++) {
-        logged += MIB;
-        checkpoint_count(&node, &entry, 1);
-    }
+    logged += 20 * MIB;
+    checkpoint_count(&node, false);
     assert_false(has_begun());
-    logged += MIB;
-    checkpoint_count(&node, &entry, 1);
+    merge(SMALL);
     assert_true(has_begun());
-    run();
-    logged += MIB;
-    checkpoint_count(&node, &entry, 1);
-    assert_false(has_begun());
 }
 
 static void checkpoints_come_sooner_on_a_disk_that_is_nearly_full(void **state) {
     uint64_t bytes;
 
     (void)state;
-    bytes = apply_until(has_begun, SMALL);
+    bytes = merge_until(has_begun, SMALL);
     run();
     node.space.free = 32 * MIB;
-    assert_true(apply_until(has_begun, SMALL) <= bytes / 4 + SMALL);
+    assert_true(merge_until(has_begun, SMALL) <= bytes / 4 + SMALL);
 }
 
-static void a_checkpoint_begins_again_and_again_when_enough_was_applied(void **state) {
+static void a_checkpoint_begins_again_and_again_when_enough_was_merged(void **state) {
     (void)state;
     for (int i = 0; i < 3; i++) {
-        uint64_t bytes = apply_until(has_begun, SMALL);
+        uint64_t bytes = merge_until(has_begun, SMALL);
 
-        assert_in_range(bytes, 4 * MIB, 8 * MIB);
+        assert_in_range(bytes, 8 * MIB, 8 * MIB + SMALL);
         run();
         assert_int_equal(node.checkpoint.running, 0);
     }
 }
 
-static void large_values_bring_it_twice_as_early(void **state) {
-    (void)state;
-    assert_in_range(apply_until(has_begun, LARGE), 3 * MIB, 4 * MIB + LARGE);
-}
-
 static void nothing_is_late_without_a_checkpoint(void **state) {
-    struct log_entry entry = {.size = LARGE};
-
     (void)state;
     node.stopping = true; /* so that none begins */
     for (int i = 0; i < 1000; i++)
-        checkpoint_count(&node, &entry, 1);
+        merge(LARGE);
     assert_null(submitted);
     assert_false(is_late() || holds());
 }
 
-static void what_is_applied_beside_it_makes_it_hurry_and_then_waits(void **state) {
+static void what_is_merged_beside_it_makes_it_hurry_and_then_waits(void **state) {
     uint64_t late, held;
 
     (void)state;
-    apply_until(has_begun, LARGE);
+    merge_until(has_begun, LARGE);
     assert_false(is_late() || holds());
-    late = apply_until(is_late, LARGE);
+    late = merge_until(is_late, LARGE);
     assert_false(holds());
-    held = late + apply_until(holds, LARGE);
-    assert_in_range(late, MIB / 2, MIB / 2 + LARGE);
-    assert_in_range(held, MIB, MIB + 2 * LARGE);
+    held = late + merge_until(holds, LARGE);
+    assert_in_range(late, 2 * MIB, 2 * MIB + LARGE);
+    assert_in_range(held, 4 * MIB, 4 * MIB + 2 * LARGE);
     run();
     assert_false(holds());
 }
 
 static void it_goes_on_in_step_with_the_pages_that_the_disk_takes(void **state) {
-    uint64_t applied, steps = 0;
+    uint64_t merged, steps = 0;
 
     (void)state;
-    apply_until(has_begun, SMALL);
-    applied = apply_until(holds, SMALL);
+    merge_until(has_begun, SMALL);
+    merged = merge_until(holds, SMALL);
     for (; written < 1000 + CHECKPOINT_PAGES; steps++) {
         uint64_t step;
 
         written += CHECKPOINT_PAGES / 32;
         assert_false(holds());
-        step = apply_until(holds, SMALL);
-        assert_in_range(step, 3 * MIB / 20 - SMALL, 3 * MIB / 16 + SMALL);
-        applied += step;
+        step = merge_until(holds, SMALL);
+        assert_in_range(step, 3 * MIB / 8 - SMALL, 3 * MIB / 8 + SMALL);
+        merged += step;
     }
     assert_int_equal(steps, 32);
-    assert_in_range(applied, 7 * MIB, 8 * MIB);
+    assert_in_range(merged, 16 * MIB, 16 * MIB + SMALL);
     written += CHECKPOINT_PAGES; /* more than the checkpoint's own */
     assert_true(holds());
     run();
@@ -211,24 +199,24 @@ static void it_goes_on_in_step_with_the_pages_that_the_disk_takes(void **state) 
 
 static void a_state_that_was_replaced_counts_its_pages_anew(void **state) {
     (void)state;
-    apply_until(has_begun, LARGE);
+    merge_until(has_begun, LARGE);
     written = 0;
-    assert_in_range(apply_until(holds, LARGE), MIB, MIB + 2 * LARGE);
+    assert_in_range(merge_until(holds, LARGE), 4 * MIB, 4 * MIB + 2 * LARGE);
     run();
 }
 
 /* It waits behind one that is under way: until both are done they are one. */
 static void that_of_a_compaction_counts_as_well(void **state) {
     (void)state;
-    apply_until(has_begun, LARGE);
+    merge_until(has_begun, LARGE);
     checkpoint_begun(&node);
-    apply_until(holds, LARGE);
+    merge_until(holds, LARGE);
     checkpoint_begun(&node);
     assert_false(holds());
-    apply_until(holds, LARGE);
+    merge_until(holds, LARGE);
     checkpoint_ended(&node); /* the one behind it covers that */
     assert_false(holds());
-    apply_until(holds, LARGE);
+    merge_until(holds, LARGE);
     checkpoint_begun(&node);
     checkpoint_ended(&node);
     checkpoint_ended(&node);
@@ -238,19 +226,17 @@ static void that_of_a_compaction_counts_as_well(void **state) {
 }
 
 static void pages_go_to_their_places_when_many_were_written(void **state) {
-    struct log_entry entry = {.size = SMALL};
-
     (void)state;
-    checkpoint_count(&node, &entry, 1);
+    merge(LARGE);
     assert_null(submitted);
     many_pages = true;
-    checkpoint_count(&node, &entry, 1);
-    checkpoint_count(&node, &entry, 1); /* once at a time */
+    merge(LARGE);
+    merge(LARGE); /* once at a time */
     assert_non_null(submitted);
     run();
     assert_false(many_pages);
     assert_int_equal(node.checkpoint.running, 0);
-    checkpoint_count(&node, &entry, 1);
+    merge(LARGE);
     assert_null(submitted);
 }
 
@@ -258,12 +244,11 @@ static void pages_go_to_their_places_when_many_were_written(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        CHECKPOINT_TEST(a_checkpoint_begins_again_and_again_when_enough_was_applied),
-        CHECKPOINT_TEST(large_values_bring_it_twice_as_early),
-        CHECKPOINT_TEST(deletions_of_large_values_begin_a_checkpoint),
+        CHECKPOINT_TEST(a_checkpoint_begins_again_and_again_when_enough_was_merged),
+        CHECKPOINT_TEST(no_checkpoint_begins_within_a_merge),
         CHECKPOINT_TEST(checkpoints_come_sooner_on_a_disk_that_is_nearly_full),
         CHECKPOINT_TEST(nothing_is_late_without_a_checkpoint),
-        CHECKPOINT_TEST(what_is_applied_beside_it_makes_it_hurry_and_then_waits),
+        CHECKPOINT_TEST(what_is_merged_beside_it_makes_it_hurry_and_then_waits),
         CHECKPOINT_TEST(it_goes_on_in_step_with_the_pages_that_the_disk_takes),
         CHECKPOINT_TEST(a_state_that_was_replaced_counts_its_pages_anew),
         CHECKPOINT_TEST(that_of_a_compaction_counts_as_well),

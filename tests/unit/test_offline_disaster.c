@@ -208,7 +208,7 @@ static void a_state_that_was_just_installed_is_recovered(void **state) {
     world_make_node(world, 100, 100);
     open = open_state(path, 0);
     assert_int_equal(state_begin(open), 0);
-    assert_int_equal(state_set_installed(open, 500), 0);
+    state_set_installed(open, 500);
     assert_int_equal(state_commit(open, 500, WORLD_TERM + 5), 0);
     assert_int_equal(state_installed_index(open), 500);
     state_close(open);

@@ -223,7 +223,7 @@ static void a_state_of_another_history_is_found(void **state) {
                         "1.");
     open = open_state(path, 0);
     assert_int_equal(state_begin(open), 0);
-    assert_int_equal(state_set_configuration(open, 11, "members", 7), 0);
+    state_set_configuration(open, 11, "members", 7);
     assert_int_equal(state_commit(open, 12, 1), 0);
     state_close(open);
     expect_wrong(world, "/state: the configuration of entry 11 is damaged: ");

@@ -80,7 +80,7 @@ static void a_commit_sets_everything_at_once(void **fixture) {
             assert_int_equal(state_begin(state), 0);
             put(state, "key", 3, "value", 5);
             assert_value(state, "key", 3, "value", 5);
-            assert_int_equal(state_set_configuration(state, 4, "members", 7), 0);
+            state_set_configuration(state, 4, "members", 7);
             assert_int_equal(state_commit(state, 5, 2), 0);
         } else {
             state_close(state);
@@ -113,7 +113,7 @@ static void an_abort_leaves_nothing(void **fixture) {
     put(state, "key-01", 6, "other", 5);
     put(state, "new", 3, "value", 5);
     assert_int_equal(state_delete(state, "key-02", 6) >= 0, true);
-    assert_int_equal(state_set_configuration(state, 51, "members", 7), 0);
+    state_set_configuration(state, 51, "members", 7);
     state_abort(state);
     state_abort(state);
     assert_int_equal(state_hash(state, &after), 0);

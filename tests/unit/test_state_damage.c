@@ -311,7 +311,8 @@ static void a_damaged_page_is_an_error_and_no_crash(void **fixture) {
     state_last_message(state, message, sizeof message);
     assert_non_null(strstr(message, "checksum"));
     assert_int_equal(state_hash(state, &hash), -EIO);
-    assert_int_equal(state_begin(state), -EIO);
+    assert_int_equal(state_begin(state), 0);
+    assert_int_equal(state_commit(state, 1000, 1), -EIO);
     assert_int_equal(state_checkpoint(state, &durable), -EIO);
     assert_null(state_close(state));
 }

@@ -105,7 +105,7 @@ int model_apply(struct state *state, size_t count, size_t value_size) {
             r = state_put_shared(state, model_name,
                                  (struct bytes){(uint8_t *)&index, sizeof index});
         if (r == 0)
-            r = state_set_configuration(state, index, &index, sizeof index);
+            state_set_configuration(state, index, &index, sizeof index);
         if (r < 0) {
             state_abort(state);
             return r;

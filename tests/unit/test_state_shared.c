@@ -9,7 +9,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "store/history.h"
-#include "store/state_internal.h"
+#include "store/state_cursor.h"
 
 static int setup(void **fixture) {
     *fixture = make_directory();
@@ -70,9 +70,9 @@ static void what_is_undone_leaves_no_shared_record(void **fixture) {
 
     assert_int_equal(state_begin(state), 0);
     assert_int_equal(state_put_shared(state, text("a"), text("1")), 0);
-    assert_int_equal(state_begin_part(state), 0);
+    state_begin_part(state);
     assert_int_equal(state_put_shared(state, text("a"), text("2")), 0);
-    assert_int_equal(state_end_part(state, false), 0);
+    state_end_part(state, false);
     assert_int_equal(state_commit(state, 1, 1), 0);
     assert_int_equal(state_begin(state), 0);
     assert_int_equal(state_put_shared(state, text("b"), text("3")), 0);
@@ -134,8 +134,8 @@ static void shared_records_and_the_history_leave_each_other_alone(void **fixture
 
     assert_int_equal(state_begin(state), 0);
     assert_int_equal(state_put_shared(state, text("a"), text("a")), 0);
-    assert_int_equal(state_add_changes(state, (struct change_place){1, 0}, "change", 6), 0);
-    assert_int_equal(state_end_changes(state, 1), 0);
+    state_add_changes(state, (struct change_place){1, 0}, "change", 6);
+    state_end_changes(state, 1);
     assert_int_equal(state_commit(state, 1, 1), 0);
     assert_walk(state, "", 9, "a ");
     assert_int_equal(
@@ -144,7 +144,7 @@ static void shared_records_and_the_history_leave_each_other_alone(void **fixture
 
     state_forget_changes(state, 2);
     assert_int_equal(state_begin(state), 0);
-    assert_int_equal(state_end_changes(state, 2), 0);
+    state_end_changes(state, 2);
     assert_int_equal(state_commit(state, 2, 1), 0);
     assert_walk(state, "", 9, "a ");
     state_close(state);
@@ -219,12 +219,12 @@ static void assert_on_disk(uint64_t lease, const uint8_t *data, size_t size) {
 
     state_encode_record(&record, &encoded);
     assert_bytes((struct bytes){encoded.data, encoded.size}, (struct bytes){data, size});
-    assert_int_equal(state_decode_record(&encoded, &decoded), 0);
+    assert_int_equal(state_decode_record(buffer_bytes(&encoded), &decoded), 0);
     assert_int_equal(decoded.version, 3);
     assert_int_equal(decoded.lease, lease);
     assert_int_equal(decoded.value_size, 1);
     encoded.size = size - 2;
-    assert_int_equal(state_decode_record(&encoded, &decoded), -EIO);
+    assert_int_equal(state_decode_record(buffer_bytes(&encoded), &decoded), -EIO);
     buffer_deinit(&encoded);
 }
 
@@ -238,9 +238,8 @@ static void assert_format(struct state *state, uint64_t expected) {
     _cleanup_(buffer_deinit) struct buffer found = BUFFER_NULL;
     uint64_t format = htole64(expected);
 
-    assert_int_equal(state_read(state, state->meta, STATE_META_FORMAT, strlen(STATE_META_FORMAT),
-                                UINT32_MAX, &found),
-                     0);
+    assert_int_equal(
+        state_read(state, STATE_TREE_META, text(STATE_META_FORMAT), UINT32_MAX, &found), 0);
     assert_bytes((struct bytes){found.data, found.size}, (struct bytes){(uint8_t *)&format, 8});
 }
 
@@ -250,7 +249,7 @@ static void the_first_release_opens_a_state_until_it_has_what_that_does_not_know
 
     assert_format(state, 1);
     assert_int_equal(state_begin(state), 0);
-    assert_int_equal(state_set_protocol(state, PROTOCOL_OF_LEASES), 0);
+    state_set_protocol(state, PROTOCOL_OF_LEASES);
     assert_int_equal(state_commit(state, 1, 1), 0);
     assert_format(state, 2);
     state_close(state);
