@@ -155,7 +155,7 @@ static void answer_removed(struct node *node, const struct identity *from, uint6
         node->host->now(node->host) < answers->confirmed_until && answers->term == term;
 
     announce_reply_set(ret, ERROR_OK, "Whether %s is a member is about to be known.", from->name);
-    if (doors_is_peer(node, from->member_id) || member_is_adding(node->member, from->name))
+    if (member_is_peer(node->member, from->member_id) || member_is_adding(node->member, from->name))
         return;
     if (is_confirmed && answers->member_id == from->member_id &&
         answers->incarnation == from->incarnation) {

@@ -174,13 +174,6 @@ void doors_adopt(struct node *node, uint64_t from) {
     node->host->submit(node->host, LANE_LOG, &adoption->job);
 }
 
-bool doors_is_peer(const struct node *node, uint64_t id) {
-    struct configuration peers;
-
-    member_peers(node->member, &peers);
-    return configuration_find(&peers, id);
-}
-
 static bool comes_from_a_leader(const Raftkv__V1__PeerMessage *message) {
     return message->body_case == RAFTKV__V1__PEER_MESSAGE__BODY_APPEND_ENTRIES ||
            message->body_case == RAFTKV__V1__PEER_MESSAGE__BODY_SNAPSHOT_PART;
@@ -207,7 +200,7 @@ static int receive_raft(struct node *node, uint64_t from, Raftkv__V1__PeerMessag
             return 0;
         if (makes_a_member(node, from, message))
             doors_adopt(node, from);
-    } else if (cluster == 0 && !doors_is_peer(node, from)) {
+    } else if (cluster == 0 && !member_is_peer(node->member, from)) {
         /* A joiner said hello before it belonged to the cluster; its link has not changed since. */
         *ret_reason = "the sender belongs to no cluster";
         return -EBADMSG;
@@ -257,7 +250,7 @@ static void hear_farewell(struct node *node, uint64_t from, const Raftkv__V1__Fa
 
 void doors_say_farewell(struct node *node) {
     for (size_t i = 0; i < node->known_count; i++)
-        if (!node->known[i].forwards_forgotten && doors_is_peer(node, node->known[i].id))
+        if (!node->known[i].forwards_forgotten && member_is_peer(node->member, node->known[i].id))
             say_farewell(node, &node->known[i]);
 }
 
@@ -272,7 +265,7 @@ bool doors_all_sent(const struct node *node) {
  * that it has not heard of yet. */
 static void receive_forwarded(struct node *node, uint64_t from,
                               Raftkv__V1__ForwardRequest *message) {
-    if (!doors_is_peer(node, from))
+    if (!member_is_peer(node->member, from))
         raftkv__v1__asker__free_unpacked(TAKE(message->asker), NULL);
     if (message->request)
         service_forward_request(node->service, from, message);

@@ -598,8 +598,6 @@ uint64_t known_cluster_of(const struct node *node, uint64_t member_id);
 uint32_t known_common_protocol(void *data);
 
 /* doors.c */
-/* Whether it is in the newest configuration, or was until just now. */
-bool doors_is_peer(const struct node *node, uint64_t id);
 /* What must be true of every identity that another node claims. */
 int doors_check_identity(struct node *node, const struct identity *from, struct failure *failure);
 void doors_adopt(struct node *node, uint64_t from);

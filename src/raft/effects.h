@@ -164,6 +164,8 @@ void member_expel(struct member *member, uint64_t configuration_index);
  * server that was just removed, to tell it so.
  */
 void member_peers(const struct member *member, struct configuration *ret);
+/* Whether it is one of them. */
+bool member_is_peer(const struct member *member, uint64_t id);
 /* Changes whenever member_peers() would give something else. Never 0. */
 uint64_t member_peers_version(const struct member *member);
 /* Whether anything is being written, applied or loaded. */

@@ -146,6 +146,11 @@ void member_peers(const struct member *member, struct configuration *ret) {
         add_peer(ret, &member->removed);
 }
 
+bool member_is_peer(const struct member *member, uint64_t id) {
+    return member_newest_server(member, id) || configuration_find(&member->committed, id) ||
+           (id != 0 && id == member->removed.id);
+}
+
 uint64_t member_peers_version(const struct member *member) {
     const struct raft *raft = &member->raft;
     uint64_t version = 1;
