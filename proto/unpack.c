@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "base/memory.h"
+#include "proto/wire.h"
 
 enum {
     FIELDS_OF_MESSAGE_MAX = 64, /* in one message type of ours */
@@ -130,38 +131,6 @@ static bool text_valid(const uint8_t *text, size_t size) {
     return true;
 }
 
-static unsigned wire_type_of(ProtobufCType type) {
-    switch (type) {
-    case PROTOBUF_C_TYPE_SFIXED32:
-    case PROTOBUF_C_TYPE_FIXED32:
-    case PROTOBUF_C_TYPE_FLOAT:
-        return PROTOBUF_C_WIRE_TYPE_32BIT;
-    case PROTOBUF_C_TYPE_SFIXED64:
-    case PROTOBUF_C_TYPE_FIXED64:
-    case PROTOBUF_C_TYPE_DOUBLE:
-        return PROTOBUF_C_WIRE_TYPE_64BIT;
-    case PROTOBUF_C_TYPE_STRING:
-    case PROTOBUF_C_TYPE_BYTES:
-    case PROTOBUF_C_TYPE_MESSAGE:
-        return PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED;
-    default:
-        return PROTOBUF_C_WIRE_TYPE_VARINT;
-    }
-}
-
-/* NULL: a field that the schema does not know. */
-static const ProtobufCFieldDescriptor *find_field(const ProtobufCMessageDescriptor *type,
-                                                  uint64_t id) {
-    for (unsigned i = 0; i < type->n_field_ranges; i++) {
-        const ProtobufCIntRange *range = &type->field_ranges[i];
-        uint64_t start = (uint64_t)range->start_value;
-
-        if (id >= start && id - start < range[1].orig_index - range->orig_index)
-            return &type->fields[range->orig_index + (id - start)];
-    }
-    return NULL;
-}
-
 static int count_fields(struct walk *walk, size_t count) {
     walk->fields += count;
     if (walk->fields > walk->limits->fields)
@@ -234,7 +203,7 @@ static int walk_message(struct walk *walk, const ProtobufCMessageDescriptor *typ
             r = count_fields(walk, 1);
         if (r < 0)
             return r;
-        field = find_field(type, tag >> 3);
+        field = wire_find_field(type, tag >> 3);
         if (field)
             r = walk_known(walk, field, tag & 7, value, depth, &counts[field - type->fields]);
         if (r < 0)
@@ -243,8 +212,8 @@ static int walk_message(struct walk *walk, const ProtobufCMessageDescriptor *typ
     return 0;
 }
 
-int unpack_check(const ProtobufCMessageDescriptor *type, const uint8_t *data, size_t size,
-                 const struct unpack_limits *limits, const char **ret_reason) {
+static int check_bytes(const ProtobufCMessageDescriptor *type, const uint8_t *data, size_t size,
+                       const struct unpack_limits *limits, const char **ret_reason) {
     struct walk walk = {.limits = limits};
     int r;
 
@@ -259,12 +228,25 @@ int unpack_check(const ProtobufCMessageDescriptor *type, const uint8_t *data, si
 
 int unpack(const ProtobufCMessageDescriptor *type, const uint8_t *data, size_t size,
            const struct unpack_limits *limits, ProtobufCMessage **ret, const char **ret_reason) {
-    ProtobufCMessage *message;
-    int r = unpack_check(type, data, size, limits, ret_reason);
+    return unpack_into((struct decode_memory){0}, type, (struct bytes){data, size}, limits, ret,
+                       ret_reason);
+}
 
-    if (r < 0)
-        return r;
-    message = protobuf_c_message_unpack(type, NULL, size, data);
+int unpack_into(struct decode_memory memory, const ProtobufCMessageDescriptor *type,
+                struct bytes bytes, const struct unpack_limits *limits, ProtobufCMessage **ret,
+                const char **ret_reason) {
+    size_t fields = limits->repeated < limits->fields ? limits->repeated : limits->fields;
+    ProtobufCMessage *message = NULL;
+
+    if (bytes.size <= limits->size)
+        message = decode_plain(type, bytes, memory, fields, limits->depth);
+    if (!message) {
+        int r = check_bytes(type, bytes.data, bytes.size, limits, ret_reason);
+
+        if (r < 0)
+            return r;
+        message = decode_any(type, bytes, memory);
+    }
     if (!message) {
         *ret_reason = "The message cannot be decoded.";
         return -EBADMSG;

@@ -4,8 +4,8 @@
  * memory of src/base.
  *
  * protobuf-c allocates as it decodes, does not check UTF-8, and recurses as deep as the bytes say.
- * So the bytes are walked first, against the descriptor of the message, and decoded only when they
- * keep within the limits.
+ * So bytes that are no plain message (decode.h) are walked first, against the descriptor of the
+ * message, and decoded only when they keep within the limits.
  */
 #pragma once
 
@@ -15,6 +15,7 @@
 
 #include "command.pb-c.h"
 #include "peer.pb-c.h"
+#include "proto/decode.h"
 #include "raftkv.pb-c.h"
 #include "snapshot.pb-c.h"
 
@@ -43,9 +44,10 @@ extern const struct unpack_limits unpack_peer_limits;
 int unpack(const ProtobufCMessageDescriptor *type, const uint8_t *data, size_t size,
            const struct unpack_limits *limits, ProtobufCMessage **ret, const char **ret_reason);
 
-/* The same without decoding it. */
-int unpack_check(const ProtobufCMessageDescriptor *type, const uint8_t *data, size_t size,
-                 const struct unpack_limits *limits, const char **ret_reason);
+/* The same with its parts in that memory. */
+int unpack_into(struct decode_memory memory, const ProtobufCMessageDescriptor *type,
+                struct bytes bytes, const struct unpack_limits *limits, ProtobufCMessage **ret,
+                const char **ret_reason);
 
 /* Encodes into a malloc'd buffer with `room` free bytes in front (for a frame's length); *ret_size
  * is the size of the encoded message alone. */

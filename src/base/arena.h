@@ -17,3 +17,8 @@ void arena_init(struct arena *arena, uint8_t *room, size_t size);
 /* Aligned for anything. */
 void *arena_take(struct arena *arena, size_t size);
 void arena_deinit(struct arena *arena);
+
+/* Declares an arena that begins with so much of the stack, and ends with its scope. */
+#define ARENA_ON_STACK(name, size)          \
+    _Alignas(16) uint8_t name##_room[size]; \
+    __attribute__((cleanup(arena_deinit))) struct arena name = {NULL, name##_room, (size), (size)}

@@ -11,10 +11,6 @@
 #include "kv/session.h"
 #include "kv/transaction.h"
 
-static void free_decoder(struct decoder **decoder) {
-    decoder_free(*decoder);
-}
-
 static int apply_body(const struct writer *writer, const Raftkv__V1__Command *command,
                       struct kv_result *result) {
     int r;
@@ -107,9 +103,10 @@ static int apply_in_session(const struct writer *writer, const Raftkv__V1__Comma
     return r != 0 ? r : session_end_write(writer->state, &write, result);
 }
 
-static int apply_command(struct writer *writer, struct decoder *decoder,
-                         const struct log_entry *entry, struct kv_result *result) {
-    const Raftkv__V1__Command *command = decoder_decode(decoder, entry->data, entry->size);
+static int apply_command(struct writer *writer, const struct log_entry *entry,
+                         struct kv_result *result) {
+    ARENA_ON_STACK(arena, 1024);
+    const Raftkv__V1__Command *command = command_decode(&arena, entry->data, entry->size);
     int r;
 
     if (!command) {
@@ -135,12 +132,12 @@ void kv_result_deinit(struct kv_result *result) {
     result->access = kv_access_unref(result->access);
 }
 
-static int apply_entry(struct writer *writer, struct decoder *decoder,
-                       const struct log_entry *entry, struct kv_result *result) {
+static int apply_entry(struct writer *writer, const struct log_entry *entry,
+                       struct kv_result *result) {
     *result = (struct kv_result){.code = ERROR_OK, .revision = writer->revision};
     switch (entry->type) {
     case ENTRY_COMMAND:
-        return apply_command(writer, decoder, entry, result);
+        return apply_command(writer, entry, result);
     case ENTRY_BARRIER:
         return 0;
     case ENTRY_CHANGE:
@@ -156,7 +153,6 @@ static int apply_entry(struct writer *writer, struct decoder *decoder,
 static int apply_entries(struct state *state, struct recorder *recorder, uint64_t first_index,
                          const struct log_entry *entries, size_t count, uint64_t weight_max,
                          struct kv_result *results, size_t *ret_done) {
-    _cleanup_(free_decoder) struct decoder *decoder = decoder_new();
     struct writer writer = {.state = state, .recorder = recorder};
     uint64_t weight = state_weight(state);
     size_t done = 0;
@@ -164,7 +160,7 @@ static int apply_entries(struct state *state, struct recorder *recorder, uint64_
 
     do {
         writer.revision = first_index + done;
-        r = apply_entry(&writer, decoder, &entries[done], &results[done]);
+        r = apply_entry(&writer, &entries[done], &results[done]);
         done++;
     } while (r >= 0 && done < count && state_weight(state) - weight < weight_max);
     if (r >= 0)

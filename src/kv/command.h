@@ -6,15 +6,8 @@
 
 #include "proto/unpack.h"
 
-struct decoder;
-
-/* Decodes commands one after the other; holds the memory of one. */
-struct decoder *decoder_new(void);
-struct decoder *decoder_free(struct decoder *decoder);
-
 /*
- * Decodes one command; valid until the next call. NULL for bytes that are not a command of this
- * version: every member sees that alike.
+ * The command lies in the arena, and points into the bytes. NULL for bytes that are not a command
+ * of this version: every member sees that alike.
  */
-const Raftkv__V1__Command *decoder_decode(struct decoder *decoder, const uint8_t *data,
-                                          size_t size);
+const Raftkv__V1__Command *command_decode(struct arena *arena, const uint8_t *data, size_t size);

@@ -271,16 +271,10 @@ static void receive_forwarded(struct node *node, uint64_t from,
         service_forward_request(node->service, from, message);
 }
 
-int node_receive(struct node *node, uint64_t from, const uint8_t *data, size_t size,
-                 const char **ret_reason) {
-    ProtobufCMessage *base = NULL;
-    Raftkv__V1__PeerMessage *message;
-    int result = unpack(&raftkv__v1__peer_message__descriptor, data, size, &unpack_peer_limits,
-                        &base, ret_reason);
+static int dispatch(struct node *node, uint64_t from, Raftkv__V1__PeerMessage *message,
+                    const char **ret_reason) {
+    int result = 0;
 
-    if (result < 0)
-        return -EBADMSG;
-    message = (Raftkv__V1__PeerMessage *)base;
     switch (message->body_case) {
     case RAFTKV__V1__PEER_MESSAGE__BODY_FORWARD_REQUEST:
         note_forwarded(node, from, message->forward_request->forward_id);
@@ -304,6 +298,30 @@ int node_receive(struct node *node, uint64_t from, const uint8_t *data, size_t s
         result = receive_raft(node, from, message, ret_reason);
         break;
     }
+    return result;
+}
+
+/* Whether parts are taken out of it, which have to be on the heap then. */
+static bool is_taken_apart(const Raftkv__V1__PeerMessage *message) {
+    return message->body_case == RAFTKV__V1__PEER_MESSAGE__BODY_FORWARD_REQUEST ||
+           message->body_case == RAFTKV__V1__PEER_MESSAGE__BODY_SNAPSHOT_PART;
+}
+
+int node_receive(struct node *node, uint64_t from, const uint8_t *data, size_t size,
+                 const char **ret_reason) {
+    const ProtobufCMessageDescriptor *type = &raftkv__v1__peer_message__descriptor;
+    ARENA_ON_STACK(arena, 8192);
+    ProtobufCMessage *base;
+    int result;
+
+    if (unpack_into((struct decode_memory){&arena, .borrows = true}, type,
+                    (struct bytes){data, size}, &unpack_peer_limits, &base, ret_reason) < 0)
+        return -EBADMSG;
+    if (!is_taken_apart((Raftkv__V1__PeerMessage *)base))
+        return dispatch(node, from, (Raftkv__V1__PeerMessage *)base, ret_reason);
+    if (unpack(type, data, size, &unpack_peer_limits, &base, ret_reason) < 0)
+        return -EBADMSG;
+    result = dispatch(node, from, (Raftkv__V1__PeerMessage *)base, ret_reason);
     protobuf_c_message_free_unpacked(base, NULL);
     return result;
 }

@@ -241,20 +241,19 @@ static void take_refusal(struct attempt *attempt, const Raftkv__V1__Refusal *ref
 
 static void on_frame(struct connection *connection, const uint8_t *data, size_t size) {
     struct attempt *attempt = container_of(connection, struct attempt, connection);
+    ARENA_ON_STACK(arena, 1024);
     Raftkv__V1__LinkFrame *frame = NULL;
     const char *reason;
 
     /* The receiver of a link sends nothing after its welcome. */
     if (attempt->dial->state == STATE_GREETING)
-        frame = hello_unpack_frame(data, size, &reason);
+        frame = hello_unpack_frame(&arena, data, size, &reason);
     if (frame && frame->body_case == RAFTKV__V1__LINK_FRAME__BODY_WELCOME)
         take_welcome(attempt, frame->welcome);
     else if (frame && frame->body_case == RAFTKV__V1__LINK_FRAME__BODY_REFUSAL)
         take_refusal(attempt, frame->refusal);
     else
         fail_foreign(attempt);
-    if (frame)
-        raftkv__v1__link_frame__free_unpacked(frame, NULL);
 }
 
 static void on_too_large(struct connection *connection, size_t length) {

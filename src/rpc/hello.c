@@ -101,12 +101,13 @@ int hello_check_certificate(const char *name, const struct identity *identity,
                        "'%s' has shown a certificate that is not for this name.", identity->name);
 }
 
-Raftkv__V1__LinkFrame *hello_unpack_frame(const uint8_t *data, size_t size,
+Raftkv__V1__LinkFrame *hello_unpack_frame(struct arena *arena, const uint8_t *data, size_t size,
                                           const char **ret_reason) {
     ProtobufCMessage *message;
 
-    if (unpack(&raftkv__v1__link_frame__descriptor, data, size, &unpack_peer_limits, &message,
-               ret_reason) < 0)
+    if (unpack_into((struct decode_memory){arena, .borrows = true},
+                    &raftkv__v1__link_frame__descriptor, (struct bytes){data, size},
+                    &unpack_peer_limits, &message, ret_reason) < 0)
         return NULL;
     return (Raftkv__V1__LinkFrame *)message;
 }

@@ -228,10 +228,11 @@ static void take_fragment(struct link_in *link, const Raftkv__V1__Fragment *frag
 
 static void on_frame(struct connection *connection, const uint8_t *data, size_t size) {
     struct link_in *link = container_of(connection, struct link_in, connection);
+    ARENA_ON_STACK(arena, 256);
     Raftkv__V1__LinkFrame *frame;
     const char *reason;
 
-    frame = hello_unpack_frame(data, size, &reason);
+    frame = hello_unpack_frame(&arena, data, size, &reason);
     if (!frame) {
         reject(link, reason);
         return;
@@ -243,7 +244,6 @@ static void on_frame(struct connection *connection, const uint8_t *data, size_t 
     else
         reject(link, link->state == LINK_IN_UP ? "a frame that is not a fragment."
                                                : "its first frame is not a hello.");
-    raftkv__v1__link_frame__free_unpacked(frame, NULL);
 }
 
 static void on_too_large(struct connection *connection, size_t size) {

@@ -1,6 +1,5 @@
 /*
- * Commands from the raft log. Two are decoded one after the other, because the decoder uses its
- * memory again.
+ * Commands from the raft log: they are decoded as protobuf-c alone does it.
  *
  * Input: 2 bytes, the size of the first command; the first; the second.
  */
@@ -66,13 +65,13 @@ static void encode_as_kv(const Raftkv__V1__Command *command, uint8_t **ret_data,
 }
 
 static void look_at_command(const Raftkv__V1__Command *command) {
-    struct decoder *decoder = decoder_new();
+    ARENA_ON_STACK(arena, 64);
     const Raftkv__V1__Command *again;
     uint8_t *data;
     size_t size;
 
     encode_as_kv(command, &data, &size);
-    again = decoder_decode(decoder, data, size);
+    again = command_decode(&arena, data, size);
     check(again && again->body_case == command->body_case);
     if (command->body_case == RAFTKV__V1__COMMAND__BODY_PUT)
         check(again->put->key.len == command->put->key.len &&
@@ -81,17 +80,15 @@ static void look_at_command(const Raftkv__V1__Command *command) {
         check(again->delete_->key.len == command->delete_->key.len);
     if (command->body_case == RAFTKV__V1__COMMAND__BODY_TRANSACTION)
         check(again->transaction->n_operations == command->transaction->n_operations);
-    decoder_free(decoder);
     free(data);
 }
 
-static void take_command(struct decoder *decoder, struct input input) {
-    uint8_t *copy = xmemdup(input.data, input.size);
+static void take_command(struct input input) {
+    ARENA_ON_STACK(arena, 64);
+    _cleanup_free_ uint8_t *copy = xmemdup(input.data, input.size);
     Raftkv__V1__Command *expected = decode_plainly(input);
-    const Raftkv__V1__Command *command = decoder_decode(decoder, copy, input.size);
+    const Raftkv__V1__Command *command = command_decode(&arena, copy, input.size);
 
-    /* The bytes may go: what was decoded is a copy. */
-    free(copy);
     check(!command == !expected);
     if (command) {
         size_t size, expected_size;
@@ -109,11 +106,8 @@ static void take_command(struct decoder *decoder, struct input input) {
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct input input = {data, size};
     struct input first = take_part(&input, take_number(&input, 2));
-    struct decoder *decoder = decoder_new();
 
-    take_command(decoder, first);
-    take_command(decoder, input);
-    take_command(decoder, first);
-    decoder_free(decoder);
+    take_command(first);
+    take_command(input);
     return 0;
 }

@@ -51,11 +51,11 @@ void connection_send(struct connection *connection, const ProtobufCMessage *mess
     size_t size;
     uint8_t *data = pack(message, 0, &size);
     const char *reason;
-    Raftkv__V1__LinkFrame *frame = hello_unpack_frame(data, size, &reason);
+    ARENA_ON_STACK(arena, 64);
+    Raftkv__V1__LinkFrame *frame = hello_unpack_frame(&arena, data, size, &reason);
 
     /* What this side says is something that the other side understands. */
     check(frame && size <= connection->reader.frame_max);
-    raftkv__v1__link_frame__free_unpacked(frame, NULL);
     free(data);
 }
 
@@ -188,7 +188,8 @@ static void look_at_answer(const Raftkv__V1__LinkFrame *frame) {
  * right one. */
 static void take_frame(struct link_in *link, const uint8_t *data, size_t size) {
     const char *reason = NULL;
-    Raftkv__V1__LinkFrame *frame = hello_unpack_frame(data, size, &reason);
+    ARENA_ON_STACK(arena, 64);
+    Raftkv__V1__LinkFrame *frame = hello_unpack_frame(&arena, data, size, &reason);
     const Raftkv__V1__Fragment *fragment = NULL;
     struct buffer *assembly = NULL;
     size_t before = messages;
@@ -212,8 +213,6 @@ static void take_frame(struct link_in *link, const uint8_t *data, size_t size) {
         check(received.size == 0 || memcmp(received.data, assembly->data, received.size) == 0);
         assembly->size = 0;
     }
-    if (frame)
-        raftkv__v1__link_frame__free_unpacked(frame, NULL);
 }
 
 static void check_memory(const struct links *links, const struct link_in *link) {

@@ -82,6 +82,19 @@ static void look_at_message(const struct raft_message *message) {
     free(second);
 }
 
+static void compare_with_protobuf_c(const Raftkv__V1__PeerMessage *peer, const uint8_t *data,
+                                    size_t size) {
+    Raftkv__V1__PeerMessage *expected = raftkv__v1__peer_message__unpack(NULL, size, data);
+    _cleanup_free_ uint8_t *ours = NULL, *theirs = NULL;
+    size_t our_size, their_size;
+
+    check(expected);
+    ours = pack(&peer->base, 0, &our_size);
+    theirs = pack(&expected->base, 0, &their_size);
+    check(our_size == their_size && memcmp(ours, theirs, our_size) == 0);
+    raftkv__v1__peer_message__free_unpacked(expected, NULL);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     Raftkv__V1__PeerMessage *peer = decode(data, size);
     struct raft_message message;
@@ -90,6 +103,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
 
     if (!peer)
         return 0;
+    compare_with_protobuf_c(peer, data, size);
     r = codec_decode(peer, SENDER, "sender", &message, &reason);
     if (r == 0) {
         look_at_message(&message);

@@ -15,18 +15,39 @@
 
 static const char *reason;
 
+static void assert_as_protobuf_c(const ProtobufCMessage *message, const uint8_t *data,
+                                 size_t size) {
+    ProtobufCMessage *expected = protobuf_c_message_unpack(message->descriptor, NULL, size, data);
+    _cleanup_free_ uint8_t *ours = NULL, *theirs = NULL;
+    size_t our_size, their_size;
+
+    assert_non_null(expected);
+    ours = pack(message, 0, &our_size);
+    theirs = pack(expected, 0, &their_size);
+    assert_int_equal(our_size, their_size);
+    assert_memory_equal(ours, theirs, our_size);
+    protobuf_c_message_free_unpacked(expected, NULL);
+}
+
 static int try_unpack(const ProtobufCMessageDescriptor *type, const uint8_t *data, size_t size,
                       const struct unpack_limits *limits) {
     /* A copy of exactly this size, so that reading behind it is noticed. */
     _cleanup_free_ uint8_t *copy = xmemdup(data, size);
-    ProtobufCMessage *message = NULL;
+    ProtobufCMessage *message = NULL, *in_arena;
+    ARENA_ON_STACK(arena, 64);
     int r;
 
     reason = NULL;
     r = unpack(type, copy, size, limits, &message, &reason);
     assert_true(r == 0 ? message && !reason : !message && reason);
-    if (message)
+    assert_int_equal(unpack_into((struct decode_memory){&arena, .borrows = true}, type,
+                                 (struct bytes){copy, size}, limits, &in_arena, &reason),
+                     r);
+    if (message) {
+        assert_as_protobuf_c(message, copy, size);
+        assert_as_protobuf_c(in_arena, copy, size);
         protobuf_c_message_free_unpacked(message, NULL);
+    }
     return r;
 }
 
@@ -161,6 +182,12 @@ static const ProtobufCFieldDescriptor packed_fields[] = {{
 }};
 static const unsigned packed_by_name[] = {0};
 static const ProtobufCIntRange packed_ranges[] = {{1, 0}, {0, 1}};
+static const ProtobufCMessageDescriptor packed_descriptor;
+
+static void packed_init(ProtobufCMessage *message) {
+    *(Packed *)message = (Packed){.base = PROTOBUF_C_MESSAGE_INIT(&packed_descriptor)};
+}
+
 static const ProtobufCMessageDescriptor packed_descriptor = {
     .magic = PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
     .name = "Packed",
@@ -172,6 +199,7 @@ static const ProtobufCMessageDescriptor packed_descriptor = {
     .fields_sorted_by_name = packed_by_name,
     .n_field_ranges = 1,
     .field_ranges = packed_ranges,
+    .message_init = packed_init,
 };
 
 static void packed_elements_are_counted_one_by_one(void **state) {

@@ -1,0 +1,35 @@
+/* wire: how the fields of a schema are found in encoded bytes. */
+#pragma once
+
+#include <protobuf-c/protobuf-c.h>
+static inline unsigned wire_type_of(ProtobufCType type) {
+    switch (type) {
+    case PROTOBUF_C_TYPE_SFIXED32:
+    case PROTOBUF_C_TYPE_FIXED32:
+    case PROTOBUF_C_TYPE_FLOAT:
+        return PROTOBUF_C_WIRE_TYPE_32BIT;
+    case PROTOBUF_C_TYPE_SFIXED64:
+    case PROTOBUF_C_TYPE_FIXED64:
+    case PROTOBUF_C_TYPE_DOUBLE:
+        return PROTOBUF_C_WIRE_TYPE_64BIT;
+    case PROTOBUF_C_TYPE_STRING:
+    case PROTOBUF_C_TYPE_BYTES:
+    case PROTOBUF_C_TYPE_MESSAGE:
+        return PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED;
+    default:
+        return PROTOBUF_C_WIRE_TYPE_VARINT;
+    }
+}
+
+/* NULL: a field that the schema does not know. */
+static inline const ProtobufCFieldDescriptor *
+wire_find_field(const ProtobufCMessageDescriptor *type, uint64_t id) {
+    for (unsigned i = 0; i < type->n_field_ranges; i++) {
+        const ProtobufCIntRange *range = &type->field_ranges[i];
+        uint64_t start = (uint64_t)range->start_value;
+
+        if (id >= start && id - start < range[1].orig_index - range->orig_index)
+            return &type->fields[range->orig_index + (id - start)];
+    }
+    return NULL;
+}
