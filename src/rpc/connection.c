@@ -229,6 +229,11 @@ void connection_touch(struct connection *c) {
         network_at_turn_end(c->network, &c->task);
 }
 
+void connection_end_turns(struct connection *c) {
+    if (c->secure.waiting.size == 0)
+        network_forget(c->network, &c->task);
+}
+
 void connection_send(struct connection *c, const ProtobufCMessage *message) {
     size_t size = protobuf_c_message_get_packed_size(message);
     size_t header_size = frame_header_size(c->reader.kind);

@@ -86,6 +86,8 @@ bool connection_unanswered(const struct connection *connection);
 void connection_send(struct connection *connection, const ProtobufCMessage *message);
 /* Has events->turn() called, and the output written, at the end of this turn. */
 void connection_touch(struct connection *connection);
+/* In events->turn(): what it has added is all, so it is not called again for that. */
+void connection_end_turns(struct connection *connection);
 /* Bytes that were not taken by the kernel yet. */
 size_t connection_pending(const struct connection *connection);
 

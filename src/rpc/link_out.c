@@ -198,12 +198,13 @@ static void on_turn(void *data, struct connection *connection) {
 
     if (link->state != LINK_OUT_UP || connection_pending(connection) > 0)
         return;
-    /* What is added also has this called again in the next turn, for the rest. */
     while (connection_pending(connection) < BATCH_SIZE &&
            link_queue_peek(&link->queue, &fragment)) {
         send_fragment(connection, &fragment);
         link_queue_advance(&link->queue, &fragment);
     }
+    if (!link_queue_peek(&link->queue, &fragment))
+        connection_end_turns(connection);
 }
 
 static struct dial *start_dial(struct link_out *link, struct link_line *line) {

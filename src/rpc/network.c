@@ -3,7 +3,8 @@
 #include "base/check.h"
 #include "base/memory.h"
 
-static void finish_turn(struct network *network) {
+static void finish_turn(uv_idle_t *idle) {
+    struct network *network = idle->data;
     size_t count = 0;
     struct turn_task *task;
 
@@ -14,18 +15,8 @@ static void finish_turn(struct network *network) {
         network_forget(network, task);
         task->run(task);
     }
-    if (TAILQ_EMPTY(&network->tasks) && !network->closing) {
-        uv_idle_stop(&network->idle);
-        uv_check_stop(&network->check);
-    }
-}
-
-static void on_idle(uv_idle_t *idle) {
-    finish_turn(idle->data);
-}
-
-static void on_check(uv_check_t *check_handle) {
-    finish_turn(check_handle->data);
+    if (TAILQ_EMPTY(&network->tasks) && !network->closing)
+        uv_idle_stop(idle);
 }
 
 void network_at_turn_end(struct network *network, struct turn_task *task) {
@@ -33,10 +24,9 @@ void network_at_turn_end(struct network *network, struct turn_task *task) {
         return;
     task->queued = true;
     TAILQ_INSERT_TAIL(&network->tasks, task, entry);
-    /* The check runs right after this round of input. The idle handle keeps the loop from waiting
-     * when a task was queued later than that. */
-    check(uv_check_start(&network->check, on_check) == 0);
-    check(uv_idle_start(&network->idle, on_idle) == 0);
+    /* That is after this round of input and all that the node makes of it, and before the loop
+     * waits. */
+    check(uv_idle_start(&network->idle, finish_turn) == 0);
 }
 
 void network_forget(struct network *network, struct turn_task *task) {
@@ -95,12 +85,10 @@ void network_init(struct network *network, uv_loop_t *loop) {
     LIST_INIT(&network->deadlines);
     LIST_INIT(&network->connections);
     check(uv_idle_init(loop, &network->idle) == 0);
-    check(uv_check_init(loop, &network->check) == 0);
     check(uv_timer_init(loop, &network->timer) == 0);
     network->idle.data = network;
-    network->check.data = network;
     network->timer.data = network;
-    network->live = 3;
+    network->live = 2;
 }
 
 void network_hold(struct network *network) {
@@ -127,6 +115,5 @@ void network_close(struct network *network, void (*closed)(void *data), void *da
     network->closed = closed;
     network->closed_data = data;
     uv_close((uv_handle_t *)&network->idle, on_handle_closed);
-    uv_close((uv_handle_t *)&network->check, on_handle_closed);
     uv_close((uv_handle_t *)&network->timer, on_handle_closed);
 }

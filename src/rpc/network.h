@@ -57,7 +57,6 @@ struct network {
 
     /* Private. */
     uv_idle_t idle;
-    uv_check_t check;
     uv_timer_t timer;
     TAILQ_HEAD(, turn_task) tasks;
     LIST_HEAD(, deadline) deadlines;
