@@ -115,6 +115,19 @@ void apply_note_readable(struct member *member) {
         member->readable = true;
 }
 
+/* Up to where entries are applied here, and on a leader also stored by all others. */
+static uint64_t settled_index(const struct member *member) {
+    uint64_t index = member->applied_index;
+
+    for (size_t i = 0; member_is_leader(member) && i < member->sender_count; i++) {
+        raft_index match;
+
+        if (raft_match_index(&member->raft, member->senders[i].id, &match) == 0 && match < index)
+            index = match;
+    }
+    return index;
+}
+
 void member_applied(struct member *member, const void *results, size_t result_size) {
     const struct batch batch = member->apply_batch;
     uint64_t first = member->apply_first;
@@ -133,6 +146,7 @@ void member_applied(struct member *member, const void *results, size_t result_si
         if (batch.entries[i].type == ENTRY_CHANGE)
             apply_configuration(member, first + i, &batch.entries[i]);
     entries_evict(&member->entries, member->applied_index, member->durable_index);
+    entries_release(&member->entries, settled_index(member));
     batch_clear(&member->apply_batch);
     member->applying = false;
     apply_advance(member);

@@ -228,3 +228,11 @@ void entries_evict(struct entries *entries, uint64_t applied, uint64_t durable) 
     evict(entries, applied < durable ? applied : durable, entries->bytes_max);
     evict(entries, durable, UNAPPLIED_FACTOR * entries->bytes_max);
 }
+
+void entries_release(struct entries *entries, uint64_t index) {
+    enum {
+        KEPT_BYTES = 256 * 1024
+    }; /* for those who are a little behind when this member becomes leader */
+
+    evict(entries, index, KEPT_BYTES);
+}

@@ -86,3 +86,5 @@ const struct cached_entry *entries_find(const struct entries *entries, uint64_t 
 /* Drops the oldest cached entries while there are more bytes than the limit: those that are applied
  * and durable, and far above the limit, where applying can't keep up, all that are durable. */
 void entries_evict(struct entries *entries, uint64_t applied, uint64_t durable);
+/* Nobody is known to need those up to this index: drops them, but for a few. */
+void entries_release(struct entries *entries, uint64_t index);

@@ -9,6 +9,7 @@ enum {
     BUSY_ENTRIES = 8,   /* under way: from there on small submissions are held back, */
     FULL_ENTRIES = 256, /* but none of so many, */
     GATHER_MS = 2,      /* and none for longer */
+    JOINED_BYTES_MAX = 128 * 1024,
 };
 
 static void queue_push(struct proposal_queue *queue, struct proposal *proposal) {
@@ -86,6 +87,24 @@ static size_t submission_size(const struct member *member) {
     return count;
 }
 
+/* Small entries become one block: each by itself would be freed long after it has left the
+ * processor's cache. */
+static void join_entries(struct raft_entry *entries, size_t count) {
+    uint8_t *block;
+    size_t size = 0;
+
+    for (size_t i = 0; i < count; i++)
+        size += entries[i].buf.len;
+    if (count == 1 || size > JOINED_BYTES_MAX)
+        return;
+    block = xmalloc(size);
+    for (size_t i = 0, at = 0; i < count; at += entries[i++].buf.len) {
+        entries[i].buf.base = memcpy(block + at, entries[i].batch, entries[i].buf.len);
+        free(entries[i].batch);
+        entries[i].batch = block;
+    }
+}
+
 static void submit_gathered(struct member *member) {
     size_t count = submission_size(member);
     _cleanup_free_ struct raft_entry *entries = xcalloc(count, sizeof *entries);
@@ -108,6 +127,7 @@ static void submit_gathered(struct member *member) {
         proposal->index = member->entries.last_index + 1 + i;
         queue_push(&member->in_log, proposal);
     }
+    join_entries(entries, count);
     event.submit.entries = entries;
     event.submit.n = (unsigned)count;
     member_step(member, &event);
