@@ -33,12 +33,9 @@ static void free_request(Raftkv__V1__Request *request) {
 
 struct call *call_new(struct service *service, Raftkv__V1__Request *request, service_reply reply,
                       void *data) {
-    struct call *call = xcalloc(1, sizeof *call);
+    struct call *call = xmalloc(sizeof *call); /* calloc() goes around the thread's cache */
 
-    call->service = service;
-    call->request = request;
-    call->reply = reply;
-    call->data = data;
+    *call = (struct call){.service = service, .request = request, .reply = reply, .data = data};
     call->begun = service->host->now(service->host);
     call->begun_microseconds = service->host->microseconds(service->host);
     call->bytes = sizeof *call + measure_request(request);
