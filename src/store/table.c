@@ -29,7 +29,7 @@ struct undo {
 };
 
 struct table {
-    struct arena memory;
+    struct arena row_memory, value_memory; /* apart, so that a search touches few pages */
     size_t rows, bytes;
     struct table_row *head; /* before all rows, on all levels */
     uint64_t random;
@@ -50,7 +50,8 @@ struct table *table_new(void) {
 struct table *table_free(struct table *table) {
     if (!table)
         return NULL;
-    arena_deinit(&table->memory);
+    arena_deinit(&table->row_memory);
+    arena_deinit(&table->value_memory);
     buffer_deinit(&table->undo_log);
     free(table->slots);
     free(table->head);
@@ -163,9 +164,9 @@ const struct table_row *table_find(const struct table *table, struct table_key k
 
 /* ---- changes ---- */
 
-static void *take(struct table *table, size_t size) {
+static void *take(struct table *table, struct arena *memory, size_t size) {
     table->bytes += size;
-    return arena_take(&table->memory, size);
+    return arena_take(memory, size);
 }
 
 /* Each level has a fourth of the rows of the one below. */
@@ -182,7 +183,8 @@ static struct table_row *add_row(struct table *table, struct table_key key) {
     uint8_t levels = choose_levels(table);
     struct table_row *path[LEVELS_MAX];
     struct table_row *row =
-        take(table, sizeof *row + levels * sizeof(struct table_row *) + key.bytes.size);
+        take(table, &table->row_memory,
+             sizeof *row + levels * sizeof(struct table_row *) + key.bytes.size);
 
     check(key.bytes.size <= UINT32_MAX);
     *row = (struct table_row){
@@ -213,7 +215,7 @@ static void change_row(struct table *table, struct table_key key, enum table_cha
     buffer_append(&table->undo_log, row->value, undo.overwritten);
     buffer_append(&table->undo_log, &undo, sizeof undo);
     if (!in_place) {
-        row->value = take(table, size);
+        row->value = take(table, &table->value_memory, size);
         row->capacity = size;
     }
     if (size > 0)
