@@ -181,7 +181,7 @@ struct state_room state_get_room(const struct state *state);
  */
 int state_count_unused(struct state *state, uint64_t enough, uint64_t *ret);
 
-/* Whether so many pages were written that the background lane should bring them to their places
+/* Whether so much was written, pages or log, that the background lane should bring it to the disk
  * with state_write_back(), before the state lane has to. This and the next ones: anywhere, but not
  * while the state is replaced. */
 bool state_wants_write_back(const struct state *state);

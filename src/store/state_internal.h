@@ -116,7 +116,8 @@ struct state {
     _Atomic uint64_t checkpoint_end; /* see state_checkpoint_end() */
     struct {
         _Atomic uint64_t bytes, unwritten, logged, in_tables;
-    } room; /* see state_get_room() */
+    } room;                           /* see state_get_room() */
+    _Atomic uint64_t logged_at_flush; /* room.logged at the last one of state_write_back() */
 
     uint64_t configuration_index;
     struct buffer configuration;

@@ -260,16 +260,34 @@ void state_hurry_checkpoint(struct state *state) {
     state_spread_checkpoints(state->environment, false);
 }
 
+/* Otherwise a whole file of it is synced at once, on the state lane, and the raft log's flushes
+ * queue behind that. */
+static bool wants_log_flush(const struct state *state) {
+    enum { UNFLUSHED_MAX = 256 * 1024 };
+
+    return state->room.logged - state->logged_at_flush >= UNFLUSHED_MAX;
+}
+
+static int write_back(struct state *state) {
+    int r = 0;
+
+    if (wants_log_flush(state)) {
+        state->logged_at_flush = state->room.logged;
+        r = state_error(state->environment->log_flush(state->environment, NULL));
+    }
+    return r != 0 ? r : page_journal_write_back(state->pages);
+}
+
 bool state_wants_write_back(const struct state *state) {
-    return page_journal_wants_write_back(state->pages);
+    return wants_log_flush(state) || page_journal_wants_write_back(state->pages);
 }
 
 int state_write_back(struct state *state) {
     int r = 0;
 
     pthread_mutex_lock(&state->environment_lock);
-    if (state->pages)
-        r = page_journal_write_back(state->pages);
+    if (state_is_open(state))
+        r = write_back(state);
     pthread_mutex_unlock(&state->environment_lock);
     return r;
 }
