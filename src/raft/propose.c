@@ -6,8 +6,9 @@
 #include "raft/member_internal.h"
 
 enum {
-    BUSY_ENTRIES = 8,   /* under way: from there on small submissions are held back, */
-    FULL_ENTRIES = 256, /* but none of so many, */
+    BUSY_ENTRIES = 2,   /* under way: from there on submissions are held back, */
+    FEW_ENTRIES = 16,   /* all of fewer than this, */
+    FULL_ENTRIES = 256, /* none of so many, */
     GATHER_MS = 2,      /* and none for longer */
     JOINED_BYTES_MAX = 128 * 1024,
 };
@@ -159,13 +160,14 @@ static void submit_own_barrier(struct member *member) {
 
 /*
  * A submission costs each member a flush, a message and a transaction, however small it is. So a
- * busy leader waits until as many proposals have gathered as are under way. One with little to do
- * waits for nothing.
+ * busy leader waits until as many proposals have gathered as are under way, and not just a few. One
+ * with little to do waits for nothing.
  */
 static bool wants_more(const struct member *member) {
     size_t gathered = member->gathered.count, under_way = member->in_log.count;
 
-    return under_way >= BUSY_ENTRIES && gathered < under_way && gathered < FULL_ENTRIES;
+    return under_way >= BUSY_ENTRIES && (gathered < FEW_ENTRIES || gathered < under_way) &&
+           gathered < FULL_ENTRIES;
 }
 
 uint64_t propose_deadline(const struct member *member) {

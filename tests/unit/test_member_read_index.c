@@ -122,7 +122,7 @@ static void followers_learn_of_a_commit_without_a_heartbeat(void **state) {
 }
 
 static void a_busy_leader_holds_a_small_submission_back_for_a_moment(void **state) {
-    static struct world_proposal under_way[8];
+    static struct world_proposal under_way[2];
     struct world_node *leader;
     unsigned writes;
 
@@ -131,7 +131,7 @@ static void a_busy_leader_holds_a_small_submission_back_for_a_moment(void **stat
     leader = world_node(world_leader());
     leader->hold_applies = true;
     writes = leader->writes;
-    for (unsigned i = 0; i < 8; i++) {
+    for (unsigned i = 0; i < 2; i++) {
         world_propose(world_leader(), &under_way[i]);
         world_settle();
         assert_int_equal(leader->writes, ++writes);
