@@ -7,6 +7,7 @@
  * bound the memory. The merge stops pausing between its steps before it comes to that.
  */
 #include <errno.h>
+#include <malloc.h>
 
 #include "node/node_internal.h"
 
@@ -16,6 +17,8 @@ enum {
     PAUSE_MS = 1,
     LOOK_MS = 5, /* whether the disk has taken more pages */
     STEP_ROWS_MAX = 128,
+    TRIM_WEIGHT =
+        1024 * 1024,        /* after so much, a pause gives the tables' memory back to the system */
     LIMIT_MIN = 256 * 1024, /* on a disk that is nearly full */
 };
 
@@ -48,6 +51,7 @@ void merge_note_applied(struct node *node, const struct state_backlog *backlog) 
     if (merge->backlog.weight == 0)
         merge->first_applied_at = merge->last_applied_at;
     merge->backlog = *backlog;
+    merge->has_grown |= backlog->weight >= TRIM_WEIGHT;
 }
 
 static void run_step(struct job *job) {
@@ -58,6 +62,9 @@ static void run_step(struct job *job) {
         state_hurry_checkpoint(node->state);
     step->result = step->has_space ? state_merge_step(node->state, step->rows) : -ENOSPC;
     step->backlog = state_get_backlog(node->state);
+    step->trims &= step->backlog.rows == 0;
+    if (step->trims)
+        malloc_trim(0);
     if (step->look.wanted)
         step->look = space_look(node);
 }
@@ -73,6 +80,7 @@ static void step_done(struct job *job) {
     }
     merge->under_way = false;
     merge->backlog = merge->step.backlog;
+    merge->has_grown &= !merge->step.trims;
     merge->pause_until = now + PAUSE_MS;
     space_seen(node, merge->step.look);
     if (storage_waits_for_space(node, &merge->retry, merge->step.result))
@@ -90,6 +98,8 @@ static void submit_step(struct node *node) {
         .rows = rows < STEP_ROWS_MAX ? rows : STEP_ROWS_MAX,
         .has_space = space_is_left(node, STATE_SPACE_MIN),
         .hurries_checkpoint = checkpoint_is_late(node),
+        .trims =
+            merge->has_grown && node->host->now(node->host) >= merge->last_applied_at + QUIET_MS,
         .look.wanted = space_wants_look(node),
     };
     merge->job = (struct job){.run = run_step, .done = step_done};
@@ -109,7 +119,7 @@ static uint64_t due_at(const struct node *node) {
                    ? 0
                    : merge->pause_until;
     if (backlog->weight == 0)
-        return UINT64_MAX;
+        return merge->has_grown ? quiet : UINT64_MAX;
     if (backlog->weight >= merge_limit(node) || backlog->slows_walks || node->space.alarm ||
         node->compaction.awaits_merge)
         return 0;

@@ -304,11 +304,12 @@ struct merge {
     uint64_t pause_until;
     uint64_t deadline; /* when merge_advance() is to be called at the latest */
     struct retry retry;
+    bool has_grown; /* the memory, since it was last given back */
     bool under_way; /* a step is */
     struct job job;
     struct merge_step {
         size_t rows;
-        bool has_space, hurries_checkpoint;
+        bool has_space, hurries_checkpoint, trims;
         int result;
         struct state_backlog backlog;
         struct space_look look;
