@@ -19,7 +19,9 @@ static void finish(struct node *node, int result) {
     compaction->under_way = false;
     if (result == 0) {
         compaction->stats.count++;
-        compaction->stats.index = compaction->mark.index;
+        if (compaction->mark.index >
+            compaction->stats.index) /* or a state was installed meanwhile */
+            compaction->stats.index = compaction->mark.index;
         compaction->stats.duration_ms = node->host->now(node->host) - compaction->begun;
         compaction->stats.bytes = compaction->covered_bytes;
         compaction->covered_bytes = 0;
@@ -36,7 +38,23 @@ static void finish(struct node *node, int result) {
     space_update(node);
 }
 
-/* ---- the last step: old files go ---- */
+/* ---- the last steps: old files are given up, and removed ---- */
+
+static void run_remove(struct job *job) {
+    struct node *node = container_of(job, struct node, compaction.job);
+
+    node->compaction.result = log_store_remove_dropped(node->log);
+}
+
+static void last_step_done(struct job *job) {
+    struct node *node = container_of(job, struct node, compaction.job);
+    int result = node->compaction.result;
+
+    if (result < 0 && result != -ENOSPC)
+        node_fatal(node, "The log can't be cut", result);
+    else
+        finish(node, result);
+}
 
 static void run_drop(struct job *job) {
     struct node *node = container_of(job, struct node, compaction.job);
@@ -49,15 +67,14 @@ static void drop_done(struct job *job) {
     struct node *node = container_of(job, struct node, compaction.job);
     struct compaction *compaction = &node->compaction;
 
-    if (compaction->result < 0 && compaction->result != -ENOSPC) {
-        node_fatal(node, "The log can't be cut", compaction->result);
+    if (compaction->result < 0) {
+        last_step_done(job);
         return;
     }
-    if (compaction->result == 0) {
-        member_log_cut(node->member, compaction->first_index);
-        node->log_first = compaction->first_index;
-    }
-    finish(node, compaction->result);
+    member_log_cut(node->member, compaction->first_index);
+    node->log_first = compaction->first_index;
+    compaction->job = (struct job){.run = run_remove, .done = last_step_done};
+    node->host->submit(node->host, LANE_BACKGROUND, &compaction->job);
 }
 
 /* ---- the mark goes into the log ---- */

@@ -87,6 +87,8 @@ static int begin_log(struct directory *directory, struct state *state, uint64_t 
         r = log_store_flush(log);
     if (r == 0)
         r = log_store_drop(log, recovery.mark.index + 1, NULL);
+    if (r == 0)
+        r = log_store_remove_dropped(log);
     log_recovery_deinit(&recovery);
     return r != 0 ? offline_unwritten(directory->log_path, r, failure) : 0;
 }

@@ -113,14 +113,17 @@ int log_store_set_mark(struct log_store *log, const struct log_mark *mark);
  */
 int log_store_reset(struct log_store *log, const struct log_mark *mark);
 /*
- * Removes the oldest files, as long as all entries in them are below keep_from and at most the
+ * Gives up the oldest files, as long as all entries in them are below keep_from and at most the
  * durable mark's index, and never the one that is written to. *ret_first_index (may be NULL): the
- * first index that can be read from now on, at most keep_from if anything was removed. After an
- * error nothing that matters is lost: with -ENOSPC nothing was removed, otherwise
- * log_store_first_index() says what can be read, and files that are left go with the next ones, or
- * at a start.
+ * first index that can be read from now on, at most keep_from if anything was given up. After an
+ * error nothing is.
  */
 int log_store_drop(struct log_store *log, uint64_t keep_from, uint64_t *ret_first_index);
+/*
+ * Removes the files that were given up. That takes a while, so it may run on another lane. What is
+ * left after an error goes with the next ones, or at a start.
+ */
+int log_store_remove_dropped(const struct log_store *log);
 /*
  * Makes everything put before durable. -ENOSPC: nothing is lost and nothing durable yet; what was
  * put stays in the buffer and must not be put again: call this again when there may be space. A

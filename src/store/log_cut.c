@@ -85,11 +85,12 @@ int log_store_drop(struct log_store *log, uint64_t keep_from, uint64_t *ret_firs
             log->cursor->close(log->cursor, 0);
         log->cursor = NULL;
         log_index_cut(index, first);
-        r = log_files_remove(log->directory, first);
-        if (r < 0)
-            return log_keep_failure(log, r);
     }
     if (ret_first_index)
         *ret_first_index = index->first_index;
     return 0;
+}
+
+int log_store_remove_dropped(const struct log_store *log) {
+    return log_files_remove(log->directory, log->first_file);
 }

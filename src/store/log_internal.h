@@ -48,23 +48,23 @@ struct log_store {
     char *directory;
     uint64_t member_id;
     uint64_t run;
-    uint32_t file_size;         /* of new files */
-    uint32_t buffer_size;       /* of the library */
-    size_t batch_size;          /* bytes of a record with several entries */
-    uint32_t current_file_size; /* of the file that `end` is in */
-    struct position end;        /* where the next record goes, unless it begins a new file */
-    struct position flushed;    /* `end` at the last flush */
-    struct position filled;     /* up to where zeros were written behind it */
-    uint64_t sequence;          /* of the last record that was encoded ... */
-    uint64_t put_sequence;      /* ... that the library has ... */
-    uint64_t durable_sequence;  /* ... that is durable */
-    uint32_t put_file;          /* the file of the last record that the library has; 0: none yet */
-    uint32_t prepared_file;     /* the last file that was made ready to write to */
-    uint32_t floor_file;        /* the file in the floor on disk */
-    uint32_t first_file;        /* those before it were dropped, says the floor on disk */
-    uint64_t mark_sequence;     /* of the record with the mark ... */
-    uint64_t former_mark;       /* ... before that is durable: index of the one that is */
-    int failed;                 /* the error after which nothing is written any more; 0: none */
+    uint32_t file_size;          /* of new files */
+    uint32_t buffer_size;        /* of the library */
+    size_t batch_size;           /* bytes of a record with several entries */
+    uint32_t current_file_size;  /* of the file that `end` is in */
+    struct position end;         /* where the next record goes, unless it begins a new file */
+    struct position flushed;     /* `end` at the last flush */
+    struct position filled;      /* up to where zeros were written behind it */
+    uint64_t sequence;           /* of the last record that was encoded ... */
+    uint64_t put_sequence;       /* ... that the library has ... */
+    uint64_t durable_sequence;   /* ... that is durable */
+    uint32_t put_file;           /* the file of the last record that the library has; 0: none yet */
+    uint32_t prepared_file;      /* the last file that was made ready to write to */
+    uint32_t floor_file;         /* the file in the floor on disk */
+    _Atomic uint32_t first_file; /* those before it were dropped, says the floor on disk */
+    uint64_t mark_sequence;      /* of the record with the mark ... */
+    uint64_t former_mark;        /* ... before that is durable: index of the one that is */
+    int failed;                  /* the error after which nothing is written any more; 0: none */
     struct log_pending *pending;
     struct log_pending **pending_end;
     struct log_content content;

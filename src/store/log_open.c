@@ -257,7 +257,7 @@ static int settle(struct log_store *log, const struct opening *opening, struct f
     r = log_write_floor(log, opening->files.begun, opening->floor.first);
     if (r < 0 && r != -ENOSPC)
         return refused(log, "the file floor can't be written", r, failure);
-    r = log_files_remove(log->directory, log->first_file);
+    r = log_store_remove_dropped(log);
     return r < 0 ? refused(log, "old files of the log can't be removed", r, failure) : 0;
 }
 

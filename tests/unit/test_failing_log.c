@@ -178,7 +178,7 @@ static int drop(struct log *log, uint64_t keep_from) {
         failing_end();
         r = log_store_drop(log->store, keep_from, &first_index);
     }
-    return fail_what_was_queued(log, r);
+    return r == 0 ? log_store_remove_dropped(log->store) : fail_what_was_queued(log, r);
 }
 
 /* -EBADMSG: an entry is not what was written. */
@@ -427,6 +427,7 @@ static void a_file_that_the_floor_does_not_know_does_not_become_the_first(void *
         /* Berkeley DB tries a pwrite that failed again as a write. */
         assert_true(r == 0 || (refused && r == -ENOSPC));
         assert_int_equal(log_store_drop(test->log, 3, NULL), 0);
+        assert_int_equal(log_store_remove_dropped(test->log), 0);
         assert_int_equal(log_store_first_index(test->log), r == 0 ? 3 : 1);
         test->options.applied_index = 2;
         test_log_open(test);
