@@ -225,6 +225,8 @@ void plain_peer_open(struct plain_peer *plain, struct world *world) {
     plain->world = world;
     plain->fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     assert_true(plain->fd >= 0);
+    /* A node takes the port next, while connections that were closed here may still linger. */
+    assert_int_equal(setsockopt(plain->fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)), 0);
     assert_int_equal(bind(plain->fd, (struct sockaddr *)&address, sizeof address), 0);
     assert_int_equal(listen(plain->fd, 64), 0);
     assert_int_equal(getsockname(plain->fd, (struct sockaddr *)&address, &size), 0);
