@@ -142,7 +142,6 @@ struct member {
     struct log_mark installing_mark;
 
     /* propose.c */
-    uint64_t commit_news_at; /* host time at which a leader sends its commit index; 0: it has */
     struct proposal_queue gathered, in_log;
     uint64_t gathers_until;   /* host time; 0: no proposals are held back */
     struct proposal *orphans; /* in the log of a leader that lost its office */
@@ -159,6 +158,7 @@ struct member {
     } confirmation;
 
     /* send.c */
+    uint64_t commit_news_at; /* host time at which a leader sends its commit index; 0: it has */
     struct held_message *held_first, **held_last;
     size_t held_count;
     struct sender senders[2 * MEMBERS_MAX];
