@@ -98,6 +98,8 @@ bool checkpoint_is_late(const struct node *node) {
 }
 
 bool checkpoint_holds_merge(const struct node *node) {
+    if (node->write_back.under_way && state_is_congested(node->state))
+        return true;
     return is_watched(node) && node->checkpoint.bytes >= allowed_bytes(node);
 }
 

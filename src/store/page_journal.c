@@ -166,6 +166,10 @@ bool page_journal_wants_write_back(const struct page_journal *journal) {
     return journal->draining || nearly_full(journal);
 }
 
+bool page_journal_is_congested(const struct page_journal *journal) {
+    return journal->draining && journal->gathered > journal->halves[0].capacity / 2;
+}
+
 int page_journal_write_back(struct page_journal *journal) {
     int r = 0;
 

@@ -47,6 +47,8 @@ off_t page_journal_size(struct page_journal *journal, enum page_tree tree, off_t
  * has to wait for that; brings it there, if so. Negative errno as below. */
 bool page_journal_wants_write_back(const struct page_journal *journal);
 int page_journal_write_back(struct page_journal *journal);
+/* Whether one half is on its way to the trees, and the other one fills up. */
+bool page_journal_is_congested(const struct page_journal *journal);
 /* How many pages wait in the half that takes what is written; and how many the disk has taken since
  * it was opened: each counts in the journal, and again in its tree. */
 uint32_t page_journal_gathered(const struct page_journal *journal);

@@ -186,6 +186,8 @@ int state_count_unused(struct state *state, uint64_t enough, uint64_t *ret);
  * while the state is replaced. */
 bool state_wants_write_back(const struct state *state);
 int state_write_back(struct state *state);
+/* Whether the state lane will soon have to wait for that, if it goes on changing pages. */
+bool state_is_congested(const struct state *state);
 
 /* How many pages the disk has taken since the state was opened, each counted on its way and in its
  * place; and at which number the checkpoint under way has about all that it writes. Before it has

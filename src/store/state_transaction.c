@@ -292,6 +292,10 @@ int state_write_back(struct state *state) {
     return r;
 }
 
+bool state_is_congested(const struct state *state) {
+    return page_journal_is_congested(state->pages);
+}
+
 uint64_t state_pages_written(const struct state *state) {
     return page_journal_written(state->pages);
 }

@@ -22,7 +22,12 @@ int state_checkpoint(struct state *state, uint64_t *ret_durable_index) {
     return 0;
 }
 
-static bool many_pages;
+static bool many_pages, congested;
+
+bool state_is_congested(const struct state *state) {
+    (void)state;
+    return congested;
+}
 
 bool state_wants_write_back(const struct state *state) {
     (void)state;
@@ -75,7 +80,7 @@ static int setup(void **state) {
     node =
         (struct node){.host = &host, .limits.checkpoint_bytes = 16 * MIB, .space.free = UINT64_MAX};
     submitted = NULL;
-    many_pages = false;
+    many_pages = congested = false;
     logged = 0;
     written = 1000;
     return 0;
@@ -240,6 +245,18 @@ static void pages_go_to_their_places_when_many_were_written(void **state) {
     assert_null(submitted);
 }
 
+/* Without a write-back nothing would end that wait. */
+static void a_merge_waits_for_a_write_back_that_is_behind(void **state) {
+    (void)state;
+    many_pages = true;
+    merge(SMALL);
+    assert_false(holds());
+    congested = true;
+    assert_true(holds());
+    run();
+    assert_false(holds());
+}
+
 #define CHECKPOINT_TEST(name) cmocka_unit_test_setup(name, setup)
 
 int main(void) {
@@ -253,6 +270,7 @@ int main(void) {
         CHECKPOINT_TEST(a_state_that_was_replaced_counts_its_pages_anew),
         CHECKPOINT_TEST(that_of_a_compaction_counts_as_well),
         CHECKPOINT_TEST(pages_go_to_their_places_when_many_were_written),
+        CHECKPOINT_TEST(a_merge_waits_for_a_write_back_that_is_behind),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
