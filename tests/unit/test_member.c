@@ -167,6 +167,27 @@ static void a_follower_that_was_away_catches_up_from_the_disk(void **state) {
     assert_int_equal(world_node(away)->applied, world_node(leader)->applied);
 }
 
+static void entries_stay_in_memory_while_a_follower_lacks_them(void **state) {
+    uint64_t leader = world_leader(), away = other_than(leader),
+             first = world_node(leader)->last + 1;
+    struct entries *entries = &world_node(leader)->member->entries;
+
+    (void)state;
+    entries->bytes_max = 8 * 1024 * 1024;
+    world_node(away)->cut = true;
+    for (int round = 0; round < 80; round++) {
+        for (int i = 0; i < 50; i++)
+            world_propose(leader, &proposals[i]);
+        world_settle();
+    }
+    assert_non_null(entries_find(entries, first));
+    world_node(away)->cut = false;
+    world_pass(3000);
+    world_propose(leader, &proposals[0]);
+    world_settle();
+    assert_null(entries_find(entries, first));
+}
+
 static void a_member_that_applies_nothing_does_not_keep_all_in_memory(void **state) {
     uint64_t leader = world_leader(), stuck = other_than(leader);
     const struct entries *entries = &world_node(stuck)->member->entries;
@@ -883,6 +904,7 @@ int main(void) {
         THREE(proposals_above_the_limit_are_refused),
         THREE(all_survives_a_restart_of_all),
         THREE(a_follower_that_was_away_catches_up_from_the_disk),
+        THREE(entries_stay_in_memory_while_a_follower_lacks_them),
         THREE(a_member_that_applies_nothing_does_not_keep_all_in_memory),
         THREE(no_message_leaves_before_term_and_vote_are_durable),
         THREE(L1_a_configuration_is_alone_in_its_message),

@@ -1,0 +1,110 @@
+/* When a node merges what it has applied, and what waits for that. */
+#include "node_world.h"
+
+enum { VALUE_SIZE = 1000, PUTS_MAX = 20000 };
+
+static int start(void **state) {
+    (void)state;
+    world_start(1);
+    world_pass(2000);
+    return 0;
+}
+
+static int stop(void **state) {
+    (void)state;
+    world_stop();
+    return 0;
+}
+
+static struct state_backlog backlog(void) {
+    return state_get_backlog(world_node(1)->state);
+}
+
+static bool all_is_merged(void) {
+    return backlog().merged_index == world_applied(1);
+}
+
+static bool is_answered(void) {
+    return world_answer() >= 0;
+}
+
+static bool serves(void) {
+    return world_leader() == 1;
+}
+
+static void writes_are_merged_when_they_pause(void **state) {
+    (void)state;
+    world_fill(0, 3, VALUE_SIZE);
+    assert_false(world_run(all_is_merged, 500));
+    assert_true(world_run(all_is_merged, 1000));
+}
+
+static void writes_that_never_pause_are_merged_too(void **state) {
+    uint64_t before = backlog().merged_index;
+    unsigned half_seconds = 0;
+
+    (void)state;
+    for (; backlog().merged_index == before && half_seconds < 100; half_seconds++) {
+        world_fill(0, 1, 1);
+        world_pass(500);
+    }
+    assert_in_range(half_seconds, 50, 62);
+}
+
+static void a_compaction_merges_at_once(void **state) {
+    uint64_t begun;
+
+    (void)state;
+    world_fill(0, 3, VALUE_SIZE);
+    begun = world.now;
+    assert_int_equal(world_compact(1), ERROR_OK);
+    assert_true(all_is_merged());
+    assert_true(world.now - begun < 500);
+}
+
+static void what_was_not_merged_comes_back_from_the_log(void **state) {
+    struct state_record record;
+
+    (void)state;
+    assert_int_equal(world_put(1, "key", VALUE_SIZE), ERROR_OK);
+    assert_false(all_is_merged());
+    world_kill(1);
+    world_boot(1);
+    assert_true(world_run(serves, 5000));
+    assert_int_equal(state_get(world_node(1)->state, "key", 3, &record), 0);
+    assert_int_equal(record.version, 1);
+}
+
+static void writes_wait_and_memory_is_bounded_while_the_disk_takes_no_pages(void **state) {
+    unsigned puts = 0;
+
+    (void)state;
+    world_node(1)->limits.checkpoint_bytes = 1024 * 1024;
+    world.nodes[1].lanes[LANE_BACKGROUND].held = true;
+    do {
+        char key[32];
+
+        snprintf(key, sizeof key, "key-%u", puts);
+        world_begin_put(1, key, VALUE_SIZE);
+        assert_true(++puts < PUTS_MAX);
+        assert_true(backlog().weight < merge_limit(world_node(1)) * 3 / 2);
+    } while (world_run(is_answered, 2000));
+    assert_true(world_node(1)->apply_held);
+    world.nodes[1].lanes[LANE_BACKGROUND].held = false;
+    assert_true(world_run(is_answered, 2000));
+    assert_int_equal(world_answer(), ERROR_OK);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(writes_are_merged_when_they_pause),
+        TEST(writes_that_never_pause_are_merged_too),
+        TEST(a_compaction_merges_at_once),
+        TEST(what_was_not_merged_comes_back_from_the_log),
+        TEST(writes_wait_and_memory_is_bounded_while_the_disk_takes_no_pages),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
