@@ -72,6 +72,7 @@ class Side:
         try:
             self.start()
             self.load()
+            self.settle()
         except BaseException:
             self.__exit__()
             raise
@@ -90,6 +91,9 @@ class Side:
 
     def run(self, load: Load, endpoints: list[str]) -> Result:
         raise NotImplementedError
+
+    def settle(self) -> None:
+        """Does the work that writes have left for later: it counts for this side, and disturbs no other."""
 
     def spawn(self, name: str, command: list[str]) -> None:
         with open(self.directory / f"{name}.log", "wb") as log:
@@ -127,6 +131,8 @@ class Side:
         first %= len(self.endpoints)
         before = self.cpu_seconds()
         result = self.run(load, self.endpoints[first:] + self.endpoints[:first])
+        if load.operation != "get":
+            self.settle()
         self.check_alive()
         result["node_cpu_seconds"] = [now - then for now, then in zip(self.cpu_seconds(), before)]
         return result
@@ -259,6 +265,10 @@ class Raftkv(BenchSide):
         for i in range(self.nodes):
             self.spawn(f"n{i}", [daemon, f"n{i}", f"--config={self.directory}/n{i}.conf", "--bus=none"])
         wait_until(f"{self.title} getting ready", partial(self.control, "health"))
+
+    def settle(self) -> None:
+        for endpoint in self.endpoints:
+            self.call("src/client/raftkvctl", f"--endpoints={endpoint}", "snapshot").check_returncode()
 
     def control(self, *words: str) -> Result:
         """What raftkvctl prints; empty when it fails."""
