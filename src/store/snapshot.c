@@ -48,8 +48,10 @@ static int estimate(struct snapshot *snapshot) {
     header->bytes_estimate = sample.bytes;
     if (!sample.cut)
         return 0;
-    /* Pages are full to three quarters or so. */
-    stored = state_get_room(state).bytes / 4 * 3;
+    /* Pages are full to three quarters or so. The tables may only replace what is on them. */
+    stored =
+        (state->room.bytes > state->room.in_tables ? state->room.bytes : state->room.in_tables) /
+        4 * 3;
     header->records_estimate =
         stored / (sample.bytes / sample.records + STATE_RECORD_HEADER_SIZE) + sample.records;
     header->bytes_estimate = header->records_estimate * sample.bytes / sample.records;
