@@ -75,7 +75,7 @@ bool checkpoint_progress(const struct node *node, uint64_t *ret_done, uint64_t *
 }
 
 static uint64_t checkpoint_limit(const struct node *node) {
-    uint64_t limit = node->space.free / 8;
+    uint64_t limit = node->space.free / 16;
 
     if (limit > node->limits.checkpoint_bytes)
         return node->limits.checkpoint_bytes;
@@ -134,12 +134,19 @@ static uint64_t logged_since(const struct node *node) {
     return logged >= node->checkpoint.logged ? logged - node->checkpoint.logged : logged;
 }
 
-/* Within a merge it would let nothing of that one's log go; and the next merge may take as much
- * again. */
+/* New pages count, as they have no space on the disk until the checkpoint; no more than were
+ * logged, for a file system that compresses seems to lack many. */
+static uint64_t grown_since(const struct node *node) {
+    uint64_t logged = logged_since(node), unwritten = state_get_room(node->state).unwritten;
+
+    return logged + (unwritten < logged ? unwritten : logged);
+}
+
+/* Within a merge a checkpoint would let nothing of that one's log go. */
 void checkpoint_count(struct node *node, bool merged) {
     write_back(node);
-    node->checkpoint.bytes = logged_since(node);
-    if (merged && node->checkpoint.bytes >= checkpoint_limit(node) / 2)
+    node->checkpoint.bytes = grown_since(node);
+    if (merged && node->checkpoint.bytes >= checkpoint_limit(node))
         checkpoint_start(node);
 }
 

@@ -18,23 +18,14 @@ enum {
     LOOK_MS = 5, /* whether the disk has taken more pages */
     STEP_ROWS_MAX = 128,
     TRIM_WEIGHT =
-        1024 * 1024,        /* after so much, a pause gives the tables' memory back to the system */
-    LIMIT_MIN = 256 * 1024, /* on a disk that is nearly full */
+        1024 * 1024, /* after so much, a pause gives the tables' memory back to the system */
 };
-
-uint64_t merge_limit(const struct node *node) {
-    uint64_t share = node->space.free / 32;
-
-    if (share < LIMIT_MIN)
-        share = LIMIT_MIN;
-    return share < node->limits.table_bytes ? share : node->limits.table_bytes;
-}
 
 /* What the next table may weigh: beside a merge an eighth of the limit at first, and half at its
  * end. */
 static uint64_t allowed_weight(const struct node *node) {
     const struct state_backlog *backlog = &node->merge.backlog;
-    uint64_t eighth = merge_limit(node) / 8;
+    uint64_t eighth = space_for_table(node) / 8;
 
     return backlog->rows == 0 ? 9 * eighth
                               : eighth + 3 * eighth * backlog->rows_done / backlog->rows;
@@ -120,7 +111,7 @@ static uint64_t due_at(const struct node *node) {
                    : merge->pause_until;
     if (backlog->weight == 0)
         return merge->has_grown ? quiet : UINT64_MAX;
-    if (backlog->weight >= merge_limit(node) || backlog->slows_walks || node->space.alarm ||
+    if (backlog->weight >= space_for_table(node) || backlog->slows_walks || node->space.alarm ||
         node->compaction.awaits_merge)
         return 0;
     return quiet < old ? quiet : old;

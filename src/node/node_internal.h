@@ -65,8 +65,8 @@ struct compaction {
  */
 enum { STATE_SPACE_MIN = 4 * 1024 * 1024 };
 
-/* What the state's own log may take between two checkpoints of it. */
-enum { CHECKPOINT_BYTES = 16 * 1024 * 1024 };
+/* What the state's own log and trees grow by until a checkpoint is due. */
+enum { CHECKPOINT_BYTES = 8 * 1024 * 1024 };
 
 /* A checkpoint of the state alone (checkpoint.c). */
 struct checkpoint {
@@ -74,7 +74,7 @@ struct checkpoint {
     struct job job;
     int result;
     unsigned running; /* this one, that of a compaction, or one behind the other */
-    uint64_t bytes;   /* what the state's own log took since the last one began */
+    uint64_t bytes;   /* what the state's own log and trees took since the last one began */
     uint64_t pages;   /* that the disk had taken then ... */
     uint64_t logged;  /* ... and what that log had taken in all */
 };
@@ -441,14 +441,14 @@ bool space_is_left(const struct node *node, uint64_t bytes);
 void space_set_ballast(struct node *node, uint64_t size);
 /* The limit, or what there is space for: logs are kept shorter on a disk that is nearly full. */
 uint64_t space_for_log(const struct node *node, uint64_t limit);
+/* The weight of a full table of the state: no more than can be merged when others fill the disk. */
+uint64_t space_for_table(const struct node *node);
 void space_tick(struct node *node);
 uint64_t space_deadline(const struct node *node);
 bool space_busy(const struct node *node);
 
 /* merge.c */
 
-/* The weight of a full table. */
-uint64_t merge_limit(const struct node *node);
 /* No more may be applied until the merge has come further. */
 bool merge_holds_applies(const struct node *node);
 void merge_note_applied(struct node *node, const struct state_backlog *backlog);

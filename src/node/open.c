@@ -241,12 +241,9 @@ static uint64_t table_size_of(const struct node_options *options) {
     return half < TABLE_SIZE_MAX ? half : TABLE_SIZE_MAX;
 }
 
-/* What can't wait takes, at most, a new file of each of the two logs beside the old one, or the log
- * and the pages of a full table. */
-static uint64_t ballast_of(const struct node *node, const struct node_options *options) {
-    uint64_t file = options->log_file_size ? options->log_file_size : LOG_FILE_SIZE;
-
-    return 4 * (file > node->limits.table_bytes ? file : node->limits.table_bytes);
+/* What can't wait takes, at most, a new file of each of the two logs beside the old one. */
+static uint64_t ballast_of(const struct node_options *options) {
+    return 4 * (uint64_t)(options->log_file_size ? options->log_file_size : LOG_FILE_SIZE);
 }
 
 void node_set_limits(struct node *node, const struct node_options *options) {
@@ -259,7 +256,7 @@ void node_set_limits(struct node *node, const struct node_options *options) {
     node->limits.trailing_bytes =
         options->trailing_bytes ? options->trailing_bytes : TRAILING_BYTES_DEFAULT;
     node->space.reserve = reserve_of(options);
-    space_set_ballast(node, ballast_of(node, options));
+    space_set_ballast(node, ballast_of(options));
     member_set_replacement(node->member, options->auto_promote_voters, options->auto_promote_after);
     node->allow_join = options->allow_join;
 }

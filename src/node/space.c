@@ -23,6 +23,9 @@ enum {
     PLENTY_LOOK_MS = 20,
     MEBIBYTE = 1024 * 1024,
     LOG_MIN = 8 * MEBIBYTE, /* a file of the log, which goes as a whole */
+    TABLE_MIN = 256 * 1024,
+    TABLE_FACTOR =
+        3, /* times its weight a table takes of the disk: twice in the state's log, once in pages */
 };
 
 static bool is_waiting(const struct node *node) {
@@ -99,6 +102,19 @@ uint64_t space_for_log(const struct node *node, uint64_t limit) {
     return share < limit ? share : limit;
 }
 
+static bool has_plenty(const struct space *space) {
+    return !space->alarm && space->free >= 2 * space->reserve + PLENTY;
+}
+
+/* With plenty of space the ballast has a part for it (find_ballast()). */
+uint64_t space_for_table(const struct node *node) {
+    uint64_t share = node->space.free / 512, limit = node->limits.table_bytes;
+
+    if (share < TABLE_MIN)
+        share = TABLE_MIN;
+    return has_plenty(&node->space) || share > limit ? limit : share;
+}
+
 bool space_is_left(const struct node *node, uint64_t bytes) {
     uint64_t free = node->space.free;
 
@@ -124,7 +140,9 @@ static uint64_t find_ballast(const struct node *node) {
     const struct space *space = &node->space;
     uint64_t size = ballast_size(node->directory.ballast);
     uint64_t left = space->alarm ? LOG_MIN : space->reserve + space->reserve / 4;
-    uint64_t lacks = space->ballast.full > size ? space->ballast.full - size : 0;
+    uint64_t for_table =
+        space->ballast.full > 0 && has_plenty(space) ? TABLE_FACTOR * node->limits.table_bytes : 0;
+    uint64_t full = space->ballast.full + for_table, lacks = full > size ? full - size : 0;
 
     if (space->free == UINT64_MAX || space->free <= left)
         return size;
@@ -187,8 +205,7 @@ struct space_look space_look(const struct node *node) {
 bool space_wants_look(const struct node *node) {
     const struct space *space = &node->space;
 
-    return space->alarm || space->free < 2 * space->reserve + PLENTY ||
-           node->host->now(node->host) >= space->seen_at + PLENTY_LOOK_MS;
+    return !has_plenty(space) || node->host->now(node->host) >= space->seen_at + PLENTY_LOOK_MS;
 }
 
 void space_seen(struct node *node, struct space_look look) {

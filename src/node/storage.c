@@ -166,7 +166,7 @@ static void submit_apply(struct node *node) {
     if (node->apply_held)
         return;
     node->apply_look.wanted = space_wants_look(node);
-    node->apply_weight_max = merge_limit(node) / 4;
+    node->apply_weight_max = space_for_table(node) / 4;
     node->apply_history_first = node->log_first;
     kv_changes_deinit(&node->apply_changes);
     node->apply_wants_changes =

@@ -14,12 +14,12 @@ from writers import Writers, assert_nothing_is_lost
 MIB = 1 << 20
 DISK = 320 * MIB
 RESERVE = 32 * MIB
-MOUNT = f'mount -t tmpfs -o size={DISK},mode=0700 tmpfs "$0" && exec "$@"'
+MOUNT = 'mount -t tmpfs -o size=%d,mode=0700 tmpfs "$0" && exec "$@"'
 
 
-def own_mounts(directory):
+def own_mounts(directory, size=DISK):
     """Runs a command with a file system of its own on the directory."""
-    return ["unshare", "--mount", "--propagation", "private", "sh", "-c", MOUNT, directory]
+    return ["unshare", "--mount", "--propagation", "private", "sh", "-c", MOUNT % size, directory]
 
 
 def why_not():
@@ -275,3 +275,26 @@ def test_a_node_whose_disk_others_have_filled_deletes_reads_and_starts_again(mak
     finally:
         mounts.kill()
         mounts.wait()
+
+
+def test_a_full_table_is_merged_when_a_large_disk_is_full_all_at_once(make_cluster):
+    cluster = make_cluster(0)
+    node = cluster.make_node(bootstrap=True)
+    node.data.mkdir(mode=0o700)
+    launch = node.launch
+    node.launch = lambda wrapper=(), **variables: launch([*own_mounts(node.data, 2048 * MIB), *wrapper], **variables)
+    node.start()
+    disk = Disk(node.process, node.data)
+    ballast = disk.filler.parent / "ballast"
+    wait_until("space is set aside", lambda: ballast.exists() and ballast.stat().st_size == 56 * MIB)
+    with node.client() as client:
+        for number in range(23):
+            client.put(b"large/%d" % number, bytes(MIB))
+        remount = ["nsenter", f"--target={node.process.pid}", "--mount", "mount", node.data, "-o"]
+        wait_until("the disk has shrunk to what is used", lambda: 0 == subprocess.run(
+            [*remount, f"remount,size={2048 * MIB - disk.free()}"], capture_output=True).returncode)
+        for number in range(23):
+            client.delete(b"large/%d" % number)
+        client.call("snapshot")
+        assert client.list_all(b"large/") == []
+    node.stop()

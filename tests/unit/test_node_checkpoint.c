@@ -53,11 +53,11 @@ uint64_t state_checkpoint_end(const struct state *state) {
     return 1000 + CHECKPOINT_PAGES;
 }
 
-static uint64_t logged;
+static uint64_t logged, unwritten;
 
 struct state_room state_get_room(const struct state *state) {
     (void)state;
-    return (struct state_room){.logged = logged};
+    return (struct state_room){.logged = logged, .unwritten = unwritten};
 }
 
 void node_state_fatal(struct node *of, const char *what, int error) {
@@ -81,7 +81,7 @@ static int setup(void **state) {
         (struct node){.host = &host, .limits.checkpoint_bytes = 16 * MIB, .space.free = UINT64_MAX};
     submitted = NULL;
     many_pages = congested = false;
-    logged = 0;
+    logged = unwritten = 0;
     written = 1000;
     return 0;
 }
@@ -149,10 +149,16 @@ static void a_checkpoint_begins_again_and_again_when_enough_was_merged(void **st
     for (int i = 0; i < 3; i++) {
         uint64_t bytes = merge_until(has_begun, SMALL);
 
-        assert_in_range(bytes, 8 * MIB, 8 * MIB + SMALL);
+        assert_in_range(bytes, 16 * MIB, 16 * MIB + SMALL);
         run();
         assert_int_equal(node.checkpoint.running, 0);
     }
+}
+
+static void new_pages_bring_it_twice_as_early_at_most(void **state) {
+    (void)state;
+    unwritten = 100 * MIB;
+    assert_in_range(merge_until(has_begun, LARGE), 8 * MIB, 8 * MIB + LARGE);
 }
 
 static void nothing_is_late_without_a_checkpoint(void **state) {
@@ -264,6 +270,7 @@ int main(void) {
         CHECKPOINT_TEST(a_checkpoint_begins_again_and_again_when_enough_was_merged),
         CHECKPOINT_TEST(no_checkpoint_begins_within_a_merge),
         CHECKPOINT_TEST(checkpoints_come_sooner_on_a_disk_that_is_nearly_full),
+        CHECKPOINT_TEST(new_pages_bring_it_twice_as_early_at_most),
         CHECKPOINT_TEST(nothing_is_late_without_a_checkpoint),
         CHECKPOINT_TEST(what_is_merged_beside_it_makes_it_hurry_and_then_waits),
         CHECKPOINT_TEST(it_goes_on_in_step_with_the_pages_that_the_disk_takes),

@@ -87,7 +87,7 @@ static void writes_wait_and_memory_is_bounded_while_the_disk_takes_no_pages(void
         snprintf(key, sizeof key, "key-%u", puts);
         world_begin_put(1, key, VALUE_SIZE);
         assert_true(++puts < PUTS_MAX);
-        assert_true(backlog().weight < merge_limit(world_node(1)) * 3 / 2);
+        assert_true(backlog().weight < space_for_table(world_node(1)) * 3 / 2);
     } while (world_run(is_answered, 2000));
     assert_true(world_node(1)->apply_held);
     world.nodes[1].lanes[LANE_BACKGROUND].held = false;
