@@ -33,30 +33,22 @@ struct bytes shared_key_of(struct bytes name) {
     return (struct bytes){name.data + HEAD_SIZE, name.size - HEAD_SIZE};
 }
 
-struct gathering {
-    enum shared_kind kind;
-    uint64_t lease;
-    struct buffer *names;
-};
-
 /* Each with its size before it. */
 static bool add_name(void *data, struct bytes name, struct bytes content) {
-    struct gathering *gathering = data;
+    struct buffer *names = data;
     uint32_t size = (uint32_t)name.size;
 
     (void)content;
-    if (name.data[0] != gathering->kind || shared_lease_of(name) != gathering->lease)
-        return false;
-    buffer_append(gathering->names, &size, sizeof size);
-    buffer_append(gathering->names, name.data, name.size);
+    buffer_append(names, &size, sizeof size);
+    buffer_append(names, name.data, name.size);
     return true;
 }
 
 int shared_find(struct state *state, enum shared_kind kind, uint64_t lease, struct buffer *ret) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
 
-    return state_walk_shared(state, shared_name(kind, lease, (struct bytes){0}, &memory), add_name,
-                             &(struct gathering){kind, lease, ret});
+    return state_walk_shared_prefix(state, shared_name(kind, lease, (struct bytes){0}, &memory),
+                                    add_name, ret);
 }
 
 bool shared_next_name(struct bytes *names, struct bytes *ret) {

@@ -94,6 +94,9 @@ int state_get_shared(struct state *state, struct bytes name, struct bytes *ret);
 /* From the first name >= from, until the callback returns false. */
 typedef bool (*state_visit_shared)(void *data, struct bytes name, struct bytes content);
 int state_walk_shared(struct state *state, struct bytes from, state_visit_shared visit, void *data);
+/* Only the names that begin so. It spends no time on deleted ones behind them. */
+int state_walk_shared_prefix(struct state *state, struct bytes prefix, state_visit_shared visit,
+                             void *data);
 /* The last name before this one. */
 int state_last_shared(struct state *state, struct bytes before, struct bytes *ret_name);
 

@@ -175,10 +175,16 @@ static bool take_nearest(struct state_cursor *cursor, bool *ret_deleted) {
     return found;
 }
 
+static bool is_within(const struct state_scan *scan, struct bytes key) {
+    return !scan->is_prefix ||
+           (key.size >= scan->from.size &&
+            bytes_compare((struct bytes){key.data, scan->from.size}, scan->from) == 0);
+}
+
 static int find_record(struct state_cursor *cursor) {
     bool deleted;
 
-    while (take_nearest(cursor, &deleted)) {
+    while (take_nearest(cursor, &deleted) && is_within(&cursor->scan, cursor->key)) {
         int r;
 
         if (!deleted)

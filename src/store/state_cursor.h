@@ -17,7 +17,9 @@ struct state_scan {
      * at the end of the tree. */
     struct bytes from;
     bool backwards;
-    uint32_t size; /* so many bytes of each value are needed */
+    bool is_prefix; /* it ends at the first key that does not begin with `from`, also at a deleted
+                       one */
+    uint32_t size;  /* so many bytes of each value are needed */
 };
 
 struct state_cursor {

@@ -16,7 +16,7 @@ enum {
     STEP_BYTES = 256 * 1024,
     /* To skip so many deleted rows takes about as long as to merge one; and a merge, however small,
        as to merge so many. */
-    SKIPS_PER_ROW = 16,
+    SKIPS_PER_ROW = 4,
     ROWS_PER_MERGE = 64,
 };
 

@@ -57,10 +57,11 @@ int state_get_shared(struct state *state, struct bytes name, struct bytes *ret) 
     return r;
 }
 
-int state_walk_shared(struct state *state, struct bytes from, state_visit_shared visit,
-                      void *data) {
+static int walk(struct state *state, struct bytes from, bool is_prefix, state_visit_shared visit,
+                void *data) {
     struct state_shared_key key;
-    struct state_scan scan = {STATE_TREE_META, key_of(from, &key), .size = UINT32_MAX};
+    struct state_scan scan = {STATE_TREE_META, key_of(from, &key), .is_prefix = is_prefix,
+                              .size = UINT32_MAX};
     struct state_cursor cursor;
     struct bytes name;
     int r = state_cursor_open(&cursor, state, &scan);
@@ -68,6 +69,16 @@ int state_walk_shared(struct state *state, struct bytes from, state_visit_shared
     while (r == 0 && state_decode_shared_name(cursor.key, &name) && visit(data, name, cursor.value))
         r = state_cursor_next(&cursor);
     return state_cursor_close(&cursor, r);
+}
+
+int state_walk_shared(struct state *state, struct bytes from, state_visit_shared visit,
+                      void *data) {
+    return walk(state, from, false, visit, data);
+}
+
+int state_walk_shared_prefix(struct state *state, struct bytes prefix, state_visit_shared visit,
+                             void *data) {
+    return walk(state, prefix, true, visit, data);
 }
 
 int state_last_shared(struct state *state, struct bytes before, struct bytes *ret_name) {
