@@ -80,7 +80,7 @@ min, h, d), or several of them as in _1min 30s_; a number alone is seconds.
 
 *StateCacheBytes*=
 	Memory for pages of the state; allowed is a size from 1M to 64G. Default: _16M_.
-	Recent writes take up to three quarters as much again, 48M at most, until writes pause.
+	Recent writes take about as much again, up to some 64M, until writes pause.
 
 *EntryCacheBytes*=
 	Memory for recent log entries, from which followers are served; allowed is a size from 1M to 64G. Default: _8M_.

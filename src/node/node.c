@@ -141,6 +141,9 @@ struct node *node_close(struct node *node) {
     log_mark_deinit(&node->compaction.mark);
     storage_deinit(node);
     runs_deinit(node);
+    /* Otherwise, or when it fails, the next start applies those entries again. */
+    if (node->state && space_is_left(node, STATE_SPACE_MIN))
+        (void)state_merge_all(node->state);
     node->state = state_close(node->state);
     node->log = log_store_close(node->log);
     directory_deinit(&node->directory);

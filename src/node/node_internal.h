@@ -441,7 +441,7 @@ bool space_is_left(const struct node *node, uint64_t bytes);
 void space_set_ballast(struct node *node, uint64_t size);
 /* The limit, or what there is space for: logs are kept shorter on a disk that is nearly full. */
 uint64_t space_for_log(const struct node *node, uint64_t limit);
-/* The weight of a full table of the state: no more than can be merged when others fill the disk. */
+/* The weight of a full table of the state: no more than there is space to merge. */
 uint64_t space_for_table(const struct node *node);
 void space_tick(struct node *node);
 uint64_t space_deadline(const struct node *node);
@@ -457,7 +457,7 @@ void merge_advance(struct node *node);
 
 /* checkpoint.c */
 
-/* Counts what a step of a merge has written. After the last one a checkpoint starts, if that is
+/* Counts what the state has written. Between merges a checkpoint starts, if that is
  * enough. */
 void checkpoint_count(struct node *node, bool merged);
 /* Unless one is under way. */

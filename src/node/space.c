@@ -23,9 +23,10 @@ enum {
     PLENTY_LOOK_MS = 20,
     MEBIBYTE = 1024 * 1024,
     LOG_MIN = 8 * MEBIBYTE, /* a file of the log, which goes as a whole */
-    TABLE_MIN = 256 * 1024,
-    TABLE_FACTOR =
-        3, /* times its weight a table takes of the disk: twice in the state's log, once in pages */
+    TABLE_MIN = 64 * 1024,
+    /* Times its weight a table usually takes of the disk: twice in the state's log, once in pages.
+     */
+    TABLE_FACTOR = 3,
 };
 
 static bool is_waiting(const struct node *node) {
@@ -106,13 +107,14 @@ static bool has_plenty(const struct space *space) {
     return !space->alarm && space->free >= 2 * space->reserve + PLENTY;
 }
 
-/* With plenty of space the ballast has a part for it (find_ballast()). */
+/* At worst each row of 64 bytes splits a page, which takes 16 KiB with its log: half of the space.
+ */
 uint64_t space_for_table(const struct node *node) {
     uint64_t share = node->space.free / 512, limit = node->limits.table_bytes;
 
     if (share < TABLE_MIN)
         share = TABLE_MIN;
-    return has_plenty(&node->space) || share > limit ? limit : share;
+    return share < limit ? share : limit;
 }
 
 bool space_is_left(const struct node *node, uint64_t bytes) {

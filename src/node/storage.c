@@ -149,7 +149,7 @@ static void apply_done(struct job *job) {
     for (size_t i = 0; i < node->apply_part; i++)
         space_taken(node, node->apply_entries[node->apply_done + i].size);
     space_seen(node, node->apply_look);
-    checkpoint_count(node, false); /* pages that it has read may have pushed others out */
+    checkpoint_count(node, node->apply_backlog.rows == 0); /* its reads push pages out, too */
     tell_changes(node);
     node->apply_done += node->apply_part;
     if (node->apply_done < node->apply_count) {

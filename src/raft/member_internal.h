@@ -13,7 +13,7 @@
 
 enum {
     APPLY_ENTRIES_MAX = 1024,
-    APPLY_BYTES_MAX = 256 * 1024, /* little enough to keep in step with a checkpoint */
+    APPLY_BYTES_MAX = 256 * 1024, /* little enough to keep in step with a merge */
     HELD_MESSAGES_MAX = 4096,
 };
 

@@ -480,8 +480,7 @@ struct state *state_close(struct state *state) {
     if (state->environment) {
         state_abort(state);
         state_spread_checkpoints(state->environment, false);
-        /* Should they fail, the next start applies again what is not in the state. */
-        (void)state_merge_all(state);
+        /* Should it fail, the next start applies again what is not in the state. */
         (void)state_checkpoint(state, &durable);
     }
     close_and_free(state);

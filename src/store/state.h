@@ -34,7 +34,7 @@ struct state_options {
  * ERROR_INTERNAL with what, which file, and how the node rejoins.
  */
 int state_open(struct state **ret, const struct state_options *options, struct failure *failure);
-/* With a last merge and checkpoint. Takes NULL; returns NULL. */
+/* With a last checkpoint; what is not merged is dropped. Takes NULL; returns NULL. */
 struct state *state_close(struct state *state);
 /* After a failed disk: forgets everything without writing. Berkeley DB can't free its memory then:
  * for a process that ends. */
@@ -149,12 +149,14 @@ struct state_backlog {
 struct state_backlog state_get_backlog(const struct state *state);
 /*
  * Bytes that were changed since the last merge began, with the open transaction: of memory, and of
- * large values that are replaced or deleted. The state's own log will take about twice as much.
+ * large values that are replaced or deleted. The state's own log will take about twice as much, and
+ * a page for each that is split.
  */
 uint64_t state_weight(const struct state *state);
 /* Merges so many records at most; begins a merge when none is under way. Between transactions.
  * After -ENOSPC nothing is lost, and it can be called again. */
 int state_merge_step(struct state *state, size_t rows);
+int state_merge_all(struct state *state);
 
 /* Writes dirty pages out, spread over time, and a checkpoint; on the background lane. Returns the
  * applied index that is durable: that of the last merge. */

@@ -72,16 +72,18 @@ int state_move(DBC *cursor, uint32_t how, struct bytes from, uint32_t size, stru
 int state_read(struct state *state, enum state_tree tree, struct bytes key, uint32_t size,
                struct buffer *ret) {
     const struct table_row *row = NULL;
+    size_t table = STATE_ACTIVE;
 
     if (!state_is_open(state))
         return -EIO;
-    for (size_t i = 0; !row && i < STATE_TABLES && state->tables[i]; i++)
-        row = table_find(state->tables[i], (struct table_key){tree, key});
+    while (table < STATE_TABLES && state->tables[table] &&
+           !(row = table_find(state->tables[table], (struct table_key){tree, key})))
+        table++;
     if (!row)
         return read_tree(state_tree_of(state, tree), key, size, ret, &state->last_read_size);
     if (row->change == TABLE_DELETED)
         return ERROR_NOT_FOUND;
-    state->last_read_size = row->value_size;
+    state->last_read_size = table == STATE_ACTIVE ? 0 : row->value_size;
     ret->size = 0;
     buffer_append(ret, row->value, row->value_size < size ? row->value_size : size);
     return 0;

@@ -135,7 +135,9 @@ struct state {
     struct buffer record; /* a record on its way to disk */
     struct buffer key;    /* what was read last: capacity is what Berkeley DB may fill */
     struct buffer value;
-    size_t last_read_size; /* of all of the record that state_read() has found last */
+    /* Of all of the record that state_read() has found last; 0: the next merge will not find it in
+     * the tree. */
+    size_t last_read_size;
 
     struct snapshot *snapshots; /* open ones */
     unsigned snapshots_opened;
@@ -245,7 +247,6 @@ void state_forget_all(struct state *state);
 
 /* state_merge.c */
 
-int state_merge_all(struct state *state);
 /* Forgets what is not in the trees, as a crash does. */
 void state_drop_backlog(struct state *state);
 
@@ -262,6 +263,8 @@ int state_remove_history(struct state *state, DB_TXN *step, size_t count, size_t
 /* For state_get_room(): after each commit, and after each step of a merge. */
 void state_measure_tables(struct state *state);
 void state_measure_room(struct state *state);
+/* What the state's own log has taken since it was made. */
+uint64_t state_logged_now(struct state *state);
 
 /* state_tail.c */
 

@@ -13,7 +13,7 @@
 #include "base/without_const.h"
 
 enum {
-    STEP_BYTES = 256 * 1024,
+    STEP_BYTES = 256 * 1024, /* of the state's own log, which has the old values too */
     /* To skip so many deleted rows takes about as long as to merge one; and a merge, however small,
        as to merge so many. */
     SKIPS_PER_ROW = 4,
@@ -46,12 +46,13 @@ static int write_row(struct state *state, DB_TXN *step, const struct table_row *
 }
 
 static int write_rows(struct state *state, DB_TXN *step, size_t rows, struct merge_place *at) {
-    for (size_t bytes = 0; at->row && rows > 0 && bytes < STEP_BYTES; rows--) {
+    uint64_t end = state_logged_now(state) + STEP_BYTES;
+
+    for (; at->row && rows > 0 && state_logged_now(state) < end; rows--) {
         int r = write_row(state, step, at->row);
 
         if (r != 0)
             return r;
-        bytes += at->row->value_size;
         at->row = table_next(at->row);
         at->rows_done++;
     }

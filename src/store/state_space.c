@@ -28,6 +28,11 @@ static int measure_log(struct state *state) {
     return 0;
 }
 
+uint64_t state_logged_now(struct state *state) {
+    (void)measure_log(state);
+    return state->room.logged;
+}
+
 /* Bytes of a tree's pages, and for how many of them the disk has given no space yet. */
 static int measure_file(const struct state *state, DB *tree, const char *name, uint64_t *ret_bytes,
                         uint64_t *ret_unwritten) {

@@ -64,7 +64,7 @@ size_t table_rows(const struct table *table) {
 }
 
 size_t table_bytes(const struct table *table) {
-    return table->bytes;
+    return table->bytes + 2 * table->rows * sizeof *table->slots;
 }
 
 /* ---- order ---- */

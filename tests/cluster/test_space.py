@@ -282,7 +282,7 @@ def test_a_full_table_is_merged_when_a_large_disk_is_full_all_at_once(make_clust
     node = cluster.make_node(bootstrap=True)
     node.data.mkdir(mode=0o700)
     launch = node.launch
-    node.launch = lambda wrapper=(), **variables: launch([*own_mounts(node.data, 2048 * MIB), *wrapper], **variables)
+    node.launch = lambda wrapper=(), **variables: launch([*own_mounts(node.data, 8192 * MIB), *wrapper], **variables)
     node.start()
     disk = Disk(node.process, node.data)
     ballast = disk.filler.parent / "ballast"
@@ -292,7 +292,7 @@ def test_a_full_table_is_merged_when_a_large_disk_is_full_all_at_once(make_clust
             client.put(b"large/%d" % number, bytes(MIB))
         remount = ["nsenter", f"--target={node.process.pid}", "--mount", "mount", node.data, "-o"]
         wait_until("the disk has shrunk to what is used", lambda: 0 == subprocess.run(
-            [*remount, f"remount,size={2048 * MIB - disk.free()}"], capture_output=True).returncode)
+            [*remount, f"remount,size={8192 * MIB - disk.free()}"], capture_output=True).returncode)
         for number in range(23):
             client.delete(b"large/%d" % number)
         client.call("snapshot")

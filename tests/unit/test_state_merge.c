@@ -201,6 +201,7 @@ static void reads_follow_a_model_wherever_a_merge_is(void **data) {
             assert_int_equal(state_merge_step(f->state, 1 + draw(5)), 0);
         within_merges += state_get_backlog(f->state).rows > 0;
         if (index % 500 == 0) {
+            assert_int_equal(state_merge_all(f->state), 0);
             state_close(f->state);
             open_fixture(f);
         }
@@ -286,6 +287,9 @@ static void deleted_keys_weigh_as_their_values_and_slow_walks_down(void **data) 
     for (int i = 0; i < 100; i++)
         compare(f->state, &none);
     assert_true(state_get_backlog(f->state).slows_walks);
+    assert_int_equal(state_merge_step(f->state, KEYS), 0);
+    assert_in_range(state_get_backlog(f->state).rows_done, 1,
+                    KEYS * 2 / 3); /* a step ends by their bytes */
 }
 
 /* Bytes that end with their own checksum all have the same one. */
