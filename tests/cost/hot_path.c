@@ -14,7 +14,8 @@ enum {
     NODES = 3,
     CLIENTS = 64, /* requests that are under way at the same time */
     KEYS = 2048,
-    VALUE_SIZE = 256
+    VALUE_SIZE = 256,
+    MERGED_MS = 1500 /* after the last put, all are in the trees */
 };
 
 static unsigned answers;
@@ -105,6 +106,8 @@ void counted_work(void (*work)(unsigned number), unsigned rounds);
 /* Instructions are counted within this function alone (--toggle-collect). */
 __attribute__((noinline)) void counted_work(void (*work)(unsigned number), unsigned rounds) {
     do_work(work, KEYS, rounds);
+    if (work == ask_put)
+        world_pass(MERGED_MS);
 }
 
 int main(int argc, char *argv[]) {
@@ -120,7 +123,7 @@ int main(int argc, char *argv[]) {
         world_has_default_sizes = true;
         world_start(NODES);
         do_work(ask_put, 0, KEYS / CLIENTS); /* all keys are there */
-        world_pass(1000);
+        world_pass(MERGED_MS);
         counted_work(works[i].work, works[i].rounds);
         world_stop();
         printf("%u\n", works[i].rounds * CLIENTS);
