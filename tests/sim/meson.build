@@ -127,7 +127,7 @@ foreach defect, how : {
   'damage-accepted': ['30'],
   'write-sent-twice': ['60'],
   'cut-before-flush': ['50'],
-  'pages-before-journal': ['250', '--faults=crash,crash-all'],
+  'pages-before-journal': ['300', '--faults=crash,crash-all'],
   'switch-not-atomic': ['250', '--faults=crash,lag'],
   'log-not-reset': ['100', '--faults=crash,lag'],
   'nothing-kept-aside': ['200', '--faults=slow,lag'],
