@@ -19,35 +19,14 @@ struct value {
 
 /* ---- reading ---- */
 
-static inline bool take_varint(struct bytes *rest, size_t size_max, uint64_t *ret) {
-    uint64_t number = 0;
-
-    for (size_t i = 0; i < size_max && i < rest->size; i++) {
-        number |= (uint64_t)(rest->data[i] & 0x7f) << (7 * i);
-        if (rest->data[i] < 0x80) {
-            *rest = (struct bytes){rest->data + i + 1, rest->size - i - 1};
-            *ret = number;
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool take_bytes(struct bytes *rest, uint64_t size, struct bytes *ret) {
-    if (size > rest->size)
-        return false;
-    *ret = (struct bytes){rest->data, size};
-    *rest = (struct bytes){rest->data + size, rest->size - size};
-    return true;
-}
-
 static bool take_value(struct bytes *rest, unsigned wire_type, struct value *ret) {
     if (wire_type == PROTOBUF_C_WIRE_TYPE_VARINT)
-        return take_varint(rest, 10, &ret->number);
+        return wire_take_varint(rest, 10, &ret->number);
     if (wire_type == PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED)
-        return take_varint(rest, 4, &ret->number) && take_bytes(rest, ret->number, &ret->bytes);
+        return wire_take_varint(rest, 4, &ret->number) &&
+               wire_take_bytes(rest, ret->number, &ret->bytes);
     if (wire_type != PROTOBUF_C_WIRE_TYPE_64BIT ||
-        !take_bytes(rest, sizeof ret->number, &ret->bytes))
+        !wire_take_bytes(rest, sizeof ret->number, &ret->bytes))
         return false;
     memcpy(&ret->number, ret->bytes.data, sizeof ret->number);
     ret->number = le64toh(ret->number);
@@ -140,7 +119,7 @@ static bool decode_field(struct decoder *decoder, ProtobufCMessage *message, str
     void *place, *quantifier;
     uint64_t tag, bit;
 
-    if (decoder->fields_left-- == 0 || !take_varint(rest, 2, &tag))
+    if (decoder->fields_left-- == 0 || !wire_take_varint(rest, 2, &tag))
         return false;
     field = wire_find_field(message->descriptor, tag >> 3);
     if (!field || (tag & 7) != wire_type_of(field->type) || !take_value(rest, tag & 7, &value))

@@ -31,12 +31,6 @@ const struct unpack_limits unpack_peer_limits = {
     .depth = DEPTH_MAX,
 };
 
-/* The bytes of one message that are still to be walked. */
-struct span {
-    const uint8_t *data;
-    size_t size;
-};
-
 struct walk {
     const struct unpack_limits *limits;
     size_t fields; /* seen so far */
@@ -48,41 +42,29 @@ static int refuse(struct walk *walk, int error, const char *reason) {
     return error;
 }
 
-/* https://protobuf.dev/programming-guides/encoding: seven bits a byte, the lowest first. */
-static int take_varint(struct walk *walk, struct span *span, size_t bytes_max, uint64_t *ret) {
-    uint64_t value = 0;
-
-    for (size_t i = 0; i < bytes_max; i++) {
-        if (i == span->size)
-            return refuse(walk, -EBADMSG, "The message ends within a number.");
-        value |= (uint64_t)(span->data[i] & 0x7f) << (7 * i);
-        if (!(span->data[i] & 0x80)) {
-            span->data += i + 1;
-            span->size -= i + 1;
-            *ret = value;
-            return 0;
-        }
-    }
+static int take_varint(struct walk *walk, struct bytes *span, size_t bytes_max, uint64_t *ret) {
+    if (wire_take_varint(span, bytes_max, ret))
+        return 0;
+    if (span->size < bytes_max)
+        return refuse(walk, -EBADMSG, "The message ends within a number.");
     return refuse(walk, -EBADMSG, "A number of the message is too long.");
 }
 
-static int take_bytes(struct walk *walk, struct span *span, size_t size, struct span *ret) {
-    if (size > span->size)
-        return refuse(walk, -EBADMSG, "The message ends within a field.");
-    *ret = (struct span){span->data, size};
-    span->data += size;
-    span->size -= size;
-    return 0;
+static int take_bytes(struct walk *walk, struct bytes *span, size_t size, struct bytes *ret) {
+    if (wire_take_bytes(span, size, ret))
+        return 0;
+    return refuse(walk, -EBADMSG, "The message ends within a field.");
 }
 
 /* The value of a field. For varints an empty span: its number does not matter here. */
-static int take_value(struct walk *walk, struct span *span, unsigned wire_type, struct span *ret) {
+static int take_value(struct walk *walk, struct bytes *span, unsigned wire_type,
+                      struct bytes *ret) {
     uint64_t number;
     int r;
 
     switch (wire_type) {
     case PROTOBUF_C_WIRE_TYPE_VARINT:
-        *ret = (struct span){span->data, 0};
+        *ret = (struct bytes){span->data, 0};
         return take_varint(walk, span, 10, &number);
     case PROTOBUF_C_WIRE_TYPE_64BIT:
         return take_bytes(walk, span, 8, ret);
@@ -139,9 +121,9 @@ static int count_fields(struct walk *walk, size_t count) {
 }
 
 /* A packed repeated field: elements without tags, one behind the other. */
-static int walk_packed(struct walk *walk, unsigned wire_type, struct span span, size_t *count) {
+static int walk_packed(struct walk *walk, unsigned wire_type, struct bytes span, size_t *count) {
     while (span.size > 0) {
-        struct span ignored;
+        struct bytes ignored;
         int r = take_value(walk, &span, wire_type, &ignored);
 
         if (r == 0)
@@ -153,12 +135,12 @@ static int walk_packed(struct walk *walk, unsigned wire_type, struct span span, 
     return 0;
 }
 
-static int walk_message(struct walk *walk, const ProtobufCMessageDescriptor *type, struct span span,
-                        unsigned depth);
+static int walk_message(struct walk *walk, const ProtobufCMessageDescriptor *type,
+                        struct bytes span, unsigned depth);
 
 /* A field that the schema knows; *count is how often it was there in this message. */
 static int walk_known(struct walk *walk, const ProtobufCFieldDescriptor *field, unsigned wire_type,
-                      struct span value, unsigned depth, size_t *count) {
+                      struct bytes value, unsigned depth, size_t *count) {
     unsigned expected = wire_type_of(field->type);
     int r = 0;
 
@@ -180,8 +162,8 @@ static int walk_known(struct walk *walk, const ProtobufCFieldDescriptor *field, 
     return 0;
 }
 
-static int walk_message(struct walk *walk, const ProtobufCMessageDescriptor *type, struct span span,
-                        unsigned depth) {
+static int walk_message(struct walk *walk, const ProtobufCMessageDescriptor *type,
+                        struct bytes span, unsigned depth) {
     size_t counts[FIELDS_OF_MESSAGE_MAX] = {0};
 
     check(type->n_fields <= FIELDS_OF_MESSAGE_MAX);
@@ -189,7 +171,7 @@ static int walk_message(struct walk *walk, const ProtobufCMessageDescriptor *typ
         return refuse(walk, -EBADMSG, "The message is nested too deep.");
     while (span.size > 0) {
         const ProtobufCFieldDescriptor *field;
-        struct span value;
+        struct bytes value;
         uint64_t tag;
         int r;
 
@@ -220,7 +202,7 @@ static int check_bytes(const ProtobufCMessageDescriptor *type, const uint8_t *da
     if (size > limits->size)
         r = refuse(&walk, -EMSGSIZE, "The message is too large.");
     else
-        r = walk_message(&walk, type, (struct span){data, size}, 1);
+        r = walk_message(&walk, type, (struct bytes){data, size}, 1);
     if (r < 0)
         *ret_reason = walk.reason;
     return r;
