@@ -222,7 +222,6 @@ int kv_read_leases(struct state *state, uint64_t from, size_t count, struct kv_l
 }
 
 struct walking_keys {
-    uint64_t lease;
     kv_visit_key visit;
     void *data;
 };
@@ -231,16 +230,15 @@ static bool visit_key(void *data, struct bytes name, struct bytes content) {
     const struct walking_keys *walking = data;
 
     (void)content;
-    return name.data[0] == SHARED_KEY && shared_lease_of(name) == walking->lease &&
-           walking->visit(walking->data, shared_key_of(name));
+    return walking->visit(walking->data, shared_key_of(name));
 }
 
 int kv_walk_lease_keys(struct state *state, uint64_t lease, kv_visit_key visit, void *data) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
-    struct walking_keys walking = {.lease = lease, .visit = visit, .data = data};
+    struct walking_keys walking = {.visit = visit, .data = data};
 
-    return state_walk_shared(state, shared_name(SHARED_KEY, lease, (struct bytes){0}, &memory),
-                             visit_key, &walking);
+    return state_walk_shared_prefix(
+        state, shared_name(SHARED_KEY, lease, (struct bytes){0}, &memory), visit_key, &walking);
 }
 
 struct reading_keys {
