@@ -27,7 +27,7 @@
 #include "rpc/client_door.h"
 #include "rpc/links.h"
 #include "service/service.h"
-#include "store/log.h"
+#include "store/log/log.h"
 
 /* Descriptors kept for peers, files, the bus and the loop. */
 enum { DESCRIPTORS_KEPT = 512 };

@@ -1,12 +1,12 @@
 /*
  * keys: the users' keys, as they are for everyone who reads and writes. The functions are those of
- * the state (src/store/state.h) without the keys that a range delete has deleted and not yet
+ * the state (src/store/state/state.h) without the keys that a range delete has deleted and not yet
  * removed (src/kv/deletes.h); with no such delete under way they only pass calls on. Of the kv room
  * only, which reads and writes users' keys in no other way.
  */
 #pragma once
 
-#include "store/state.h"
+#include "store/state/state.h"
 
 int keys_get(struct state *state, const void *key, size_t key_size, struct state_record *ret);
 int keys_get_header(struct state *state, const void *key, size_t key_size,

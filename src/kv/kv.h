@@ -14,9 +14,9 @@
 #include "kv/access.h"
 #include "kv/range.h"
 #include "proto/unpack.h"
-#include "store/log.h"
-#include "store/history.h"
-#include "store/state.h"
+#include "store/log/log.h"
+#include "store/state/history.h"
+#include "store/state/state.h"
 
 /* What a command did. */
 struct kv_result {

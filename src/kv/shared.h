@@ -2,7 +2,7 @@
 #pragma once
 
 #include "kv/range.h"
-#include "store/state.h"
+#include "store/state/state.h"
 
 /* The first byte of a name. A lease's id follows, big-endian, so that a walk finds leases in the
  * order of their ids, and together what belongs to one. */

@@ -5,7 +5,7 @@
 #include "kv/lease.h"
 #include "kv/recorder.h"
 #include "kv/range.h"
-#include "store/state.h"
+#include "store/state/state.h"
 
 /* Who writes. */
 struct writer {

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "node/node_internal.h"
-#include "store/ballast.h"
+#include "store/fs/ballast.h"
 
 enum { RETRY_MS = 1000 };
 

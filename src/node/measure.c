@@ -3,7 +3,7 @@
  * there when somebody asks, the log first; what is counted all the time is counted on the loop.
  */
 #include "node/node_internal.h"
-#include "store/ballast.h"
+#include "store/fs/ballast.h"
 
 static void run_measure_state(struct job *job) {
     struct node *node = container_of(job, struct node, measure.job);

@@ -11,11 +11,11 @@
 #include "raft/configuration.h"
 #include "raft/effects.h"
 #include "service/watcher.h"
-#include "store/directory.h"
-#include "store/log.h"
-#include "store/snapshot.h"
-#include "store/stage.h"
-#include "store/state.h"
+#include "store/fs/directory.h"
+#include "store/log/log.h"
+#include "store/state/snapshot.h"
+#include "store/state/stage.h"
+#include "store/state/state.h"
 
 enum {
     KNOWN_MEMBERS_MAX = 256,

@@ -11,7 +11,7 @@
 
 #include "base/defect.h"
 #include "node/node_internal.h"
-#include "store/sync.h"
+#include "store/fs/sync.h"
 
 #define RUNS_FILE "runs"
 

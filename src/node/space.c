@@ -4,16 +4,16 @@
  * so; both end by themselves. What could not be written is tried again where it failed.
  *
  * Other programs may fill the disk to the last block. So while there is room a file is kept of
- * which writes that find none give up parts (store/ballast.h); a quarter stays for the next start.
+ * which writes that find none give up parts (store/fs/ballast.h); a quarter stays for the next start.
  */
-#include "store/space.h"
+#include "store/fs/space.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "node/node_internal.h"
-#include "store/ballast.h"
+#include "store/fs/ballast.h"
 
 enum {
     LOOK_MS = 1000,

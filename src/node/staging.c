@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "node/node_internal.h"
-#include "store/ballast.h"
+#include "store/fs/ballast.h"
 
 enum { FULL_DISK_MS = 5 * 1000, SILENCE_MS = 120 * 1000, POLL_MS = 500 };
 

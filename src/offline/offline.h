@@ -12,10 +12,10 @@
 #include "base/error.h"
 #include "base/host.h"
 #include "raft/member.h"
-#include "store/backup.h"
-#include "store/directory.h"
-#include "store/log.h"
-#include "store/state.h"
+#include "store/state/backup.h"
+#include "store/fs/directory.h"
+#include "store/log/log.h"
+#include "store/state/state.h"
 
 /* Told what was read, in one sentence, or what is wrong. */
 typedef void (*offline_say)(void *data, bool wrong, const char *sentence);

@@ -6,8 +6,8 @@
 
 #include "base/memory.h"
 #include "kv/kv.h"
-#include "store/ballast.h"
-#include "store/space.h"
+#include "store/fs/ballast.h"
+#include "store/fs/space.h"
 
 enum {
     APPLY_ENTRIES = 1024, /* in one transaction */

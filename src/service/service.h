@@ -17,7 +17,7 @@
 #include "proto/unpack.h"
 #include "raft/member.h"
 #include "service/statistics.h"
-#include "store/state.h"
+#include "store/state/state.h"
 
 struct service;
 struct call;

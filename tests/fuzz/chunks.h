@@ -2,7 +2,7 @@
 #pragma once
 
 #include "fuzz.h"
-#include "store/snapshot.h"
+#include "store/state/snapshot.h"
 
 /* Mostly `right`. */
 uint64_t take_near(struct input *input, uint64_t right);

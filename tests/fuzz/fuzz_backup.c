@@ -14,8 +14,8 @@
 #include <unistd.h>
 
 #include "chunks.h"
-#include "store/backup.h"
-#include "store/state.h"
+#include "store/state/backup.h"
+#include "store/state/state.h"
 
 static int file_of(const uint8_t *data, size_t size) {
     int fd = memfd_create("backup", MFD_CLOEXEC);

@@ -17,9 +17,9 @@
 #include "base/limits.h"
 #include "base/without_const.h"
 #include "fuzz.h"
-#include "store/log_files.h"
-#include "store/log_internal.h"
-#include "store/sync.h"
+#include "store/log/log_files.h"
+#include "store/log/log_internal.h"
+#include "store/fs/sync.h"
 
 enum { MEMBER = 4711, FILE_SIZE = 64 * 1024, FILES_MAX = 3, OPENING_RUN = 1000, CHANGES_MAX = 7 };
 

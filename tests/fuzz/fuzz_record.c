@@ -10,7 +10,7 @@
 #include "base/crc32c.h"
 #include "base/limits.h"
 #include "fuzz.h"
-#include "store/record.h"
+#include "store/log/record.h"
 
 enum { SIZE_AT = 40, CHECKSUM_AT = 44 };
 

@@ -9,10 +9,10 @@
 #include <sys/stat.h>
 
 #include "fuzz.h"
-#include "store/directory.h"
-#include "store/log_files.h"
-#include "store/state_internal.h"
-#include "store/sync.h"
+#include "store/fs/directory.h"
+#include "store/log/log_files.h"
+#include "store/state/state_internal.h"
+#include "store/fs/sync.h"
 
 enum { NEW_MEMBER = 99 };
 

@@ -19,7 +19,7 @@
 #include "rpc/frame.h"
 #include "rpc/hello.h"
 #include "seeds.h"
-#include "store/record.h"
+#include "store/log/record.h"
 
 static const char *top;
 

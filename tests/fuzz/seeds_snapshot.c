@@ -6,7 +6,7 @@
 #include "fuzz.h"
 #include "proto/unpack.h"
 #include "seeds.h"
-#include "store/backup.h"
+#include "store/state/backup.h"
 
 enum { INDEX = 9, CHUNKS = 3, RECORDS = 4 };
 

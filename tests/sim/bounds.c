@@ -4,8 +4,8 @@
 #include "node/node_internal.h"
 #include "raft/member_internal.h"
 #include "service/internal.h"
-#include "store/page_journal.h"
-#include "store/snapshot_internal.h"
+#include "store/state/page_journal.h"
+#include "store/state/snapshot_internal.h"
 
 static void within(const struct machine *machine, const char *what, uint64_t value,
                    uint64_t limit) {

@@ -17,8 +17,8 @@
 #include "oracle.h"
 #include "rights.h"
 #include "sessions.h"
-#include "store/log.h"
-#include "store/sync.h"
+#include "store/log/log.h"
+#include "store/fs/sync.h"
 #include "strays.h"
 #include "watchers.h"
 

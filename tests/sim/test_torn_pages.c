@@ -13,8 +13,8 @@
 
 #include "base/memory.h"
 #include "disk.h"
-#include "store/checksum.h"
-#include "store/sync.h"
+#include "store/fs/checksum.h"
+#include "store/fs/sync.h"
 #include "world.h"
 
 #define DIRECTORY DISK_PREFIX "1/state"

@@ -17,7 +17,7 @@
 #include "machine.h"
 #include "node/node_internal.h"
 #include "oracle.h"
-#include "store/sync.h"
+#include "store/fs/sync.h"
 
 enum { LIMIT = 60 };
 

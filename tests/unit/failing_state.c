@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "store/snapshot.h"
+#include "store/state/snapshot.h"
 
 int failing_open(struct state **ret, const char *directory, struct failure *failure) {
     struct state_options options = {.directory = directory};

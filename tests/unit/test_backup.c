@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include "base/memory.h"
-#include "store/backup.h"
-#include "store/snapshot.h"
+#include "store/state/backup.h"
+#include "store/state/snapshot.h"
 
 static int setup(void **fixture) {
     *fixture = make_directory();

@@ -4,8 +4,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "store/backup.h"
-#include "store/snapshot.h"
+#include "store/state/backup.h"
+#include "store/state/snapshot.h"
 
 /* A writer takes each chunk once, and no end before the last one. */
 static void write_chunk(struct backup_writer *writer, const struct buffer *chunk,

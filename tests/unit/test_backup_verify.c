@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
-#include "store/state.h"
+#include "store/state/state.h"
 
 /* Berkeley DB never frees the memory of an environment that has panicked. */
 const char *__lsan_default_suppressions(void);

@@ -16,8 +16,8 @@
 #include <unistd.h>
 
 #include "base/memory.h"
-#include "store/ballast.h"
-#include "store/sync.h"
+#include "store/fs/ballast.h"
+#include "store/fs/sync.h"
 #include "system_calls.h"
 #include "test_directories.h"
 

@@ -17,8 +17,8 @@
 #include <unistd.h>
 
 #include "base/memory.h"
-#include "store/directory.h"
-#include "store/sync.h"
+#include "store/fs/directory.h"
+#include "store/fs/sync.h"
 
 enum { MEMBER = 12345 };
 

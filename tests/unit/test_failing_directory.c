@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "store/directory.h"
+#include "store/fs/directory.h"
 #include "test_directories.h"
 
 enum { MEMBER = 4711, ANOTHER_MEMBER = 4712, CLUSTER = 1234, ANOTHER_CLUSTER = 5678 };

@@ -11,7 +11,7 @@
 
 #include "base/memory.h"
 #include "failing_calls.h"
-#include "store/log.h"
+#include "store/log/log.h"
 #include "system_calls.h"
 #include "test_directories.h"
 #include "test_log_tools.h"

@@ -12,8 +12,8 @@
 
 #include "base/memory.h"
 #include "failing_state.h"
-#include "store/backup.h"
-#include "store/snapshot.h"
+#include "store/state/backup.h"
+#include "store/state/snapshot.h"
 #include "test_backup_fixture.h"
 
 enum { CLUSTER = 1234, BATCHES = 10, INDEX = BATCHES * MODEL_BATCH };

@@ -12,8 +12,8 @@
 
 #include "base/memory.h"
 #include "failing_state.h"
-#include "store/snapshot.h"
-#include "store/state_internal.h"
+#include "store/state/snapshot.h"
+#include "store/state/state_internal.h"
 #include "system_calls.h"
 
 enum { BATCHES = 8, CHUNK_SIZE = 16000 };

@@ -10,8 +10,8 @@
 
 #include "base/memory.h"
 #include "failing_state.h"
-#include "store/snapshot.h"
-#include "store/stage.h"
+#include "store/state/snapshot.h"
+#include "store/state/stage.h"
 
 enum { OWN_BATCHES = 4, SENT_BATCHES = 10, SENT_INDEX = SENT_BATCHES * MODEL_BATCH, CHUNKS = 8 };
 

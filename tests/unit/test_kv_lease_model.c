@@ -11,7 +11,7 @@
 #include "base/memory.h"
 #include "kv/kv.h"
 #include "proto/bytes.h"
-#include "store/stage.h"
+#include "store/state/stage.h"
 
 enum { GROUPS = 3, GROUP = 4, KEYS = GROUPS * GROUP, SEEDS = 10, STEPS = 300, VALUE_MAX = 40 };
 

@@ -5,7 +5,7 @@
 
 #include <fcntl.h>
 
-#include "store/sync.h"
+#include "store/fs/sync.h"
 
 enum {
     FILE_SIZE = 64 * 1024,

@@ -9,7 +9,7 @@
 #include <errno.h>
 #include <sys/stat.h>
 
-#include "store/sync.h"
+#include "store/fs/sync.h"
 
 enum {
     ENTRY_SIZE = 1000,

@@ -17,7 +17,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/without_const.h"
-#include "store/log.h"
+#include "store/log/log.h"
 
 enum { TEST_MEMBER = 4711 };
 

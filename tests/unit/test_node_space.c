@@ -4,7 +4,7 @@
  */
 #include "node_world.h"
 
-#include "store/log_internal.h"
+#include "store/log/log_internal.h"
 
 enum { KEYS = 60 };
 

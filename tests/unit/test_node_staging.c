@@ -14,7 +14,7 @@
 
 #include "base/crc32c.h"
 #include "node/node_internal.h"
-#include "store/ballast.h"
+#include "store/fs/ballast.h"
 
 enum { STREAM = 7, LEADER = 2, INDEX = 100 };
 

@@ -7,7 +7,7 @@
 #include <errno.h>
 
 #include "node/node_internal.h"
-#include "store/state_internal.h"
+#include "store/state/state_internal.h"
 
 static bool full;
 

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
-#include "store/sync.h"
+#include "store/fs/sync.h"
 
 /* Berkeley DB never frees the memory of an environment that has panicked. */
 const char *__lsan_default_suppressions(void);

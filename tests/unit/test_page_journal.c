@@ -16,7 +16,7 @@
 
 #include "base/crc32c.h"
 #include "base/memory.h"
-#include "store/page_journal.h"
+#include "store/state/page_journal.h"
 
 enum { PAGE = PAGE_SIZE_OF_TREES, SECTOR = 512, TREE_PAGES = 8, SLOTS_AT = 57344, MARK_AT = 4096 };
 

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
-#include "store/snapshot.h"
+#include "store/state/snapshot.h"
 
 static int setup(void **fixture) {
     *fixture = make_directory();

@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
-#include "store/stage.h"
+#include "store/state/stage.h"
 
 enum { VALUE_SIZE = 3000 };
 

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "store/snapshot.h"
+#include "store/state/snapshot.h"
 
 static int setup(void **fixture) {
     *fixture = make_directory();

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
-#include "store/sync.h"
+#include "store/fs/sync.h"
 
 enum { VALUE_SIZE = 1000 };
 

@@ -7,7 +7,7 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "store/state.h"
+#include "store/state/state.h"
 #include "test_directories.h"
 
 /* The one file that matches a pattern of glob(7) below the directory; the last in order when there

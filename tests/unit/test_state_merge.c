@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "base/crc32c.h"
-#include "store/table.h"
+#include "store/state/table.h"
 #include "system_calls.h"
 #include "test_state_fixture.h"
 

@@ -8,8 +8,8 @@
 
 #include "base/limits.h"
 #include "base/memory.h"
-#include "store/history.h"
-#include "store/state_cursor.h"
+#include "store/state/history.h"
+#include "store/state/state_cursor.h"
 
 static int setup(void **fixture) {
     *fixture = make_directory();

@@ -1,2 +1,2 @@
 /* The same file, with the deliberate defects of base/defect.h. */
-#include "../../../src/store/log_open.c"
+#include "../../../src/store/log/log_open.c"

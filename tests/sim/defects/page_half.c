@@ -1,2 +1,2 @@
 /* The same file, with the deliberate defects of base/defect.h. */
-#include "../../../src/store/page_half.c"
+#include "../../../src/store/state/page_half.c"

@@ -1,2 +1,2 @@
 /* The same file, with the deliberate defects of base/defect.h. */
-#include "../../../src/store/snapshot_aside.c"
+#include "../../../src/store/state/snapshot_aside.c"

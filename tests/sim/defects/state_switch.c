@@ -1,2 +1,2 @@
 /* The same file, with the deliberate defects of base/defect.h. */
-#include "../../../src/store/state_switch.c"
+#include "../../../src/store/state/state_switch.c"

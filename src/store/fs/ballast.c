@@ -1,0 +1,187 @@
+#include "store/fs/ballast.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/memory.h"
+
+/* Given up at once: whoever else fills the disk takes what is free of it. */
+enum { PORTION = 1024 * 1024 };
+
+struct ballast {
+    char *path;
+    dev_t device;
+    uint64_t size, kept;
+    struct ballast *next;
+};
+
+/* Writes find theirs by the file system: a process may run several nodes. */
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static struct ballast *all;
+static _Thread_local bool uses_more;
+
+/* A copy of a data directory may have a file with holes. */
+static uint64_t allocated(const struct stat *status) {
+    uint64_t size = (uint64_t)status->st_size, blocks = (uint64_t)status->st_blocks * 512;
+
+    return size < blocks ? size : blocks;
+}
+
+static void look(struct ballast *ballast) {
+    struct stat status;
+
+    ballast->size = stat(ballast->path, &status) == 0 ? allocated(&status) : 0;
+}
+
+struct ballast *ballast_open(const char *directory) {
+    struct ballast *ballast = xcalloc(1, sizeof *ballast);
+    struct stat status;
+
+    ballast->path = xasprintf("%s/ballast", directory);
+    if (stat(directory, &status) == 0)
+        ballast->device = status.st_dev;
+    look(ballast);
+    pthread_mutex_lock(&lock);
+    ballast->next = all;
+    all = ballast;
+    pthread_mutex_unlock(&lock);
+    return ballast;
+}
+
+struct ballast *ballast_close(struct ballast *ballast) {
+    if (!ballast)
+        return NULL;
+    pthread_mutex_lock(&lock);
+    for (struct ballast **p = &all; *p; p = &(*p)->next)
+        if (*p == ballast) {
+            *p = ballast->next;
+            break;
+        }
+    pthread_mutex_unlock(&lock);
+    free(ballast->path);
+    free(ballast);
+    return NULL;
+}
+
+/* ---- building ---- */
+
+/* Also over the holes of a copy. What a failure leaves half done is given back. */
+static int allocate(const struct ballast *ballast, uint64_t size) {
+    _cleanup_close_ int fd = open(ballast->path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    int r;
+
+    if (fd < 0)
+        return -errno;
+    if (fallocate(fd, 0, 0, (off_t)size) == 0) {
+        (void)fdatasync(fd); /* a power failure may take the blocks back, and nothing else */
+        return 0;
+    }
+    r = errno == EDQUOT ? -ENOSPC : -errno;
+    if (ftruncate(fd, (off_t)ballast->size) < 0)
+        return -errno;
+    return r;
+}
+
+int ballast_build(struct ballast *ballast, uint64_t size) {
+    int r = 0;
+
+    pthread_mutex_lock(&lock);
+    look(ballast); /* somebody may have removed the file to make room */
+    if (size > ballast->size) {
+        r = allocate(ballast, size);
+        if (r == 0)
+            ballast->size = size;
+    }
+    pthread_mutex_unlock(&lock);
+    return r;
+}
+
+void ballast_keep(struct ballast *ballast, uint64_t size) {
+    pthread_mutex_lock(&lock);
+    ballast->kept = size;
+    pthread_mutex_unlock(&lock);
+}
+
+uint64_t ballast_size(const struct ballast *ballast) {
+    uint64_t size;
+
+    pthread_mutex_lock(&lock);
+    size = ballast->size;
+    pthread_mutex_unlock(&lock);
+    return size;
+}
+
+static uint64_t available(const struct ballast *ballast) {
+    uint64_t kept = uses_more ? ballast->kept / 2 : ballast->kept;
+
+    return ballast->size > kept ? ballast->size - kept : 0;
+}
+
+uint64_t ballast_available(const struct ballast *ballast) {
+    uint64_t size;
+
+    pthread_mutex_lock(&lock);
+    size = available(ballast);
+    pthread_mutex_unlock(&lock);
+    return size;
+}
+
+/* ---- giving up ---- */
+
+static bool cut(struct ballast *ballast, uint64_t size) {
+    _cleanup_close_ int fd = open(ballast->path, O_WRONLY | O_CLOEXEC);
+
+    if (fd < 0 || ftruncate(fd, (off_t)size) < 0)
+        return false;
+    ballast->size = size;
+    return true;
+}
+
+static bool give(dev_t device) {
+    bool given = false;
+
+    pthread_mutex_lock(&lock);
+    for (struct ballast *ballast = all; ballast && !given; ballast = ballast->next) {
+        uint64_t portion = available(ballast);
+
+        if (ballast->device != device || portion == 0)
+            continue;
+        given = cut(ballast, ballast->size - (portion < PORTION ? portion : PORTION));
+    }
+    pthread_mutex_unlock(&lock);
+    return given;
+}
+
+/* errno stays what it was: it is the caller's. */
+bool ballast_give(int descriptor) {
+    int error = errno;
+    struct stat status;
+    bool given = fstat(descriptor, &status) == 0 && give(status.st_dev);
+
+    errno = error;
+    return given;
+}
+
+bool ballast_give_for(const char *path) {
+    _cleanup_free_ char *directory = xstrdup(path);
+    char *slash = strrchr(directory, '/');
+    int error = errno;
+    struct stat status;
+    bool given;
+
+    if (slash)
+        *slash = '\0';
+    given = slash && stat(directory, &status) == 0 && give(status.st_dev);
+    errno = error;
+    return given;
+}
+
+void ballast_use_more(bool more) {
+    uses_more = more;
+}

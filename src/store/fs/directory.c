@@ -1,0 +1,381 @@
+#include "store/fs/directory_internal.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "store/fs/ballast.h"
+#include "store/fs/sync.h"
+
+/* As `identity` says it: indexes are enum directory_work. */
+static const char *const works[] = {NULL, "restore", "recover"};
+
+int directory_refused(struct failure *failure, const char *path, const char *what, int error) {
+    return failure_set(failure, ERROR_INTERNAL, "The data directory %s %s: %s.", path, what,
+                       strerror(-error));
+}
+
+/* Whether a directory has entries other than those that a start may leave before its end. */
+static int holds_data(const char *path, bool top, bool *ret) {
+    static const char *const harmless[] = {"lock", "identity.new", "log", "state", "lost+found"};
+    _cleanup_closedir_ DIR *directory = opendir(path);
+    struct dirent *entry;
+    bool data = false;
+
+    if (!directory && errno == ENOENT) {
+        *ret = false;
+        return 0;
+    }
+    if (!directory)
+        return -errno;
+    while (errno = 0, !data && (entry = readdir(directory))) {
+        bool known = strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0;
+
+        for (size_t i = 0; top && i < sizeof harmless / sizeof *harmless; i++)
+            known = known || strcmp(entry->d_name, harmless[i]) == 0;
+        data = !known;
+    }
+    if (errno != 0)
+        return -errno;
+    *ret = data;
+    return 0;
+}
+
+/* Without an identity there must be nothing else either. */
+static int check_empty(const struct directory *directory, struct failure *failure) {
+    const char *const paths[] = {directory->path, directory->log_path, directory->state_path};
+
+    for (size_t i = 0; i < 3; i++) {
+        bool data;
+        int r = holds_data(paths[i], i == 0, &data);
+
+        if (r < 0)
+            return directory_refused(failure, directory->path, "can't be read", r);
+        if (data)
+            return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                               "%s holds data, but no file `identity` that says whose: it is not "
+                               "a data directory of raftkvd, or that file was lost.",
+                               directory->path);
+    }
+    return 0;
+}
+
+/* Which work was interrupted: an identity that says nothing of it knows of none. */
+static int parse_unfinished(const char *text, enum directory_work *ret) {
+    char work[16];
+
+    *ret = DIRECTORY_FINISHED;
+    if (store_text_get(text, "unfinished", work, sizeof work) < 0)
+        return 0;
+    for (size_t i = 1; i < sizeof works / sizeof *works; i++)
+        if (strcmp(work, works[i]) == 0)
+            *ret = (enum directory_work)i;
+    return *ret == DIRECTORY_FINISHED ? -EBADMSG : 0;
+}
+
+/* An identity that says nothing of it is that of a member that was never told. */
+static int parse_removed(const char *text, uint64_t *ret) {
+    char number[24];
+
+    *ret = 0;
+    if (store_text_get(text, "removed", number, sizeof number) < 0)
+        return 0;
+    return store_text_get_number(text, "removed", ret);
+}
+
+/* One that an older version has written has none. */
+static int parse_runs(const char *text, uint64_t *ret) {
+    char numbers[RUNS_KEPT * 17 + 1], *next = numbers, *end;
+
+    memset(ret, 0, RUNS_KEPT * sizeof *ret);
+    if (store_text_get(text, "runs", numbers, sizeof numbers) < 0)
+        return 0;
+    for (size_t i = 0; i < RUNS_KEPT && *next; i++) {
+        ret[i] = strtoull(next, &end, 16);
+        if (end == next || (*end != '\0' && *end != ' '))
+            return -EBADMSG;
+        next = *end ? end + 1 : end;
+    }
+    return *next ? -EBADMSG : 0;
+}
+
+static int parse_copy(const char *text, bool *ret) {
+    char value[2];
+
+    *ret = store_text_get(text, "copy", value, sizeof value) == 0;
+    return *ret && strcmp(value, "1") != 0 ? -EBADMSG : 0;
+}
+
+static int parse_identity(const char *text, struct directory *directory) {
+    uint64_t bootstrapping;
+
+    if (store_text_get(text, "name", directory->name, sizeof directory->name) < 0 ||
+        store_text_get_number(text, "member", &directory->member_id) < 0 ||
+        store_text_get_number(text, "cluster", &directory->cluster_id) < 0 ||
+        store_text_get_number(text, "incarnation", &directory->incarnation) < 0 ||
+        store_text_get_number(text, "bootstrapping", &bootstrapping) < 0 ||
+        parse_removed(text, &directory->removed_index) < 0 ||
+        parse_runs(text, directory->runs) < 0 || parse_copy(text, &directory->copy) < 0)
+        return -EBADMSG;
+    if (directory->member_id == 0 || directory->incarnation == 0 ||
+        directory->incarnation == UINT64_MAX || bootstrapping > 1)
+        return -EBADMSG;
+    directory->bootstrapping = bootstrapping;
+    return parse_unfinished(text, &directory->unfinished);
+}
+
+int directory_read_identity(struct directory *directory, const char *name,
+                            struct failure *failure) {
+    _cleanup_free_ char *text = NULL;
+    uint64_t format;
+    int r = store_read_file(directory->path, DIRECTORY_IDENTITY, &text);
+
+    directory->fresh = r == -ENOENT;
+    if (directory->fresh)
+        return check_empty(directory, failure);
+    if (r < 0 && r != -EBADMSG)
+        return directory_refused(failure, directory->path, "has an identity that can't be read", r);
+    if (r == 0)
+        r = store_text_get_number(text, "format", &format);
+    if (r == 0 && format > FORMAT_VERSION)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "%s has format %" PRIu64 ", written by a newer version of raftkvd; "
+                           "this one knows formats up to %d.",
+                           directory->path, format, FORMAT_VERSION);
+    if (r == 0)
+        r = parse_identity(text, directory);
+    if (r < 0)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "%s/" DIRECTORY_IDENTITY
+                           " is damaged. To rejoin: run `raftkvctl remove-server NAME` on "
+                           "another node; move the data directory away; start this one; run "
+                           "`raftkvctl add-voter NAME ADDRESS`.",
+                           directory->path);
+    if (name && strcmp(directory->name, name) != 0)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "%s is the data directory of node %s, not of %s.", directory->path,
+                           directory->name, name);
+    return 0;
+}
+
+/* "runs=..." up to the last number that is known. */
+static char *format_runs(const struct directory *directory) {
+    char numbers[RUNS_KEPT * 17 + 1] = "";
+    size_t count = RUNS_KEPT;
+
+    while (count > 0 && directory->runs[count - 1] == 0)
+        count--;
+    for (size_t i = 0; i < count; i++)
+        sprintf(numbers + strlen(numbers), "%s%" PRIx64, i > 0 ? " " : "", directory->runs[i]);
+    return count > 0 ? xasprintf("runs=%s\n", numbers) : xstrdup("");
+}
+
+int directory_write_identity(const struct directory *directory) {
+    bool finished = directory->unfinished == DIRECTORY_FINISHED;
+    _cleanup_free_ char *removed =
+        directory->removed_index ? xasprintf("removed=%" PRIu64 "\n", directory->removed_index)
+                                 : xstrdup("");
+    _cleanup_free_ char *runs = format_runs(directory);
+    _cleanup_free_ char *text =
+        xasprintf("format=%d\nname=%s\nmember=%" PRIu64 "\ncluster=%" PRIu64
+                  "\nincarnation=%" PRIu64 "\nbootstrapping=%d\n%s%s%s%s%s%s",
+                  FORMAT_VERSION, directory->name, directory->member_id, directory->cluster_id,
+                  directory->incarnation, directory->bootstrapping, removed, runs,
+                  directory->copy ? "copy=1\n" : "",
+                  finished ? "" : "unfinished=", finished ? "" : works[directory->unfinished],
+                  finished ? "" : "\n");
+
+    return store_replace_file(directory->path, DIRECTORY_IDENTITY, text);
+}
+
+void directory_begin_run(struct directory *directory, uint64_t run) {
+    memmove(&directory->runs[1], &directory->runs[0], (RUNS_KEPT - 1) * sizeof directory->runs[0]);
+    directory->runs[0] = run;
+    directory->incarnation++;
+}
+
+int directory_take_lock(struct directory *directory, struct failure *failure) {
+    _cleanup_free_ char *path = xasprintf("%s/lock", directory->path);
+
+    directory->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (directory->lock_fd < 0)
+        return directory_refused(failure, directory->path, "can't be locked", -errno);
+    if (flock(directory->lock_fd, LOCK_EX | LOCK_NB) == 0) {
+        directory->ballast = ballast_open(directory->path);
+        return 0;
+    }
+    if (errno == EWOULDBLOCK)
+        return failure_set(failure, ERROR_BUSY, "%s is in use by another process.",
+                           directory->path);
+    return directory_refused(failure, directory->path, "can't be locked", -errno);
+}
+
+int directory_make(const char *path) {
+    struct stat st;
+
+    if (mkdir(path, 0700) == 0)
+        return 0;
+    if (errno != EEXIST)
+        return -errno;
+    if (stat(path, &st) < 0)
+        return -errno;
+    return S_ISDIR(st.st_mode) ? 0 : -ENOTDIR;
+}
+
+int directory_make_parts(struct directory *directory, struct failure *failure) {
+    _cleanup_free_ char *parent = xasprintf("%s/..", directory->path);
+    int r = store_sync_directory(parent);
+
+    if (r == 0)
+        r = directory_make(directory->log_path);
+    if (r == 0)
+        r = directory_make(directory->state_path);
+    return r < 0 ? directory_refused(failure, directory->path, "can't be written to", r) : 0;
+}
+
+/* The identity comes last: with it the directory counts as made. */
+static int create(struct directory *directory, const char *name, uint64_t member_id,
+                  struct failure *failure) {
+    snprintf(directory->name, sizeof directory->name, "%s", name);
+    directory->member_id = member_id;
+    return directory_make_parts(directory, failure);
+}
+
+static int check_finished(const struct directory *directory, struct failure *failure) {
+    if (directory->unfinished == DIRECTORY_FINISHED)
+        return 0;
+    return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                       "%s: `raftkvd --%s` was interrupted here. Run it again.", directory->path,
+                       works[directory->unfinished]);
+}
+
+static int check_original(const struct directory *directory, struct failure *failure) {
+    if (!directory->copy)
+        return 0;
+    return failure_set(
+        failure, ERROR_ALREADY_EXISTS,
+        "%s is out of date: node %s has run on another copy of it, and has confirmed "
+        "what this one lacks. To add this machine to the cluster, start it with an "
+        "empty directory; if %s does not run elsewhere, remove that member first. "
+        "To use what the directory holds, run `raftkvd --recover %s`, which makes a "
+        "cluster of its own.",
+        directory->path, directory->name, directory->name, directory->name);
+}
+
+int directory_check_parts(const struct directory *directory, struct failure *failure) {
+    const char *const paths[] = {directory->log_path, directory->state_path};
+
+    for (size_t i = 0; i < 2; i++) {
+        struct stat st;
+        int r = stat(paths[i], &st) < 0 ? -errno : 0;
+
+        if (r < 0 && r != -ENOENT)
+            return directory_refused(failure, paths[i], "can't be read", r);
+        if (r < 0 || !S_ISDIR(st.st_mode))
+            return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                               "%s is missing or not a directory, though the data directory has "
+                               "an identity.",
+                               paths[i]);
+    }
+    return 0;
+}
+
+static int open_directory(struct directory *directory, const char *name, uint64_t run,
+                          struct failure *failure) {
+    int r = directory_make(directory->path);
+
+    if (r < 0)
+        return directory_refused(failure, directory->path, "can't be used", r);
+    /* Once before the lock, so that nothing is made in a directory that is not ours; and once
+     * under it. */
+    r = directory_read_identity(directory, name, failure);
+    if (r == 0)
+        r = directory_take_lock(directory, failure);
+    if (r == 0)
+        r = directory_read_identity(directory, name, failure);
+    if (r == 0)
+        r = check_finished(directory, failure);
+    if (r == 0)
+        r = check_original(directory, failure);
+    if (r == 0)
+        r = directory->fresh ? create(directory, name, run, failure)
+                             : directory_check_parts(directory, failure);
+    if (r != 0)
+        return r;
+    directory_begin_run(directory, run);
+    r = directory_write_identity(directory);
+    return r < 0 ? directory_refused(failure, directory->path, "can't be written to", r) : 0;
+}
+
+struct directory directory_at(const char *path) {
+    struct directory directory = DIRECTORY_NULL;
+
+    directory.path = xstrdup(path);
+    directory.log_path = xasprintf("%s/log", path);
+    directory.state_path = xasprintf("%s/state", path);
+    return directory;
+}
+
+int directory_open(struct directory *ret, const char *path, const char *name, uint64_t run,
+                   struct failure *failure) {
+    struct directory directory = directory_at(path);
+    int r;
+
+    check(run != 0 && strlen(name) <= MEMBER_NAME_MAX);
+    r = open_directory(&directory, name, run, failure);
+    if (r != 0) {
+        directory_deinit(&directory);
+        return r;
+    }
+    *ret = directory;
+    return 0;
+}
+
+int directory_replace_identity(struct directory *directory, const struct directory *changed) {
+    int r = directory_write_identity(changed);
+
+    if (r == 0)
+        *directory = *changed;
+    return r;
+}
+
+int directory_set_cluster(struct directory *directory, uint64_t cluster_id, bool bootstrapping) {
+    struct directory changed = *directory;
+
+    changed.cluster_id = cluster_id;
+    changed.bootstrapping = bootstrapping;
+    return directory_replace_identity(directory, &changed);
+}
+
+int directory_set_removed(struct directory *directory, uint64_t configuration_index) {
+    struct directory changed = *directory;
+
+    changed.removed_index = configuration_index;
+    return directory_replace_identity(directory, &changed);
+}
+
+int directory_set_copy(struct directory *directory) {
+    struct directory changed = *directory;
+
+    changed.copy = true;
+    return directory_replace_identity(directory, &changed);
+}
+
+void directory_deinit(struct directory *directory) {
+    free(directory->path);
+    free(directory->log_path);
+    free(directory->state_path);
+    ballast_close(directory->ballast);
+    if (directory->lock_fd >= 0)
+        close(directory->lock_fd);
+    *directory = DIRECTORY_NULL;
+}
