@@ -16,9 +16,11 @@ node_dependencies = [libraft, libdb, libprotobuf_c, threads]
 subdir('offline')
 
 subdir('tls')
-subdir('rpc')
+subdir('net')
+subdir('peer')
+subdir('api/native')
 subdir('dictionary')
-subdir('bus')
+subdir('api/dbus')
 subdir('daemon')
 subdir('certificates')
 subdir('library')

@@ -77,7 +77,7 @@ enum {
     BUS_BYTES_MAX = 128 * 1024 * 1024,       /* bytes of their arguments */
     BUS_OPEN_CALLS_MAX = 256, /* calls under way that anyone may make, of all connections; of those
                                  that look, and of those that wait */
-    /* The share that one user has of these, through all connections: a fourth (src/bus/shares.h) */
+    /* The share that one user has of these, through all connections: a fourth (src/api/dbus/shares.h) */
     BUS_USER_SENDERS_MAX = BUS_SENDERS_MAX / 4, /* with calls under way */
     BUS_USER_CALLS_MAX = BUS_CALLS_MAX / 4,
     BUS_USER_BYTES_MAX = BUS_BYTES_MAX / 4,

@@ -1,11 +1,11 @@
-/* bus_loop: the D-Bus door (bus/bus.h) on the libuv loop. A bus that is lost, or was not there, is
+/* bus_loop: the D-Bus door (api/dbus/bus.h) on the libuv loop. A bus that is lost, or was not there, is
  * tried again until it is there: after a second, and then ever more seldom, up to every 30 s. */
 #pragma once
 
 #include <stdbool.h>
 #include <uv.h>
 
-#include "bus/bus.h"
+#include "api/dbus/bus.h"
 
 struct attachment;
 

@@ -4,7 +4,7 @@
 #include <uv.h>
 
 #include "daemon/options.h"
-#include "rpc/secure.h"
+#include "net/secure.h"
 #include "service/service.h"
 
 struct certificates {

@@ -24,8 +24,8 @@
 #include "daemon/reload.h"
 #include "daemon/start_timeout.h"
 #include "node/node.h"
-#include "rpc/client_door.h"
-#include "rpc/links.h"
+#include "api/native/client_door.h"
+#include "peer/links.h"
 #include "service/service.h"
 #include "store/log/log.h"
 

@@ -15,7 +15,7 @@
 #include "base/host.h"
 #include "daemon/lanes.h"
 #include "node/node.h"
-#include "rpc/links.h"
+#include "peer/links.h"
 
 struct host_uv {
     struct host host;

@@ -11,7 +11,7 @@
 #include "client/text.h"
 #include "fuzz.h"
 #include "proto/unpack.h"
-#include "rpc/frame.h"
+#include "net/frame.h"
 #include "service/validate.h"
 
 /* A decoded message takes at most so many bytes for each byte of it, and some around it. */

@@ -11,9 +11,9 @@
 
 #include "base/address.h"
 #include "fuzz.h"
-#include "rpc/listen.h"
-#include "rpc/hello.h"
-#include "rpc/links_private.h"
+#include "net/listen.h"
+#include "peer/hello.h"
+#include "peer/links_private.h"
 
 enum { OWN_ID = 1, REFUSED_MESSAGE = 0xee, STREAM_SIZE_MAX = 256 * 1024 };
 

@@ -9,7 +9,7 @@
 
 #include "base/address.h"
 #include "base/limits.h"
-#include "bus/text.h"
+#include "api/dbus/text.h"
 #include "client/text.h"
 #include "daemon/option_values.h"
 #include "fuzz.h"

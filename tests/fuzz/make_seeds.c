@@ -16,8 +16,8 @@
 #include "proto/bytes.h"
 #include "raft/codec.h"
 #include "raft/configuration.h"
-#include "rpc/frame.h"
-#include "rpc/hello.h"
+#include "net/frame.h"
+#include "peer/hello.h"
 #include "seeds.h"
 #include "store/log/record.h"
 

@@ -22,10 +22,10 @@ fuzz_store_dependencies = [dep_proto, libprotobuf_c, libdb, threads]
 fuzz_targets = {
   'apply': [[], [lib_kv] + fuzz_store, fuzz_store_dependencies, 200, 512],
   'backup': [['chunks.c'], fuzz_store, fuzz_store_dependencies, 5000, 1024],
-  'client_frames': [[], [lib_rpc] + fuzz_client, [dep_proto, libprotobuf_c, libuv], 30000, 4096],
+  'client_frames': [[], [lib_peer] + fuzz_client, [dep_proto, libprotobuf_c, libuv], 30000, 4096],
   'command': [[], [lib_kv, lib_proto, lib_proto_generated, lib_base], [dep_proto, libprotobuf_c, libdb], 30000, 4096],
   'configuration': [[], fuzz_raft, fuzz_raft_dependencies, 50000, 2048],
-  'link': [[], [lib_rpc, lib_proto, lib_proto_generated, lib_base], [dep_proto, libprotobuf_c, libuv], 8000, 4096],
+  'link': [[], [lib_peer, lib_proto, lib_proto_generated, lib_base], [dep_proto, libprotobuf_c, libuv], 8000, 4096],
   'log': [[], fuzz_store, fuzz_store_dependencies, 800, 1024],
   'member': [['stand.c', 'stand_snapshot.c'], fuzz_raft, fuzz_raft_dependencies, 8000, 1024],
   'options': [[], [lib_daemon, lib_base], [libuv], 5000, 4096],
@@ -40,7 +40,7 @@ fuzz_targets = {
 fuzz_seeds = executable(
   'fuzz-seeds',
   ['make_seeds.c', 'seeds_snapshot.c'],
-  link_with: [lib_fuzz, lib_rpc, lib_kv, lib_raft, lib_store, lib_daemon, lib_format, lib_proto, lib_proto_generated, lib_base],
+  link_with: [lib_fuzz, lib_peer, lib_kv, lib_raft, lib_store, lib_daemon, lib_format, lib_proto, lib_proto_generated, lib_base],
   dependencies: [dep_proto, libraft, libprotobuf_c, libdb, libuv, openssl, threads],
   include_directories: includes,
   link_args: ['-fsanitize=fuzzer-no-link'],

@@ -31,7 +31,7 @@ sim_sources = [sim_rooms, files('main.c', 'seed.c')]
 raftkv_sim = executable(
   'raftkv-sim',
   sim_sources,
-  link_with: [node_rooms, lib_rpc],
+  link_with: [node_rooms, lib_peer],
   dependencies: [dep_proto, node_dependencies],
   include_directories: includes,
 )
@@ -78,7 +78,7 @@ raftkv_sim_defects = executable(
   'raftkv-sim-defects',
   [sim_sources, defect_sources],
   c_args: ['-DRAFTKV_DEFECTS'],
-  link_with: [node_rooms, lib_rpc],
+  link_with: [node_rooms, lib_peer],
   dependencies: [dep_proto, node_dependencies],
   include_directories: includes,
 )
@@ -184,7 +184,7 @@ if cmocka.found()
     executable(
       'test_wipe',
       ['test_wipe.c', sim_rooms],
-      link_with: [node_rooms, lib_rpc],
+      link_with: [node_rooms, lib_peer],
       dependencies: [cmocka, dep_proto, node_dependencies],
       include_directories: includes,
     ),

@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "node/node.h"
 #include "oracle.h"
-#include "rpc/frame.h"
+#include "net/frame.h"
 #include "strays.h"
 
 enum {

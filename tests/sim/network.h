@@ -1,6 +1,6 @@
 /*
- * network: links between the machines as src/rpc/links.c keeps them: one connection for each
- * direction, begun with a hello; two streams in it, each in order, of frames as src/rpc/frame.c
+ * network: links between the machines as src/peer/links.c keeps them: one connection for each
+ * direction, begun with a hello; two streams in it, each in order, of frames as src/net/frame.c
  * writes and checks them. A connection that breaks takes with it what is under way. A blocked
  * direction delays what is sent, as TCP's repetition does, until the connection breaks.
  */

@@ -223,10 +223,10 @@ test(
   suite: 'unit',
 )
 
-# proto and rpc
-rpc_test_libraries = [lib_rpc, journal_fields, lib_proto, lib_proto_generated, lib_base]
-rpc_test_dependencies = [dep_proto, libuv, libprotobuf_c, cmocka, threads]
-rpc_tests = {
+# proto, net, peer and api/native
+net_test_libraries = [lib_native, lib_peer, journal_fields, lib_proto, lib_proto_generated, lib_base]
+net_test_dependencies = [dep_proto, libuv, libprotobuf_c, cmocka, threads]
+net_tests = {
   'unpack': ['test_unpack.c'],
   'frame': ['test_frame.c'],
   'link-queue': ['test_link_queue.c'],
@@ -236,14 +236,14 @@ rpc_tests = {
   'links-moved': ['test_links_moved.c', 'test_links_world.c', 'test_wire.c'],
   'links-incoming': ['test_links_incoming.c', 'test_links_world.c', 'test_wire.c'],
 }
-foreach name, sources : rpc_tests
+foreach name, sources : net_tests
   test(
     name,
     executable(
       'test-' + name,
       sources,
-      link_with: rpc_test_libraries,
-      dependencies: rpc_test_dependencies,
+      link_with: net_test_libraries,
+      dependencies: net_test_dependencies,
       include_directories: includes,
     ),
     suite: 'unit',
@@ -270,8 +270,8 @@ test(
   executable(
     'test-links-names',
     ['test_links_names.c', 'test_links_world.c', 'test_wire.c'],
-    link_with: rpc_test_libraries,
-    dependencies: rpc_test_dependencies,
+    link_with: net_test_libraries,
+    dependencies: net_test_dependencies,
     include_directories: includes,
     link_args: '-Wl,--wrap=getaddrinfo',
   ),

@@ -10,8 +10,8 @@
 
 #include "base/limits.h"
 #include "base/memory.h"
-#include "bus/connection.h"
-#include "bus/sender.h"
+#include "api/dbus/connection.h"
+#include "api/dbus/sender.h"
 
 #define BUSY "org.raftkv1.Error.Busy"
 

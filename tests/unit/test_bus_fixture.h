@@ -10,7 +10,7 @@
 #include <cmocka.h>
 #include <systemd/sd-bus.h>
 
-#include "bus/bus.h"
+#include "api/dbus/bus.h"
 #include "proto/unpack.h"
 #include "service/watcher.h"
 

@@ -10,7 +10,7 @@
 #include <poll.h>
 #include <sys/socket.h>
 
-#include "bus/flush.h"
+#include "api/dbus/flush.h"
 
 enum { MESSAGES = 200, MESSAGE_SIZE = 256 * 1024 };
 

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "bus/text.h"
+#include "api/dbus/text.h"
 
 #define PROPERTIES "org.freedesktop.DBus.Properties"
 

@@ -10,7 +10,7 @@
 
 #include "base/journal.h"
 #include "base/memory.h"
-#include "bus/connection.h"
+#include "api/dbus/connection.h"
 
 #define DENIED "org.raftkv1.Error.PermissionDenied"
 #define PROPERTIES "org.freedesktop.DBus.Properties"

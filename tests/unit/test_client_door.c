@@ -14,7 +14,7 @@
 
 #include "base/journal.h"
 #include "base/limits.h"
-#include "rpc/client_door_private.h"
+#include "api/native/client_door_private.h"
 #include "service/watcher.h"
 #include "test_wire.h"
 

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "rpc/frame.h"
+#include "net/frame.h"
 
 enum { FRAME_MAX = 100000 };
 

@@ -13,7 +13,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "rpc/listen.h"
+#include "net/listen.h"
 #include "test_links_world.h"
 
 int __real_getaddrinfo(const char *host, const char *service, const struct addrinfo *hints,

@@ -7,7 +7,7 @@
 
 #include "base/memory.h"
 #include "proto/unpack.h"
-#include "rpc/frame.h"
+#include "net/frame.h"
 
 /* Runs the loop until condition(data); fails the test after 20 s. */
 void run_until(uv_loop_t *loop, bool (*condition)(void *data), void *data);

@@ -1,2 +1,2 @@
 /* The same file, with the deliberate defects of base/defect.h. */
-#include "../../../src/rpc/frame.c"
+#include "../../../src/net/frame.c"

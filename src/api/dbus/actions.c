@@ -1,0 +1,74 @@
+#include "api/dbus/actions.h"
+
+#include <stdbool.h>
+
+#define READ_KEYS "org.raftkv1.read-keys"
+#define WRITE_KEYS "org.raftkv1.write-keys"
+
+/* With "less" and "greater" a few comparisons find out any value. */
+static bool compares_a_value(const Raftkv__V1__Compare *compare) {
+    return compare && compare->target_case == RAFTKV__V1__COMPARE__TARGET_VALUE;
+}
+
+static struct actions actions_of_write(bool reads) {
+    return (struct actions){{WRITE_KEYS, reads ? READ_KEYS : NULL}};
+}
+
+static bool operation_writes(const Raftkv__V1__TransactionOperation *operation) {
+    return operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT ||
+           operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE;
+}
+
+static bool operation_reads(const Raftkv__V1__TransactionOperation *operation) {
+    if (operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT)
+        return operation->put->previous;
+    if (operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE)
+        return operation->delete_->previous;
+    return true;
+}
+
+static struct actions actions_of_transaction(const Raftkv__V1__TransactionRequest *transaction,
+                                             bool in_session) {
+    bool reads = in_session, writes = false;
+
+    for (size_t i = 0; i < transaction->n_compares; i++)
+        reads |= compares_a_value(transaction->compares[i]);
+    for (size_t i = 0; i < transaction->n_operations + transaction->n_otherwise; i++) {
+        const Raftkv__V1__TransactionOperation *operation =
+            i < transaction->n_operations ? transaction->operations[i]
+                                          : transaction->otherwise[i - transaction->n_operations];
+
+        reads |= operation_reads(operation);
+        writes |= operation_writes(operation);
+    }
+    return reads && !writes ? (struct actions){{READ_KEYS}} : actions_of_write(reads);
+}
+
+struct actions actions_of(const Raftkv__V1__Request *request) {
+    /* What a write of a session was answered is given to whoever sends its number again. */
+    bool in_session = request->session > 0;
+
+    switch (request->body_case) {
+    case RAFTKV__V1__REQUEST__BODY_PUT:
+        return actions_of_write(in_session || request->put->previous ||
+                                compares_a_value(request->put->only_if));
+    case RAFTKV__V1__REQUEST__BODY_DELETE:
+        return actions_of_write(in_session || request->delete_->previous ||
+                                compares_a_value(request->delete_->only_if));
+    case RAFTKV__V1__REQUEST__BODY_GRANT_LEASE:
+    case RAFTKV__V1__REQUEST__BODY_RENEW_LEASES:
+    case RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE:
+        return actions_of_write(in_session);
+    case RAFTKV__V1__REQUEST__BODY_TRANSACTION:
+        return actions_of_transaction(request->transaction, in_session);
+    case RAFTKV__V1__REQUEST__BODY_GET:
+    case RAFTKV__V1__REQUEST__BODY_LIST:
+    case RAFTKV__V1__REQUEST__BODY_WATCH:
+    case RAFTKV__V1__REQUEST__BODY_LEASES:
+    case RAFTKV__V1__REQUEST__BODY_BACKUP:
+    case RAFTKV__V1__REQUEST__BODY_MEMBERS:
+        return (struct actions){{READ_KEYS}};
+    default:
+        return (struct actions){{"org.raftkv1.manage-cluster"}};
+    }
+}

@@ -1,0 +1,350 @@
+#include "api/native/client_session.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "base/without_const.h"
+#include "service/watcher.h"
+
+enum {
+    DEAD_AFTER_S = 120,
+    OUTPUT_PAUSE_SIZE = CLIENT_OUTPUT_MAX / 4, /* of unread answers: no more requests are read */
+};
+
+struct client_request {
+    LIST_ENTRY(client_request) entry; /* of session->requests */
+    struct client_session *session;   /* NULL: the client is gone */
+    struct call *call;                /* NULL while service_handle() runs */
+};
+
+/* The message must stay as long as the error. */
+static Raftkv__V1__Error rejection(const struct client_session *session, enum error_code code,
+                                   const char *message) {
+    Raftkv__V1__Error error;
+
+    raftkv__v1__error__init(&error);
+    error.code = (Raftkv__V1__ErrorCode)code;
+    error.message = without_const(message);
+    error.nothing_happened = session->in_flight == 0;
+    return error;
+}
+
+/* Requests that the service is just being handed are cancelled when it returns. */
+static void cancel_requests(struct client_session *session) {
+    struct client_request *request;
+
+    while ((request = LIST_FIRST(&session->requests))) {
+        LIST_REMOVE(request, entry);
+        request->session = NULL;
+        if (!request->call)
+            continue;
+        service_cancel(session->sessions->service, request->call);
+        free(request);
+    }
+    session->in_flight = 0;
+}
+
+static void end(struct client_session *session) {
+    if (session->ended)
+        return;
+    session->ended = true;
+    LIST_REMOVE(session, entry);
+    session->watcher = watcher_free(session->watcher);
+    cancel_requests(session);
+}
+
+void client_session_close(struct client_session *session) {
+    end(session);
+    connection_close(&session->connection);
+}
+
+void client_session_reject(struct client_session *session, enum error_code code,
+                           const char *message) {
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+    Raftkv__V1__Error error = rejection(session, code, message);
+
+    response.error = &error;
+    connection_send(&session->connection, &response.base);
+    end(session);
+    connection_finish(&session->connection);
+}
+
+void client_session_reject_at_once(struct client_session *session, enum error_code code,
+                                   const char *message) {
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+    Raftkv__V1__Error error = rejection(session, code, message);
+    _cleanup_free_ uint8_t *frame = NULL;
+    uv_buf_t buffer;
+    size_t size;
+
+    if (connection_wants_tls(&session->connection)) {
+        client_session_close(session);
+        return;
+    }
+    response.error = &error;
+    frame = pack(&response.base, FRAME_HEADER_SIZE, &size);
+    frame_put_header(FRAME_PLAIN, frame, size);
+    buffer = uv_buf_init((char *)frame, (unsigned)(FRAME_HEADER_SIZE + size));
+    uv_try_write((uv_stream_t *)&session->connection.tcp, &buffer, 1);
+    client_session_close(session);
+}
+
+void client_session_drain(struct client_session *session) {
+    if (session->in_flight == 0)
+        client_session_reject(session, ERROR_UNAVAILABLE,
+                              "This node is stopping; what it has not answered did not happen.");
+}
+
+/* ---- requests and answers ---- */
+
+/* When all together have half of what they may, nobody is read who has answers left to read. */
+static bool has_too_much(const struct client_session *session) {
+    const struct client_sessions *all = session->sessions;
+    size_t pending = connection_pending(&session->connection);
+
+    return session->in_flight >= all->max_in_flight || pending > OUTPUT_PAUSE_SIZE ||
+           (pending > 0 && all->network.unsent > all->unsent_max / 2);
+}
+
+/* ---- who asks ---- */
+
+static bool is_same_machine(const struct sockaddr_storage *a, const struct sockaddr_storage *b) {
+    const struct sockaddr_in6 *a6 = (const void *)a, *b6 = (const void *)b;
+    const struct sockaddr_in *a4 = (const void *)a, *b4 = (const void *)b;
+
+    if (a->ss_family != b->ss_family)
+        return false;
+    return a->ss_family == AF_INET6 ? IN6_ARE_ADDR_EQUAL(&a6->sin6_addr, &b6->sin6_addr)
+                                    : a4->sin_addr.s_addr == b4->sin_addr.s_addr;
+}
+
+/* Whether what it sends goes over no network. */
+static bool comes_from_here(const uv_tcp_t *tcp) {
+    struct sockaddr_storage from = {0}, to = {0};
+    int from_size = sizeof from, to_size = sizeof to;
+
+    return uv_tcp_getpeername(tcp, (struct sockaddr *)&from, &from_size) == 0 &&
+           uv_tcp_getsockname(tcp, (struct sockaddr *)&to, &to_size) == 0 &&
+           (listen_is_loopback(&from) || is_same_machine(&from, &to));
+}
+
+/* Once the first request is there; with TLS a certificate came before it. */
+static void identify(struct client_session *session) {
+    const char *name = connection_peer_name(&session->connection);
+    struct asker *asker = &session->asker;
+
+    session->identified = true;
+    asker->exposed = !session->sessions->plain_passwords &&
+                     !connection_is_secure(&session->connection) &&
+                     !comes_from_here(&session->connection.tcp);
+    /* A longer one is no user's, and not that of whom it begins with. */
+    if (name && strlen(name) <= USER_NAME_MAX)
+        strcpy(asker->user, name);
+}
+
+/* What comes from now on is asked by the user who has said who he is. */
+static void take_user(struct client_session *session,
+                      const Raftkv__V1__AuthenticateResponse *response) {
+    struct asker *asker = &session->asker;
+
+    snprintf(asker->user, sizeof asker->user, "%s", response->user);
+    asker->password_revision = response->password_revision;
+    if (session->watcher)
+        watcher_set_asker(session->watcher, &session->asker);
+}
+
+static void on_reply(void *data, const Raftkv__V1__Response *response) {
+    struct client_request *request = data;
+    struct client_session *session = request->session;
+
+    if (session) {
+        struct client_sessions *all = session->sessions;
+
+        LIST_REMOVE(request, entry);
+        session->in_flight--;
+        if (response->body_case == RAFTKV__V1__RESPONSE__BODY_AUTHENTICATE)
+            take_user(session, response->authenticate);
+        connection_send(&session->connection, &response->base);
+        if (connection_pending(&session->connection) > CLIENT_OUTPUT_MAX)
+            client_session_close(session);
+        else if (all->network.unsent > all->unsent_max)
+            all->overfull(all);
+        else if (all->draining)
+            client_session_drain(session);
+    }
+    free(request);
+}
+
+static void on_progress(void *data, const Raftkv__V1__Response *response) {
+    struct client_request *request = data;
+
+    /* Who does not read what comes is told no more than the answer. */
+    if (request->session && connection_pending(&request->session->connection) < OUTPUT_PAUSE_SIZE)
+        connection_send(&request->session->connection, &response->base);
+}
+
+static void handle(struct client_session *session, Raftkv__V1__Request *message) {
+    struct service *service = session->sessions->service;
+    struct client_request *request = xmalloc(sizeof *request);
+    struct call *call;
+
+    *request = (struct client_request){.session = session};
+    LIST_INSERT_HEAD(&session->requests, request, entry);
+    session->in_flight++;
+    call = service_handle_for(service, message,
+                              &(struct service_caller){
+                                  .door = "TCP",
+                                  .asker = session->asker,
+                                  .reply = on_reply,
+                                  .progress = on_progress,
+                                  .data = request,
+                              });
+    if (!call)
+        return; /* answered, and freed by on_reply() */
+    request->call = call;
+    if (!request->session) {
+        service_cancel(service, call);
+        free(request);
+    }
+}
+
+/* ---- watches ---- */
+
+static void on_watch_answer(void *data, const Raftkv__V1__Response *response) {
+    struct client_session *session = data;
+
+    connection_send(&session->connection, &response->base);
+}
+
+/* What waits for a client is little, and nothing when others have left much unread. */
+static bool takes_changes(void *data) {
+    const struct client_session *session = data;
+    const struct client_sessions *all = session->sessions;
+    size_t pending = connection_pending(&session->connection);
+
+    return pending == 0 ||
+           (pending < WATCH_ANSWER_BYTES && all->network.unsent < all->unsent_max / 2);
+}
+
+static void handle_watch(struct client_session *session, Raftkv__V1__Request *message) {
+    if (!session->watcher)
+        session->watcher = watcher_new(session->sessions->service, &(struct watcher_options){
+                                                                       .asker = session->asker,
+                                                                       .send = on_watch_answer,
+                                                                       .takes = takes_changes,
+                                                                       .data = session,
+                                                                   });
+    watcher_handle(session->watcher, message);
+}
+
+/* A body that is missing is refused as that of any request. */
+static bool is_about_watches(const Raftkv__V1__Request *message) {
+    return message->watch && (message->body_case == RAFTKV__V1__REQUEST__BODY_WATCH ||
+                              message->body_case == RAFTKV__V1__REQUEST__BODY_UNWATCH);
+}
+
+/* ---- frames ---- */
+
+static void on_frame(struct connection *connection, const uint8_t *data, size_t size) {
+    struct client_session *session = container_of(connection, struct client_session, connection);
+    ProtobufCMessage *message;
+    const char *reason;
+    int r;
+
+    if (size == 0) {
+        client_session_reject(session, ERROR_INVALID_ARGUMENT, "The frame is empty.");
+        return;
+    }
+    r = unpack(&raftkv__v1__request__descriptor, data, size, &unpack_client_limits, &message,
+               &reason);
+    if (r < 0) {
+        client_session_reject(session, r == -EMSGSIZE ? ERROR_TOO_LARGE : ERROR_INVALID_ARGUMENT,
+                              reason);
+        return;
+    }
+    if (!session->identified)
+        identify(session);
+    (is_about_watches((Raftkv__V1__Request *)message) ? handle_watch : handle)(
+        session, (Raftkv__V1__Request *)message);
+    if (!session->ended && has_too_much(session))
+        connection_pause(connection);
+}
+
+static void complain_of(struct client_session *session, const char *reason) {
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_CLIENT_REFUSED);
+    char address[64];
+
+    connection_describe(&session->connection, address, sizeof address);
+    journal_field(&event, "RAFTKV_PEER=%s", address);
+    complain(&session->sessions->complaints, uv_now(session->sessions->network.loop), &event,
+             "Closed a connection from %s to the client port: %s.", address, reason);
+}
+
+/* Who speaks TLS can't read the answer, and takes it for what it is, no TLS. */
+static void on_too_large(struct connection *connection, size_t length) {
+    struct client_session *session = container_of(connection, struct client_session, connection);
+    char text[128];
+
+    if (tls_begins_with((uint8_t)(length >> 24)))
+        complain_of(session, "the other side speaks TLS, and this node has no certificate");
+    snprintf(text, sizeof text, "The frame's length is %zu; a frame has at most %d bytes.", length,
+             CLIENT_FRAME_SIZE_MAX);
+    client_session_reject(session, ERROR_TOO_LARGE, text);
+}
+
+static void on_refused(struct connection *connection, const char *reason) {
+    struct client_session *session = container_of(connection, struct client_session, connection);
+
+    complain_of(session, reason);
+    client_session_reject(session, ERROR_UNAUTHENTICATED,
+                          "The connection is plain, and this port requires TLS; nothing happened.");
+}
+
+static void on_turn(struct connection *connection) {
+    struct client_session *session = container_of(connection, struct client_session, connection);
+
+    if (!has_too_much(session))
+        connection_resume(connection);
+    if (session->watcher)
+        watcher_resume(session->watcher);
+}
+
+/* ---- beginning and end ---- */
+
+static void on_ended(struct connection *connection, int status) {
+    (void)status;
+    client_session_close(container_of(connection, struct client_session, connection));
+}
+
+static void on_closed(struct connection *connection) {
+    struct client_session *session = container_of(connection, struct client_session, connection);
+
+    session->sessions->closed(session);
+    free(session);
+}
+
+static const struct connection_events events = {
+    .frame = on_frame,
+    .too_large = on_too_large,
+    .refused = on_refused,
+    .turn = on_turn,
+    .ended = on_ended,
+    .closed = on_closed,
+};
+
+struct client_session *client_session_accept(struct client_sessions *sessions,
+                                             struct listener *listener) {
+    struct client_session *session = xcalloc(1, sizeof *session);
+
+    session->sessions = sessions;
+    LIST_INIT(&session->requests);
+    LIST_INSERT_HEAD(&sessions->open, session, entry);
+    connection_init(&session->connection, &sessions->network, &events, FRAME_PLAIN,
+                    CLIENT_FRAME_SIZE_MAX);
+    if (listener_accept(listener, &session->connection.tcp) < 0 ||
+        connection_start(&session->connection, CONNECTION_ACCEPTED, DEAD_AFTER_S) < 0)
+        client_session_close(session);
+    return session;
+}

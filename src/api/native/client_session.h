@@ -1,0 +1,60 @@
+/*
+ * client_session: one connection of a client: requests come in, answers go out as they come. Of the
+ * other sessions it knows only what all of them share; the door opens sessions and picks which have
+ * to go (client_door.c).
+ */
+#pragma once
+
+#include <sys/queue.h>
+
+#include "base/complaints.h"
+#include "net/connection.h"
+#include "net/listen.h"
+#include "service/service.h"
+
+struct client_request;
+struct watcher;
+struct client_session;
+
+/* What the sessions of one door share; the door fills it in. */
+struct client_sessions {
+    struct network network;
+    struct service *service;
+    LIST_HEAD(, client_session) open;
+    unsigned max_in_flight; /* requests under way on one connection */
+    size_t unsent_max;      /* bytes of answers that wait for all clients to read them */
+    struct complaints complaints;
+    bool plain_passwords; /* as of the door's options */
+    bool draining;        /* a session ends as soon as none of its requests is under way */
+    /* More than unsent_max wait: the door has to close a session. */
+    void (*overfull)(struct client_sessions *sessions);
+    /* The connection is closed, and the memory of the session goes after this. */
+    void (*closed)(struct client_session *session);
+};
+
+struct client_session {
+    LIST_ENTRY(client_session) entry; /* of sessions->open, until it ends */
+    struct client_sessions *sessions;
+    struct connection connection;
+    LIST_HEAD(, client_request) requests; /* under way */
+    unsigned in_flight;
+    struct asker asker;      /* by his certificate, or by the password that he has given since */
+    bool identified;         /* the asker is known, as far as he is */
+    struct watcher *watcher; /* NULL: it has had no watches yet */
+    bool ended;              /* the connection is being finished or closed */
+    bool turned_away;        /* for the door: it was one connection too many */
+};
+
+/* Accepts what waits at the listener. The session has ended already if that fails. */
+struct client_session *client_session_accept(struct client_sessions *sessions,
+                                             struct listener *listener);
+/* Sends an error with id 0, then closes; requests under way are cancelled. */
+void client_session_reject(struct client_session *session, enum error_code code,
+                           const char *message);
+/* The same without waiting until the client has read the error, which may get lost. */
+void client_session_reject_at_once(struct client_session *session, enum error_code code,
+                                   const char *message);
+/* For the end of the node: if no requests are under way, tells the client that whatever else it has
+ * sent did not happen, and closes. */
+void client_session_drain(struct client_session *session);
+void client_session_close(struct client_session *session);

@@ -1,0 +1,111 @@
+/*
+ * connection: one TCP connection that carries frames both ways. Input is delivered frame by frame
+ * and can be paused; output is gathered and written once a turn of the loop.
+ */
+#pragma once
+
+#include <protobuf-c/protobuf-c.h>
+#include <stdbool.h>
+#include <sys/socket.h>
+
+#include "net/frame.h"
+#include "net/network.h"
+
+struct connection;
+
+struct connection_events {
+    /* A whole frame; valid during the call. */
+    void (*frame)(struct connection *connection, const uint8_t *frame, size_t size);
+    /* A frame that is longer than allowed was announced. Nothing more is delivered. */
+    void (*too_large)(struct connection *connection, size_t length);
+    /* A frame is not what was sent. Nothing more is delivered. Only for FRAME_CHECKED. */
+    void (*damaged)(struct connection *connection);
+    /* It has no TLS where that is required, or no session of TLS came about or went on. The owner
+     * may send a last word, and has to call connection_finish() or connection_close(). */
+    void (*refused)(struct connection *connection, const char *reason);
+    /* Something was written, or connection_touch() was called: time to add output or to resume.
+     * May be NULL. */
+    void (*turn)(struct connection *connection);
+    /* The other side closed it (UV_EOF) or it broke. The owner has to call connection_close(). */
+    void (*ended)(struct connection *connection, int status);
+    /* After connection_close(): the memory may go. */
+    void (*closed)(struct connection *connection);
+};
+
+struct connection {
+    uv_tcp_t tcp;
+    struct network *network;
+    LIST_ENTRY(connection) entry; /* of network->connections */
+    const struct connection_events *events;
+    struct secure secure;
+    struct frame_reader reader;
+    struct buffer output;  /* not handed to the loop yet */
+    struct buffer writing; /* handed to it */
+    uv_write_t write;
+    uv_shutdown_t shutdown;
+    struct turn_task task;
+    struct deadline linger;
+    size_t memory;   /* of the reader, as counted in network->held */
+    size_t unsent;   /* of the output, as counted in network->unsent */
+    bool delivering; /* within frame_reader_next() and its frames */
+    bool paused;
+    bool finishing;
+    bool shut;
+    bool closing;
+};
+
+/* For a zero-initialised connection; frame_max is the longest content of a frame that is received.
+ */
+void connection_init(struct connection *connection, struct network *network,
+                     const struct connection_events *events, enum frame_kind kind,
+                     size_t frame_max);
+
+enum connection_way {
+    CONNECTION_ACCEPTED, /* speaks TLS if the rules of the network say so */
+    CONNECTION_DIALLED,  /* the same */
+    CONNECTION_DIALLED_PLAIN,
+};
+
+/* Begins to read, once connected. A silent end of the other side is noticed after about
+ * dead_after_s seconds. */
+int connection_start(struct connection *connection, enum connection_way way, unsigned dead_after_s);
+
+/* Whether it is not plain, or may turn out not to be. */
+bool connection_wants_tls(const struct connection *connection);
+/* Whether the other side has shown that it speaks TLS. */
+bool connection_is_secure(const struct connection *connection);
+/* The name in the certificate of the other side; NULL: the connection is plain; empty: it has shown
+ * no certificate, or one without a single name. */
+const char *connection_peer_name(const struct connection *connection);
+
+/* Whether what was sent is repeated in vain: not even the other machine's kernel answers. That of a
+ * node that is busy or paused does. */
+bool connection_unanswered(const struct connection *connection);
+
+/* Adds a message as one frame to the output. */
+void connection_send(struct connection *connection, const ProtobufCMessage *message);
+/* Has events->turn() called, and the output written, at the end of this turn. */
+void connection_touch(struct connection *connection);
+/* In events->turn(): what it has added is all, so it is not called again for that. */
+void connection_end_turns(struct connection *connection);
+/* Bytes that were not taken by the kernel yet. */
+size_t connection_pending(const struct connection *connection);
+
+/* No frames are delivered, and nothing is read, until connection_resume(). */
+void connection_pause(struct connection *connection);
+void connection_resume(struct connection *connection);
+
+/*
+ * Closes it once the output is written and the other side has closed too, or after a while: a
+ * connection that is closed with input unread is reset, and the other side would lose the output.
+ * No event but closed() follows.
+ */
+void connection_finish(struct connection *connection);
+/* Closes it now. No event but closed() follows. */
+void connection_close(struct connection *connection);
+
+/* Closes all that are still open, those that are being finished included. */
+void connection_close_all(struct network *network);
+
+/* The address of the other side, without the port. */
+void connection_describe(const struct connection *connection, char *text, size_t size);

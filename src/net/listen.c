@@ -1,0 +1,201 @@
+#include "net/listen.h"
+
+#include <errno.h>
+#include <linux/filter.h>
+#include <netdb.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/address.h"
+#include "base/check.h"
+#include "base/journal.h"
+#include "base/limits.h"
+#include "base/memory.h"
+
+enum { LISTEN_BACKLOG = 511 };
+
+static void on_closed(uv_handle_t *handle) {
+    struct listener *listener = handle->data;
+
+    network_release(listener->network);
+}
+
+/* See socket(7), SO_ATTACH_FILTER; what it is given of a segment begins with TCP's header. */
+void listener_shut(struct listener *listener) {
+    enum { FLAGS_AT = 13, SYN = 0x02 };
+    struct sock_filter filter[] = {
+        BPF_STMT(BPF_LD | BPF_B | BPF_ABS, FLAGS_AT),
+        BPF_JUMP(BPF_JMP | BPF_JSET | BPF_K, SYN, 0, 1),
+        BPF_STMT(BPF_RET | BPF_K, 0),
+        BPF_STMT(BPF_RET | BPF_K, UINT32_MAX),
+    };
+    struct sock_fprog program = {.len = sizeof filter / sizeof *filter, .filter = filter};
+    uv_os_fd_t fd;
+
+    /* Without it, who connects in the last moment is reset. */
+    for (size_t i = 0; listener->open && i < listener->count; i++)
+        if (uv_fileno((uv_handle_t *)&listener->sockets[i], &fd) == 0)
+            (void)setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof program);
+}
+
+void listener_close(struct listener *listener) {
+    if (!listener->open)
+        return;
+    listener->open = false;
+    for (size_t i = 0; i < listener->count; i++)
+        uv_close((uv_handle_t *)&listener->sockets[i], on_closed);
+}
+
+int listener_accept(struct listener *listener, uv_tcp_t *to) {
+    return uv_accept(listener->waiting, (uv_stream_t *)to);
+}
+
+static void say_not_accepted(const struct listener *listener, const char *reason) {
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_CONNECTION_NOT_ACCEPTED);
+
+    journal_field(&event, "RAFTKV_PORT=%u", listener->port);
+    journal_with(LOG_WARNING, event.fields, "Cannot accept a connection on port %u: %s.",
+                 listener->port, reason);
+}
+
+static void on_connection(uv_stream_t *stream, int status) {
+    struct listener *listener = stream->data;
+
+    if (!listener->open)
+        return;
+    if (status < 0) {
+        say_not_accepted(listener, uv_strerror(status));
+        return;
+    }
+    listener->waiting = stream;
+    listener->incoming(listener);
+}
+
+static in_port_t *port_of(struct sockaddr_storage *address) {
+    return address->ss_family == AF_INET6 ? &((struct sockaddr_in6 *)address)->sin6_port
+                                          : &((struct sockaddr_in *)address)->sin_port;
+}
+
+bool listen_is_loopback(const struct sockaddr_storage *address) {
+    const struct in6_addr *ipv6 = &((const struct sockaddr_in6 *)address)->sin6_addr;
+
+    if (address->ss_family == AF_INET6)
+        return IN6_IS_ADDR_LOOPBACK(ipv6);
+    return ntohl(((const struct sockaddr_in *)address)->sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
+}
+
+/* ---- binding ---- */
+
+static int bind_one(const struct sockaddr_storage *address, int *ret_fd) {
+    int on = 1, off = 0;
+    int fd, r;
+
+    fd = socket(address->ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return -errno;
+    /* The IPv6 wildcard takes IPv4 too. */
+    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
+        (address->ss_family != AF_INET6 ||
+         setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off) == 0) &&
+        bind(fd, (const struct sockaddr *)address, sizeof *address) == 0 &&
+        listen(fd, LISTEN_BACKLOG) == 0) {
+        *ret_fd = fd;
+        return 0;
+    }
+    r = -errno;
+    close(fd);
+    return r;
+}
+
+static void close_all(struct listen_sockets *sockets) {
+    while (sockets->count > 0)
+        close(sockets->fds[--sockets->count]);
+}
+
+/* At every address that this machine has, of this family or of any. */
+static int bind_all(const struct host_addresses *found, int family, unsigned port,
+                    struct listen_sockets *ret) {
+    int r = -EADDRNOTAVAIL;
+
+    ret->count = 0;
+    for (size_t i = 0; i < found->count; i++) {
+        struct sockaddr_storage address = found->addresses[i];
+        socklen_t size = sizeof address;
+
+        if (family != AF_UNSPEC && address.ss_family != family)
+            continue;
+        *port_of(&address) = htons((uint16_t)port);
+        r = bind_one(&address, &ret->fds[ret->count]);
+        if (r == -EADDRNOTAVAIL || r == -EAFNOSUPPORT)
+            continue;
+        /* In use or not allowed: listening elsewhere only would hide it. */
+        if (r < 0) {
+            close_all(ret);
+            return r;
+        }
+        /* Where any port will do, it is the same one at all addresses. */
+        check(getsockname(ret->fds[ret->count++], (struct sockaddr *)&address, &size) == 0);
+        port = ntohs(*port_of(&address));
+    }
+    return ret->count > 0 ? 0 : r;
+}
+
+/* The empty host is every address of the machine, which one IPv6 socket can be. */
+static int bind_wildcard(const struct host_addresses *found, unsigned port,
+                         struct listen_sockets *ret) {
+    int r = bind_all(found, AF_INET6, port, ret);
+
+    return r == -EADDRNOTAVAIL || r == -EAFNOSUPPORT ? bind_all(found, AF_INET, port, ret) : r;
+}
+
+int listen_bind(const char *address, struct listen_sockets *ret, struct failure *failure) {
+    struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *list = NULL;
+    struct host_addresses found;
+    char host[ADDRESS_MAX + 1];
+    unsigned port;
+    int r;
+
+    if (address_split(address, host, &port) < 0)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "'%.300s' is not an address to listen on; write HOST:PORT.", address);
+    hints.ai_flags = host[0] ? 0 : AI_PASSIVE;
+    r = getaddrinfo(host[0] && !host_is_localhost(host) ? host : NULL, "0", &hints, &list);
+    host_addresses_take(&found, r, list);
+    if (list)
+        freeaddrinfo(list);
+    if (found.error)
+        return failure_set(failure, ERROR_UNAVAILABLE, "Cannot listen on %s: %s.", address,
+                           gai_strerror(found.error));
+    r = host[0] ? bind_all(&found, AF_UNSPEC, port, ret) : bind_wildcard(&found, port, ret);
+    if (r < 0)
+        return failure_set(failure, ERROR_UNAVAILABLE, "Cannot listen on %s: %s.", address,
+                           strerror(-r));
+    return 0;
+}
+
+static void open_socket(struct listener *listener, uv_tcp_t *tcp, int fd) {
+    struct sockaddr_storage name;
+    int size = sizeof name;
+
+    check(uv_tcp_init(listener->network->loop, tcp) == 0);
+    tcp->data = listener;
+    network_hold(listener->network);
+    check(uv_tcp_open(tcp, fd) == 0);
+    check(uv_listen((uv_stream_t *)tcp, LISTEN_BACKLOG, on_connection) == 0);
+    check(uv_tcp_getsockname(tcp, (struct sockaddr *)&name, &size) == 0);
+    listener->port = ntohs(*port_of(&name));
+    listener->only_loopback = listener->only_loopback && listen_is_loopback(&name);
+}
+
+void listener_open(struct listener *listener, struct network *network,
+                   const struct listen_sockets *sockets,
+                   void (*incoming)(struct listener *listener)) {
+    *listener = (struct listener){.network = network,
+                                  .incoming = incoming,
+                                  .count = sockets->count,
+                                  .only_loopback = true,
+                                  .open = true};
+    for (size_t i = 0; i < sockets->count; i++)
+        open_socket(listener, &listener->sockets[i], sockets->fds[i]);
+}

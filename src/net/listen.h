@@ -1,0 +1,49 @@
+/* listen: the listening sockets of a door, at an address given as HOST:PORT. */
+#pragma once
+
+#include <stdbool.h>
+#include <uv.h>
+
+#include "base/error.h"
+#include "net/lookup.h"
+#include "net/network.h"
+
+/* Bound, and listening: one for each address. */
+struct listen_sockets {
+    size_t count;
+    int fds[HOST_ADDRESSES_MAX];
+};
+
+struct listener {
+    uv_tcp_t sockets[HOST_ADDRESSES_MAX];
+    size_t count;
+    struct network *network;
+    void (*incoming)(struct listener *listener); /* a connection waits for listener_accept() */
+    uv_stream_t *waiting;                        /* where, within incoming() */
+    unsigned port;
+    bool only_loopback; /* no other machine reaches any of the sockets */
+    bool open;
+};
+
+/*
+ * Resolves the address (blocking: for the time before the loop runs) and listens at
+ * all of its addresses that this machine has. Returns 0, or ERROR_INVALID_ARGUMENT or
+ * ERROR_UNAVAILABLE with a failure that names the address and the reason.
+ */
+int listen_bind(const char *address, struct listen_sockets *ret, struct failure *failure);
+/* Takes connections from such sockets, which it takes over. */
+void listener_open(struct listener *listener, struct network *network,
+                   const struct listen_sockets *sockets,
+                   void (*incoming)(struct listener *listener));
+/* Accepts what waits, within incoming(). Returns 0 or a negative errno. */
+int listener_accept(struct listener *listener, uv_tcp_t *to);
+/*
+ * Has the kernel begin no more connections; those that it has already still come in, within the
+ * next poll of the loop. To close a listener at once resets them, and whoever has sent something
+ * does not know what became of it.
+ */
+void listener_shut(struct listener *listener);
+/* Whether no other machine can have this address. */
+bool listen_is_loopback(const struct sockaddr_storage *address);
+/* Does nothing when it is closed already. */
+void listener_close(struct listener *listener);

@@ -1,0 +1,215 @@
+#include "net/lookup.h"
+
+#include <netdb.h>
+#include <pthread.h>
+#include <signal.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/limits.h"
+#include "base/memory.h"
+
+enum {
+    /* Names that no server answers for hold their threads for a minute. A host that has a thread
+     * already gets another one only out of the first half, so there is always one for a new host.
+     */
+    THREADS_MAX = 40,
+    KEPT_MS = 10000, /* an answer that came when nobody waited */
+};
+
+struct lookup {
+    uv_async_t wake;
+    struct network *network;
+    void (*done)(void *data, const struct host_addresses *found);
+    void *data;
+    struct host_addresses found;
+    bool waiting; /* in host->waiting */
+    LIST_ENTRY(lookup) entry;
+};
+
+struct host_name {
+    LIST_ENTRY(host_name) entry;
+    char name[ADDRESS_MAX + 1];
+    size_t threads;
+    LIST_HEAD(, lookup) waiting;
+    struct host_addresses late;
+    uint64_t late_until; /* uv_hrtime(); 0: there is none */
+};
+
+/* Of the process and not of a loop, which the threads may outlive. */
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+static LIST_HEAD(, host_name) hosts = LIST_HEAD_INITIALIZER(hosts);
+static size_t threads;
+
+static bool contains(const struct host_addresses *all, const struct sockaddr_storage *address) {
+    for (size_t i = 0; i < all->count; i++)
+        if (memcmp(&all->addresses[i], address, sizeof *address) == 0)
+            return true;
+    return false;
+}
+
+void host_addresses_take(struct host_addresses *ret, int error, const struct addrinfo *list) {
+    *ret = (struct host_addresses){.error = error};
+    if (error)
+        return;
+    for (const struct addrinfo *a = list; a && ret->count < HOST_ADDRESSES_MAX; a = a->ai_next) {
+        struct sockaddr_storage address = {0};
+
+        if (a->ai_family != AF_INET && a->ai_family != AF_INET6)
+            continue;
+        memcpy(&address, a->ai_addr, a->ai_addrlen);
+        if (!contains(ret, &address))
+            ret->addresses[ret->count++] = address;
+    }
+    if (ret->count == 0)
+        ret->error = EAI_NONAME;
+}
+
+/* ---- under the mutex ---- */
+
+static void forget_if_unused(struct host_name *host) {
+    if (host->threads > 0 || !LIST_EMPTY(&host->waiting) || host->late_until > uv_hrtime())
+        return;
+    LIST_REMOVE(host, entry);
+    free(host);
+}
+
+static struct host_name *find_host(const char *name) {
+    struct host_name *host, *next;
+
+    for (host = LIST_FIRST(&hosts); host; host = next) {
+        next = LIST_NEXT(host, entry);
+        if (strcmp(host->name, name) == 0)
+            return host;
+        forget_if_unused(host);
+    }
+    host = xcalloc(1, sizeof *host);
+    strcpy(host->name, name);
+    LIST_INIT(&host->waiting);
+    LIST_INSERT_HEAD(&hosts, host, entry);
+    return host;
+}
+
+static void answer_all(struct host_name *host, const struct host_addresses *found) {
+    struct lookup *lookup;
+
+    while ((lookup = LIST_FIRST(&host->waiting))) {
+        LIST_REMOVE(lookup, entry);
+        lookup->waiting = false;
+        lookup->found = *found;
+        check(uv_async_send(&lookup->wake) == 0);
+    }
+}
+
+static void take_answer(struct host_name *host, const struct host_addresses *found) {
+    if (LIST_EMPTY(&host->waiting) && !found->error) {
+        host->late = *found;
+        host->late_until = uv_hrtime() + KEPT_MS * UINT64_C(1000000);
+    }
+    /* A younger look-up may still know better than one that failed. */
+    if (!found->error || host->threads == 0)
+        answer_all(host, found);
+}
+
+/* ---- threads ---- */
+
+static void *look_up(void *data) {
+    struct host_name *host = data; /* stays while it has threads; its name does not change */
+    struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *list = NULL;
+    struct host_addresses found;
+    int r = getaddrinfo(host->name, "0", &hints, &list);
+
+    host_addresses_take(&found, r, list);
+    if (list)
+        freeaddrinfo(list);
+    pthread_mutex_lock(&mutex);
+    threads--;
+    host->threads--;
+    take_answer(host, &found);
+    forget_if_unused(host);
+    pthread_mutex_unlock(&mutex);
+    return NULL;
+}
+
+/* Signals are the loop's. */
+static int start_thread(struct host_name *host) {
+    sigset_t all, before;
+    pthread_attr_t attributes;
+    pthread_t thread;
+    int r;
+
+    sigfillset(&all);
+    check(pthread_attr_init(&attributes) == 0);
+    check(pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED) == 0);
+    check(pthread_sigmask(SIG_SETMASK, &all, &before) == 0);
+    r = pthread_create(&thread, &attributes, look_up, host);
+    check(pthread_sigmask(SIG_SETMASK, &before, NULL) == 0);
+    pthread_attr_destroy(&attributes);
+    return r;
+}
+
+static void begin(struct host_name *host) {
+    const struct host_addresses busy = {.error = EAI_AGAIN};
+
+    if (host->late_until > uv_hrtime()) {
+        host->late_until = 0;
+        answer_all(host, &host->late);
+        return;
+    }
+    if (threads < (host->threads > 0 ? THREADS_MAX / 2 : THREADS_MAX) && start_thread(host) == 0) {
+        threads++;
+        host->threads++;
+    } else if (host->threads == 0) {
+        answer_all(host, &busy);
+    }
+}
+
+/* ---- on the loop ---- */
+
+static void on_closed(uv_handle_t *handle) {
+    struct lookup *lookup = handle->data;
+    struct network *network = lookup->network;
+
+    free(lookup);
+    network_release(network);
+}
+
+static void on_wake(uv_async_t *wake) {
+    struct lookup *lookup = wake->data;
+
+    uv_close((uv_handle_t *)wake, on_closed);
+    lookup->done(lookup->data, &lookup->found);
+}
+
+struct lookup *lookup_start(struct network *network, const char *host_name,
+                            void (*done)(void *data, const struct host_addresses *found),
+                            void *data) {
+    struct lookup *lookup = xcalloc(1, sizeof *lookup);
+    struct host_name *host;
+
+    lookup->network = network;
+    lookup->done = done;
+    lookup->data = data;
+    check(uv_async_init(network->loop, &lookup->wake, on_wake) == 0);
+    lookup->wake.data = lookup;
+    network_hold(network);
+    pthread_mutex_lock(&mutex);
+    host = find_host(host_name);
+    LIST_INSERT_HEAD(&host->waiting, lookup, entry);
+    lookup->waiting = true;
+    begin(host);
+    pthread_mutex_unlock(&mutex);
+    return lookup;
+}
+
+struct lookup *lookup_cancel(struct lookup *lookup) {
+    if (!lookup)
+        return NULL;
+    pthread_mutex_lock(&mutex);
+    if (lookup->waiting)
+        LIST_REMOVE(lookup, entry);
+    lookup->waiting = false;
+    pthread_mutex_unlock(&mutex);
+    uv_close((uv_handle_t *)&lookup->wake, on_closed);
+    return NULL;
+}

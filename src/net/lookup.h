@@ -1,0 +1,38 @@
+/*
+ * lookup: the addresses of a host's name, as the machine's own resolver gives them (getaddrinfo(3):
+ * /etc/hosts, nsswitch.conf and the name servers count as they do for every other program).
+ *
+ * A resolver keeps no deadline and can't be interrupted, so each look-up has a thread that nobody
+ * waits for: neither other names, nor the lanes, nor the end of the process.
+ */
+#pragma once
+
+#include <netdb.h>
+#include <stddef.h>
+#include <sys/socket.h>
+
+#include "net/network.h"
+
+enum { HOST_ADDRESSES_MAX = 16 };
+
+struct host_addresses {
+    int error;    /* of getaddrinfo(3), for gai_strerror(3); 0: there is at least one address */
+    size_t count; /* in the order in which they are to be tried, each once, with port 0 */
+    struct sockaddr_storage addresses[HOST_ADDRESSES_MAX];
+};
+
+struct lookup;
+
+/*
+ * Looks the host up and calls done() once, never within this call; the lookup is gone then. Answers
+ * with what any look-up of this host under way finds first, or with what one found late, when
+ * nobody waited for it any more.
+ */
+struct lookup *lookup_start(struct network *network, const char *host,
+                            void (*done)(void *data, const struct host_addresses *found),
+                            void *data);
+/* No callback follows. Takes NULL; returns NULL. */
+struct lookup *lookup_cancel(struct lookup *lookup);
+
+/* Takes what getaddrinfo(3) returned, without what is there twice. */
+void host_addresses_take(struct host_addresses *ret, int error, const struct addrinfo *list);

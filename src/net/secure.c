@@ -1,0 +1,224 @@
+#include "net/secure.h"
+
+#include "base/limits.h"
+#include "net/connection.h"
+
+enum {
+    READ_SIZE = 4096,          /* at once, of who has not shown yet who he is */
+    TURN_NS = 5 * 1000 * 1000, /* for handshakes, before others have their turn again */
+    SLOW_MS = 1000,            /* none that is younger has to go for another one */
+};
+
+/* ---- how many, and for how long ---- */
+
+static void stop_counting(struct connection *c) {
+    struct handshakes *handshakes = &c->network->handshakes;
+
+    if (!c->secure.counted)
+        return;
+    c->secure.counted = false;
+    TAILQ_REMOVE(&handshakes->under_way, &c->secure, entry);
+    if (--handshakes->count == 0)
+        deadline_stop(&handshakes->deadline);
+}
+
+/* The owner is told, unless it has left the connection already. The reason is static. */
+static void refuse(struct connection *c, const char *reason) {
+    stop_counting(c);
+    c->secure.refused = true;
+    if (!c->finishing)
+        c->events->refused(c, reason);
+}
+
+/* Without waiting until the other side has read anything. */
+static void give_up(struct secure *secure, const char *reason) {
+    struct connection *c = container_of(secure, struct connection, secure);
+
+    secure->state = SECURE_FAILED;
+    refuse(c, reason);
+    connection_close(c);
+}
+
+static void on_deadline(struct deadline *deadline) {
+    struct handshakes *handshakes = container_of(deadline, struct handshakes, deadline);
+    struct network *network = container_of(handshakes, struct network, handshakes);
+    uint64_t now = uv_now(network->loop);
+    struct secure *first;
+
+    while ((first = TAILQ_FIRST(&handshakes->under_way)) &&
+           now - first->since >= HANDSHAKE_TIMEOUT_MS)
+        give_up(first, "the TLS handshake was not done in time");
+    if (first)
+        deadline_start(network, deadline, first->since + HANDSHAKE_TIMEOUT_MS - now);
+}
+
+/* When all clients of another node come here at once they wait for this node, and none of them has
+ * to go; who only begins is waited for. */
+static void make_room(struct handshakes *handshakes, uint64_t now) {
+    struct secure *oldest = TAILQ_FIRST(&handshakes->under_way);
+
+    if (handshakes->count > handshakes->max && now - oldest->since >= SLOW_MS &&
+        oldest->waiting.size == 0)
+        give_up(oldest, "too many TLS handshakes are under way, and this is the oldest");
+}
+
+static void start_counting(struct connection *c) {
+    struct handshakes *handshakes = &c->network->handshakes;
+    uint64_t now = uv_now(c->network->loop);
+
+    if (c->secure.counted)
+        return;
+    c->secure.counted = true;
+    c->secure.since = now;
+    TAILQ_INSERT_TAIL(&handshakes->under_way, &c->secure, entry);
+    if (++handshakes->count == 1)
+        deadline_start(c->network, &handshakes->deadline, HANDSHAKE_TIMEOUT_MS);
+    make_room(handshakes, now);
+}
+
+/* Whether this turn of the loop has time for one more step of a handshake. */
+static bool may_step(struct network *network) {
+    struct handshakes *handshakes = &network->handshakes;
+    uint64_t now = uv_now(network->loop);
+
+    if (handshakes->turn != now) {
+        handshakes->turn = now;
+        handshakes->spent = 0;
+    }
+    return handshakes->spent < TURN_NS;
+}
+
+void secure_network_init(struct network *network, size_t handshakes_max) {
+    TAILQ_INIT(&network->handshakes.under_way);
+    network->handshakes.max = handshakes_max;
+    network->handshakes.deadline.passed = on_deadline;
+}
+
+/* ---- beginning and end ---- */
+
+void secure_accept(struct connection *c) {
+    const struct secure_rules *rules = &c->network->rules;
+
+    if (!rules->credentials)
+        return;
+    c->secure.state = SECURE_UNDECIDED;
+    /* A client without TLS may be silent for as long as it likes. */
+    if (!rules->plain_too)
+        start_counting(c);
+}
+
+void secure_dial(struct connection *c) {
+    const struct secure_rules *rules = &c->network->rules;
+
+    c->secure.state = SECURE_GREETING;
+    c->secure.tls = tls_new(rules->credentials, &(struct tls_options){.role = TLS_DIALS_NODE});
+    connection_touch(c);
+}
+
+void secure_close(struct connection *c) {
+    stop_counting(c);
+    c->secure.tls = tls_free(c->secure.tls);
+    buffer_deinit(&c->secure.waiting);
+}
+
+/* ---- receiving ---- */
+
+/* By the first byte that came. */
+static void decide(struct connection *c, uint8_t first) {
+    if (tls_begins_with(first)) {
+        c->secure.state = SECURE_GREETING;
+        start_counting(c);
+        return;
+    }
+    c->secure.state = SECURE_PLAIN;
+    stop_counting(c);
+    connection_touch(c); /* the owner may have a last word that waits for this */
+    if (!c->network->rules.plain_too)
+        refuse(c, "the connection is plain, and this port requires TLS");
+}
+
+static struct tls *new_session(const struct secure_rules *rules) {
+    struct tls_options options = {.role = rules->nodes ? TLS_ACCEPTS_NODE : TLS_ACCEPTS_CLIENT,
+                                  .demand = rules->demand};
+
+    return tls_new(rules->credentials, &options);
+}
+
+static void put_off(struct connection *c, const uint8_t *data, size_t size) {
+    buffer_append(&c->secure.waiting, data, size);
+    connection_touch(c);
+}
+
+enum secure_result secure_receive(struct connection *c, const uint8_t **data, size_t *size) {
+    struct secure *secure = &c->secure;
+    struct buffer *plain = &c->network->plain;
+    enum tls_result result;
+    uint64_t began;
+
+    if (secure->state == SECURE_UNDECIDED)
+        decide(c, **data);
+    if (secure->refused)
+        return SECURE_NOTHING;
+    if (secure->state == SECURE_PLAIN)
+        return SECURE_DATA;
+    secure->answered = secure->answered || tls_begins_with(**data);
+    if (secure->counted && !may_step(c->network)) {
+        put_off(c, *data, *size);
+        return SECURE_NOTHING;
+    }
+    if (!secure->tls)
+        secure->tls = new_session(&c->network->rules);
+    plain->size = 0;
+    began = secure->counted ? uv_hrtime() : 0;
+    result = tls_receive(secure->tls, *data, *size, plain);
+    if (secure->counted)
+        c->network->handshakes.spent += uv_hrtime() - began;
+    connection_touch(c);
+    if (result == TLS_FAILED) {
+        secure->state = SECURE_FAILED;
+        buffer_deinit(&c->output);
+        refuse(c, tls_reason(secure->tls));
+        return SECURE_NOTHING;
+    }
+    if (secure->state == SECURE_GREETING && tls_is_open(secure->tls)) {
+        secure->state = SECURE_OPEN;
+        stop_counting(c);
+    }
+    *data = plain->data;
+    *size = plain->size;
+    return result == TLS_ENDED ? SECURE_END : SECURE_DATA;
+}
+
+size_t secure_read_size(const struct connection *c, size_t size) {
+    bool is_known = c->secure.state == SECURE_PLAIN || c->secure.state == SECURE_OPEN;
+
+    return is_known || size < READ_SIZE ? size : READ_SIZE;
+}
+
+/* ---- sending ---- */
+
+struct buffer secure_take_output(struct connection *c) {
+    struct tls *tls = c->secure.tls;
+    struct buffer *from = tls ? tls_output(tls) : &c->output;
+    struct buffer output;
+
+    if (c->secure.state != SECURE_PLAIN && !tls)
+        return BUFFER_NULL; /* nothing has come yet, or been looked at */
+    if (tls && tls_is_open(tls)) {
+        tls_seal(tls, c->output.data, c->output.size);
+        buffer_deinit(&c->output);
+        if (c->finishing)
+            tls_end(tls);
+    }
+    output = *from;
+    *from = BUFFER_NULL;
+    return output;
+}
+
+size_t secure_pending(const struct connection *c) {
+    return c->secure.tls ? tls_output(c->secure.tls)->size : 0;
+}
+
+size_t secure_memory(const struct connection *c) {
+    return c->secure.tls ? tls_memory(c->secure.tls) : 0;
+}

@@ -1,0 +1,501 @@
+#include "peer/dial.h"
+
+#include <errno.h>
+#include <netdb.h>
+#include <netinet/tcp.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/address.h"
+#include "base/check.h"
+#include "base/memory.h"
+#include "peer/hello.h"
+#include "net/lookup.h"
+
+enum {
+    DEAD_AFTER_S = 6,
+    UNSENT_SIZE = 128 * 1024,
+    /* Until the next address is tried beside those that have not answered (RFC 8305, section 5). */
+    NEXT_ADDRESS_MS = 250,
+    /* For the name of a node that somebody asks for by hand: a resolver that finds two of its
+     * servers silent asks the third one after 10 s. Other dials are repeated, and find the late
+     * answer then. */
+    ASKED_NAME_MS = 12000,
+};
+
+enum state { STATE_RESOLVING, STATE_CONNECTING, STATE_GREETING, STATE_UP, STATE_ENDED };
+
+static const bool allowed[][STATE_ENDED + 1] = {
+    [STATE_RESOLVING] = {[STATE_CONNECTING] = true, [STATE_ENDED] = true},
+    [STATE_CONNECTING] = {[STATE_GREETING] = true, [STATE_ENDED] = true},
+    [STATE_GREETING] = {[STATE_UP] = true, [STATE_CONNECTING] = true, [STATE_ENDED] = true},
+    [STATE_UP] = {[STATE_ENDED] = true},
+    [STATE_ENDED] = {false},
+};
+
+/* A connection to one of the addresses. It outlives the dial until it is closed. */
+struct attempt {
+    struct connection connection;
+    uv_connect_t connect;
+    struct dial *dial; /* NULL: given up */
+    size_t index;      /* of the address */
+};
+
+/*
+ * 1. The name is looked up; a numeric address is its own only one.
+ * 2. All addresses are connected to, one after the other, without waiting long for any.
+ * 3. The first one that connects is told hello, and the others are left.
+ * 4. If it does not welcome this node, the addresses that have not failed yet have their turn.
+ */
+struct dial {
+    struct dial_options options;
+    char address[ADDRESS_MAX + 1];
+    unsigned port;
+    enum state state;
+    struct deadline deadline; /* of the name, then of all the rest */
+    uint64_t allowed_ms;      /* until `deadline` */
+    struct deadline next;     /* when the next address has its turn */
+    struct failure failure;   /* the most telling one; code 0: none */
+    struct lookup *lookup;
+    struct host_addresses found;
+    struct attempt *attempts[HOST_ADDRESSES_MAX]; /* under way */
+    bool failed[HOST_ADDRESSES_MAX];
+    bool plain[HOST_ADDRESSES_MAX]; /* speaks no TLS, and need not */
+    struct attempt *greeted;        /* the one that hello was said to */
+};
+
+static void move(struct dial *dial, enum state state) {
+    check(allowed[dial->state][state]);
+    dial->state = state;
+}
+
+static void give_up(struct attempt *attempt) {
+    struct dial *dial = attempt->dial;
+
+    attempt->dial = NULL;
+    dial->attempts[attempt->index] = NULL;
+    if (dial->greeted == attempt)
+        dial->greeted = NULL;
+    connection_close(&attempt->connection);
+}
+
+static void give_up_all_but(struct dial *dial, const struct attempt *kept) {
+    for (size_t i = 0; i < dial->found.count; i++)
+        if (dial->attempts[i] && dial->attempts[i] != kept)
+            give_up(dial->attempts[i]);
+}
+
+struct dial *dial_close(struct dial *dial) {
+    if (!dial)
+        return NULL;
+    move(dial, STATE_ENDED);
+    deadline_stop(&dial->deadline);
+    deadline_stop(&dial->next);
+    lookup_cancel(dial->lookup);
+    give_up_all_but(dial, NULL);
+    free(dial);
+    return NULL;
+}
+
+/* Ends it and tells the owner. */
+static void fail(struct dial *dial, const struct failure *failure) {
+    void (*failed)(void *data, const struct failure *failure) = dial->options.failed;
+    void *data = dial->options.data;
+    const struct failure reason = *failure;
+
+    dial_close(dial);
+    failed(data, &reason);
+}
+
+static void set_unreachable(const struct dial *dial, const char *reason, struct failure *ret) {
+    failure_set(ret, ERROR_UNAVAILABLE, "Cannot reach %s: %s.", dial->address, reason);
+}
+
+/* Of the failures at several addresses a refusal says most; otherwise it is always the same one,
+ * whatever order they come in, as it is said to the journal once. */
+static void keep_failure(struct dial *dial, const struct failure *failure) {
+    const struct failure *kept = &dial->failure;
+
+    if (kept->code == 0 || (kept->code == ERROR_UNAVAILABLE && failure->code != kept->code) ||
+        (failure->code == kept->code && strcmp(failure->message, kept->message) < 0))
+        dial->failure = *failure;
+}
+
+static void try_next_address(struct dial *dial);
+static void connect_to(struct dial *dial, size_t index);
+
+/* Others are tried, unless the link was up already. */
+static void fail_attempt(struct attempt *attempt, const struct failure *failure) {
+    struct dial *dial = attempt->dial;
+
+    if (dial->state == STATE_UP) {
+        fail(dial, failure);
+        return;
+    }
+    dial->failed[attempt->index] = true;
+    keep_failure(dial, failure);
+    give_up(attempt);
+    if (dial->state == STATE_GREETING)
+        move(dial, STATE_CONNECTING);
+    if (!dial->greeted)
+        try_next_address(dial);
+}
+
+static void fail_unreachable(struct attempt *attempt, const char *reason) {
+    struct failure failure;
+
+    set_unreachable(attempt->dial, reason, &failure);
+    fail_attempt(attempt, &failure);
+}
+
+static void fail_foreign(struct attempt *attempt) {
+    struct failure failure;
+
+    failure_set(&failure, ERROR_UNAVAILABLE,
+                "What answers at %s does not speak raftkv's peer protocol; is it a peer port?",
+                attempt->dial->address);
+    fail_attempt(attempt, &failure);
+}
+
+static void set_deadline(struct dial *dial, uint64_t milliseconds) {
+    dial->allowed_ms = milliseconds;
+    deadline_start(dial->options.network, &dial->deadline, milliseconds);
+}
+
+static void on_deadline(struct deadline *deadline) {
+    struct dial *dial = container_of(deadline, struct dial, deadline);
+    struct failure failure;
+    char reason[64];
+
+    snprintf(reason, sizeof reason, "%s within %llu ms",
+             dial->state == STATE_RESOLVING    ? "its name was not resolved"
+             : dial->state == STATE_CONNECTING ? "no connection"
+                                               : "no answer to the hello",
+             (unsigned long long)dial->allowed_ms);
+    set_unreachable(dial, reason, &failure);
+    if (dial->failure.code && dial->failure.code != ERROR_UNAVAILABLE)
+        failure = dial->failure;
+    fail(dial, &failure);
+}
+
+/* ---- greeting ---- */
+
+static void say_hello(struct attempt *attempt) {
+    const struct dial *dial = attempt->dial;
+    Raftkv__V1__LinkFrame frame = RAFTKV__V1__LINK_FRAME__INIT;
+    Raftkv__V1__Hello hello = RAFTKV__V1__HELLO__INIT;
+    Raftkv__V1__Identity identity;
+
+    hello_put_identity(&identity, dial->options.self);
+    hello.identity = &identity;
+    hello.purpose = dial->options.purpose;
+    hello.to_member_id = dial->options.expected;
+    frame.body_case = RAFTKV__V1__LINK_FRAME__BODY_HELLO;
+    frame.hello = &hello;
+    connection_send(&attempt->connection, &frame.base);
+}
+
+static void take_welcome(struct attempt *attempt, const Raftkv__V1__Welcome *welcome) {
+    struct dial *dial = attempt->dial;
+    bool announcing = dial->options.purpose == RAFTKV__V1__LINK_PURPOSE__LINK_PURPOSE_ANNOUNCE;
+    struct announce_reply announced;
+    struct identity identity;
+    struct failure failure;
+    uint32_t protocol;
+    int r;
+
+    r = hello_get_identity(welcome->identity, &identity, &protocol, &failure);
+    if (r == 0)
+        r = hello_check_certificate(connection_peer_name(&attempt->connection), &identity,
+                                    &failure);
+    if (r == 0 && (welcome->protocol < PROTOCOL_MIN || welcome->protocol > PROTOCOL_MAX))
+        r = failure_set(&failure, ERROR_UNSUPPORTED,
+                        "The welcome chooses version %u of the peer protocol; %d to %d are known.",
+                        welcome->protocol, PROTOCOL_MIN, PROTOCOL_MAX);
+    if (r == 0 && announcing && !welcome->announced)
+        r = failure_set(&failure, ERROR_UNSUPPORTED, "It does not answer announcements.");
+    if (r != 0) {
+        struct failure named;
+
+        failure_set(&named, failure.code, "Cannot link to %s: %.400s", dial->address,
+                    failure.message);
+        fail_attempt(attempt, &named);
+        return;
+    }
+    deadline_stop(&dial->deadline);
+    deadline_stop(&dial->next);
+    move(dial, STATE_UP);
+    if (announcing)
+        hello_get_announced(welcome->announced, &announced);
+    dial->options.up(dial->options.data, &identity, announcing ? &announced : NULL);
+}
+
+static void take_refusal(struct attempt *attempt, const Raftkv__V1__Refusal *refusal) {
+    struct failure failure, named;
+
+    hello_get_refusal(refusal, &failure);
+    failure_set(&named, failure.code, "The node at %s refuses: %.400s", attempt->dial->address,
+                failure.message);
+    fail_attempt(attempt, &named);
+}
+
+static void on_frame(struct connection *connection, const uint8_t *data, size_t size) {
+    struct attempt *attempt = container_of(connection, struct attempt, connection);
+    ARENA_ON_STACK(arena, 1024);
+    Raftkv__V1__LinkFrame *frame = NULL;
+    const char *reason;
+
+    /* The receiver of a link sends nothing after its welcome. */
+    if (attempt->dial->state == STATE_GREETING)
+        frame = hello_unpack_frame(&arena, data, size, &reason);
+    if (frame && frame->body_case == RAFTKV__V1__LINK_FRAME__BODY_WELCOME)
+        take_welcome(attempt, frame->welcome);
+    else if (frame && frame->body_case == RAFTKV__V1__LINK_FRAME__BODY_REFUSAL)
+        take_refusal(attempt, frame->refusal);
+    else
+        fail_foreign(attempt);
+}
+
+static void on_too_large(struct connection *connection, size_t length) {
+    (void)length;
+    fail_foreign(container_of(connection, struct attempt, connection));
+}
+
+static void on_damaged(struct connection *connection) {
+    fail_foreign(container_of(connection, struct attempt, connection));
+}
+
+static void on_turn(struct connection *connection) {
+    struct dial *dial = container_of(connection, struct attempt, connection)->dial;
+
+    if (dial && dial->state == STATE_UP && dial->options.turn)
+        dial->options.turn(dial->options.data, connection);
+}
+
+/* While a cluster moves to TLS: a node that does not speak it yet closes the connection. */
+static bool try_plain(struct attempt *attempt) {
+    struct dial *dial = attempt->dial;
+    size_t index = attempt->index;
+
+    if (!dial->options.network->rules.plain_too || dial->state != STATE_GREETING ||
+        dial->plain[index] || connection_is_secure(&attempt->connection))
+        return false;
+    dial->plain[index] = true;
+    give_up(attempt);
+    move(dial, STATE_CONNECTING);
+    connect_to(dial, index);
+    return true;
+}
+
+static void on_refused(struct connection *connection, const char *reason) {
+    struct attempt *attempt = container_of(connection, struct attempt, connection);
+    struct failure failure;
+
+    if (try_plain(attempt))
+        return;
+    failure_set(&failure, ERROR_UNAUTHENTICATED, "No TLS with %s: %s.", attempt->dial->address,
+                reason);
+    fail_attempt(attempt, &failure);
+}
+
+static void on_ended(struct connection *connection, int status) {
+    struct attempt *attempt = container_of(connection, struct attempt, connection);
+
+    if (try_plain(attempt))
+        return;
+    if (connection_wants_tls(connection) && !connection_is_secure(connection))
+        fail_unreachable(attempt, "it closed the connection without a word of TLS; has it a "
+                                  "certificate?");
+    else if (status == UV_EOF)
+        fail_unreachable(attempt, attempt->dial->state == STATE_UP
+                                      ? "it closed the link"
+                                      : "it closed the connection without an answer to the hello");
+    else
+        fail_unreachable(attempt, uv_strerror(status));
+}
+
+static void on_closed(struct connection *connection) {
+    free(container_of(connection, struct attempt, connection));
+}
+
+static const struct connection_events events = {
+    .frame = on_frame,
+    .too_large = on_too_large,
+    .damaged = on_damaged,
+    .refused = on_refused,
+    .turn = on_turn,
+    .ended = on_ended,
+    .closed = on_closed,
+};
+
+/* ---- connecting ---- */
+
+/* What the kernel has taken cannot be overtaken any more, so it shall take little more than what it
+ * can send at once. */
+static int limit_unsent(const uv_tcp_t *tcp) {
+    int size = UNSENT_SIZE;
+    uv_os_fd_t fd;
+    int r;
+
+    r = uv_fileno((const uv_handle_t *)tcp, &fd);
+    if (r < 0)
+        return r;
+    return setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &size, sizeof size) < 0
+               ? uv_translate_sys_error(errno)
+               : 0;
+}
+
+/* The first that neither failed nor is being tried; their count where there is none. */
+static size_t next_address(const struct dial *dial) {
+    size_t i = 0;
+
+    while (i < dial->found.count && (dial->attempts[i] || dial->failed[i]))
+        i++;
+    return i;
+}
+
+static void greet(struct attempt *attempt) {
+    struct dial *dial = attempt->dial;
+
+    move(dial, STATE_GREETING);
+    dial->greeted = attempt;
+    give_up_all_but(dial, attempt);
+    say_hello(attempt);
+    deadline_stop(&dial->next);
+    /* One that connects and says nothing leaves half of the time to the others. */
+    if (next_address(dial) < dial->found.count)
+        deadline_start(dial->options.network, &dial->next, dial->allowed_ms / 2);
+}
+
+static void on_connect(uv_connect_t *request, int status) {
+    struct attempt *attempt = request->data;
+
+    if (!attempt->dial)
+        return;
+    if (status == 0)
+        status = connection_start(&attempt->connection,
+                                  attempt->dial->plain[attempt->index] ? CONNECTION_DIALLED_PLAIN
+                                                                       : CONNECTION_DIALLED,
+                                  DEAD_AFTER_S);
+    if (status == 0)
+        status = limit_unsent(&attempt->connection.tcp);
+    if (status < 0)
+        fail_unreachable(attempt, uv_strerror(status));
+    else
+        greet(attempt);
+}
+
+static void connect_to(struct dial *dial, size_t index) {
+    struct attempt *attempt = xcalloc(1, sizeof *attempt);
+    struct sockaddr_storage address = dial->found.addresses[index];
+    int r;
+
+    if (address.ss_family == AF_INET6)
+        ((struct sockaddr_in6 *)&address)->sin6_port = htons((uint16_t)dial->port);
+    else
+        ((struct sockaddr_in *)&address)->sin_port = htons((uint16_t)dial->port);
+    attempt->dial = dial;
+    attempt->index = index;
+    attempt->connect.data = attempt;
+    dial->attempts[index] = attempt;
+    connection_init(&attempt->connection, dial->options.network, &events, FRAME_CHECKED,
+                    LINK_FRAME_SIZE_MAX);
+    r = uv_tcp_connect(&attempt->connect, &attempt->connection.tcp,
+                       (const struct sockaddr *)&address, on_connect);
+    if (r < 0)
+        fail_unreachable(attempt, uv_strerror(r));
+}
+
+static bool is_connecting(const struct dial *dial) {
+    for (size_t i = 0; i < dial->found.count; i++)
+        if (dial->attempts[i])
+            return true;
+    return false;
+}
+
+static void try_next_address(struct dial *dial) {
+    size_t index = next_address(dial);
+
+    if (index < dial->found.count) {
+        deadline_start(dial->options.network, &dial->next, NEXT_ADDRESS_MS);
+        connect_to(dial, index);
+    } else if (!is_connecting(dial)) {
+        fail(dial, &dial->failure);
+    }
+}
+
+static void on_next(struct deadline *deadline) {
+    struct dial *dial = container_of(deadline, struct dial, next);
+
+    if (dial->greeted)
+        fail_unreachable(dial->greeted, "no answer to the hello");
+    else
+        try_next_address(dial);
+}
+
+static void connect_all(struct dial *dial) {
+    move(dial, STATE_CONNECTING);
+    set_deadline(dial, dial->options.timeout_ms);
+    deadline_start(dial->options.network, &dial->next, 0);
+}
+
+static void on_found(void *data, const struct host_addresses *found) {
+    struct dial *dial = data;
+
+    dial->lookup = NULL;
+    dial->found = *found;
+    if (found->error)
+        set_unreachable(dial, gai_strerror(found->error), &dial->failure);
+    connect_all(dial);
+}
+
+/* For localhost and numeric addresses; anything else may take its time. */
+static bool find_without_lookup(const char *host, struct host_addresses *ret) {
+    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICHOST};
+    struct addrinfo *list = NULL;
+
+    host_addresses_take(ret, getaddrinfo(host_is_localhost(host) ? NULL : host, "0", &hints, &list),
+                        list);
+    if (list)
+        freeaddrinfo(list);
+    return ret->count > 0;
+}
+
+static void begin(struct dial *dial) {
+    const struct dial_options *options = &dial->options;
+    bool asked = options->purpose == RAFTKV__V1__LINK_PURPOSE__LINK_PURPOSE_IDENTIFY &&
+                 options->timeout_ms >= HELLO_TIMEOUT_MS;
+    char host[ADDRESS_MAX + 1];
+
+    if (!address_valid(options->address) ||
+        address_split(options->address, host, &dial->port) < 0) {
+        failure_set(&dial->failure, ERROR_INVALID_ARGUMENT,
+                    "'%.300s' is not the address of a node; write HOST:PORT.", options->address);
+        connect_all(dial);
+        return;
+    }
+    strcpy(dial->address, options->address);
+    if (find_without_lookup(host, &dial->found)) {
+        connect_all(dial);
+        return;
+    }
+    dial->lookup = lookup_start(options->network, host, on_found, dial);
+    set_deadline(dial, asked && options->timeout_ms < ASKED_NAME_MS ? ASKED_NAME_MS
+                                                                    : options->timeout_ms);
+}
+
+struct dial *dial_start(const struct dial_options *options) {
+    struct dial *dial = xcalloc(1, sizeof *dial);
+
+    dial->options = *options;
+    dial->state = STATE_RESOLVING;
+    dial->deadline.passed = on_deadline;
+    dial->next.passed = on_next;
+    begin(dial);
+    dial->options.address = dial->address;
+    return dial;
+}
+
+struct connection *dial_connection(struct dial *dial) {
+    return &dial->greeted->connection;
+}

@@ -1,0 +1,14 @@
+lib_peer = static_library(
+  'peer',
+  [
+    'dial.c',
+    'hello.c',
+    'link_in.c',
+    'link_out.c',
+    'link_queue.c',
+    'links.c',
+  ],
+  link_with: [lib_net, lib_statistics],
+  dependencies: [dep_proto, libuv],
+  include_directories: includes,
+)
