@@ -100,7 +100,7 @@ enum {
     BUS_USER_WATCH_BYTES_MAX = BUS_WATCH_BYTES_MAX / 4,
     REQUESTS_WAITING_MAX = 20000, /* requests in the service of one node */
     REQUESTS_WAITING_BYTES_MAX = 256 * 1024 * 1024,
-    /* What one user may have of a node's requests and watches (src/service/quotas.h) */
+    /* What one user may have of a node's requests and watches (src/service/core/quotas.h) */
     USER_REQUESTS_MAX = REQUESTS_WAITING_MAX / 4,
     USER_REQUESTS_BYTES_MAX = REQUESTS_WAITING_BYTES_MAX / 4,
     USER_WATCHES_MAX = WATCHES_MAX / 4,

@@ -10,7 +10,7 @@
 #include "node/retry.h"
 #include "raft/configuration.h"
 #include "raft/effects.h"
-#include "service/watcher.h"
+#include "service/watch/watcher.h"
 #include "store/fs/directory.h"
 #include "store/log/log.h"
 #include "store/state/snapshot.h"

@@ -12,7 +12,7 @@
 #include "base/host.h"
 #include "base/journal.h"
 #include "net/secure.h"
-#include "service/statistics.h"
+#include "service/core/statistics.h"
 
 struct links;
 

@@ -5,9 +5,9 @@
 #include "base/journal.h"
 #include "base/memory.h"
 #include "service/internal.h"
-#include "service/passwords.h"
-#include "service/rights.h"
-#include "service/validate.h"
+#include "service/auth/passwords.h"
+#include "service/auth/rights.h"
+#include "service/core/validate.h"
 
 struct service *service_new(const struct service_options *options) {
     struct service *service = xcalloc(1, sizeof *service);

@@ -16,7 +16,7 @@
 #include "base/join_policy.h"
 #include "proto/unpack.h"
 #include "raft/member.h"
-#include "service/statistics.h"
+#include "service/core/statistics.h"
 #include "store/state/state.h"
 
 struct service;

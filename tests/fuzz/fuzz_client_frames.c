@@ -12,7 +12,7 @@
 #include "fuzz.h"
 #include "proto/unpack.h"
 #include "net/frame.h"
-#include "service/validate.h"
+#include "service/core/validate.h"
 
 /* A decoded message takes at most so many bytes for each byte of it, and some around it. */
 enum { MEMORY_FACTOR = 64, MEMORY_AROUND = 4096 };

@@ -5,7 +5,7 @@
 #include "clients.h"
 #include "node/node.h"
 #include "oracle.h"
-#include "service/watcher.h"
+#include "service/watch/watcher.h"
 #include "watch_answers.h"
 
 enum { READERS_MAX = 4, WATCHES_OF_READER_MAX = 4, UNWATCH_ID = 1 };

@@ -518,7 +518,7 @@ test(
   'node-watches',
   executable(
     'test_node_watches',
-    ['test_node_watches.c', '../../src/service/watch_history.c'],
+    ['test_node_watches.c', '../../src/service/watch/watch_history.c'],
     c_args: '-DRAFTKV_DEFECTS',
     link_with: [node_world, node_rooms],
     dependencies: [cmocka, dep_proto, node_dependencies],

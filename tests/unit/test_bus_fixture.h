@@ -12,7 +12,7 @@
 
 #include "api/dbus/bus.h"
 #include "proto/unpack.h"
-#include "service/watcher.h"
+#include "service/watch/watcher.h"
 
 /* The generated initialisers take const away. */
 #pragma GCC diagnostic ignored "-Wcast-qual"

@@ -15,7 +15,7 @@
 #include "base/journal.h"
 #include "base/limits.h"
 #include "api/native/client_door_private.h"
-#include "service/watcher.h"
+#include "service/watch/watcher.h"
 #include "test_wire.h"
 
 /* ---- the service ---- */

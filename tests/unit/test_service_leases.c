@@ -4,7 +4,7 @@
 
 #include "test_service_world.h"
 
-#include "service/watcher.h"
+#include "service/watch/watcher.h"
 
 static Raftkv__V1__Request *grant_request(uint64_t ttl_ms) {
     Raftkv__V1__GrantLeaseRequest grant = RAFTKV__V1__GRANT_LEASE_REQUEST__INIT;

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "base/journal.h"
-#include "service/deadlines.h"
+#include "service/core/deadlines.h"
 #include "test_service_world.h"
 
 static size_t answered, answered_with_error[ERROR_CODE_COUNT], unknown_outcomes;

@@ -4,7 +4,7 @@
 
 #include "base/limits.h"
 #include "proto/bytes.h"
-#include "service/watcher.h"
+#include "service/watch/watcher.h"
 #include "test_service_world.h"
 
 static Raftkv__V1__Request *range_request(uint32_t timeout) {

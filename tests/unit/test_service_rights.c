@@ -11,7 +11,7 @@
 #include "kv/access_write.h"
 #include "proto/bytes.h"
 #include "service/internal.h"
-#include "service/watcher.h"
+#include "service/watch/watcher.h"
 
 /* ---- requests out of words ---- */
 

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "proto/bytes.h"
-#include "service/continuation.h"
-#include "service/validate.h"
+#include "service/keys/continuation.h"
+#include "service/core/validate.h"
 #include "test_service_world.h"
 
 /* Checks a request whose memory is the test's. */

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "service/validate.h"
+#include "service/core/validate.h"
 #include "test_service_world.h"
 
 static uint8_t long_bytes[VALUE_SIZE_MAX + 1];

@@ -19,7 +19,7 @@
 #include "base/error.h"
 #include "api/dbus/unread.h"
 #include "proto/unpack.h"
-#include "service/watcher.h"
+#include "service/watch/watcher.h"
 
 #define WATCH_INTERFACE "org.raftkv1.Watch"
 #define WATCHES_PATH "/org/raftkv1/watch"

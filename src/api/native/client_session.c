@@ -6,7 +6,7 @@
 
 #include "base/memory.h"
 #include "base/without_const.h"
-#include "service/watcher.h"
+#include "service/watch/watcher.h"
 
 enum {
     DEAD_AFTER_S = 120,

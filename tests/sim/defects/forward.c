@@ -1,2 +1,2 @@
 /* The same file, with the deliberate defects of base/defect.h. */
-#include "../../../src/service/forward.c"
+#include "../../../src/service/core/forward.c"

@@ -1,2 +1,2 @@
 /* The same file, with the deliberate defects of base/defect.h. */
-#include "../../../src/service/leases.c"
+#include "../../../src/service/lease/leases.c"

@@ -1,2 +1,2 @@
 /* The same file, with the deliberate defects of base/defect.h. */
-#include "../../../src/service/watch_history.c"
+#include "../../../src/service/watch/watch_history.c"

@@ -1,0 +1,65 @@
+#include "service/auth/audit.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/message_ids.h"
+#include "service/internal.h"
+#include "service/auth/rights.h"
+
+struct name {
+    char text[USER_NAME_MAX + 1];
+};
+
+static struct name name_of(const struct service *service, const struct asker *asker) {
+    const struct kv_user *user = rights_find_user(service->access, asker);
+    struct name name = {"nobody"};
+
+    if (asker->machine)
+        return (struct name){"root"};
+    if (user || asker->user[0])
+        snprintf(name.text, sizeof name.text, "%s", user ? user->stored->user->name : asker->user);
+    else if (asker->account > 0)
+        snprintf(name.text, sizeof name.text, "account %u", asker->account);
+    return name;
+}
+
+static void add_fields(const struct service *service, const struct name *user, const char *request,
+                       struct journal_event *event) {
+    member_event(event, service->member, NULL);
+    journal_field(event, "RAFTKV_USER=%s", user->text);
+    journal_field(event, "RAFTKV_REQUEST=%s", request);
+}
+
+void audit_refusal(struct service *service, const struct asker *asker, const char *request,
+                   enum error_code code) {
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_REQUEST_REFUSED);
+    const struct name user = name_of(service, asker);
+
+    add_fields(service, &user, request, &event);
+    complain(&service->complaints, service->host->now(service->host), &event,
+             "Refused the request %s of %s: %s.", request, user.text, error_name(code));
+}
+
+static void log_change(const struct call *call, const char *subject, struct journal_event *event) {
+    const struct name user = name_of(call->service, &call->asker);
+
+    add_fields(call->service, &user, call->kind->name, event);
+    journal_field(event, "RAFTKV_SUBJECT=%s", subject);
+    journal_with(LOG_NOTICE, event->fields, "Request of %s: %s%s%s.", user.text, call->kind->name,
+                 *subject ? " " : "", subject);
+}
+
+void audit_access(const struct call *call, const char *subject) {
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_ACCESS_CHANGED);
+
+    log_change(call, subject, &event);
+}
+
+void audit_membership(const struct call *call, const char *subject) {
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_CHANGE_REQUESTED);
+
+    /* What AllowJoin= lets in is no user's request, and has a message of its own. */
+    if (!call->asked_by || strcmp(call->asked_by, DOOR_JOIN) != 0)
+        log_change(call, subject, &event);
+}

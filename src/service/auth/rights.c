@@ -1,0 +1,308 @@
+#include "service/auth/rights.h"
+
+#include <stdio.h>
+
+#include "base/memory.h"
+#include "kv/kv.h"
+#include "proto/bytes.h"
+#include "service/internal.h"
+
+/* ---- who asks ---- */
+
+const struct kv_user *rights_find_user(const struct kv_access *access, const struct asker *asker) {
+    const struct kv_user *user;
+
+    if (!asker->user[0])
+        return kv_find_account(access, asker->account);
+    user = kv_find_user(access, asker->user);
+    if (user && asker->password_revision > 0 &&
+        asker->password_revision != user->stored->password_revision)
+        return NULL;
+    return user;
+}
+
+bool rights_administers(const struct kv_access *access, const struct asker *asker) {
+    const struct kv_user *user;
+
+    if (asker->machine || kv_access_is_open(access))
+        return true;
+    user = rights_find_user(access, asker);
+    return user && user->administers;
+}
+
+uint64_t rights_lease_owner(const struct kv_access *access, const struct asker *asker) {
+    const struct kv_user *user;
+
+    if (rights_administers(access, asker))
+        return 0;
+    user = rights_find_user(access, asker);
+    /* Nobody has that one: who is no user any more has no leases. */
+    return user ? user->stored->id : UINT64_MAX;
+}
+
+/* Also while there are no roles, as the first one may be on its way. Before it is a user, so
+ * without any the commands of all others stay as short as they are. */
+uint64_t rights_version(const struct kv_access *access, const struct asker *asker) {
+    return asker->machine ? 0 : kv_access_version(access);
+}
+
+/* ---- keys ---- */
+
+enum { SHOWN_MAX = 32, SPAN_TEXT_MAX = 2 * (4 * SHOWN_MAX + 32) };
+
+static void show_key(struct bytes key, char **text) {
+    *text += sprintf(*text, "\"");
+    for (size_t i = 0; i < key.size && i < SHOWN_MAX; i++)
+        *text += sprintf(*text,
+                         key.data[i] >= ' ' && key.data[i] <= '~' && key.data[i] != '"' ? "%c"
+                                                                                        : "\\x%02x",
+                         key.data[i]);
+    *text += sprintf(*text, key.size > SHOWN_MAX ? "...\"" : "\"");
+}
+
+static bool is_one_key(const struct kv_span *span) {
+    return span->end.size == span->first.size + 1 && span->end.data[span->first.size] == 0 &&
+           bytes_begin_with(span->end, span->first);
+}
+
+static void show_span(const struct kv_span *span, char text[static SPAN_TEXT_MAX]) {
+    if (is_one_key(span)) {
+        text += sprintf(text, "the key ");
+        show_key(span->first, &text);
+        return;
+    }
+    text += sprintf(text, "the keys ");
+    if (span->first.size == 0 && span->end.size == 0)
+        text += sprintf(text, "without limits");
+    if (span->first.size > 0) {
+        text += sprintf(text, "from ");
+        show_key(span->first, &text);
+        text += sprintf(text, span->end.size > 0 ? " " : " on");
+    }
+    if (span->end.size > 0) {
+        text += sprintf(text, "before ");
+        show_key(span->end, &text);
+    }
+}
+
+/* A look at the keys of one request, which ends with the first that is refused. */
+struct look {
+    const struct kv_user *user;
+    struct failure *failure;
+    int result;
+};
+
+static void look_at(struct look *look, enum kv_right right, const struct kv_span *wanted) {
+    const char *name = look->user->stored->user->name, *does = right == KV_READ ? "read" : "write";
+    char all[SPAN_TEXT_MAX], part[SPAN_TEXT_MAX];
+    struct kv_span allowed;
+    bool partly;
+
+    if (look->result != 0 || kv_user_may(look->user, right, wanted, &partly, &allowed))
+        return;
+    show_span(wanted, all);
+    if (partly)
+        show_span(&allowed, part);
+    look->result =
+        partly ? failure_set(look->failure, ERROR_PERMISSION_DENIED,
+                             "User %s may %s only a part of this range: %s.", name, does, part)
+               : failure_set(look->failure, ERROR_PERMISSION_DENIED, "User %s may not %s %s.", name,
+                             does, all);
+}
+
+/* The range of one key ends at the next possible one, which has a zero byte more. */
+static void look_at_key(struct look *look, enum kv_right right, ProtobufCBinaryData key) {
+    struct buffer next = BUFFER_NULL;
+
+    buffer_append(&next, key.data, key.len);
+    buffer_append(&next, "", 1);
+    look_at(look, right, &(struct kv_span){{next.data, key.len}, {next.data, next.size}});
+    buffer_deinit(&next);
+}
+
+static void look_at_range(struct look *look, enum kv_right right, const struct kv_range *range) {
+    _cleanup_free_ uint8_t *memory = NULL;
+    const struct kv_span wanted = {range_first(range), range_end(range, &memory)};
+
+    look_at(look, right, &wanted);
+}
+
+/* ---- requests about keys ---- */
+
+/*
+ * Which keys a request reads and which it writes. A comparison reads: that it holds, or does not,
+ * tells of the key, and a few with "less" and "greater" find out any value. A test has a list of
+ * the fields that are looked at here, or need not be.
+ */
+
+/* What has no line here is not allowed. */
+static void look_at_unknown(struct look *look) {
+    if (look->result == 0)
+        look->result = failure_set(look->failure, ERROR_PERMISSION_DENIED,
+                                   "It is not known which keys the request is about.");
+}
+
+static void look_at_put(struct look *look, const Raftkv__V1__PutRequest *put) {
+    look_at_key(look, KV_WRITE, put->key);
+    if (put->only_if || put->previous)
+        look_at_key(look, KV_READ, put->key);
+}
+
+static void look_at_delete(struct look *look, const Raftkv__V1__DeleteRequest *delete) {
+    struct kv_range range;
+
+    if (!delete->range) {
+        look_at_key(look, KV_WRITE, delete->key);
+        if (delete->only_if || delete->previous)
+            look_at_key(look, KV_READ, delete->key);
+        return;
+    }
+    range = kv_range_of(delete->range);
+    look_at_range(look, KV_WRITE, &range);
+    if (delete->previous)
+        look_at_range(look, KV_READ, &range);
+}
+
+static void look_at_list(struct look *look, const Raftkv__V1__ListRequest *list) {
+    struct kv_list_options options = kv_list_options_of(list);
+
+    look_at_range(look, KV_READ, &options.range);
+}
+
+static void look_at_operations(struct look *look, Raftkv__V1__TransactionOperation **operations,
+                               size_t count) {
+    for (size_t i = 0; i < count; i++)
+        switch (operations[i]->body_case) {
+        case RAFTKV__V1__TRANSACTION_OPERATION__BODY_GET:
+            look_at_key(look, KV_READ, operations[i]->get->key);
+            break;
+        case RAFTKV__V1__TRANSACTION_OPERATION__BODY_LIST:
+            look_at_list(look, operations[i]->list);
+            break;
+        case RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT:
+            look_at_put(look, operations[i]->put);
+            break;
+        case RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE:
+            look_at_delete(look, operations[i]->delete_);
+            break;
+        default:
+            look_at_unknown(look);
+            break;
+        }
+}
+
+static void look_at_watch(struct look *look, const Raftkv__V1__WatchRequest *watch) {
+    for (size_t i = 0; i < watch->n_keys; i++)
+        look_at_key(look, KV_READ, watch->keys[i]);
+    for (size_t i = 0; i < watch->n_ranges; i++) {
+        struct kv_range range = kv_range_of(watch->ranges[i]);
+
+        look_at_range(look, KV_READ, &range);
+    }
+}
+
+static int look_at_keys(const struct kv_user *user, const Raftkv__V1__Request *request,
+                        struct failure *failure) {
+    const Raftkv__V1__TransactionRequest *transaction = request->transaction;
+    struct look look = {.user = user, .failure = failure};
+
+    switch (request->body_case) {
+    case RAFTKV__V1__REQUEST__BODY_PUT:
+        look_at_put(&look, request->put);
+        break;
+    case RAFTKV__V1__REQUEST__BODY_GET:
+        look_at_key(&look, KV_READ, request->get->key);
+        break;
+    case RAFTKV__V1__REQUEST__BODY_DELETE:
+        look_at_delete(&look, request->delete_);
+        break;
+    case RAFTKV__V1__REQUEST__BODY_LIST:
+        look_at_list(&look, request->list);
+        break;
+    case RAFTKV__V1__REQUEST__BODY_WATCH:
+        look_at_watch(&look, request->watch);
+        break;
+    case RAFTKV__V1__REQUEST__BODY_TRANSACTION:
+        for (size_t i = 0; i < transaction->n_compares; i++)
+            look_at_key(&look, KV_READ, transaction->compares[i]->key);
+        look_at_operations(&look, transaction->operations, transaction->n_operations);
+        look_at_operations(&look, transaction->otherwise, transaction->n_otherwise);
+        break;
+    default:
+        look_at_unknown(&look);
+        break;
+    }
+    return look.result;
+}
+
+/* ---- all requests ---- */
+
+static enum request_needs needs_of(const Raftkv__V1__Request *request) {
+    if (request->body_case == RAFTKV__V1__REQUEST__BODY_WATCH)
+        return NEEDS_KEYS; /* it has no line in the table, as it is not a call */
+    if (request->body_case == RAFTKV__V1__REQUEST__BODY_OPERATION &&
+        request->operation->action == RAFTKV__V1__OPERATION_ACTION__OPERATION_ACTION_CANCEL)
+        return NEEDS_ADMINISTRATOR;
+    if (request->body_case == RAFTKV__V1__REQUEST__BODY_LEASES && request->leases->lease > 0)
+        return NEEDS_USER; /* and it has to be his */
+    return request_kind(request)->needs;
+}
+
+static int refuse_unknown(const struct asker *asker, struct failure *failure) {
+    if (asker->unvouched)
+        return failure_set(failure, ERROR_UNAVAILABLE,
+                           "The node that was asked is no member of the cluster; ask another one. "
+                           "Nothing happened.");
+    if (asker->password_revision > 0)
+        return failure_set(failure, ERROR_UNAUTHENTICATED,
+                           "There is no user %s any more, or he has another password.",
+                           asker->user);
+    if (asker->user[0])
+        return failure_set(failure, ERROR_UNAUTHENTICATED, "There is no user %s.", asker->user);
+    if (asker->account > 0)
+        return failure_set(failure, ERROR_UNAUTHENTICATED,
+                           "No user has the account %u, and this needs a user.", asker->account);
+    return failure_set(failure, ERROR_UNAUTHENTICATED,
+                       "This needs a user, and the connection does not say which.");
+}
+
+int rights_check(const struct kv_access *access, const struct asker *asker,
+                 const Raftkv__V1__Request *request, struct failure *failure) {
+    enum request_needs needs;
+    const struct kv_user *user;
+
+    if (rights_administers(access, asker))
+        return 0;
+    needs = needs_of(request);
+    if (needs == NEEDS_NOTHING)
+        return 0;
+    user = rights_find_user(access, asker);
+    if (!user)
+        return refuse_unknown(asker, failure);
+    if (needs == NEEDS_USER)
+        return 0;
+    if (needs == NEEDS_KEYS)
+        return look_at_keys(user, request, failure);
+    return failure_set(failure, ERROR_PERMISSION_DENIED,
+                       "User %s has no role that may administer the cluster.",
+                       user->stored->user->name);
+}
+
+int rights_check_reading(const struct kv_access *access, const struct asker *asker,
+                         const struct kv_range *range, struct failure *failure) {
+    struct look look = {.failure = failure};
+
+    if (rights_administers(access, asker))
+        return 0;
+    look.user = rights_find_user(access, asker);
+    if (!look.user)
+        return refuse_unknown(asker, failure);
+    look_at_range(&look, KV_READ, range);
+    return look.result;
+}
+
+bool rights_has_password(const Raftkv__V1__Request *request) {
+    return request->body_case == RAFTKV__V1__REQUEST__BODY_AUTHENTICATE ||
+           (request->body_case == RAFTKV__V1__REQUEST__BODY_SET_USER &&
+            request->set_user->password[0]);
+}

@@ -1,0 +1,194 @@
+/*
+ * backup: the whole state of this node at one index, chunk by chunk. The node reads it. All that
+ * the service knows of a backup is in its operation: its token, how far it has been read, the
+ * request that waits for a chunk, and for some minutes why there are no more of them.
+ */
+#include "base/check.h"
+#include "base/memory.h"
+#include "proto/bytes.h"
+#include "service/internal.h"
+#include "service/core/operations.h"
+
+static void answer(struct call *call, const struct service_backup *backup) {
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+    Raftkv__V1__BackupResponse body = RAFTKV__V1__BACKUP_RESPONSE__INIT;
+
+    body.token = backup->token;
+    body.header = bytes_field(backup->header, backup->header_size);
+    body.chunk = bytes_field(backup->chunk, backup->chunk_size);
+    body.last = backup->last;
+    response.body_case = RAFTKV__V1__RESPONSE__BODY_BACKUP;
+    response.backup = &body;
+    call_answer(call, &response);
+}
+
+static struct operation *find(const struct service *service, uint64_t token) {
+    for (size_t i = 0; token != 0 && i < OPERATIONS_MAX; i++)
+        if (service->operations->places[i].backup == token)
+            return &service->operations->places[i];
+    return NULL;
+}
+
+/* The request that waits for a chunk; NULL: there is none. The node reads one at a time. */
+static struct call *waiting_for(const struct operation *operation) {
+    return list_empty(&operation->reading)
+               ? NULL
+               : container_of(operation->reading.next, struct call, link);
+}
+
+/* ---- the end ---- */
+
+/* The calls that await the operation, or wait for a chunk, are answered why. */
+static void fail_backup(struct service *service, struct operation *operation,
+                        const struct failure *failure) {
+    struct call *waiting;
+
+    if (operation->running)
+        operation_fail(service, operation, failure);
+    waiting = waiting_for(operation);
+    if (waiting)
+        call_fail(waiting, failure);
+}
+
+void backup_cancel(struct service *service, struct operation *operation) {
+    struct failure failure, unused;
+
+    (void)service->node->backup_end(service->node->data, operation->backup, &unused);
+    failure_set(&failure, ERROR_UNAVAILABLE, "The backup was cancelled.");
+    fail_backup(service, operation, &failure);
+}
+
+static void end(struct call *call) {
+    struct service *service = call->service;
+    struct service_backup nothing = {.token = call->request->backup->token};
+    struct operation *operation;
+    struct failure failure;
+
+    if (service->node->backup_end(service->node->data, nothing.token, &failure) != 0) {
+        call_fail(call, &failure);
+        return;
+    }
+    call_hold(call);
+    failure_set(&failure, ERROR_UNAVAILABLE, "The backup was ended before its last chunk.");
+    operation = find(service, nothing.token);
+    if (operation)
+        fail_backup(service, operation, &failure);
+    operation = find(service, nothing.token);
+    if (operation)
+        operation->backup = 0; /* its reader needs no explanation */
+    if (!call->ended)
+        answer(call, &nothing);
+    call_release(call);
+}
+
+/* ---- chunks ---- */
+
+/* A backup shows what the node has, as a read does: so not before it may answer reads. */
+static bool may_begin(struct service *service) {
+    struct member_view view;
+
+    member_get_view(service->member, &view);
+    return view.readable;
+}
+
+/* Why the node has no such backup any more, if that is known. */
+static void explain(const struct operation *operation, struct failure *ret) {
+    Raftkv__V1__Response *result;
+
+    if (!operation || operation->running || !operation->failed)
+        return;
+    result = raftkv__v1__response__unpack(NULL, operation->result_size, operation->result);
+    check(result && result->error);
+    failure_set(ret, (enum error_code)result->error->code, "%s", result->error->message);
+    raftkv__v1__response__free_unpacked(result, NULL);
+}
+
+static const struct stage stage_backup = {.name = "reading a backup"};
+
+static void read_chunk(struct call *call) {
+    struct service *service = call->service;
+    const Raftkv__V1__BackupRequest *backup = call->request->backup;
+    struct operation *operation = find(service, backup->token);
+    uint64_t token = backup->token;
+    struct failure failure, unused;
+    int r = service->node->backup_read(service->node->data, &token, backup->sequence, &failure);
+
+    if (r == ERROR_NOT_FOUND)
+        explain(operation, &failure);
+    if (r != 0) {
+        call_fail(call, &failure);
+        return;
+    }
+    if (backup->token == 0) {
+        operation = operation_new(call);
+        if (operation)
+            operation->backup = token;
+    } else if (!operation) {
+        call_fail_with(call, ERROR_NOT_FOUND,
+                       "This backup has been read to its end, and so many operations have followed "
+                       "that it is forgotten.");
+    }
+    if (!operation) {
+        (void)service->node->backup_end(service->node->data, token, &unused);
+        return;
+    }
+    call->stage = &stage_backup;
+    list_append(&operation->reading, &call->link);
+}
+
+void execute_backup(struct call *call) {
+    if (!call->service->node)
+        call_fail_with(call, ERROR_UNSUPPORTED, "This node can't be backed up.");
+    else if (call->request->backup->end)
+        end(call);
+    else if (call->request->backup->token == 0 && !may_begin(call->service))
+        call_fail_with(call, ERROR_UNAVAILABLE,
+                       "This node has not caught up with what it has shown before; try again "
+                       "later, or another node.");
+    else
+        read_chunk(call);
+}
+
+static void note_read(struct service *service, struct operation *operation,
+                      const struct service_backup *backup) {
+    uint64_t total = backup->total > backup->done && !backup->last ? backup->total : backup->done;
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+    Raftkv__V1__BackupResponse body = RAFTKV__V1__BACKUP_RESPONSE__INIT;
+
+    if (!operation->running)
+        return;
+    operation_note(service, operation, "being read", backup->done, total, "bytes");
+    if (!backup->last)
+        return;
+    body.last = true;
+    response.body_case = RAFTKV__V1__RESPONSE__BODY_BACKUP;
+    response.backup = &body;
+    operation_end(service, operation, &response);
+}
+
+bool service_backup_read(struct service *service, uint64_t token,
+                         const struct service_backup *backup, const struct failure *failure) {
+    struct operation *operation = find(service, token);
+    struct call *call;
+
+    if (!operation)
+        return false;
+    if (failure) {
+        bool was_waited_for = waiting_for(operation);
+
+        fail_backup(service, operation, failure);
+        return was_waited_for;
+    }
+    note_read(service, operation, backup);
+    call = waiting_for(operation);
+    if (call)
+        answer(call, backup);
+    return call;
+}
+
+void service_backup_ended(struct service *service, uint64_t token, const struct failure *failure) {
+    struct operation *operation = find(service, token);
+
+    if (operation)
+        fail_backup(service, operation, failure);
+}

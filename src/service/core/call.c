@@ -1,0 +1,197 @@
+/* The life of a call: made, held, ended once. */
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/check.h"
+#include "base/memory.h"
+#include "service/internal.h"
+#include "service/core/response.h"
+
+const struct stage stage_routing = {.name = "routing", .nothing_begun = true};
+
+/* protobuf-c looks at each of the forty bodies that a request may have. So the one that it has is
+ * measured and freed by itself, where the rest is only numbers. NULL: it is not. */
+static ProtobufCMessage *only_body(const Raftkv__V1__Request *request) {
+    bool has_body = request->body_case != RAFTKV__V1__REQUEST__BODY__NOT_SET && request->put;
+
+    return has_body && request->base.n_unknown_fields == 0 ? &request->put->base : NULL;
+}
+
+static size_t measure_request(const Raftkv__V1__Request *request) {
+    const ProtobufCMessage *body = only_body(request);
+
+    return protobuf_c_message_get_packed_size(body ? body : &request->base);
+}
+
+static void free_request(Raftkv__V1__Request *request) {
+    ProtobufCMessage *body = only_body(request);
+
+    protobuf_c_message_free_unpacked(body ? body : &request->base, NULL);
+    if (body)
+        free(request);
+}
+
+struct call *call_new(struct service *service, Raftkv__V1__Request *request, service_reply reply,
+                      void *data) {
+    struct call *call = xmalloc(sizeof *call); /* calloc() goes around the thread's cache */
+
+    *call = (struct call){.service = service, .request = request, .reply = reply, .data = data};
+    call->begun = service->host->now(service->host);
+    call->begun_microseconds = service->host->microseconds(service->host);
+    call->bytes = sizeof *call + measure_request(request);
+    call->stage = &stage_routing;
+    list_init(&call->link);
+    list_append(&service->calls, &call->all);
+    service->count++;
+    service->unanswered++;
+    service->bytes += call->bytes;
+    return call;
+}
+
+void call_hold(struct call *call) {
+    call->holds++;
+}
+
+static void free_if_unused(struct call *call) {
+    if (!call->ended || call->holds > 0)
+        return;
+    list_remove(&call->all);
+    if (call->service) {
+        call->service->count--;
+        call->service->bytes -= call->bytes;
+        quota_release(&call->service->quotas, &call->charge);
+    }
+    free_request(call->request);
+    raftkv__v1__password_hash__free_unpacked(call->new_password, NULL);
+    free(call);
+}
+
+void call_release(struct call *call) {
+    check(call->holds > 0);
+    call->holds--;
+    free_if_unused(call);
+}
+
+static void mark_ended(struct call *call) {
+    check(!call->ended);
+    list_remove(&call->link);
+    if (call->stage->leave)
+        call->stage->leave(call);
+    deadlines_remove(&call->service->deadlines, &call->deadline);
+    list_remove(&call->all);
+    list_append(&call->service->lingering, &call->all);
+    call->service->unanswered--;
+    call->ended = true;
+}
+
+/* Whether what the call asked for may still happen after it has ended. */
+static bool outcome_unknown(const struct call *call) {
+    return call->writes && (call->stage->may_take_effect || call->tried);
+}
+
+bool call_is_repeatable(const struct call *call) {
+    return !call->writes || call->request->session > 0;
+}
+
+bool call_tries_again(struct call *call, bool outcome_unknown) {
+    if (!outcome_unknown || call->from || !call_is_repeatable(call))
+        return false;
+    call->tried = call->writes;
+    return true;
+}
+
+void call_end(struct call *call) {
+    struct service *service = call->service;
+    struct operation *operation = TAKE(call->operation);
+    bool unknown = outcome_unknown(call);
+
+    mark_ended(call);
+    free_if_unused(call);
+    if (operation)
+        operation_abandoned(service, operation, unknown);
+}
+
+void call_answer(struct call *call, Raftkv__V1__Response *response) {
+    struct service *service = call->service;
+
+    call_hold(call);
+    stats_count(call, response->error);
+    mark_ended(call);
+    response->id = call->request->id;
+    service->replying++;
+    call->reply(call->data, response);
+    service->replying--;
+    if (call->operation)
+        operation_end(service, TAKE(call->operation), response);
+    call_release(call);
+    service_begin_arrived(service);
+}
+
+/* Whether the state machine has said what became of the write, earlier tries included. */
+static bool is_decided(enum error_code code) {
+    return code == ERROR_COMPARE_FAILED || code == ERROR_NOT_FOUND || code == ERROR_TOO_LARGE ||
+           code == ERROR_INVALID_ARGUMENT;
+}
+
+void call_fail(struct call *call, const struct failure *failure) {
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+    Raftkv__V1__Error error;
+    struct failure last;
+
+    if (call->tried && !failure->outcome_unknown && !is_decided(failure->code)) {
+        failure_set(&last, failure->code,
+                    "A leader did not answer the %s, which may have taken effect. Trying again "
+                    "failed: %s",
+                    call->kind->name, failure->message);
+        last.outcome_unknown = true;
+        failure = &last;
+    }
+    error = response_error(call->service, failure);
+    response.error = &error;
+    call_answer(call, &response);
+}
+
+void call_fail_with(struct call *call, enum error_code code, const char *format, ...) {
+    struct failure failure = {.code = code};
+    va_list arguments;
+
+    va_start(arguments, format);
+    vsnprintf(failure.message, sizeof failure.message, format, arguments);
+    va_end(arguments);
+    call_fail(call, &failure);
+}
+
+uint64_t call_time_allowed(const struct call *call) {
+    return call->deadline.time - call->begun;
+}
+
+void call_expire(struct call *call) {
+    unsigned long long allowed = call_time_allowed(call);
+    struct failure failure;
+
+    if (call->stage->expire) {
+        call->stage->expire(call);
+        return;
+    }
+    if (outcome_unknown(call))
+        failure_set(&failure, ERROR_TIMEOUT,
+                    "The %s was not confirmed within %llu ms; it may still take effect.",
+                    call->kind->name, allowed);
+    else
+        failure_set(&failure, ERROR_TIMEOUT, "The %s was not answered within %llu ms.",
+                    call->kind->name, allowed);
+    failure.outcome_unknown = outcome_unknown(call);
+    call_fail(call, &failure);
+}
+
+void call_abort(struct call *call) {
+    struct failure failure;
+
+    if (outcome_unknown(call))
+        failure_set(&failure, ERROR_UNAVAILABLE,
+                    "This node is stopping; the %s may still take effect.", call->kind->name);
+    else
+        failure_set(&failure, ERROR_UNAVAILABLE, "This node is stopping; nothing happened.");
+    failure.outcome_unknown = outcome_unknown(call);
+    call_fail(call, &failure);
+}

@@ -1,0 +1,105 @@
+/*
+ * Version (1), cluster id (8), CRC-32C of the list (4), CRC-32C of all that comes before it and of
+ * the key (4), the key. Numbers are little-endian.
+ */
+#include "service/keys/continuation.h"
+
+#include <endian.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/crc32c.h"
+#include "base/memory.h"
+
+enum { VERSION = 1, LIST_AT = 9, CHECKSUM_AT = 13, KEY_AT = 17 };
+
+static uint32_t add_bytes(uint32_t checksum, struct bytes bytes) {
+    uint32_t size = htole32((uint32_t)bytes.size);
+
+    return crc32c(crc32c(checksum, &size, sizeof size), bytes.data, bytes.size);
+}
+
+/* Where a list begins is forgotten behind its first page, unless that is where it ends. */
+static uint32_t list_checksum(const struct kv_list_options *list) {
+    uint8_t reverse = list->reverse;
+    uint32_t checksum = crc32c(0, &reverse, sizeof reverse);
+
+    checksum = add_bytes(checksum, list->range.prefix);
+    if (list->reverse)
+        return add_bytes(checksum, list->range.from);
+    return add_bytes(checksum, list->range.to);
+}
+
+static uint32_t read_number(const uint8_t *data) {
+    uint32_t number;
+
+    memcpy(&number, data, sizeof number);
+    return le32toh(number);
+}
+
+static uint32_t checksum_of(struct bytes continuation) {
+    uint32_t checksum = crc32c(0, continuation.data, CHECKSUM_AT);
+
+    return crc32c(checksum, continuation.data + KEY_AT, continuation.size - KEY_AT);
+}
+
+struct buffer continuation_make(uint64_t cluster_id, bool plain, const struct kv_list_options *list,
+                                struct bytes last, struct bytes next) {
+    struct buffer made = BUFFER_NULL;
+    uint64_t cluster = htole64(cluster_id);
+    uint32_t checksum = htole32(list_checksum(list));
+
+    if (plain && !list->reverse) {
+        buffer_append(&made, next.data, next.size);
+        return made;
+    }
+    buffer_append(&made, &(uint8_t){VERSION}, 1);
+    buffer_append(&made, &cluster, sizeof cluster);
+    buffer_append(&made, &checksum, sizeof checksum);
+    buffer_append(&made, "\0\0\0\0", sizeof checksum);
+    buffer_append(&made, last.data, last.size);
+    checksum = htole32(checksum_of((struct bytes){made.data, made.size}));
+    memcpy(made.data + CHECKSUM_AT, &checksum, sizeof checksum);
+    return made;
+}
+
+static bool is_whole(struct bytes continuation) {
+    return continuation.size > KEY_AT && continuation.data[0] == VERSION &&
+           read_number(continuation.data + CHECKSUM_AT) == checksum_of(continuation);
+}
+
+static int read_plain(struct bytes continuation, struct kv_list_options *list,
+                      struct failure *failure) {
+    if (continuation.size > KEY_SIZE_MAX + 1 || !bytes_begin_with(continuation, list->range.prefix))
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The continuation is not one of a list with this prefix; pass on what "
+                           "the previous page's answer held.");
+    list->range.from = continuation;
+    return 0;
+}
+
+int continuation_read(uint64_t cluster_id, bool plain, struct bytes continuation,
+                      struct kv_list_options *list, struct failure *failure) {
+    bool may_be_plain = plain || (continuation.size > 0 && continuation.data[0] != VERSION);
+    uint64_t cluster;
+
+    if (!is_whole(continuation) && may_be_plain && !list->reverse)
+        return read_plain(continuation, list, failure);
+    if (!is_whole(continuation))
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The continuation was changed on its way; pass on what the previous "
+                           "page's answer held, all of it.");
+    memcpy(&cluster, continuation.data + 1, sizeof cluster);
+    cluster = le64toh(cluster);
+    if (cluster != cluster_id)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The continuation is one of cluster %016" PRIx64
+                           ", but this is %016" PRIx64 "; begin the list anew.",
+                           cluster, cluster_id);
+    if (read_number(continuation.data + LIST_AT) != list_checksum(list))
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The continuation belongs to another list; ask with the same prefix, "
+                           "end and direction as for the previous page.");
+    list->behind = (struct bytes){continuation.data + KEY_AT, continuation.size - KEY_AT};
+    return 0;
+}

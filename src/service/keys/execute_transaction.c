@@ -1,0 +1,203 @@
+/* Transactions on the leader, and the puts and deletes that are carried out as one: with a
+ * condition, of a range, or with what was there before in the answer. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/check.h"
+#include "base/memory.h"
+#include "service/keys/continuation.h"
+#include "service/internal.h"
+
+enum { SENTENCE_MAX = 256 };
+
+static bool all_speak(const struct service *service, uint32_t protocol) {
+    return kv_protocol(service->state) >= protocol ||
+           service->node->common_protocol(service->node->data) >= protocol;
+}
+
+bool service_has_transactions(const struct service *service) {
+    return all_speak(service, PROTOCOL_OF_TRANSACTIONS);
+}
+
+bool members_understand(struct call *call, const char *what) {
+    return members_speak(call, PROTOCOL_OF_TRANSACTIONS, what);
+}
+
+bool members_speak(struct call *call, uint32_t protocol, const char *what) {
+    if (all_speak(call->service, protocol))
+        return true;
+    call_fail_with(call, ERROR_UNAVAILABLE,
+                   "Not all members are known to understand %s: one runs an older raftkv, or was "
+                   "not met since member %s started. Nothing happened.",
+                   what, call->service->identity->name);
+    return false;
+}
+
+/* ---- proposing ---- */
+
+static void propose(struct call *call, const Raftkv__V1__TransactionRequest *transaction) {
+    uint8_t *data;
+    size_t size;
+
+    if (!members_understand(call, "transactions and conditions"))
+        return;
+    kv_encode_transaction(transaction, &data, &size);
+    write_propose(call, data, size);
+}
+
+/* As a transaction of one operation; what it borrows of the request is not written to. */
+static void propose_single(struct call *call, Raftkv__V1__TransactionOperation *operation,
+                           const Raftkv__V1__Compare *only_if, ProtobufCBinaryData key) {
+    Raftkv__V1__TransactionRequest transaction = RAFTKV__V1__TRANSACTION_REQUEST__INIT;
+    Raftkv__V1__Compare compare, *compares[] = {&compare};
+
+    transaction.n_operations = 1;
+    transaction.operations = &operation;
+    if (only_if) {
+        compare = *only_if;
+        compare.key = key;
+        transaction.n_compares = 1;
+        transaction.compares = compares;
+    }
+    propose(call, &transaction);
+}
+
+void transaction_propose(struct call *call) {
+    Raftkv__V1__TransactionOperation operation = RAFTKV__V1__TRANSACTION_OPERATION__INIT;
+    Raftkv__V1__PutRequest put;
+    Raftkv__V1__DeleteRequest delete;
+
+    switch (call->request->body_case) {
+    case RAFTKV__V1__REQUEST__BODY_PUT:
+        put = *call->request->put;
+        put.only_if = NULL;
+        operation.body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT;
+        operation.put = &put;
+        propose_single(call, &operation, call->request->put->only_if, put.key);
+        break;
+    case RAFTKV__V1__REQUEST__BODY_DELETE:
+        delete = *call->request->delete_;
+        delete.only_if = NULL;
+        operation.body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE;
+        operation.delete_ = &delete;
+        propose_single(call, &operation, call->request->delete_->only_if, delete.key);
+        break;
+    default:
+        propose(call, call->request->transaction);
+        break;
+    }
+}
+
+void execute_transaction(struct call *call) {
+    if (call->writes)
+        transaction_propose(call);
+    else
+        read_index_wait(call);
+}
+
+/* ---- answering ---- */
+
+static const char *relation_denied(Raftkv__V1__Relation relation) {
+    switch (relation) {
+    case RAFTKV__V1__RELATION__RELATION_NOT_EQUAL:
+        return "is";
+    case RAFTKV__V1__RELATION__RELATION_LESS:
+        return "is not less than";
+    case RAFTKV__V1__RELATION__RELATION_GREATER:
+        return "is not greater than";
+    default:
+        return "is not";
+    }
+}
+
+/* What holds instead of the compare. Values are not shown: they may be secret. */
+static void deny(const Raftkv__V1__Compare *compare, char ret[static SENTENCE_MAX]) {
+    const char *relation = relation_denied(compare->relation), *name = "";
+    bool wanted = compare->exists == (compare->relation == RAFTKV__V1__RELATION__RELATION_EQUAL);
+    uint64_t number = 0;
+
+    switch (compare->target_case) {
+    case RAFTKV__V1__COMPARE__TARGET_CREATE_REVISION:
+        name = "create revision";
+        number = compare->create_revision;
+        break;
+    case RAFTKV__V1__COMPARE__TARGET_MODIFY_REVISION:
+        name = "modify revision";
+        number = compare->modify_revision;
+        break;
+    case RAFTKV__V1__COMPARE__TARGET_VERSION:
+        name = "version";
+        number = compare->version;
+        break;
+    case RAFTKV__V1__COMPARE__TARGET_VALUE:
+        snprintf(ret, SENTENCE_MAX,
+                 "the value of the key %s the given one, or there is no such key", relation);
+        return;
+    default:
+        snprintf(ret, SENTENCE_MAX, "%s", wanted ? "there is no such key" : "the key exists");
+        return;
+    }
+    snprintf(ret, SENTENCE_MAX, "the %s of the key %s %" PRIu64, name, relation, number);
+}
+
+static void fail_compare(struct call *call, const Raftkv__V1__TransactionResponse *response) {
+    const Raftkv__V1__Request *request = call->request;
+    char denied[SENTENCE_MAX];
+
+    if (request->body_case == RAFTKV__V1__REQUEST__BODY_TRANSACTION) {
+        deny(request->transaction->compares[response->failed_compare], denied);
+        call_fail_with(call, ERROR_COMPARE_FAILED, "Compare %u of %zu does not hold: %s.",
+                       response->failed_compare + 1, request->transaction->n_compares, denied);
+        return;
+    }
+    deny(request->body_case == RAFTKV__V1__REQUEST__BODY_PUT ? request->put->only_if
+                                                             : request->delete_->only_if,
+         denied);
+    call_fail_with(call, ERROR_COMPARE_FAILED, "The condition does not hold: %s.", denied);
+}
+
+/* The state machine says with which key a page ended. */
+static void complete_continuations(struct call *call, Raftkv__V1__TransactionResponse *response) {
+    const Raftkv__V1__TransactionRequest *request = call->request->transaction;
+    Raftkv__V1__TransactionOperation **operations =
+        response->succeeded ? request->operations : request->otherwise;
+
+    for (size_t i = 0; i < response->n_results; i++) {
+        Raftkv__V1__TransactionResult *result = response->results[i];
+        ProtobufCBinaryData *last;
+        struct kv_list_options list;
+        struct buffer made;
+
+        if (result->body_case != RAFTKV__V1__TRANSACTION_RESULT__BODY_LIST ||
+            result->list->continuation.len == 0)
+            continue;
+        last = &result->list->continuation;
+        list = kv_list_options_of(operations[i]->list);
+        made = continuation_make(call->service->identity->cluster_id,
+                                 !service_has_transactions(call->service), &list, bytes_of(*last),
+                                 bytes_of(result->list->next));
+        free(last->data);
+        *last = (ProtobufCBinaryData){made.size, made.data};
+    }
+}
+
+void answer_transacted(struct call *call, Raftkv__V1__TransactionResponse *transacted) {
+    const Raftkv__V1__Request *request = call->request;
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+    bool is_transaction = request->body_case == RAFTKV__V1__REQUEST__BODY_TRANSACTION;
+
+    if (!transacted->succeeded && (!is_transaction || request->transaction->n_otherwise == 0)) {
+        fail_compare(call, transacted);
+        return;
+    }
+    response.body_case = call->kind->answer;
+    if (is_transaction) {
+        complete_continuations(call, transacted);
+        response.transaction = transacted;
+    } else if (request->body_case == RAFTKV__V1__REQUEST__BODY_PUT) {
+        response.put = transacted->results[0]->put;
+    } else {
+        response.delete_ = transacted->results[0]->delete_;
+    }
+    call_answer(call, &response);
+}

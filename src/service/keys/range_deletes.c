@@ -1,0 +1,217 @@
+#include "service/keys/range_deletes.h"
+
+#include <errno.h>
+
+#include "base/memory.h"
+#include "service/internal.h"
+
+/* ---- calls ---- */
+
+void range_delete_propose(struct call *call) {
+    uint8_t *data;
+    size_t size;
+
+    if (!members_understand(call, "deletes of ranges"))
+        return;
+    kv_encode_delete_range(call->request->delete_->range, &call->service->delete_step, &data,
+                           &size);
+    write_propose(call, data, size);
+}
+
+/* It has happened, whether or not all keys are counted. */
+static void answer_so_far(struct call *call) {
+    answer_deleted(call, call->range_delete, call->deleted, true);
+}
+
+static const struct stage stage_counting = {
+    .name = "removing the keys of a range",
+    .expire = answer_so_far,
+};
+
+/* A member that has forwarded the call waits no longer than this one: the answer has to be there
+ * before. */
+static void wait_for_end(struct call *call) {
+    struct service *service = call->service;
+
+    call->stage = &stage_counting;
+    list_append(&service->range_deletes.calls, &call->link);
+    if (call->from == 0)
+        return;
+    deadlines_remove(&service->deadlines, &call->deadline);
+    call->deadline.time -= call_time_allowed(call) / 10;
+    deadlines_add(&service->deadlines, &call->deadline);
+}
+
+void range_delete_answer(struct call *call, const struct kv_result *result) {
+    const struct range_deletes *deletes = &call->service->range_deletes;
+
+    if (!result->keys_left) {
+        answer_deleted(call, result->revision, result->deleted, false);
+        return;
+    }
+    for (size_t i = 0; i < RANGE_DELETES_MAX; i++)
+        if (deletes->ended[i].revision == result->range_delete) {
+            answer_deleted(call, result->range_delete, deletes->ended[i].deleted, false);
+            return;
+        }
+    call->range_delete = result->range_delete;
+    call->deleted = result->deleted;
+    if (call->service->draining)
+        answer_so_far(call);
+    else
+        wait_for_end(call);
+}
+
+void range_deletes_drain(struct service *service) {
+    struct list *element;
+
+    while ((element = list_pop(&service->range_deletes.calls)))
+        answer_so_far(container_of(element, struct call, link));
+}
+
+/* Tells the calls of a delete how far it has come. */
+static void tell_calls(struct service *service, const struct kv_result *result) {
+    struct list calls, *element;
+
+    list_init(&calls);
+    list_move(&calls, &service->range_deletes.calls);
+    while ((element = list_pop(&calls))) {
+        struct call *call = container_of(element, struct call, link);
+
+        if (call->range_delete == result->range_delete)
+            call->deleted = result->deleted;
+        if (call->range_delete == result->range_delete && !result->keys_left)
+            answer_deleted(call, call->range_delete, call->deleted, false);
+        else
+            list_append(&service->range_deletes.calls, &call->link);
+    }
+}
+
+/* ---- the entries that remove keys ---- */
+
+/* One look at the state, or one proposal. */
+struct range_delete_work {
+    struct service *service; /* NULL once it is gone */
+    struct state *state;
+    struct job job;
+    struct proposal proposal;
+    uint64_t next; /* as the state says */
+    int result;
+};
+
+static void advance(struct service *service);
+
+/* Returns the service; NULL: it is gone. */
+static struct service *end_work(struct range_delete_work *work) {
+    struct service *service = work->service;
+
+    free(work);
+    if (service)
+        service->range_deletes.work = NULL;
+    return service;
+}
+
+static void run_look(struct job *job) {
+    struct range_delete_work *work = container_of(job, struct range_delete_work, job);
+
+    work->result = kv_next_range_delete(work->state, &work->next);
+}
+
+/* Jobs of the lane end in their order: what was applied later is told later. Without space to read
+ * the state, the next batch has it looked at again. */
+static void look_done(struct job *job) {
+    struct range_delete_work *work = container_of(job, struct range_delete_work, job);
+    uint64_t next = work->next;
+    int result = work->result;
+    struct service *service = end_work(work);
+
+    if (!service || result == -ENOSPC)
+        return;
+    if (result != 0) {
+        service->node->state_failed(service->node->data, result);
+        return;
+    }
+    service->range_deletes.known = true;
+    service->range_deletes.next = next;
+    advance(service);
+}
+
+/* What it has done was told with the batch that it was in. If it was refused, the next batch or the
+ * next term has it proposed again. */
+static void step_done(struct proposal *proposal, const struct failure *failure,
+                      const void *result) {
+    struct service *service = end_work(container_of(proposal, struct range_delete_work, proposal));
+
+    (void)result;
+    if (service && !failure)
+        advance(service);
+}
+
+static void propose_step(struct service *service, struct range_delete_work *work) {
+    work->proposal.type = ENTRY_COMMAND;
+    work->proposal.done = step_done;
+    kv_encode_continue_delete(service->range_deletes.next, &service->delete_step,
+                              &work->proposal.data, &work->proposal.size);
+    member_propose(service->member, &work->proposal);
+}
+
+static void advance(struct service *service) {
+    struct range_deletes *deletes = &service->range_deletes;
+    struct range_delete_work *work;
+
+    if (deletes->term == 0 || deletes->work || service->draining ||
+        (deletes->known && deletes->next == 0))
+        return;
+    work = deletes->work = xcalloc(1, sizeof *work);
+    work->service = service;
+    if (deletes->known) {
+        propose_step(service, work);
+        return;
+    }
+    work->state = service->state;
+    work->job = (struct job){.run = run_look, .done = look_done};
+    service->host->submit(service->host, LANE_STATE, &work->job);
+}
+
+void range_deletes_applied(struct service *service, const struct service_batch *batch) {
+    struct range_deletes *deletes = &service->range_deletes;
+
+    for (size_t i = 0; i < batch->count; i++) {
+        const struct kv_result *result = &batch->results[i];
+
+        if (result->range_delete == 0)
+            continue;
+        deletes->next = result->next_range_delete;
+        if (!result->keys_left) {
+            unsigned place = deletes->ended_next++ % RANGE_DELETES_MAX;
+
+            deletes->ended[place].revision = result->range_delete;
+            deletes->ended[place].deleted = result->deleted;
+        }
+        tell_calls(service, result);
+    }
+    advance(service);
+}
+
+void range_deletes_follow(struct service *service) {
+    struct range_deletes *deletes = &service->range_deletes;
+    struct member_view view;
+    uint64_t term;
+
+    member_get_view(service->member, &view);
+    term = view.state == MEMBER_LEADER && view.serving ? view.term : 0;
+    if (term == deletes->term)
+        return;
+    deletes->term = term;
+    deletes->known = false;
+    advance(service);
+}
+
+void range_deletes_init(struct service *service) {
+    list_init(&service->range_deletes.calls);
+}
+
+void range_deletes_deinit(struct service *service) {
+    if (service->range_deletes.work)
+        service->range_deletes.work->service = NULL;
+}

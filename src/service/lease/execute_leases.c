@@ -1,0 +1,180 @@
+/* Leases on the leader: granted and revoked by proposals, renewed without one, and looked at. What
+ * the leader itself does about them is in leases.h. */
+#include "base/defect.h"
+#include "base/memory.h"
+#include "service/internal.h"
+#include "service/auth/rights.h"
+
+/* ---- grant and revoke ---- */
+
+void execute_grant_lease(struct call *call) {
+    uint8_t *data;
+    size_t size;
+
+    if (!members_understand(call, "leases"))
+        return;
+    kv_encode_grant_lease(call->request->grant_lease->ttl_ms, &data, &size);
+    write_propose(call, data, size);
+}
+
+void answer_granted(struct call *call, const struct kv_result *result) {
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+    Raftkv__V1__GrantLeaseResponse granted = RAFTKV__V1__GRANT_LEASE_RESPONSE__INIT;
+
+    granted.lease = result->revision;
+    response.body_case = RAFTKV__V1__RESPONSE__BODY_GRANT_LEASE;
+    response.grant_lease = &granted;
+    call_answer(call, &response);
+}
+
+void execute_revoke_lease(struct call *call) {
+    uint8_t *data;
+    size_t size;
+
+    if (!members_understand(call, "leases"))
+        return;
+    kv_encode_end_lease(call->request->revoke_lease->lease, &data, &size);
+    write_propose(call, data, size);
+}
+
+void answer_revoked(struct call *call, const struct kv_result *result) {
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+    Raftkv__V1__RevokeLeaseResponse revoked = RAFTKV__V1__REVOKE_LEASE_RESPONSE__INIT;
+
+    revoked.revision = result->revision;
+    revoked.deleted = result->deleted;
+    response.body_case = RAFTKV__V1__RESPONSE__BODY_REVOKE_LEASE;
+    response.revoke_lease = &revoked;
+    call_answer(call, &response);
+}
+
+/* ---- renewals ---- */
+
+void execute_renew_leases(struct call *call) {
+    if (!members_understand(call, "leases") || !leases_ready(call))
+        return;
+    leases_renew(call);
+    if (DEFECT(RENEWAL_WITHOUT_ROUND))
+        answer_renewed(call);
+    else
+        read_index_wait(call);
+}
+
+static const struct stage stage_renewing = {.name = "waiting for the end of a lease"};
+
+/* Waits for the outcome when the end of one of the leases, from this one on, is proposed. */
+static bool wait_for_end(struct call *call, size_t from) {
+    const Raftkv__V1__RenewLeasesRequest *renew = call->request->renew_leases;
+
+    for (size_t i = from; i < renew->n_leases; i++) {
+        const struct lease *lease = leases_find_for(call, renew->leases[i]);
+
+        if (!lease || !lease->ending)
+            continue;
+        call->awaited_lease = lease->id;
+        call->awaited_place = i;
+        call->stage = &stage_renewing;
+        list_append(&call->service->leases.renewing, &call->link);
+        return true;
+    }
+    return false;
+}
+
+void answer_renewed(struct call *call) {
+    const Raftkv__V1__RenewLeasesRequest *renew = call->request->renew_leases;
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+    Raftkv__V1__RenewLeasesResponse renewed = RAFTKV__V1__RENEW_LEASES_RESPONSE__INIT;
+    struct service *service = call->service;
+    _cleanup_free_ uint64_t *ended = NULL;
+    struct failure failure;
+
+    /* Those before the one that it waited for may have come to their end meanwhile. */
+    if (!leases_ready(call) || wait_for_end(call, call->awaited_place) ||
+        (call->awaited_place > 0 && wait_for_end(call, 0)))
+        return;
+    call->stage = &stage_routing;
+    /* Users and roles may have changed during the round; the leases have not ended for that. */
+    if (rights_check(service->access, &call->asker, call->request, &failure) != 0) {
+        refuse_call(call, &failure);
+        return;
+    }
+    ended = xmalloc(renew->n_leases * sizeof *ended);
+    for (size_t i = 0; i < renew->n_leases; i++)
+        if (!leases_find_for(call, renew->leases[i]))
+            ended[renewed.n_ended++] = renew->leases[i];
+    service->leases.renewed += renew->n_leases - renewed.n_ended;
+    renewed.ended = ended;
+    response.body_case = RAFTKV__V1__RESPONSE__BODY_RENEW_LEASES;
+    response.renew_leases = &renewed;
+    call_answer(call, &response);
+}
+
+/* ---- looking at them ---- */
+
+void execute_leases(struct call *call) {
+    if (members_understand(call, "leases") && leases_ready(call))
+        read_index_wait(call);
+}
+
+int read_leases(struct state *state, const Raftkv__V1__LeasesRequest *request, uint64_t user,
+                struct leases_read *ret) {
+    uint64_t from = request->lease > 0 ? request->lease : request->from;
+    size_t count = request->limit > 0 ? request->limit : LEASES_LISTED_DEFAULT;
+    int r;
+
+    if (request->lease > 0)
+        count = 1;
+    /* One more tells whether there are others. */
+    ret->leases = xmalloc((count + 1) * sizeof *ret->leases);
+    r = kv_read_leases(state, from, count + 1, ret->leases, &ret->count);
+    if (r != 0 || request->lease == 0) {
+        ret->next = ret->count > count ? ret->leases[count].id : 0;
+        ret->count = ret->count > count ? count : ret->count;
+        return r;
+    }
+    if (ret->count == 0 || ret->leases[0].id != request->lease ||
+        (user > 0 && ret->leases[0].user != user))
+        return ERROR_NOT_FOUND;
+    ret->count = 1;
+    return kv_read_lease_keys(state, request->lease, LEASE_KEYS_LISTED, &ret->keys);
+}
+
+void leases_read_deinit(struct leases_read *read) {
+    free(TAKE(read->leases));
+    kv_list_deinit(&read->keys);
+}
+
+void answer_leases(struct call *call, const struct leases_read *read) {
+    _cleanup_free_ Raftkv__V1__Lease *leases = NULL;
+    _cleanup_free_ Raftkv__V1__Lease **pointers = NULL;
+    _cleanup_free_ ProtobufCBinaryData *keys = NULL;
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+    Raftkv__V1__LeasesResponse answer = RAFTKV__V1__LEASES_RESPONSE__INIT;
+    size_t key_count = read->keys.items ? read->keys.count : 0;
+
+    leases = xmalloc(read->count * sizeof *leases);
+    pointers = xmalloc(read->count * sizeof *pointers);
+    keys = xmalloc(key_count * sizeof *keys);
+    for (size_t i = 0; i < read->count; i++) {
+        const struct lease *lease = leases_find(call->service, read->leases[i].id);
+
+        raftkv__v1__lease__init(&leases[i]);
+        leases[i].id = read->leases[i].id;
+        leases[i].ttl_ms = read->leases[i].ttl_ms;
+        leases[i].remaining_ms = lease ? lease_remaining(call->service, lease) : 0;
+        leases[i].key_count = read->leases[i].keys;
+        pointers[i] = &leases[i];
+    }
+    for (size_t i = 0; i < key_count; i++)
+        keys[i] = (ProtobufCBinaryData){read->keys.items[i].key_size, read->keys.items[i].key};
+    if (key_count > 0) {
+        leases[0].n_keys = key_count;
+        leases[0].keys = keys;
+    }
+    answer.n_leases = read->count;
+    answer.leases = pointers;
+    answer.next = read->next;
+    response.body_case = RAFTKV__V1__RESPONSE__BODY_LEASES;
+    response.leases = &answer;
+    call_answer(call, &response);
+}

@@ -1,0 +1,209 @@
+/* The requests of a watcher: to begin a watch, if it makes sense and there is room, and to end one.
+ */
+#include "service/internal.h"
+
+#include <string.h>
+
+#include "base/memory.h"
+#include "service/auth/audit.h"
+#include "service/auth/rights.h"
+#include "service/keys/validate_keys.h"
+
+static uint8_t *copy_bytes(uint8_t *to, const void *data, size_t size, struct bytes *ret) {
+    if (size > 0)
+        memcpy(to, data, size);
+    *ret = (struct bytes){to, size};
+    return to + size;
+}
+
+/* Fills in the ranges, with their bytes from `to` on. A key is the range up to the next one, which
+ * has a zero byte more. */
+static void copy_ranges(struct watch *watch, const Raftkv__V1__WatchRequest *request, uint8_t *to) {
+    struct watch_range *range = watch->ranges;
+
+    for (size_t i = 0; i < request->n_keys; i++, range++) {
+        const ProtobufCBinaryData *key = &request->keys[i];
+
+        to = copy_bytes(to, key->data, key->len, &range->range.first);
+        *to++ = 0;
+        range->range.end = (struct bytes){range->range.first.data, key->len + 1};
+    }
+    for (size_t i = 0; i < request->n_ranges; i++, range++) {
+        struct kv_range from = kv_range_of(request->ranges[i]);
+        struct bytes first = range_first(&from), end;
+        _cleanup_free_ uint8_t *memory = NULL;
+
+        end = range_end(&from, &memory);
+        to = copy_bytes(to, first.data, first.size, &range->range.first);
+        to = copy_bytes(to, end.data, end.size, &range->range.end);
+    }
+}
+
+/* What the bytes of a request's ranges take, each of which has a beginning and an end. */
+static size_t count_bytes(const Raftkv__V1__WatchRequest *request) {
+    size_t bytes = 0;
+
+    for (size_t i = 0; i < request->n_keys; i++)
+        bytes += request->keys[i].len + 1;
+    for (size_t i = 0; i < request->n_ranges; i++) {
+        const Raftkv__V1__KeyRange *range = request->ranges[i];
+
+        bytes += 2 * range->prefix.len + range->from.len + range->to.len;
+    }
+    return bytes;
+}
+
+static struct watch *new_watch(struct watcher *watcher, const Raftkv__V1__Request *request) {
+    const Raftkv__V1__WatchRequest *wanted = request->watch;
+    size_t count = wanted->n_keys + wanted->n_ranges, bytes = count_bytes(wanted);
+    struct watch *watch = xcalloc(1, sizeof *watch + count * sizeof *watch->ranges + bytes);
+
+    watch->watcher = watcher;
+    watch->id = request->id;
+    watch->keys_only = wanted->keys_only;
+    watch->previous = wanted->previous;
+    watch->without_puts = wanted->without_puts;
+    watch->without_deletes = wanted->without_deletes;
+    watch->bytes = bytes;
+    watch->range_count = count;
+    copy_ranges(watch, wanted, (uint8_t *)&watch->ranges[count]);
+    for (size_t i = 0; i < count; i++)
+        watch->ranges[i].watch = watch;
+    watch_add(watch);
+    return watch;
+}
+
+/* Whether there is room for this one. */
+static int check_limits(const struct watcher *watcher, const Raftkv__V1__WatchRequest *request,
+                        struct failure *failure) {
+    const struct watches *watches = &watcher->service->watches;
+
+    if (watcher->count >= WATCHES_OF_WATCHER_MAX)
+        return failure_set(failure, ERROR_BUSY,
+                           "This connection has %d watches, as many as it may; end some, or open "
+                           "another connection.",
+                           WATCHES_OF_WATCHER_MAX);
+    if (watches->count >= WATCHES_MAX)
+        return failure_set(failure, ERROR_BUSY,
+                           "Member %s has %d watches, as many as it may; watch on another member.",
+                           watcher->service->identity->name, WATCHES_MAX);
+    if (watches->bytes + count_bytes(request) > WATCH_KEYS_BYTES_MAX)
+        return failure_set(failure, ERROR_BUSY,
+                           "The watches of member %s have keys and ranges of %zu bytes, and %d are "
+                           "allowed; watch on another member.",
+                           watcher->service->identity->name, watches->bytes, WATCH_KEYS_BYTES_MAX);
+    return 0;
+}
+
+/* A follower may not have come as far as whoever asks knows; the leader has what there is. */
+static int check_revision(struct service *service, uint64_t from_revision,
+                          struct failure *failure) {
+    struct member_view view;
+
+    member_get_view(service->member, &view);
+    if (from_revision == 0 && !view.readable)
+        return failure_set(failure, ERROR_UNAVAILABLE,
+                           "Member %s has not caught up yet with what it knew before its restart; "
+                           "watch from a revision, or on another member.",
+                           service->identity->name);
+    if (view.serving && from_revision > view.last_index + 1)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "A watch from revision %llu was asked for, but the newest one is %llu; "
+                           "it can begin one behind that at most.",
+                           (unsigned long long)from_revision, (unsigned long long)view.last_index);
+    return 0;
+}
+
+static int check_rights(struct watcher *watcher, const Raftkv__V1__Request *request,
+                        struct failure *failure) {
+    struct service *service = watcher->service;
+    const struct asker *asker = &watcher->options.asker;
+    int r = rights_check(service->access, asker, request, failure);
+
+    if (r != 0)
+        audit_refusal(service, asker, "watch", failure->code);
+    return r;
+}
+
+static int check_watch(struct watcher *watcher, const Raftkv__V1__Request *request,
+                       struct failure *failure) {
+    struct service *service = watcher->service;
+    struct watch *same = watcher_find(watcher, request->id);
+    int r;
+
+    if (service->draining)
+        return failure_set(failure, ERROR_UNAVAILABLE,
+                           "Member %s is stopping; watch on another one.", service->identity->name);
+    r = validate_watch(request->watch, failure);
+    if (r == 0)
+        r = check_rights(watcher, request, failure);
+    if (r == 0)
+        r = check_limits(watcher, request->watch, failure);
+    if (r == 0)
+        r = check_revision(service, request->watch->from_revision, failure);
+    if (r != 0 || !same)
+        return r;
+    /* An error with that id is the end of the other one. */
+    watch_remove(same);
+    return failure_set(failure, ERROR_ALREADY_EXISTS,
+                       "This connection has a watch with the id %llu already. Both have ended: "
+                       "their answers could not be told apart.",
+                       (unsigned long long)request->id);
+}
+
+static void begin_watch(struct watcher *watcher, const Raftkv__V1__Request *request) {
+    struct service *service = watcher->service;
+    struct watches *watches = &service->watches;
+    uint64_t from = request->watch->from_revision;
+    struct failure failure;
+    struct quota_charge charge;
+    struct watch *watch;
+
+    if (check_watch(watcher, request, &failure) != 0 ||
+        quota_charge(service, &watcher->options.asker, QUOTA_WATCHES, count_bytes(request->watch),
+                     &charge, &failure) != 0) {
+        watcher_send_error(watcher, request->id, &failure, 0);
+        return;
+    }
+    watch = new_watch(watcher, request);
+    watch->charge = charge;
+    watch->next.revision = from ? from : watches->newest + 1;
+    if (watch->next.revision > watches->newest + 1) {
+        watch->expires_at =
+            service->host->now(service->host) +
+            (request->timeout_ms ? request->timeout_ms : REQUEST_TIMEOUT_DEFAULT_MS);
+        watch_move_to(watch, WATCH_EARLY);
+        return;
+    }
+    watch_settle(watch);
+    watch_history_advance(service);
+}
+
+static void handle_unwatch(struct watcher *watcher, const Raftkv__V1__Request *request) {
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+    Raftkv__V1__UnwatchResponse unwatch = RAFTKV__V1__UNWATCH_RESPONSE__INIT;
+    struct watch *watch = watcher_find(watcher, request->unwatch->watch);
+    struct failure failure;
+
+    if (!watch) {
+        failure_set(&failure, ERROR_NOT_FOUND,
+                    "This connection has no watch with the id %llu (any more).",
+                    (unsigned long long)request->unwatch->watch);
+        watcher_send_error(watcher, request->id, &failure, 0);
+        return;
+    }
+    unwatch.revision = watch_resume_revision(watch) - 1;
+    watch_remove(watch);
+    response.id = request->id;
+    response.body_case = RAFTKV__V1__RESPONSE__BODY_UNWATCH;
+    response.unwatch = &unwatch;
+    watcher->options.send(watcher->options.data, &response);
+}
+
+void watcher_handle(struct watcher *watcher, Raftkv__V1__Request *request) {
+    if (request->body_case == RAFTKV__V1__REQUEST__BODY_WATCH)
+        begin_watch(watcher, request);
+    else
+        handle_unwatch(watcher, request);
+    raftkv__v1__request__free_unpacked(request, NULL);
+}

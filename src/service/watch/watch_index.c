@@ -1,0 +1,115 @@
+#include "service/watch/watch_index.h"
+
+#include "base/check.h"
+
+/* The finalizer of MurmurHash3 makes the priorities: random enough, and the same in each run. */
+static uint64_t mix(uint64_t number) {
+    number = (number ^ (number >> 33)) * 0xff51afd7ed558ccdULL;
+    number = (number ^ (number >> 33)) * 0xc4ceb9fe1a85ec53ULL;
+    return number ^ (number >> 33);
+}
+
+/* Ranges that begin with the same key are in the order of their priorities, which differ. */
+static bool comes_before(const struct watched_range *a, const struct watched_range *b) {
+    int order = bytes_compare(a->first, b->first);
+
+    return order < 0 || (order == 0 && a->priority < b->priority);
+}
+
+static bool ends_behind(const struct watched_range *range, struct bytes key) {
+    return range->end.size == 0 || bytes_compare(range->end, key) > 0;
+}
+
+static const struct watched_range *later(const struct watched_range *a,
+                                         const struct watched_range *b) {
+    return b && (b->end.size == 0 || !ends_behind(a, b->end)) ? b : a;
+}
+
+static void update(struct watched_range *range) {
+    range->highest = later(range, range->left ? range->left->highest : NULL);
+    range->highest = later(range->highest, range->right ? range->right->highest : NULL);
+}
+
+/* Takes a tree apart: what comes before the range, and what comes behind it. */
+static void split(struct watched_range *tree, const struct watched_range *range,
+                  struct watched_range **ret_left, struct watched_range **ret_right) {
+    if (!tree) {
+        *ret_left = *ret_right = NULL;
+        return;
+    }
+    if (comes_before(tree, range)) {
+        split(tree->right, range, &tree->right, ret_right);
+        *ret_left = tree;
+    } else {
+        split(tree->left, range, ret_left, &tree->left);
+        *ret_right = tree;
+    }
+    update(tree);
+}
+
+/* Everything in `left` comes before everything in `right`. */
+static struct watched_range *join(struct watched_range *left, struct watched_range *right) {
+    if (!left || !right)
+        return left ? left : right;
+    if (left->priority > right->priority) {
+        left->right = join(left->right, right);
+        update(left);
+        return left;
+    }
+    right->left = join(left, right->left);
+    update(right);
+    return right;
+}
+
+static struct watched_range *add(struct watched_range *tree, struct watched_range *range) {
+    if (!tree || range->priority > tree->priority) {
+        split(tree, range, &range->left, &range->right);
+        update(range);
+        return range;
+    }
+    if (comes_before(range, tree))
+        tree->left = add(tree->left, range);
+    else
+        tree->right = add(tree->right, range);
+    update(tree);
+    return tree;
+}
+
+void watch_index_add(struct watch_index *index, struct watched_range *range) {
+    range->priority = mix(++index->added);
+    index->root = add(index->root, range);
+}
+
+static struct watched_range *remove_from(struct watched_range *tree,
+                                         const struct watched_range *range) {
+    check(tree);
+    if (tree == range)
+        return join(tree->left, tree->right);
+    if (comes_before(range, tree))
+        tree->left = remove_from(tree->left, range);
+    else
+        tree->right = remove_from(tree->right, range);
+    update(tree);
+    return tree;
+}
+
+void watch_index_remove(struct watch_index *index, struct watched_range *range) {
+    index->root = remove_from(index->root, range);
+}
+
+static void find(struct watched_range *tree, struct bytes key, watch_index_visit visit,
+                 void *data) {
+    while (tree && ends_behind(tree->highest, key)) {
+        find(tree->left, key, visit, data);
+        if (bytes_compare(tree->first, key) > 0)
+            return;
+        if (ends_behind(tree, key))
+            visit(data, tree);
+        tree = tree->right;
+    }
+}
+
+void watch_index_find(const struct watch_index *index, struct bytes key, watch_index_visit visit,
+                      void *data) {
+    find(index->root, key, visit, data);
+}

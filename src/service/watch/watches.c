@@ -1,0 +1,459 @@
+/* Watchers and their watches, which move between the stages of watches.h. */
+#include "service/internal.h"
+
+#include <search.h>
+
+#include "base/check.h"
+#include "base/memory.h"
+#include "service/auth/rights.h"
+#include "service/core/response.h"
+
+/* ---- answers ---- */
+
+void watch_send(struct watch *watch, Raftkv__V1__WatchResponse *watched) {
+    struct service *service = watch->watcher->service;
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+
+    response.id = watch->id;
+    response.body_case = RAFTKV__V1__RESPONSE__BODY_WATCH;
+    response.watch = watched;
+    service->watches.events += watched->n_events;
+    watch->sent = watched->revision;
+    watch->sent_at = service->host->now(service->host);
+    watch->watcher->options.send(watch->watcher->options.data, &response);
+    if (watch->stage != WATCH_LIVE)
+        return;
+    list_remove(&watch->link);
+    list_append(&service->watches.live, &watch->link);
+}
+
+void watcher_send_error(struct watcher *watcher, uint64_t id, const struct failure *failure,
+                        uint64_t resume_revision) {
+    Raftkv__V1__Error error = response_error(watcher->service, failure);
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+
+    error.resume_revision = resume_revision;
+    response.id = id;
+    response.error = &error;
+    watcher->options.send(watcher->options.data, &response);
+}
+
+/* Says that it has everything up to a revision, and will get what comes behind it. */
+static void send_progress(struct watch *watch, uint64_t revision) {
+    Raftkv__V1__WatchResponse response = RAFTKV__V1__WATCH_RESPONSE__INIT;
+
+    response.revision = revision;
+    watch_send(watch, &response);
+}
+
+static bool takes_more(const struct watch *watch) {
+    return watch->watcher->options.takes(watch->watcher->options.data);
+}
+
+/* ---- stages ---- */
+
+void watch_move_to(struct watch *watch, enum watch_stage stage) {
+    struct watches *watches = &watch->watcher->service->watches;
+    struct list *lists[] = {
+        [WATCH_EARLY] = &watches->early,
+        [WATCH_LIVE] = &watches->live,
+        [WATCH_BEHIND] = &watches->behind,
+        [WATCH_HELD] = &watch->watcher->held,
+    };
+
+    list_remove(&watch->link);
+    watch->stage = stage;
+    list_append(lists[stage], &watch->link);
+}
+
+void watch_fall_behind(struct watch *watch, struct change_place next) {
+    watch->next = next;
+    watch_move_to(watch, takes_more(watch) ? WATCH_BEHIND : WATCH_HELD);
+}
+
+void watch_settle(struct watch *watch) {
+    struct watches *watches = &watch->watcher->service->watches;
+
+    if (watch->next.revision <= watches->newest) {
+        watch_fall_behind(watch, watch->next);
+        return;
+    }
+    watch_move_to(watch, WATCH_LIVE);
+    if (!watch->begun || (watch->sent < watches->newest && takes_more(watch))) {
+        watch->begun = true;
+        send_progress(watch, watches->newest);
+    }
+}
+
+/* ---- a watcher's watches ---- */
+
+static int compare_ids(const void *a, const void *b) {
+    uint64_t a_id = ((const struct watch *)a)->id, b_id = ((const struct watch *)b)->id;
+
+    return a_id < b_id ? -1 : a_id > b_id;
+}
+
+struct watch *watcher_find(const struct watcher *watcher, uint64_t id) {
+    struct watch wanted = {.id = id};
+    struct watch **found = tfind(&wanted, &watcher->by_id, compare_ids);
+
+    return found ? *found : NULL;
+}
+
+void watch_add(struct watch *watch) {
+    struct watcher *watcher = watch->watcher;
+    struct watches *watches = &watcher->service->watches;
+
+    for (size_t i = 0; i < watch->range_count; i++)
+        watch_index_add(&watches->index, &watch->ranges[i].range);
+    if (!tsearch(watch, &watcher->by_id, compare_ids))
+        abort(); /* no memory */
+    list_init(&watch->link);
+    list_append(&watcher->watches, &watch->of_watcher);
+    watcher->count++;
+    watches->count++;
+    watches->with_previous += watch->previous && !watch->keys_only;
+    watches->bytes += watch->bytes;
+}
+
+void watch_remove(struct watch *watch) {
+    struct watcher *watcher = watch->watcher;
+    struct watches *watches = &watcher->service->watches;
+
+    for (size_t i = 0; i < watch->range_count; i++)
+        watch_index_remove(&watches->index, &watch->ranges[i].range);
+    list_remove(&watch->link);
+    list_remove(&watch->of_watcher);
+    tdelete(watch, &watcher->by_id, compare_ids);
+    watcher->count--;
+    watches->count--;
+    watches->with_previous -= watch->previous && !watch->keys_only;
+    watches->bytes -= watch->bytes;
+    quota_release(&watcher->service->quotas, &watch->charge);
+    free(watch);
+}
+
+void watch_end(struct watch *watch, const struct failure *failure, uint64_t resume_revision) {
+    struct watcher *watcher = watch->watcher;
+    uint64_t id = watch->id;
+
+    watch_remove(watch);
+    watcher_send_error(watcher, id, failure, resume_revision);
+}
+
+void watch_end_compacted(struct watch *watch) {
+    struct failure failure;
+
+    failure_set(&failure, ERROR_COMPACTED,
+                "The changes of revision %llu are no longer retained on member %s; list the keys "
+                "again, and watch from behind the revision of that list.",
+                (unsigned long long)watch->next.revision, watch->watcher->service->identity->name);
+    watch_end(watch, &failure, 0);
+}
+
+/* The first revision of which it was not sent everything. */
+uint64_t watch_resume_revision(const struct watch *watch) {
+    uint64_t newest = watch->watcher->service->watches.newest;
+
+    return watch->stage == WATCH_LIVE && watch->next.revision <= newest ? newest + 1
+                                                                        : watch->next.revision;
+}
+
+static void end_all(struct service *service, const struct failure *failure) {
+    struct watches *watches = &service->watches;
+    struct list *next;
+
+    for (struct list *element = watches->watchers.next; element != &watches->watchers;
+         element = element->next) {
+        struct watcher *watcher = container_of(element, struct watcher, link);
+
+        for (struct list *of = watcher->watches.next; of != &watcher->watches; of = next) {
+            struct watch *watch = container_of(of, struct watch, of_watcher);
+
+            next = of->next;
+            watch_end(watch, failure, watch_resume_revision(watch));
+        }
+    }
+}
+
+/* Ends those that whoever watches may not have any more. */
+static void check_watches(struct watcher *watcher) {
+    struct service *service = watcher->service;
+    struct list *next;
+
+    for (struct list *of = watcher->watches.next; of != &watcher->watches; of = next) {
+        struct watch *watch = container_of(of, struct watch, of_watcher);
+        struct failure failure;
+        int r = 0;
+
+        next = of->next;
+        for (size_t i = 0; i < watch->range_count && r == 0; i++) {
+            const struct watched_range *range = &watch->ranges[i].range;
+
+            r = rights_check_reading(service->access, &watcher->options.asker,
+                                     &(struct kv_range){.from = range->first, .to = range->end},
+                                     &failure);
+        }
+        if (r != 0)
+            watch_end(watch, &failure, watch_resume_revision(watch));
+    }
+}
+
+/* Takes over the users and roles that there are now. */
+static void change_access(struct service *service, struct kv_access *access) {
+    struct list *watchers = &service->watches.watchers;
+
+    kv_access_unref(service->access);
+    service->access = access;
+    for (struct list *element = watchers->next; element != watchers; element = element->next)
+        check_watches(container_of(element, struct watcher, link));
+    leases_check_owners(service);
+}
+
+void watcher_set_asker(struct watcher *watcher, const struct asker *asker) {
+    watcher->options.asker = *asker;
+    check_watches(watcher);
+}
+
+void watches_drain(struct service *service) {
+    struct failure failure;
+
+    failure_set(&failure, ERROR_UNAVAILABLE,
+                "Member %s is stopping; the watch can go on at another one.",
+                service->identity->name);
+    end_all(service, &failure);
+}
+
+/* ---- watchers ---- */
+
+struct watcher *watcher_new(struct service *service, const struct watcher_options *options) {
+    struct watcher *watcher = xcalloc(1, sizeof *watcher);
+
+    watcher->service = service;
+    watcher->options = *options;
+    list_init(&watcher->watches);
+    list_init(&watcher->held);
+    list_append(&service->watches.watchers, &watcher->link);
+    return watcher;
+}
+
+void watcher_resume(struct watcher *watcher) {
+    struct list held, *element;
+
+    if (list_empty(&watcher->held) || !watcher->options.takes(watcher->options.data))
+        return;
+    list_init(&held);
+    list_move(&held, &watcher->held);
+    while ((element = list_pop(&held)))
+        watch_settle(container_of(element, struct watch, link));
+    watch_history_advance(watcher->service);
+}
+
+struct watcher *watcher_free(struct watcher *watcher) {
+    struct list *next;
+
+    if (!watcher)
+        return NULL;
+    for (struct list *of = watcher->watches.next; of != &watcher->watches; of = next) {
+        next = of->next;
+        watch_remove(container_of(of, struct watch, of_watcher));
+    }
+    list_remove(&watcher->link);
+    free(watcher);
+    return NULL;
+}
+
+/* ---- all of them ---- */
+
+void watches_init(struct service *service) {
+    struct watches *watches = &service->watches;
+
+    list_init(&watches->watchers);
+    list_init(&watches->early);
+    list_init(&watches->behind);
+    list_init(&watches->live);
+    watches->newest = service->seen.applied_index;
+}
+
+void watches_deinit(struct service *service) {
+    struct list *element;
+
+    watches_drain(service);
+    while ((element = list_pop(&service->watches.watchers)))
+        container_of(element, struct watcher, link)->service = NULL;
+    watch_history_deinit(service);
+    free(service->watches.matches);
+    free(service->watches.answer);
+}
+
+/* Those for which this node has now come far enough. */
+static void settle_early(struct service *service) {
+    struct watches *watches = &service->watches;
+    struct list *element = watches->early.next;
+
+    while (element != &watches->early) {
+        struct watch *watch = container_of(element, struct watch, link);
+
+        element = element->next;
+        if (watch->next.revision <= watches->newest + 1)
+            watch_settle(watch);
+    }
+}
+
+static void expire_early(struct service *service, uint64_t now) {
+    struct watches *watches = &service->watches;
+    struct list *element = watches->early.next;
+    struct failure failure;
+
+    while (element != &watches->early) {
+        struct watch *watch = container_of(element, struct watch, link);
+
+        element = element->next;
+        if (watch->expires_at > now)
+            continue;
+        failure_set(&failure, ERROR_INVALID_ARGUMENT,
+                    "A watch from revision %llu was asked for, but member %s has come to %llu "
+                    "only; it can begin one behind that at most.",
+                    (unsigned long long)watch->next.revision, service->identity->name,
+                    (unsigned long long)watches->newest);
+        watch_end(watch, &failure, 0);
+    }
+}
+
+/* Live watches that were sent nothing for a while. */
+void watches_tick(struct service *service) {
+    struct watches *watches = &service->watches;
+    uint64_t now = service->host->now(service->host);
+
+    while (!list_empty(&watches->live)) {
+        struct watch *watch = container_of(watches->live.next, struct watch, link);
+
+        if (now < watch->sent_at + WATCH_PROGRESS_MS)
+            break;
+        if (watch->sent < watches->newest && takes_more(watch)) {
+            send_progress(watch, watches->newest);
+            continue;
+        }
+        watch->sent_at = now;
+        watch_move_to(watch, WATCH_LIVE);
+    }
+    expire_early(service, now);
+}
+
+static size_t count_behind(struct watches *watches) {
+    struct list *watchers = &watches->watchers;
+    size_t count = 0;
+
+    for (struct list *i = watchers->next; i != watchers; i = i->next) {
+        struct watcher *watcher = container_of(i, struct watcher, link);
+
+        for (struct list *j = watcher->held.next; j != &watcher->held; j = j->next)
+            count++;
+    }
+    for (struct list *i = watches->behind.next; i != &watches->behind; i = i->next)
+        count++;
+    return count;
+}
+
+void watches_add_statistics(struct service *service, struct statistics *statistics) {
+    struct watches *watches = &service->watches;
+
+    statistics_add(statistics, STATISTIC_WATCHES_OPEN, NULL, watches->count);
+    statistics_add(statistics, STATISTIC_WATCHES_BEHIND, NULL, count_behind(watches));
+    statistics_add(statistics, STATISTIC_WATCHES_BYTES, NULL, watches->bytes);
+    statistics_add(statistics, STATISTIC_WATCHES_EVENTS, NULL, watches->events);
+}
+
+/* Many that began together are told together, a little late. */
+uint64_t watches_deadline(const struct service *service) {
+    enum { TOGETHER_MS = 250 };
+    const struct watches *watches = &service->watches;
+    uint64_t deadline = UINT64_MAX;
+
+    if (!list_empty(&watches->live))
+        deadline = container_of(watches->live.next, struct watch, link)->sent_at +
+                   WATCH_PROGRESS_MS + TOGETHER_MS;
+    for (struct list *element = watches->early.next; element != &watches->early;
+         element = element->next) {
+        uint64_t expires = container_of(element, struct watch, link)->expires_at;
+
+        if (expires < deadline)
+            deadline = expires;
+    }
+    return deadline;
+}
+
+/* ---- what the node says ---- */
+
+bool service_wants_changes(const struct service *service, bool *ret_with_previous) {
+    *ret_with_previous = service->watches.with_previous > 0;
+    return service->watches.count > 0;
+}
+
+/* What live watches wanted of the batch they have to read from the history. */
+static void leave_behind(struct service *service, uint64_t first_index) {
+    struct list live, *element;
+
+    list_init(&live);
+    list_move(&live, &service->watches.live);
+    while ((element = list_pop(&live))) {
+        struct watch *watch = container_of(element, struct watch, link);
+
+        if (watch->next.revision < first_index)
+            watch->next = (struct change_place){first_index, 0};
+        watch_settle(watch);
+    }
+}
+
+/* The last change of users or roles in the batch counts. */
+static void follow_access(struct service *service, const struct service_batch *batch) {
+    struct kv_access *access = NULL;
+
+    for (size_t i = 0; i < batch->count; i++)
+        if (batch->results[i].access)
+            access = batch->results[i].access;
+    if (access)
+        change_access(service, kv_access_ref(access));
+}
+
+void service_applied(struct service *service, const struct service_batch *batch) {
+    struct watches *watches = &service->watches;
+    uint64_t last_index = batch->first_index + batch->count - 1;
+    struct watch_feed feed = {
+        .from = {batch->first_index, 0},
+        .last_revision = last_index,
+        .live = true,
+        .first_index = batch->first_index,
+        .entries = batch->entries,
+        .entry_count = batch->count,
+    };
+
+    follow_access(service, batch);
+    leases_applied(service, batch);
+    range_deletes_applied(service, batch);
+    watches->newest = last_index;
+    if (watches->count == 0)
+        return;
+    if (!batch->changes || batch->changes->too_many) {
+        leave_behind(service, batch->first_index);
+    } else if (batch->changes->data.size > 0) {
+        feed.batch = batch->changes;
+        feed.changes = (struct bytes){batch->changes->data.data, batch->changes->data.size};
+        watch_feed_give(service, &feed);
+    }
+    settle_early(service);
+    watch_history_advance(service);
+}
+
+void service_state_replaced(struct service *service, uint64_t index, struct kv_access *access) {
+    struct failure failure;
+
+    failure_set(&failure, ERROR_UNAVAILABLE,
+                "Member %s was too far behind, and got the state of another one: what was changed "
+                "in between it does not know. The watch can go on at another member, or the keys "
+                "be listed again.",
+                service->identity->name);
+    end_all(service, &failure);
+    change_access(service, access);
+    service->watches.newest = index;
+}

@@ -1,0 +1,171 @@
+/*
+ * watches: those that follow changes on this node, whoever leads. Shared by the files about them:
+ *
+ * watches.c       watchers and their watches, which move between the lists below
+ * watch_begin.c   the requests that begin and end them
+ * watch_index.c   whose keys a change is about
+ * watch_feed.c    gives changes to watches: of a batch that was just applied, or of the history
+ * watch_history.c reads the history for those that are behind
+ *
+ * A watch is in one list, by its stage:
+ *
+ * WATCH_EARLY  it begins with a revision that this node has not applied yet
+ * WATCH_LIVE   it was sent all that was applied, and gets each batch as it is applied
+ * WATCH_BEHIND it goes on from the history, at `next`
+ * WATCH_HELD   the same once its watcher takes more; nothing is kept for it but `next`
+ */
+#pragma once
+
+#include "kv/kv.h"
+#include "base/list.h"
+#include "service/core/quotas.h"
+#include "service/watch/watch_index.h"
+#include "service/watch/watcher.h"
+
+static inline bool place_is_before(struct change_place a, struct change_place b) {
+    return a.revision < b.revision || (a.revision == b.revision && a.number < b.number);
+}
+
+enum watch_stage { WATCH_EARLY, WATCH_LIVE, WATCH_BEHIND, WATCH_HELD };
+
+struct watch;
+
+struct watch_range {
+    struct watched_range range;
+    struct watch *watch;
+};
+
+struct watch {
+    struct watcher *watcher;
+    uint64_t id;
+    enum watch_stage stage;
+    struct list link; /* of its stage */
+    struct list of_watcher;
+    /* The first change that it was not sent. Of a live one only the lowest that it wants: it was
+     * sent all that was applied. */
+    struct change_place next;
+    uint64_t sent;       /* the revision that it was told last: it has everything up to it */
+    uint64_t sent_at;    /* host time */
+    uint64_t expires_at; /* WATCH_EARLY: host time */
+    bool begun;          /* it had its first answer */
+    bool keys_only, previous, without_puts, without_deletes;
+
+    /* While changes are given out (watch_feed.c): */
+    uint32_t first_match, last_match; /* from 1; 0: none */
+    struct watch *next_matched;
+    uint64_t stopped_in; /* the number of the feed of which it did not take everything */
+
+    size_t bytes; /* of its keys and ranges */
+    struct quota_charge charge;
+    size_t range_count;
+    struct watch_range ranges[]; /* their bytes come behind them */
+};
+
+struct watcher {
+    struct service *service; /* NULL once it is gone */
+    struct watcher_options options;
+    struct list link; /* of watches->watchers */
+    struct list watches, held;
+    size_t count;
+    void *by_id; /* a tree of tsearch(3) */
+};
+
+/* Entries that were read from the log again. */
+struct loaded_entries {
+    uint64_t first_index;
+    size_t count; /* 0 with an index: the log no longer has it */
+    struct log_entry *entries;
+};
+
+/* Changes to be given out. */
+struct watch_feed {
+    struct bytes changes;
+    struct change_place from; /* they begin here ... */
+    uint64_t last_revision;   /* ... and are all up to this revision */
+    bool live;                /* for live watches, else for those that are behind */
+    /* Of the batch; others are looked for. */
+    const struct kv_changes *batch;
+    uint64_t first_index;
+    const struct log_entry *entries;
+    size_t entry_count;
+};
+
+struct history_job;
+struct watch_match;
+struct watch_answer;
+
+struct watches {
+    struct watch_index index;
+    struct list watchers;
+    struct list early, behind;
+    struct list live; /* who was sent nothing for longest first */
+    uint64_t newest;  /* the revision up to which all was given to live watches */
+    size_t count, bytes;
+    size_t with_previous; /* watches that want previous values */
+    uint64_t events;      /* sent so far */
+
+    /* watch_feed.c */
+    struct watch_match *matches;
+    struct watch_answer *answer;
+    uint64_t feeds;
+    /* The entry that was missing for the first change that could not be sent. Who is farthest
+     * behind so gets on: entries for others would take the place of those that it has waited for.
+     */
+    struct {
+        struct change_place of;
+        uint64_t index; /* 0: none was */
+        bool previous;  /* for the value that the key had before */
+    } missing;
+
+    /* watch_history.c */
+    service_read_log read_log;
+    void *log_data;
+    struct history_job *history_job; /* under way; NULL: none */
+    struct loaded_entries loaded[2]; /* for values, and for previous ones */
+    struct loaded_entries *loading;  /* one of them; NULL: none */
+};
+
+/* watches.c */
+void watches_init(struct service *service);
+void watches_deinit(struct service *service);
+/* The node stops. */
+void watches_drain(struct service *service);
+void watches_tick(struct service *service);
+void watches_add_statistics(struct service *service, struct statistics *statistics);
+uint64_t watches_deadline(const struct service *service);
+
+/* Takes a watch, one allocation with its ranges, into the lists of its watcher and the index. */
+void watch_add(struct watch *watch);
+/* And out of all of them; frees it. */
+void watch_remove(struct watch *watch);
+/* NULL: there is none of this id. */
+struct watch *watcher_find(const struct watcher *watcher, uint64_t id);
+/* Answers a request with an error. */
+void watcher_send_error(struct watcher *watcher, uint64_t id, const struct failure *failure,
+                        uint64_t resume_revision);
+/* The first revision of which a watch was not sent everything. */
+uint64_t watch_resume_revision(const struct watch *watch);
+
+void watch_move_to(struct watch *watch, enum watch_stage stage);
+/* Sends an answer to a watch. */
+void watch_send(struct watch *watch, Raftkv__V1__WatchResponse *response);
+/* What it was not sent begins here. It goes on when its watcher takes more, or at once. */
+void watch_fall_behind(struct watch *watch, struct change_place next);
+/* Puts it where `next` belongs. */
+void watch_settle(struct watch *watch);
+/* Ends it with an error, and the revision from which another watch can go on; 0: there is none. */
+void watch_end(struct watch *watch, const struct failure *failure, uint64_t resume_revision);
+/* The same because changes that it wants are no longer known. */
+void watch_end_compacted(struct watch *watch);
+
+/* watch_feed.c */
+void watch_feed_give(struct service *service, const struct watch_feed *feed);
+
+/* watch_history.c */
+/* Goes on with those that are behind, unless that is under way. */
+void watch_history_advance(struct service *service);
+void watch_history_deinit(struct service *service);
+/* The entry of this index. -EAGAIN: it would have to be read from the log. ERROR_COMPACTED: that
+ * has it no longer. `previous`: for a previous value. */
+int watch_history_entry(struct service *service, struct change_place of, uint64_t index,
+                        bool previous, struct bytes *ret);
