@@ -2,8 +2,8 @@
 #pragma once
 
 #include "client/options.h"
-#include "client/output.h"
-#include "client/progress.h"
+#include "client/output/output.h"
+#include "client/output/progress.h"
 #include "client/transport.h"
 
 enum {

@@ -3,7 +3,7 @@
 
 #include "base/memory.h"
 #include "client/commands.h"
-#include "client/text.h"
+#include "client/output/text.h"
 #include "proto/bytes.h"
 
 static int report(FILE *file, enum error_code code, const char *message, bool outcome_unknown) {

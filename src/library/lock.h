@@ -1,5 +1,5 @@
 /* lock: a place in a queue of keys: whoever came first has the lock. The recipe is the one of
- * `raftkvctl lock` (src/client/lock.h), so that both can wait for the same lock. */
+ * `raftkvctl lock` (src/client/lock/lock.h), so that both can wait for the same lock. */
 #pragma once
 
 #include "library/client.h"

@@ -8,7 +8,7 @@
 #include <errno.h>
 
 #include "base/limits.h"
-#include "client/text.h"
+#include "client/output/text.h"
 #include "fuzz.h"
 #include "proto/unpack.h"
 #include "net/frame.h"

@@ -10,7 +10,7 @@
 #include "base/address.h"
 #include "base/limits.h"
 #include "api/dbus/text.h"
-#include "client/text.h"
+#include "client/output/text.h"
 #include "daemon/option_values.h"
 #include "fuzz.h"
 

@@ -9,11 +9,11 @@
 
 #include <cmocka.h>
 
-#include "client/certificate.h"
+#include "client/certificates/certificate.h"
 #include "client/commands.h"
 #include "client/options.h"
-#include "client/output.h"
-#include "client/text.h"
+#include "client/output/output.h"
+#include "client/output/text.h"
 #include "proto/bytes.h"
 
 enum { ARGUMENTS_MAX = 16 };

@@ -1,0 +1,317 @@
+/* certificate: makes, renews and shows the certificates with which nodes and users know each other.
+ */
+#include "client/certificates/certificate.h"
+
+#include <errno.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/check.h"
+
+enum { DAYS_OF_AUTHORITY = 3650, DAYS_DEFAULT = 365 };
+
+unsigned certificate_days(const struct arguments *arguments) {
+    return arguments->days > 0 ? (unsigned)arguments->days : DAYS_DEFAULT;
+}
+
+int certificate_identity(struct certificate_task *task, enum certificate_kind kind,
+                         const char *name, struct identity *ret) {
+    const char *addresses = task->arguments->addresses;
+
+    *ret = (struct identity){
+        .kind = kind, .name = xstrdup(name), .addresses = addresses ? xstrdup(addresses) : NULL};
+    return identity_check(ret, &task->failure);
+}
+
+int certificate_key_save(struct certificate_task *task, const char *directory,
+                         enum certificate_file file, enum certificate_kind kind, EVP_PKEY *key) {
+    _cleanup_(secret_buffer_deinit) struct buffer text = BUFFER_NULL;
+
+    certificate_key_to_pem(key, &text);
+    return certificate_file_write(directory, file, kind, &text, task->arguments->force,
+                                  &task->failure);
+}
+
+int certificate_save(struct certificate_task *task, const char *directory, X509 *certificate,
+                     STACK_OF(X509) * between, STACK_OF(X509) * authorities, bool replace) {
+    _cleanup_(certificate_summary_deinit) struct certificate_summary summary;
+    _cleanup_free_ char *path = certificate_path(directory, FILE_CERTIFICATE);
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
+    enum certificate_kind kind;
+    int r;
+
+    certificate_summarize(certificate, &summary);
+    kind = summary.identity.kind;
+    r = authorities_add(directory, kind, authorities, &task->failure);
+    if (r != 0)
+        return r;
+    certificate_to_pem(certificate, &text);
+    for (int i = 0; i < sk_X509_num(between); i++)
+        certificate_to_pem(sk_X509_value(between, i), &text);
+    r = certificate_file_write(directory, FILE_CERTIFICATE, kind, &text, replace, &task->failure);
+    if (r == 0)
+        certificate_show(&task->session->output, task->session->errors, path, certificate);
+    return r;
+}
+
+/* ---- authority ---- */
+
+static int make_authority(struct certificate_task *task) {
+    _cleanup_(identity_deinit) struct identity identity = {0};
+    _cleanup_(certificate_key_free) EVP_PKEY *key = NULL;
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
+    _cleanup_free_ char *directory = NULL, *path = NULL;
+    const struct arguments *arguments = task->arguments;
+    unsigned days = arguments->days > 0 ? (unsigned)arguments->days : DAYS_OF_AUTHORITY;
+    time_t now = time(NULL);
+    char name[64];
+    int r;
+
+    strftime(name, sizeof name, "raftkv %Y-%m-%d", gmtime(&now));
+    r = certificate_identity(task, CERTIFICATE_AUTHORITY, task->count > 0 ? task->words[0] : name,
+                             &identity);
+    if (r == 0)
+        r = certificate_directory(arguments, &identity, &directory, &task->failure);
+    if (r == 0 && !arguments->force)
+        r = certificate_file_refuse(directory, FILE_AUTHORITIES, &task->failure);
+    if (r == 0)
+        r = certificate_key_new(&key, &task->failure);
+    if (r == 0)
+        r = certificate_new(&identity, key, NULL, days, &certificate, &task->failure);
+    if (r == 0)
+        r = certificate_key_save(task, directory, FILE_AUTHORITY_KEY, identity.kind, key);
+    if (r != 0)
+        return r;
+    certificate_to_pem(certificate, &text);
+    r = certificate_file_write(directory, FILE_AUTHORITIES, identity.kind, &text, arguments->force,
+                               &task->failure);
+    path = certificate_path(directory, FILE_AUTHORITIES);
+    if (r == 0)
+        certificate_show(&task->session->output, task->session->errors, path, certificate);
+    return r;
+}
+
+/* ---- node, user, renew ---- */
+
+/* Signs the owner of a key, and saves the certificate. */
+static int sign_and_save(struct certificate_task *task, const struct authority *authority,
+                         const struct identity *identity, const char *directory, EVP_PKEY *key,
+                         bool replace) {
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    STACK_OF(X509) * authorities;
+    int r = certificate_new(identity, key, authority, certificate_days(task->arguments),
+                            &certificate, &task->failure);
+
+    if (r != 0)
+        return r;
+    authorities = sk_X509_new_null();
+    check(authorities && sk_X509_push(authorities, authority->certificate) > 0);
+    r = certificate_save(task, directory, certificate, NULL, authorities, replace);
+    sk_X509_free(authorities);
+    return r;
+}
+
+static int make_for(struct certificate_task *task, enum certificate_kind kind) {
+    _cleanup_(authority_deinit) struct authority authority = {0};
+    _cleanup_(identity_deinit) struct identity identity = {0};
+    _cleanup_(certificate_key_free) EVP_PKEY *key = NULL;
+    _cleanup_free_ char *directory = NULL;
+    const struct arguments *arguments = task->arguments;
+    int r = certificate_identity(task, kind, task->words[0], &identity);
+
+    if (r == 0)
+        r = certificate_directory(arguments, &identity, &directory, &task->failure);
+    if (r == 0)
+        r = authority_load(authority_directory(arguments), &authority, &task->failure);
+    if (r == 0 && !arguments->force)
+        r = certificate_file_refuse(directory, FILE_CERTIFICATE, &task->failure);
+    if (r == 0)
+        r = certificate_key_new(&key, &task->failure);
+    if (r == 0)
+        r = certificate_key_save(task, directory, FILE_KEY, kind, key);
+    if (r != 0)
+        return r;
+    return sign_and_save(task, &authority, &identity, directory, key, arguments->force);
+}
+
+static int make_node(struct certificate_task *task) {
+    return make_for(task, CERTIFICATE_NODE);
+}
+
+static int make_user(struct certificate_task *task) {
+    return make_for(task, CERTIFICATE_USER);
+}
+
+static int load_first(const char *path, X509 **ret, struct failure *failure) {
+    _cleanup_(certificates_free) STACK_OF(X509) *certificates = NULL;
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
+    int r = certificates_load(path, &certificates, &text, failure);
+
+    if (r != 0)
+        return r;
+    *ret = sk_X509_shift(certificates);
+    return *ret ? 0 : failure_set(failure, ERROR_NOT_FOUND, "There is no certificate in %s.", path);
+}
+
+/* The key stays the same, so that one file is replaced in one step, and fits the key at any time.
+ */
+static int renew(struct certificate_task *task) {
+    _cleanup_(certificate_summary_deinit) struct certificate_summary old = {0};
+    _cleanup_(authority_deinit) struct authority authority = {0};
+    _cleanup_(identity_deinit) struct identity owner = {0};
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    _cleanup_free_ char *directory = NULL, *path = NULL;
+    const char *node = task->count > 0 ? task->words[0] : NULL;
+    int r = 0;
+
+    owner.kind = node ? CERTIFICATE_NODE : CERTIFICATE_USER;
+    if (node)
+        r = certificate_identity(task, CERTIFICATE_NODE, node, &owner);
+    if (r == 0)
+        r = certificate_directory(task->arguments, &owner, &directory, &task->failure);
+    if (r != 0)
+        return r;
+    path = certificate_path(directory, FILE_CERTIFICATE);
+    r = load_first(path, &certificate, &task->failure);
+    if (r != 0)
+        return r;
+    certificate_summarize(certificate, &old);
+    if (node && strcmp(node, old.identity.name) != 0)
+        return failure_set(&task->failure, ERROR_INVALID_ARGUMENT,
+                           "The certificate in %s is not that of %s.", path, node);
+    r = identity_check(&old.identity, &task->failure);
+    if (r != 0)
+        return in_file(path, r, &task->failure);
+    r = authority_load(authority_directory(task->arguments), &authority, &task->failure);
+    if (r != 0)
+        return r;
+    return sign_and_save(task, &authority, &old.identity, directory, X509_get0_pubkey(certificate),
+                         true);
+}
+
+/* ---- show ---- */
+
+static int show_file(struct certificate_list *list, const char *path, struct failure *failure) {
+    _cleanup_(certificates_free) STACK_OF(X509) *certificates = NULL;
+    _cleanup_(certificate_request_free) X509_REQ *request = NULL;
+    _cleanup_(secret_buffer_deinit) struct buffer text = BUFFER_NULL;
+    int r = certificate_file_read(path, &text, failure);
+    struct bytes bytes = {text.data, text.size};
+
+    if (r != 0)
+        return r;
+    r = certificates_from_pem(bytes, &certificates, failure);
+    if (r == 0)
+        r = certificate_request_from_pem(bytes, &request, failure);
+    if (r == 0 && !request && sk_X509_num(certificates) == 0)
+        r = failure_set(failure, ERROR_INVALID_ARGUMENT, "It holds no certificate and no request.");
+    if (r != 0)
+        return in_file(path, r, failure);
+    for (int i = 0; i < sk_X509_num(certificates) + (request != NULL); i++) {
+        _cleanup_(certificate_summary_deinit) struct certificate_summary summary;
+
+        if (i < sk_X509_num(certificates))
+            certificate_summarize(sk_X509_value(certificates, i), &summary);
+        else
+            certificate_summarize_request(request, &summary);
+        certificate_list_add(list, path, &summary);
+    }
+    return 0;
+}
+
+static int show(struct certificate_task *task) {
+    struct certificate_list list;
+    int r = 0;
+
+    certificate_list_begin(&list, &task->session->output, task->session->errors);
+    for (int i = 0; i < task->count && r == 0; i++)
+        r = show_file(&list, task->words[i], &task->failure);
+    certificate_list_end(&list);
+    return r;
+}
+
+/* ---- the command ---- */
+
+#define MAKES (OPTION_BIT(OPTION_AUTHORITY) | OPTION_BIT(OPTION_DAYS))
+#define PLACES (OPTION_BIT(OPTION_DIRECTORY) | OPTION_BIT(OPTION_FORCE))
+
+static const struct action {
+    const char *name;
+    const char *arguments;
+    int min, max;
+    uint64_t options; /* of those that certificate has */
+    int (*run)(struct certificate_task *task);
+} actions[] = {
+    {"authority", "[NAME]", 0, 1, OPTION_BIT(OPTION_DAYS) | PLACES, make_authority},
+    {"node", "NAME", 1, 1, OPTION_BIT(OPTION_ADDRESS) | MAKES | PLACES, make_node},
+    {"user", "NAME", 1, 1, MAKES | PLACES, make_user},
+    {"request", "node|user NAME", 2, 2, OPTION_BIT(OPTION_ADDRESS) | OPTION_BIT(OPTION_DIRECTORY),
+     certificate_request},
+    {"sign", "[FILE]", 0, 1, MAKES, certificate_sign},
+    {"install", "[FILE]", 0, 1, PLACES, certificate_install},
+    {"renew", "[NODE]", 0, 1, MAKES | OPTION_BIT(OPTION_DIRECTORY), renew},
+    {"show", "FILE...", 1, INT_MAX, 0, show},
+};
+
+/* An option that this action has no use for is a mistake. Returns its name. */
+static const char *find_useless(const struct action *action, const struct arguments *arguments) {
+    const struct {
+        const char *name;
+        enum option_id id;
+        bool given;
+    } options[] = {
+        {"--address=", OPTION_ADDRESS, arguments->addresses != NULL},
+        {"--authority=", OPTION_AUTHORITY, arguments->authority != NULL},
+        {"--days=", OPTION_DAYS, arguments->days > 0},
+        {"--directory=", OPTION_DIRECTORY, arguments->directory != NULL},
+        {"--force", OPTION_FORCE, arguments->force},
+    };
+
+    for (size_t i = 0; i < sizeof options / sizeof *options; i++)
+        if (options[i].given && !(action->options & OPTION_BIT(options[i].id)))
+            return options[i].name;
+    return NULL;
+}
+
+static int check_usage(FILE *errors, const struct action *action,
+                       const struct certificate_task *task) {
+    const char *useless = find_useless(action, task->arguments);
+
+    if (task->count < action->min || task->count > action->max)
+        fprintf(errors, "raftkvctl: Usage: raftkvctl certificate %s %s\n", action->name,
+                action->arguments);
+    else if (useless)
+        fprintf(errors, "raftkvctl: certificate %s does not take %s.\n", action->name, useless);
+    else if (task->arguments->days > CERTIFICATE_DAYS_MAX)
+        fprintf(errors, "raftkvctl: --days takes a number from 1 to %d.\n", CERTIFICATE_DAYS_MAX);
+    else
+        return 0;
+    return EXIT_STATUS_USAGE;
+}
+
+int run_certificate(struct session *session, const struct arguments *arguments) {
+    struct certificate_task task = {.session = session,
+                                    .arguments = arguments,
+                                    .words = arguments->positional + 1,
+                                    .count = arguments->positional_count - 1};
+    const struct action *action = actions;
+    int r;
+
+    while (strcmp(action->name, arguments->positional[0]) != 0)
+        if (++action == actions + sizeof actions / sizeof *actions) {
+            fputs("raftkvctl: certificate takes authority, node, user, request, sign, install, "
+                  "renew or show.\n",
+                  session->errors);
+            return EXIT_STATUS_USAGE;
+        }
+    r = check_usage(session->errors, action, &task);
+    if (r != 0)
+        return r;
+    r = action->run(&task);
+    if (r > 0)
+        return report_failure(session->errors, &task.failure);
+    if (r < 0)
+        fprintf(session->errors, "raftkvctl: %s\n", task.failure.message);
+    return r < 0 ? EXIT_STATUS_LOCAL : 0;
+}

@@ -1,0 +1,54 @@
+/* The parts of the command certificate. */
+#pragma once
+
+#include "certificates/certificates.h"
+#include "client/certificates/certificate_files.h"
+#include "client/commands.h"
+
+/* What is shown of certificates and requests, file by file. */
+struct certificate_list {
+    const struct output *output;
+    FILE *warnings;
+    struct table *table; /* NULL: JSON */
+    size_t count;
+    struct json_object *shown; /* NULL: a table */
+};
+
+void certificate_list_begin(struct certificate_list *list, const struct output *output,
+                            FILE *warnings);
+/* Says, too, when the certificate ends soon. `path`: where it is; NULL: in no file. */
+void certificate_list_add(struct certificate_list *list, const char *path,
+                          const struct certificate_summary *summary);
+void certificate_list_end(struct certificate_list *list);
+/* One certificate as a whole list. */
+void certificate_show(const struct output *output, FILE *warnings, const char *path,
+                      const X509 *certificate);
+
+/*
+ * What the actions have in common. `words` are the arguments behind the name of the action. They
+ * return what certificate_files.h says, or the exit status of a usage that is refused.
+ */
+struct certificate_task {
+    struct session *session;
+    const struct arguments *arguments;
+    char **words;
+    int count;
+    struct failure failure;
+};
+
+/* The name and, for a node, the addresses of --address=, checked. */
+int certificate_identity(struct certificate_task *task, enum certificate_kind kind,
+                         const char *name, struct identity *ret);
+/* For --days=, or so long as it is without. */
+unsigned certificate_days(const struct arguments *arguments);
+/* Puts a certificate where its owner finds it, with the authority that has signed it. */
+int certificate_save(struct certificate_task *task, const char *directory, X509 *certificate,
+                     STACK_OF(X509) * between, STACK_OF(X509) * authorities, bool replace);
+/* Writes a new key. */
+int certificate_key_save(struct certificate_task *task, const char *directory,
+                         enum certificate_file file, enum certificate_kind kind, EVP_PKEY *key);
+
+/* certificate_request.c */
+int certificate_request(struct certificate_task *task);
+int certificate_sign(struct certificate_task *task);
+int certificate_install(struct certificate_task *task);

@@ -1,0 +1,294 @@
+#include "client/certificates/certificate_files.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <grp.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "tls/user.h"
+
+#define CONFIGURATION "/etc/raftkv"
+#define AUTHORITY "authority" /* a folder in it */
+#define DAEMON_GROUP "raftkv"
+
+enum { TEXT_MAX = 1024 * 1024 };
+
+static int say_errno(const char *path, int error, struct failure *failure) {
+    failure_set(failure, ERROR_INTERNAL, "%s: %s", path, strerror(error));
+    return -error;
+}
+
+int in_file(const char *path, int code, struct failure *failure) {
+    _cleanup_free_ char *message = xstrdup(failure->message);
+
+    failure_set(failure, failure->code, "%s: %s", path, message);
+    return code;
+}
+
+/* ---- where they are ---- */
+
+char *certificate_path(const char *directory, enum certificate_file file) {
+    static const char *const names[] = {
+        [FILE_AUTHORITIES] = "ca.crt",
+        [FILE_CERTIFICATE] = "tls.crt",
+        [FILE_KEY] = "tls.key",
+        [FILE_AUTHORITY_KEY] = "ca.key",
+    };
+
+    return xasprintf("%s/%s", directory, names[file]);
+}
+
+static int directory_of_user(char **ret, struct failure *failure) {
+    const char *given = getenv("RAFTKV_TLS"), *home = getenv("HOME");
+
+    if (given && *given && strcmp(given, TLS_OF_NOBODY) != 0)
+        *ret = xstrdup(given);
+    else if (home && *home)
+        *ret = xasprintf("%s/.config/raftkv", home);
+    else
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "Neither $RAFTKV_TLS nor $HOME says where your files are; --directory= "
+                           "does.");
+    return 0;
+}
+
+int certificate_directory(const struct arguments *arguments, const struct identity *identity,
+                          char **ret, struct failure *failure) {
+    if (arguments->directory) {
+        *ret = xstrdup(arguments->directory);
+        return 0;
+    }
+    if (identity->kind == CERTIFICATE_USER)
+        return directory_of_user(ret, failure);
+    if (identity->kind == CERTIFICATE_AUTHORITY) {
+        *ret = xstrdup(CONFIGURATION "/" AUTHORITY);
+        return 0;
+    }
+    /* Its folder would be that of the authority, or of all clients of this machine. */
+    if (strcmp(identity->name, AUTHORITY) == 0 || strcmp(identity->name, "client") == 0)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           CONFIGURATION "/%s is not for a node; choose another name, or a place "
+                                         "with --directory=.",
+                           identity->name);
+    *ret = xasprintf(CONFIGURATION "/%s", identity->name);
+    return 0;
+}
+
+const char *authority_directory(const struct arguments *arguments) {
+    return arguments->authority ? arguments->authority : CONFIGURATION "/" AUTHORITY;
+}
+
+/* ---- reading ---- */
+
+static int read_all(int fd, struct buffer *buffer) {
+    for (;;) {
+        ssize_t n = read(fd, buffer_reserve(buffer, 4096), 4096);
+
+        if (n == 0)
+            return 0;
+        if (n < 0 && errno != EINTR)
+            return -errno;
+        if (n > 0)
+            buffer->size += (size_t)n;
+        if (buffer->size > TEXT_MAX)
+            return -EFBIG;
+    }
+}
+
+int certificate_file_read(const char *path, struct buffer *ret, struct failure *failure) {
+    bool is_standard = strcmp(path, "-") == 0;
+    int fd = is_standard ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC), r;
+
+    if (fd < 0)
+        return say_errno(path, errno, failure);
+    r = read_all(fd, ret);
+    if (!is_standard)
+        close(fd);
+    return r < 0 ? say_errno(is_standard ? "standard input" : path, -r, failure) : 0;
+}
+
+int certificates_load(const char *path, STACK_OF(X509) * *ret, struct buffer *ret_text,
+                      struct failure *failure) {
+    int r;
+
+    if (access(path, F_OK) == 0) {
+        r = certificate_file_read(path, ret_text, failure);
+        if (r != 0)
+            return r;
+    }
+    r = certificates_from_pem((struct bytes){ret_text->data, ret_text->size}, ret, failure);
+    return r != 0 ? in_file(path, r, failure) : 0;
+}
+
+int authority_load(const char *directory, struct authority *ret, struct failure *failure) {
+    _cleanup_free_ char *path = certificate_path(directory, FILE_AUTHORITIES);
+    _cleanup_free_ char *key_path = certificate_path(directory, FILE_AUTHORITY_KEY);
+    _cleanup_(secret_buffer_deinit) struct buffer secret = BUFFER_NULL;
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
+    _cleanup_(certificates_free) STACK_OF(X509) *certificates = NULL;
+    _cleanup_(authority_deinit) struct authority authority = {0};
+    int r;
+
+    if (access(key_path, F_OK) < 0 && errno == ENOENT)
+        return failure_set(failure, ERROR_NOT_FOUND,
+                           "There is no authority in %s; \"raftkvctl certificate authority\" makes "
+                           "one.",
+                           directory);
+    r = certificate_file_read(key_path, &secret, failure);
+    if (r != 0)
+        return r;
+    r = certificate_key_from_pem((struct bytes){secret.data, secret.size}, &authority.key, failure);
+    if (r != 0)
+        return in_file(key_path, r, failure);
+    r = certificates_load(path, &certificates, &text, failure);
+    if (r != 0)
+        return r;
+    authority.certificate = sk_X509_shift(certificates);
+    if (!authority.key || !authority.certificate)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT, "%s holds no %s.",
+                           authority.key ? path : key_path, authority.key ? "certificate" : "key");
+    r = authority_check(&authority, failure);
+    if (r != 0)
+        return in_file(path, r, failure);
+    *ret = authority;
+    authority = (struct authority){0};
+    return 0;
+}
+
+/* ---- writing ---- */
+
+/* The umask may take some of the mode. */
+static int make_one_directory(const char *path, mode_t mode) {
+    if (mkdir(path, mode) < 0)
+        return errno == EEXIST ? 0 : -errno;
+    return chmod(path, mode) < 0 ? -errno : 0;
+}
+
+/* Makes it with those above it. In the folder of a node the key protects itself; those of
+ * authorities and users are closed to others. */
+static int make_directory(const char *path, enum certificate_kind kind) {
+    _cleanup_free_ char *part = xstrdup(path);
+    int r = 0;
+
+    for (char *end = part + 1; *part && *end && r == 0; end++) {
+        if (*end != '/')
+            continue;
+        *end = 0;
+        r = make_one_directory(part, kind == CERTIFICATE_USER ? 0700 : 0755);
+        *end = '/';
+    }
+    return r < 0 ? r : make_one_directory(path, kind == CERTIFICATE_NODE ? 0755 : 0700);
+}
+
+/* The daemon reads the key of its node by its group, and can't change it. */
+static int set_rights(int fd, enum certificate_file file, enum certificate_kind kind) {
+    const struct group *group = NULL;
+    bool is_secret = file == FILE_KEY || file == FILE_AUTHORITY_KEY;
+
+    if (is_secret && kind == CERTIFICATE_NODE && geteuid() == 0)
+        group = getgrnam(DAEMON_GROUP);
+    if (group && fchown(fd, 0, group->gr_gid) < 0)
+        return -errno;
+    return fchmod(fd, !is_secret ? 0644 : group ? 0640 : 0600) < 0 ? -errno : 0;
+}
+
+static int write_all(int fd, const struct buffer *text) {
+    size_t done = 0;
+
+    while (done < text->size) {
+        ssize_t n = write(fd, text->data + done, text->size - done);
+
+        if (n < 0 && errno != EINTR)
+            return -errno;
+        if (n > 0)
+            done += (size_t)n;
+    }
+    return fsync(fd) < 0 ? -errno : 0;
+}
+
+static int sync_directory(const char *path) {
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC), r;
+
+    if (fd < 0)
+        return -errno;
+    r = fsync(fd) < 0 ? -errno : 0;
+    close(fd);
+    return r;
+}
+
+/* link() never replaces a file, even one that has come in this moment. */
+static int give_name(const char *temporary, const char *path, bool replace) {
+    if (replace)
+        return rename(temporary, path) < 0 ? -errno : 0;
+    return link(temporary, path) < 0 ? -errno : 0;
+}
+
+static int say_exists(const char *path, struct failure *failure) {
+    return failure_set(failure, ERROR_ALREADY_EXISTS, "%s is there already; --force replaces it.",
+                       path);
+}
+
+int certificate_file_refuse(const char *directory, enum certificate_file file,
+                            struct failure *failure) {
+    _cleanup_free_ char *path = certificate_path(directory, file);
+    struct stat ignored;
+
+    return lstat(path, &ignored) == 0 ? say_exists(path, failure) : 0;
+}
+
+int certificate_file_write(const char *directory, enum certificate_file file,
+                           enum certificate_kind kind, const struct buffer *text, bool replace,
+                           struct failure *failure) {
+    _cleanup_free_ char *path = certificate_path(directory, file);
+    _cleanup_free_ char *temporary = xasprintf("%s.XXXXXX", path);
+    int r = make_directory(directory, kind), fd;
+
+    if (r < 0)
+        return say_errno(directory, -r, failure);
+    fd = mkostemp(temporary, O_CLOEXEC);
+    if (fd < 0)
+        return say_errno(path, errno, failure);
+    r = set_rights(fd, file, kind);
+    if (r == 0)
+        r = write_all(fd, text);
+    close(fd);
+    if (r == 0)
+        r = give_name(temporary, path, replace);
+    unlink(temporary); /* or its second name */
+    if (r == 0)
+        r = sync_directory(directory);
+    if (r == -EEXIST)
+        return say_exists(path, failure);
+    return r < 0 ? say_errno(path, -r, failure) : 0;
+}
+
+static bool has_certificate(const STACK_OF(X509) * list, const X509 *wanted) {
+    for (int i = 0; i < sk_X509_num(list); i++)
+        if (X509_cmp(sk_X509_value(list, i), wanted) == 0)
+            return true;
+    return false;
+}
+
+/* What is in the file stays as it is, comments too. */
+int authorities_add(const char *directory, enum certificate_kind kind, STACK_OF(X509) * authorities,
+                    struct failure *failure) {
+    _cleanup_free_ char *path = certificate_path(directory, FILE_AUTHORITIES);
+    _cleanup_(certificates_free) STACK_OF(X509) *known = NULL;
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
+    int r = certificates_load(path, &known, &text, failure);
+    size_t before = text.size;
+
+    if (r != 0)
+        return r;
+    if (text.size > 0 && text.data[text.size - 1] != '\n')
+        buffer_append(&text, "\n", 1);
+    for (int i = 0; i < sk_X509_num(authorities); i++)
+        if (!has_certificate(known, sk_X509_value(authorities, i)))
+            certificate_to_pem(sk_X509_value(authorities, i), &text);
+    if (text.size <= before + 1)
+        return 0;
+    return certificate_file_write(directory, FILE_AUTHORITIES, kind, &text, true, failure);
+}

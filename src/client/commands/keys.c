@@ -1,0 +1,300 @@
+/* put, whose value may come from a file, delete, of a key or a range, and list, which asks for page
+ * after page. */
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/limits.h"
+#include "base/memory.h"
+#include "client/commands/writes.h"
+
+typedef Raftkv__V1__Request Request;
+typedef Raftkv__V1__Response Response;
+
+/* Reads at most one byte more than a value may have: the node says what is too large. */
+static int read_value(int fd, struct buffer *value) {
+    while (value->size <= VALUE_SIZE_MAX) {
+        size_t size = VALUE_SIZE_MAX + 1 - value->size;
+        ssize_t n;
+
+        if (size > 65536)
+            size = 65536;
+        n = read(fd, buffer_reserve(value, size), size);
+        if (n < 0 && errno == EINTR)
+            continue;
+        if (n < 0)
+            return -errno;
+        if (n == 0)
+            return 0;
+        value->size += (size_t)n;
+    }
+    return 0;
+}
+
+static int read_value_from(const char *path, struct buffer *value) {
+    int fd = open(path, O_RDONLY | O_CLOEXEC), r;
+
+    if (fd < 0)
+        return -errno;
+    r = read_value(fd, value);
+    close(fd);
+    return r;
+}
+
+/* The condition of a put or delete. Returns `compare` filled in, or NULL when there is none. */
+static Raftkv__V1__Compare *condition_of(const struct arguments *arguments,
+                                         Raftkv__V1__Compare *compare) {
+    raftkv__v1__compare__init(compare); /* its relation is: equal */
+    if (arguments->if_absent) {
+        compare->target_case = RAFTKV__V1__COMPARE__TARGET_EXISTS;
+        compare->exists = false;
+    } else if (arguments->if_revision > 0) {
+        compare->target_case = RAFTKV__V1__COMPARE__TARGET_MODIFY_REVISION;
+        compare->modify_revision = arguments->if_revision;
+    } else if (arguments->if_value) {
+        compare->target_case = RAFTKV__V1__COMPARE__TARGET_VALUE;
+        compare->value = bytes_of(arguments->if_value);
+    } else {
+        return NULL;
+    }
+    return compare;
+}
+
+static int send_put(struct session *session, const char *key, ProtobufCBinaryData value) {
+    Raftkv__V1__PutRequest body = RAFTKV__V1__PUT_REQUEST__INIT;
+    Request request = RAFTKV__V1__REQUEST__INIT;
+    _cleanup_(response_free) Response *response = NULL;
+    struct writes writes = {.session = session};
+    Raftkv__V1__Compare compare;
+    int r;
+
+    body.key = bytes_of(key);
+    body.value = value;
+    body.only_if = condition_of(session->arguments, &compare);
+    body.previous = session->arguments->previous;
+    body.lease = session->arguments->lease;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_PUT;
+    request.put = &body;
+    r = writes_call(&writes, &request, &response);
+    writes_end(&writes);
+    if (r == 0)
+        output_put(&session->output, response->put, body.previous);
+    return r;
+}
+
+int run_put(struct session *session, const struct arguments *arguments) {
+    _cleanup_(buffer_deinit) struct buffer read = BUFFER_NULL;
+    const char *value = arguments->positional_count > 1 ? arguments->positional[1] : NULL;
+    const char *source = arguments->file ? arguments->file : "standard input";
+    int r;
+
+    if (!value == !arguments->file) {
+        fputs("raftkvctl: put takes either VALUE or --file=PATH.\n", session->errors);
+        return EXIT_STATUS_USAGE;
+    }
+    if (arguments->if_absent + (arguments->if_revision > 0) + (arguments->if_value != NULL) > 1) {
+        fputs("raftkvctl: put takes one of --if-absent, --if-revision= and --if-value=.\n",
+              session->errors);
+        return EXIT_STATUS_USAGE;
+    }
+    if (value && strcmp(value, "-") != 0)
+        return send_put(session, arguments->positional[0], bytes_of(value));
+
+    r = arguments->file ? read_value_from(arguments->file, &read) : read_value(STDIN_FILENO, &read);
+    if (r < 0) {
+        fprintf(session->errors, "raftkvctl: %s: %s\n", source, strerror(-r));
+        return EXIT_STATUS_LOCAL;
+    }
+    return send_put(session, arguments->positional[0],
+                    (ProtobufCBinaryData){.data = read.data, .len = read.size});
+}
+
+/* An empty bound, as of a variable that is not set, would delete more than was meant. */
+static const char *wrong_delete(const struct arguments *arguments) {
+    const char *prefix = arguments->prefix, *from = arguments->from, *to = arguments->to;
+    bool has_key = arguments->positional_count > 0;
+
+    if (has_key + (prefix != NULL) + (from || to) != 1 || !from != !to)
+        return "delete takes one of KEY, --prefix=PREFIX, and --from=KEY with --to=KEY.";
+    if ((prefix && !*prefix) || (from && (!*from || !*to)))
+        return "--prefix=, --from= and --to= of delete take at least one byte.";
+    if (!has_key && (arguments->if_revision > 0 || arguments->previous))
+        return "--if-revision= and --previous of delete go with KEY, not with a range.";
+    return NULL;
+}
+
+int run_delete(struct session *session, const struct arguments *arguments) {
+    Raftkv__V1__DeleteRequest body = RAFTKV__V1__DELETE_REQUEST__INIT;
+    Raftkv__V1__KeyRange range = RAFTKV__V1__KEY_RANGE__INIT;
+    Request request = RAFTKV__V1__REQUEST__INIT;
+    _cleanup_(response_free) Response *response = NULL;
+    struct writes writes = {.session = session};
+    const char *wrong = wrong_delete(arguments);
+    Raftkv__V1__Compare compare;
+    int r;
+
+    if (wrong) {
+        fprintf(session->errors, "raftkvctl: %s\n", wrong);
+        return EXIT_STATUS_USAGE;
+    }
+    if (arguments->positional_count > 0) {
+        body.key = bytes_of(arguments->positional[0]);
+        body.only_if = condition_of(arguments, &compare);
+        body.previous = arguments->previous;
+    } else {
+        body.range = &range;
+        if (arguments->prefix)
+            range.prefix = bytes_of(arguments->prefix);
+        if (arguments->from) {
+            range.from = bytes_of(arguments->from);
+            range.to = bytes_of(arguments->to);
+        }
+    }
+    request.body_case = RAFTKV__V1__REQUEST__BODY_DELETE;
+    request.delete_ = &body;
+    r = writes_call(&writes, &request, &response);
+    writes_end(&writes);
+    if (r != 0)
+        return r;
+    if (body.range)
+        output_delete_range(&session->output, response->delete_);
+    else
+        output_delete(&session->output, response->delete_, body.previous);
+    return 0;
+}
+
+/* What each page of the list is asked with. `last`: the page before; NULL: there is none yet. */
+static Raftkv__V1__ListRequest list_request(const struct arguments *arguments,
+                                            const Raftkv__V1__ListResponse *last) {
+    Raftkv__V1__ListRequest body = RAFTKV__V1__LIST_REQUEST__INIT;
+
+    if (arguments->prefix)
+        body.prefix = bytes_of(arguments->prefix);
+    else if (arguments->positional_count > 0)
+        body.prefix = bytes_of(arguments->positional[0]);
+    if (arguments->from)
+        body.from = bytes_of(arguments->from);
+    if (arguments->to)
+        body.to = bytes_of(arguments->to);
+    if (last)
+        body.continuation = last->continuation;
+    body.reverse = arguments->reverse;
+    body.stale = arguments->stale;
+    body.keys_only = arguments->keys_only;
+    body.min_revision = arguments->min_revision;
+    return body;
+}
+
+static int ask_for_page(struct session *session, Raftkv__V1__ListRequest *body, Response **ret) {
+    Request request = RAFTKV__V1__REQUEST__INIT;
+
+    request.body_case = RAFTKV__V1__REQUEST__BODY_LIST;
+    request.list = body;
+    return session_call(session, &request, ret);
+}
+
+/* Where a list that was cut at its limit goes on: the key that --from= takes or, with --reverse,
+ * --to=. NULL when the keys behind are gone meanwhile. It is one of `last` or, where the node did
+ * not say it (over D-Bus, or an older one), of *ret. */
+static int find_next(struct session *session, const struct arguments *arguments,
+                     const Raftkv__V1__ListResponse *last, Response **ret,
+                     const ProtobufCBinaryData **ret_key) {
+    Raftkv__V1__ListRequest body = list_request(arguments, last);
+    int r;
+
+    if (arguments->reverse) {
+        *ret_key = last->n_items > 0 ? &last->items[last->n_items - 1]->key : NULL;
+        return 0;
+    }
+    if (last->next.len > 0) {
+        *ret_key = &last->next;
+        return 0;
+    }
+    body.limit = 1;
+    r = ask_for_page(session, &body, ret);
+    if (r == 0)
+        *ret_key = (*ret)->list->n_items > 0 ? &(*ret)->list->items[0]->key : NULL;
+    return r;
+}
+
+static int count_keys(struct session *session, const struct arguments *arguments) {
+    _cleanup_(response_free) Response *page = NULL;
+    uint64_t count = 0;
+
+    do {
+        _cleanup_(response_free) Response *previous = TAKE(page);
+        Raftkv__V1__ListRequest body = list_request(arguments, previous ? previous->list : NULL);
+        int r;
+
+        body.count_only = true;
+        r = ask_for_page(session, &body, &page);
+        if (r != 0)
+            return r;
+        count += page->list->count;
+    } while (page->list->continuation.len > 0);
+    output_count(&session->output, count, page->list->revision);
+    return 0;
+}
+
+/* Asks for pages until the list or the limit ends. */
+int run_list(struct session *session, const struct arguments *arguments) {
+    _cleanup_(response_free) Response *page = NULL, *next = NULL;
+    struct output_list list;
+    uint64_t left = arguments->limit;
+    const ProtobufCBinaryData *next_key = NULL;
+    int status = 0;
+    bool more;
+
+    if (arguments->count && (left || arguments->keys_only)) {
+        fputs("raftkvctl: list takes --count without --limit= and --keys-only.\n", session->errors);
+        return EXIT_STATUS_USAGE;
+    }
+    if (arguments->count)
+        return count_keys(session, arguments);
+    for (bool first = true;; first = false) {
+        _cleanup_(response_free) Response *previous = TAKE(page);
+        Raftkv__V1__ListRequest body = list_request(arguments, previous ? previous->list : NULL);
+        int r;
+
+        body.limit = left && left < LIST_ITEMS_DEFAULT ? (uint32_t)left : LIST_ITEMS_DEFAULT;
+        r = ask_for_page(session, &body, &page);
+        if (r != 0) {
+            if (!first)
+                list.table = table_free(list.table);
+            return r;
+        }
+        if (first)
+            output_list_begin(&list, &session->output, arguments->keys_only);
+        output_list_page(&list, page->list);
+        if (page->list->continuation.len == 0 || (left && page->list->n_items >= left))
+            break;
+        left -= left ? page->list->n_items : 0;
+    }
+    more = page->list->continuation.len > 0;
+    if (more && (arguments->json || session->output.terminal))
+        status = find_next(session, arguments, page->list, &next, &next_key);
+    output_list_end(&list, page->list->revision, more, next_key,
+                    arguments->reverse ? "--to" : "--from");
+    return status;
+}
+
+/* With --prefix= it is list, as people know it from other stores. */
+int run_get(struct session *session, const struct arguments *arguments) {
+    bool has_key = arguments->positional_count > 0;
+    bool lists = arguments->from || arguments->to || arguments->reverse || arguments->limit ||
+                 arguments->keys_only || arguments->count;
+    const char *wrong = NULL;
+
+    if (has_key == (arguments->prefix != NULL))
+        wrong = "get takes either KEY or --prefix=PREFIX.";
+    else if (has_key && lists)
+        wrong = "get takes the options of list only with --prefix=PREFIX.";
+    else if (!has_key && arguments->raw)
+        wrong = "get takes --raw only with KEY.";
+    if (wrong) {
+        fprintf(session->errors, "raftkvctl: %s\n", wrong);
+        return EXIT_STATUS_USAGE;
+    }
+    return has_key ? run_exchange(session, arguments) : run_list(session, arguments);
+}

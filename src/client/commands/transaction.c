@@ -1,0 +1,78 @@
+/* txn: a transaction from a file or standard input. */
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "client/input/transaction_input.h"
+#include "client/commands/writes.h"
+
+typedef Raftkv__V1__TransactionRequest Transaction;
+
+static void free_transaction(Transaction **transaction) {
+    if (*transaction)
+        raftkv__v1__transaction_request__free_unpacked(*transaction, NULL);
+}
+
+static int read_from(int fd, Transaction **ret, struct failure *failure) {
+    _cleanup_(source_deinit) struct source source;
+
+    source_init(&source, fd);
+    return transaction_read(&source, ret, failure);
+}
+
+/* A node may answer with fewer or other results than what was asked for. */
+static bool fits(const Transaction *request, const Raftkv__V1__TransactionResponse *response) {
+    size_t count = response->succeeded ? request->n_operations : request->n_otherwise;
+    Raftkv__V1__TransactionOperation **operations =
+        response->succeeded ? request->operations : request->otherwise;
+
+    if (response->n_results != count)
+        return false;
+    for (size_t i = 0; i < count; i++) /* the members have the same numbers in both messages */
+        if ((int)response->results[i]->body_case != (int)operations[i]->body_case)
+            return false;
+    return true;
+}
+
+static int carry_out(struct session *session, Transaction *transaction) {
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
+    struct writes writes = {.session = session};
+    int status;
+
+    request.body_case = RAFTKV__V1__REQUEST__BODY_TRANSACTION;
+    request.transaction = transaction;
+    status = writes_call(&writes, &request, &response);
+    writes_end(&writes);
+    if (status != 0)
+        return status;
+    if (!fits(transaction, response->transaction)) {
+        fputs("raftkvctl: The node's answer does not belong to this transaction, which may have "
+              "taken effect.\n",
+              session->errors);
+        return EXIT_STATUS_LOCAL;
+    }
+    output_transaction(&session->output, transaction, response->transaction);
+    return response->transaction->succeeded ? 0 : EXIT_STATUS_OTHERWISE;
+}
+
+int run_transaction(struct session *session, const struct arguments *arguments) {
+    _cleanup_(free_transaction) Transaction *transaction = NULL;
+    const char *name = arguments->file ? arguments->file : "standard input";
+    int fd = arguments->file ? open(arguments->file, O_RDONLY | O_CLOEXEC) : STDIN_FILENO;
+    struct failure failure = {0};
+    int r = fd < 0 ? -errno : 0;
+
+    if (isatty(fd))
+        fputs("The lines of a transaction, and Ctrl-D:\n", session->errors);
+    if (r == 0)
+        r = read_from(fd, &transaction, &failure);
+    if (fd > STDIN_FILENO)
+        close(fd);
+    if (r < 0) {
+        fprintf(session->errors, "raftkvctl: %s: %s\n", name, strerror(-r));
+        return EXIT_STATUS_LOCAL;
+    }
+    return r > 0 ? report_failure(session->errors, &failure) : carry_out(session, transaction);
+}

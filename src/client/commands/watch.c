@@ -1,0 +1,161 @@
+/* watch: shows each change of some keys, or runs a command for it. */
+#include <errno.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio_ext.h>
+#include <string.h>
+#include <sys/signalfd.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "client/commands.h"
+#include "client/follow.h"
+#include "client/commands/watch_command.h"
+
+struct watch {
+    struct session *session;
+    struct watch_command command; /* without words: events are printed */
+    int status;                   /* not 0: it ends with this */
+};
+
+static bool print_events(struct watch *watch, Raftkv__V1__Event *const *events, size_t count) {
+    const struct arguments *arguments = watch->session->arguments;
+    const struct output *output = &watch->session->output;
+
+    for (size_t i = 0; i < count; i++)
+        output_event(output, events[i], arguments->keys_only, arguments->previous);
+    if (fflush(output->file) == 0)
+        return true;
+    if (errno == EPIPE) { /* nobody reads any more: that is no failure */
+        __fpurge(output->file);
+        clearerr(output->file);
+    }
+    return false;
+}
+
+static bool take(void *data, Raftkv__V1__Event *const *events, size_t count) {
+    struct watch *watch = data;
+    struct pollfd signals = {.fd = watch->command.signals, .events = POLLIN};
+
+    if (!watch->command.words)
+        return print_events(watch, events, count);
+    for (size_t i = 0; i < count && poll(&signals, 1, 0) == 0; i++) {
+        int r = watch_command_run(&watch->command, events[i]);
+
+        if (r == 0)
+            continue;
+        fprintf(watch->session->errors, "raftkvctl: %s: %s\n", watch->command.words[0],
+                strerror(-r));
+        watch->status = EXIT_STATUS_LOCAL;
+        return false;
+    }
+    return true;
+}
+
+/* What is watched: keys, and one range. */
+static int fill(Raftkv__V1__WatchRequest *request, const struct arguments *arguments,
+                ProtobufCBinaryData *keys, Raftkv__V1__KeyRange **range) {
+    raftkv__v1__key_range__init(*range);
+    for (int i = 0; i < arguments->command_at; i++)
+        keys[i] = bytes_of(arguments->positional[i]);
+    request->keys = keys;
+    request->n_keys = (size_t)arguments->command_at;
+    if (arguments->prefix)
+        (*range)->prefix = bytes_of(arguments->prefix);
+    if (arguments->from)
+        (*range)->from = bytes_of(arguments->from);
+    if (arguments->to)
+        (*range)->to = bytes_of(arguments->to);
+    request->ranges = range;
+    request->n_ranges = arguments->prefix || arguments->from || arguments->to;
+    request->from_revision = arguments->from_revision;
+    request->keys_only = arguments->keys_only;
+    request->previous = arguments->previous;
+    return request->n_keys + request->n_ranges > 0 ? 0 : -EINVAL;
+}
+
+void pass_endpoints_on(const struct arguments *arguments) {
+    _cleanup_free_ char *list =
+        endpoints_join((const char *const *)arguments->endpoints, arguments->endpoints_count, 0);
+
+    setenv("RAFTKV_ENDPOINTS", list, true);
+    if (arguments->login.user)
+        setenv("RAFTKV_USER", arguments->login.user, true);
+    if (arguments->password_file)
+        setenv("RAFTKV_PASSWORD_FILE", arguments->password_file, true);
+}
+
+static int report(const struct watch *watch, const struct follow *follow, int r,
+                  const struct failure *failure) {
+    FILE *errors = watch->session->errors;
+    int status = EXIT_STATUS_LOCAL;
+
+    if (r > 0)
+        status = report_failure(errors, failure);
+    else
+        fprintf(errors, "raftkvctl: no node could be reached: %s\n", failure->message);
+    if (r != ERROR_COMPACTED && follow->next > 0)
+        fprintf(errors, "raftkvctl: --from-revision=%" PRIu64 " goes on from here.\n",
+                follow->next);
+    return status;
+}
+
+static int run(struct watch *watch, struct follow *follow) {
+    struct failure failure = {0};
+    sigset_t ending;
+    int r;
+
+    sigemptyset(&ending);
+    sigaddset(&ending, SIGINT);
+    sigaddset(&ending, SIGTERM);
+    sigprocmask(SIG_BLOCK, &ending, &watch->command.mask);
+    signal(SIGPIPE, SIG_IGN);
+    watch->command.signals = follow->signals = signalfd(-1, &ending, SFD_CLOEXEC);
+    if (follow->signals < 0) {
+        fprintf(watch->session->errors, "raftkvctl: %s\n", strerror(errno));
+        return EXIT_STATUS_LOCAL;
+    }
+    r = follow_run(follow, &failure);
+    close(follow->signals);
+    return r != 0 ? report(watch, follow, r, &failure) : watch->status;
+}
+
+int run_watch(struct session *session, const struct arguments *arguments) {
+    Raftkv__V1__WatchRequest request = RAFTKV__V1__WATCH_REQUEST__INIT;
+    _cleanup_free_ ProtobufCBinaryData *keys =
+        xcalloc((size_t)arguments->command_at + 1, sizeof *keys);
+    Raftkv__V1__KeyRange range, *ranges[] = {&range};
+    char **words = arguments->positional + arguments->command_at;
+    bool runs = arguments->command_at < arguments->positional_count;
+    char *const node = (char *)(uintptr_t)arguments->node; /* it is only read */
+    struct watch watch = {
+        .session = session,
+        .command = {.words = runs ? words : NULL,
+                    .output = session->output,
+                    .keys_only = arguments->keys_only,
+                    .previous = arguments->previous,
+                    .errors = session->errors},
+    };
+    struct follow follow = {
+        .bus = arguments->bus,
+        .endpoints = arguments->bus ? &node : arguments->endpoints,
+        .count = arguments->bus ? 1 : arguments->endpoints_count,
+        .login = &arguments->login,
+        .request = &request,
+        .timeout_ms = arguments->timeout_ms,
+        .output = runs ? -1 : STDOUT_FILENO,
+        .take = take,
+        .data = &watch,
+    };
+
+    if (fill(&request, arguments, keys, ranges) < 0) {
+        fputs("raftkvctl: watch takes KEY, --prefix=PREFIX (all keys when it is empty), or --from= "
+              "and --to=.\n",
+              session->errors);
+        return EXIT_STATUS_USAGE;
+    }
+    if (runs && !arguments->bus)
+        pass_endpoints_on(arguments);
+    return run(&watch, &follow);
+}

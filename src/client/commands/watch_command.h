@@ -1,0 +1,22 @@
+/* The command that raftkvctl watch runs for each event. */
+#pragma once
+
+#include <signal.h>
+
+#include "client/output/output.h"
+
+struct watch_command {
+    char **words;         /* ends with NULL */
+    struct output output; /* how an event is written as JSON to its standard input */
+    bool keys_only, previous;
+    int signals;   /* a signalfd with SIGINT and SIGTERM, which are blocked here */
+    sigset_t mask; /* of the command */
+    FILE *errors;
+};
+
+/*
+ * Runs it to its end. An end that is not 0 is reported, and no failure of the watch. Returns 0, or
+ * a negative errno when it can't be run at all. After SIGTERM, which is passed on, the signal is
+ * still to be read.
+ */
+int watch_command_run(const struct watch_command *command, const Raftkv__V1__Event *event);

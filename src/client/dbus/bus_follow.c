@@ -1,0 +1,260 @@
+/* Watches over D-Bus: an object of the node whose signals come to this connection
+ * (dbus/org.raftkv1.Watch.xml). */
+#include <string.h>
+
+#include "base/memory.h"
+#include "client/dbus/bus_messages.h"
+#include "client/follow_way.h"
+#include "library/kinds.h"
+#include "library/position.h"
+
+#define _cleanup_message_ _cleanup_(sd_bus_message_unrefp)
+#define WATCH_INTERFACE "org.raftkv1.Watch"
+
+enum {
+    FIRST_TURN_MS = 2000, /* doubled when the node was not fast enough */
+    DELAY_MS = 200,       /* between two tries */
+    SILENCE_MS = 5000,    /* then the node is asked whether it still answers, ... */
+    ANSWER_MS = 5000,     /* ... and has so long to say so */
+};
+
+struct bus_follow {
+    struct follow *follow;
+    struct failure *failure;
+    char *destination;
+    struct position position;
+    uint64_t heard;   /* when the node answered last, or it began */
+    uint64_t turn_ms; /* what it has for its first answer */
+    bool slow;        /* it did not answer in time */
+
+    /* Of one try. */
+    sd_bus *bus;
+    char *path;
+    char *owner; /* the node's connection: others can send signals that look the same */
+    int result;  /* not 0: it is over */
+};
+
+static void end_try(struct bus_follow *f) {
+    f->bus = sd_bus_flush_close_unref(f->bus);
+    free(TAKE(f->path));
+    free(TAKE(f->owner));
+    f->result = 0;
+}
+
+static int fail(struct bus_follow *f, const char *name, const char *message, uint64_t resume) {
+    enum error_code code = bus_error_code(name);
+
+    position_skip(&f->position, resume);
+    if (code != ERROR_OK)
+        return failure_set(f->failure, code, "%s", message);
+    failure_set(f->failure, ERROR_UNAVAILABLE, "%s on the D-Bus bus %s: %s", f->destination,
+                f->follow->bus, message);
+    return -EHOSTUNREACH;
+}
+
+/* ---- signals ---- */
+
+/* Returns 0 or ENDED. */
+static int take_changes(struct bus_follow *f, const Raftkv__V1__WatchResponse *changes) {
+    const struct follow *follow = f->follow;
+    size_t known = position_take(&f->position, changes);
+
+    f->turn_ms = FIRST_TURN_MS;
+    if (changes->n_events > known &&
+        !follow->take(follow->data, changes->events + known, changes->n_events - known))
+        return ENDED;
+    return 0;
+}
+
+static int on_changes(struct bus_follow *f, sd_bus_message *signal) {
+    Raftkv__V1__WatchResponse *changes = xmalloc(sizeof *changes);
+    int r;
+
+    raftkv__v1__watch_response__init(changes);
+    r = dictionary_read_changes(signal, changes);
+    if (r < 0 || !changes_fit(changes))
+        r = failure_set(f->failure, ERROR_UNAVAILABLE,
+                        "%s sent a signal that is not one of raftkv.", f->destination);
+    else
+        r = take_changes(f, changes);
+    raftkv__v1__watch_response__free_unpacked(changes, NULL);
+    return r;
+}
+
+static int on_end(struct bus_follow *f, sd_bus_message *signal) {
+    const char *name = "", *message = "it ended the watch.";
+    uint64_t resume = 0;
+
+    (void)sd_bus_message_read(signal, "sst", &name, &message, &resume);
+    return fail(f, name, message, resume);
+}
+
+static int on_message(sd_bus_message *message, void *userdata, sd_bus_error *error) {
+    const char *sender = sd_bus_message_get_sender(message);
+    const char *path = sd_bus_message_get_path(message);
+    struct bus_follow *f = userdata;
+
+    (void)error;
+    if (f->result != 0 || !sender || !path || strcmp(sender, f->owner) != 0 ||
+        strcmp(path, f->path) != 0)
+        return 0;
+    if (sd_bus_message_is_signal(message, WATCH_INTERFACE, "Changed") > 0)
+        f->result = on_changes(f, message);
+    else if (sd_bus_message_is_signal(message, WATCH_INTERFACE, "Ended") > 0)
+        f->result = on_end(f, message);
+    return 0;
+}
+
+static int on_owner_gone(sd_bus_message *message, void *userdata, sd_bus_error *error) {
+    struct bus_follow *f = userdata;
+
+    (void)message;
+    (void)error;
+    if (f->result == 0)
+        f->result =
+            failure_set(f->failure, ERROR_UNAVAILABLE,
+                        "%s left the bus: the node was stopped, or has died.", f->destination);
+    return 0;
+}
+
+/* ---- calls ---- */
+
+/* Sends the call and waits for its reply. Returns 0, or why there is none. */
+static int ask(struct bus_follow *f, sd_bus_message *call, uint64_t timeout_ms,
+               sd_bus_message **ret) {
+    _cleanup_(sd_bus_error_free) sd_bus_error error = SD_BUS_ERROR_NULL;
+    int r = sd_bus_call(f->bus, call, timeout_ms * 1000, &error, ret);
+
+    if (r == -ETIMEDOUT || sd_bus_error_has_name(&error, SD_BUS_ERROR_NO_REPLY)) {
+        f->slow = true;
+        return failure_set(f->failure, ERROR_TIMEOUT, "%s did not answer in time.", f->destination);
+    }
+    return r < 0 ? fail(f, error.name ? error.name : "",
+                        error.message ? error.message : strerror(-r), 0)
+                 : 0;
+}
+
+static int call_watch(struct bus_follow *f, const char *interface, const char *member,
+                      uint64_t timeout_ms, sd_bus_message **ret) {
+    _cleanup_message_ sd_bus_message *call = NULL;
+    int r = sd_bus_message_new_method_call(f->bus, &call, f->owner, f->path, interface, member);
+
+    return r < 0 ? r : ask(f, call, timeout_ms, ret);
+}
+
+/* Makes the object of the watch. */
+static int make_watch(struct bus_follow *f) {
+    _cleanup_message_ sd_bus_message *call = NULL, *reply = NULL;
+    Raftkv__V1__Request request;
+    const char *path;
+    int r;
+
+    raftkv__v1__request__init(&request);
+    request.body_case = RAFTKV__V1__REQUEST__BODY_WATCH;
+    request.watch = f->follow->request;
+    position_resume(&f->position);
+    if (f->position.next > 0)
+        request.watch->from_revision = f->position.next;
+    r = bus_call_new(f->bus, f->destination, &request, false, &call, f->failure);
+    if (r == 0)
+        r = ask(f, call, f->turn_ms, &reply);
+    if (r != 0)
+        return r;
+    r = sd_bus_message_read(reply, "o", &path);
+    if (r < 0)
+        return r;
+    f->path = xstrdup(path);
+    f->owner = xstrdup(sd_bus_message_get_sender(reply));
+    return 0;
+}
+
+/* The signals that come before their time wait in the connection. */
+static int listen_to_watch(struct bus_follow *f) {
+    _cleanup_free_ char *gone =
+        xasprintf("type='signal',sender='org.freedesktop.DBus',member='NameOwnerChanged',"
+                  "arg0='%s',arg2=''",
+                  f->owner);
+    int r = sd_bus_add_filter(f->bus, NULL, on_message, f);
+
+    if (r >= 0)
+        r = sd_bus_add_match(f->bus, NULL, gone, on_owner_gone, f);
+    return r < 0 ? r : 0;
+}
+
+/* The answer says from where on changes are seen, as the first one over TCP. */
+static int start_watch(struct bus_follow *f) {
+    _cleanup_message_ sd_bus_message *reply = NULL;
+    Raftkv__V1__WatchResponse first;
+    int r = call_watch(f, WATCH_INTERFACE, "Start", f->turn_ms, &reply);
+
+    raftkv__v1__watch_response__init(&first);
+    if (r == 0)
+        r = sd_bus_message_read(reply, "t", &first.revision) < 0 ? -EBADMSG : 0;
+    return r == 0 ? take_changes(f, &first) : r;
+}
+
+/* Returns when it is over. */
+static int run(struct bus_follow *f) {
+    while (f->result == 0) {
+        _cleanup_message_ sd_bus_message *pong = NULL;
+        int r = sd_bus_process(f->bus, NULL);
+
+        if (r < 0)
+            return r;
+        if (r > 0)
+            continue;
+        r = follow_wait(f->follow, sd_bus_get_fd(f->bus), transport_now() + SILENCE_MS);
+        if (r == SILENT)
+            r = call_watch(f, "org.freedesktop.DBus.Peer", "Ping", ANSWER_MS, &pong);
+        if (r != 0)
+            return r;
+        f->heard = transport_now();
+    }
+    return f->result;
+}
+
+static int try(struct bus_follow *f) {
+    int r = bus_connect(f->follow->bus, &f->bus, f->failure);
+
+    if (r < 0)
+        return r;
+    r = make_watch(f);
+    if (r == 0)
+        r = listen_to_watch(f);
+    if (r == 0)
+        r = start_watch(f);
+    if (r == 0)
+        r = run(f);
+    if (r < 0 && r != ENDED && r != -EHOSTUNREACH)
+        return failure_set(f->failure, ERROR_UNAVAILABLE, "The D-Bus bus %s: %s.", f->follow->bus,
+                           strerror(-r));
+    return r;
+}
+
+/* Whether the node may do better after such a failure. */
+static bool may_go_on(const struct bus_follow *f, int r) {
+    return r != ENDED && r != ERROR_COMPACTED && (f->position.next > 0 || f->slow) &&
+           transport_left(f->heard + f->follow->timeout_ms) > 0;
+}
+
+int follow_over_bus(struct follow *follow, struct failure *failure) {
+    struct bus_follow f = {.follow = follow,
+                           .failure = failure,
+                           .destination = xasprintf(BUS_NAME_PREFIX "%s", follow->endpoints[0]),
+                           .heard = transport_now(),
+                           .turn_ms = follow->timeout_ms};
+    int r;
+
+    do {
+        f.slow = false;
+        r = try(&f);
+        end_try(&f);
+        f.turn_ms *= 2;
+        if (!may_go_on(&f, r))
+            break;
+        r = follow_wait(follow, -1, transport_now() + DELAY_MS);
+    } while (r == SILENT);
+    follow->next = f.position.next;
+    free(f.destination);
+    return r;
+}

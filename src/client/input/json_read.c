@@ -1,0 +1,184 @@
+#include "client/input/json_read.h"
+
+#include <errno.h>
+#include <netinet/in.h>
+#include <resolv.h>
+#include <string.h>
+
+#include "base/limits.h"
+#include "client/output/text.h"
+
+/* One value may be a key and a value, each byte of which takes up to six characters ("\u001f"). */
+#define VALUE_TEXT_MAX (6 * (size_t)(VALUE_SIZE_MAX + KEY_SIZE_MAX) + 4096)
+
+static void free_tokener(struct json_tokener **tokener) {
+    json_tokener_free(*tokener);
+}
+
+static void put_object(struct json_object **object) {
+    json_object_put(*object);
+}
+
+/* One whole value, which NULL stands for, too. */
+static int read_value(struct source *source, struct json_object **ret, struct failure *failure) {
+    _cleanup_(free_tokener) struct json_tokener *tokener = json_tokener_new();
+    struct place place = source->place;
+    size_t read = 0;
+
+    if (!tokener)
+        return -ENOMEM;
+    json_tokener_set_flags(tokener, JSON_TOKENER_STRICT | JSON_TOKENER_ALLOW_TRAILING_CHARS);
+    while (read <= VALUE_TEXT_MAX) {
+        int byte = source_peek(source);
+        enum json_tokener_error error;
+        struct json_object *value;
+        size_t used;
+
+        if (byte == SOURCE_BROKEN)
+            return -source->error;
+        if (byte == SOURCE_END)
+            return fail_at(failure, place, "The JSON ends within this value.");
+        value = json_tokener_parse_ex(tokener, (const char *)source->buffer.data + source->at,
+                                      (int)(source->buffer.size - source->at));
+        error = json_tokener_get_error(tokener);
+        used = json_tokener_get_parse_end(tokener);
+        source_skip(source, used);
+        read += used;
+        if (error == json_tokener_success) {
+            *ret = value;
+            return 0;
+        }
+        if (error != json_tokener_continue)
+            return fail_at(failure, source->place, "This is no JSON: %s.",
+                           json_tokener_error_desc(error));
+    }
+    return fail_at(failure, place, "This value is longer than any key with its value.");
+}
+
+/* Passes over this character. */
+static int expect(struct source *source, char wanted, struct failure *failure) {
+    int byte = source_skip_blanks(source, true);
+
+    if (byte == SOURCE_BROKEN)
+        return -source->error;
+    if (byte == SOURCE_END)
+        return fail_at(failure, source->place, "The JSON ends before its \"%c\".", wanted);
+    if (byte != wanted)
+        return fail_at(failure, source->place, "Here \"%c\" has to stand.", wanted);
+    source_skip(source, 1);
+    return 0;
+}
+
+/* After the opening bracket and after each part: whether a further part follows. */
+static int more(struct source *source, bool first, char end, bool *ret, struct failure *failure) {
+    int byte = source_skip_blanks(source, true);
+
+    *ret = byte != end;
+    if (byte == end) {
+        source_skip(source, 1);
+        return 0;
+    }
+    if (first)
+        return 0;
+    if (byte >= 0 && byte != ',')
+        return fail_at(failure, source->place, "Here \",\" or \"%c\" has to stand.", end);
+    return expect(source, byte < 0 ? end : ',', failure);
+}
+
+static int take_value(struct source *source, json_taker *take, void *data, const char *member,
+                      bool is_element, struct failure *failure) {
+    _cleanup_(put_object) struct json_object *value = NULL;
+    struct place place;
+    int r;
+
+    source_skip_blanks(source, true);
+    place = source->place;
+    r = read_value(source, &value, failure);
+    return r != 0 ? r : take(data, place, member, is_element, value, failure);
+}
+
+static int take_member(struct source *source, const char *wanted, bool *found, json_taker *take,
+                       void *data, struct failure *failure) {
+    _cleanup_(put_object) struct json_object *name = NULL;
+    const char *member;
+    bool is_more;
+    int r;
+
+    if (source_skip_blanks(source, true) != '"')
+        return fail_at(failure, source->place, "Here the name of a member has to stand.");
+    r = read_value(source, &name, failure);
+    if (r == 0)
+        r = expect(source, ':', failure);
+    if (r != 0)
+        return r;
+    member = json_object_get_string(name);
+    *found |= wanted && strcmp(member, wanted) == 0;
+    if (source_skip_blanks(source, true) != '[')
+        return take_value(source, take, data, member, false, failure);
+    source_skip(source, 1);
+    for (bool first = true; (r = more(source, first, ']', &is_more, failure)) == 0 && is_more;
+         first = false) {
+        r = take_value(source, take, data, member, true, failure);
+        if (r != 0)
+            return r;
+    }
+    return r;
+}
+
+int json_read(struct source *source, const char *wanted, json_taker *take, void *data,
+              struct failure *failure) {
+    bool is_more, found = !wanted;
+    struct place start;
+    int r;
+
+    source_skip_blanks(source, true);
+    start = source->place;
+    r = expect(source, '{', failure);
+    for (bool first = true; r == 0; first = false) {
+        r = more(source, first, '}', &is_more, failure);
+        if (r == 0 && !is_more && !found)
+            return fail_at(failure, start, "This object has no \"%s\".", wanted);
+        if (r != 0 || !is_more)
+            return r;
+        r = take_member(source, wanted, &found, take, data, failure);
+    }
+    return r;
+}
+
+/* ---- bytes ---- */
+
+size_t json_name_length(const char *member) {
+    static const char ending[] = "_base64";
+    size_t length = strlen(member);
+
+    if (length > sizeof ending - 1 && strcmp(member + length - (sizeof ending - 1), ending) == 0)
+        length -= sizeof ending - 1;
+    return length;
+}
+
+uint8_t *json_bytes(const char *member, struct json_object *value, size_t *ret_size) {
+    bool is_base64 = member[json_name_length(member)] != 0;
+    const char *text = json_object_get_string(value);
+    uint8_t *bytes;
+    size_t length;
+    int size;
+
+    if (!json_object_is_type(value, json_type_string))
+        return NULL;
+    length = (size_t)json_object_get_string_len(value);
+    if (!text_is_utf8((const uint8_t *)text, length))
+        return NULL;
+    bytes = xmalloc(length + 1);
+    memcpy(bytes, text, length + 1);
+    *ret_size = length;
+    if (!is_base64)
+        return bytes;
+    size = b64_pton(text, bytes, length + 1);
+    if (size < 0) {
+        free(bytes);
+        return NULL;
+    }
+    bytes[size] = 0;
+    *ret_size = (size_t)size;
+    return bytes;
+}

@@ -1,0 +1,65 @@
+#include "client/output/json.h"
+
+#include <inttypes.h>
+
+#include "base/memory.h"
+#include "client/output/text.h"
+
+void json_add_number(struct json_object *object, const char *name, uint64_t number) {
+    json_object_object_add(object, name, json_object_new_uint64(number));
+}
+
+void json_add_boolean(struct json_object *object, const char *name, bool value) {
+    json_object_object_add(object, name, json_object_new_boolean(value));
+}
+
+void json_add_string(struct json_object *object, const char *name, const char *text) {
+    json_object_object_add(object, name, json_object_new_string(text));
+}
+
+void json_add_id(struct json_object *object, const char *name, uint64_t id) {
+    char text[17];
+
+    snprintf(text, sizeof text, "%016" PRIx64, id);
+    json_add_string(object, name, text);
+}
+
+void json_add_bytes(struct json_object *object, const char *name, const char *base64_name,
+                    const ProtobufCBinaryData *bytes) {
+    _cleanup_free_ char *encoded = NULL;
+
+    if (text_is_utf8(bytes->data, bytes->len)) {
+        const char *text = bytes->len > 0 ? (const char *)bytes->data : "";
+
+        json_object_object_add(object, name, json_object_new_string_len(text, (int)bytes->len));
+        return;
+    }
+    encoded = text_base64(bytes->data, bytes->len);
+    json_add_string(object, base64_name, encoded);
+}
+
+struct json_object *json_item(const Raftkv__V1__KeyValue *item, bool with_value) {
+    struct json_object *object = json_object_new_object();
+
+    json_add_bytes(object, "key", "key_base64", &item->key);
+    if (with_value)
+        json_add_bytes(object, "value", "value_base64", &item->value);
+    json_add_number(object, "create_revision", item->create_revision);
+    json_add_number(object, "modify_revision", item->modify_revision);
+    json_add_number(object, "version", item->version);
+    if (item->lease > 0)
+        json_add_number(object, "lease", item->lease);
+    return object;
+}
+
+void json_print_part(const struct output *output, struct json_object *object) {
+    fputs(json_object_to_json_string_ext(object,
+                                         JSON_C_TO_STRING_SPACED | JSON_C_TO_STRING_NOSLASHESCAPE),
+          output->file);
+    json_object_put(object);
+}
+
+void json_print(const struct output *output, struct json_object *object) {
+    json_print_part(output, object);
+    fputc('\n', output->file);
+}

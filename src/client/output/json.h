@@ -1,0 +1,22 @@
+/* Parts of the JSON that raftkvctl prints (output.h says what it consists of). */
+#pragma once
+
+#include <json-c/json.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "client/output/output.h"
+
+void json_add_number(struct json_object *object, const char *name, uint64_t number);
+void json_add_boolean(struct json_object *object, const char *name, bool value);
+void json_add_string(struct json_object *object, const char *name, const char *text);
+/* 16 hexadecimal digits. */
+void json_add_id(struct json_object *object, const char *name, uint64_t id);
+/* A string, or, where the bytes are no text, base64 under the second name. */
+void json_add_bytes(struct json_object *object, const char *name, const char *base64_name,
+                    const ProtobufCBinaryData *bytes);
+struct json_object *json_item(const Raftkv__V1__KeyValue *item, bool with_value);
+
+/* Print and free the object: a document on a line of its own, or what is to stand in one. */
+void json_print(const struct output *output, struct json_object *object);
+void json_print_part(const struct output *output, struct json_object *object);

@@ -1,0 +1,397 @@
+#include "client/output/output.h"
+
+#include <inttypes.h>
+#include <json-c/json.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "base/without_const.h"
+#include "client/output/json.h"
+#include "client/output/text.h"
+
+struct output output_standard(bool json) {
+    const char *no_color = getenv("NO_COLOR");
+    const char *terminal_name = getenv("TERM");
+    struct output output = {.file = stdout, .json = json, .terminal = isatty(STDOUT_FILENO) == 1};
+
+    output.color = output.terminal && !(no_color && *no_color) &&
+                   !(terminal_name && strcmp(terminal_name, "dumb") == 0);
+    return output;
+}
+
+/* ---- words ---- */
+
+static const char *role_word(Raftkv__V1__Role role) {
+    switch (role) {
+    case RAFTKV__V1__ROLE__ROLE_VOTER:
+        return "voter";
+    case RAFTKV__V1__ROLE__ROLE_NONVOTER:
+        return "non-voter";
+    default:
+        return "none";
+    }
+}
+
+static const char *state_word(Raftkv__V1__State state) {
+    switch (state) {
+    case RAFTKV__V1__STATE__STATE_FOLLOWER:
+        return "follower";
+    case RAFTKV__V1__STATE__STATE_CANDIDATE:
+        return "candidate";
+    case RAFTKV__V1__STATE__STATE_LEADER:
+        return "leader";
+    default:
+        return "unknown";
+    }
+}
+
+static char *number_cell(bool known, uint64_t number) {
+    return known ? xasprintf("%" PRIu64, number) : xstrdup("-");
+}
+
+/* ---- answers ---- */
+
+static struct json_object *json_progress(const Raftkv__V1__SnapshotProgress *progress) {
+    struct json_object *object = json_object_new_object();
+
+    json_add_string(object, "member", progress->member);
+    json_add_number(object, "bytes", progress->bytes);
+    json_add_number(object, "total_bytes", progress->total_bytes);
+    json_add_number(object, "milliseconds", progress->milliseconds);
+    json_add_number(object, "percent", progress->percent);
+    json_add_number(object, "bytes_per_second", progress->bytes_per_second);
+    return object;
+}
+
+static void add_snapshots(struct json_object *object, const Raftkv__V1__MemberStatus *member) {
+    struct json_object *sending = json_object_new_array();
+
+    json_add_number(object, "snapshot_count", member->snapshot_count);
+    json_add_number(object, "snapshot_index", member->snapshot_index);
+    json_add_number(object, "snapshot_milliseconds", member->snapshot_milliseconds);
+    json_add_number(object, "snapshot_bytes", member->snapshot_bytes);
+    json_object_object_add(object, "receiving",
+                           member->receiving ? json_progress(member->receiving) : NULL);
+    for (size_t i = 0; i < member->n_sending; i++)
+        json_object_array_add(sending, json_progress(member->sending[i]));
+    json_object_object_add(object, "sending", sending);
+}
+
+static struct json_object *json_member_status(const Raftkv__V1__MemberStatus *member) {
+    struct json_object *object = json_object_new_object();
+
+    json_add_string(object, "name", member->name);
+    json_add_id(object, "id", member->id);
+    json_add_string(object, "role", role_word(member->role));
+    json_add_string(object, "state", state_word(member->state));
+    json_add_number(object, "term", member->term);
+    json_add_string(object, "leader", member->leader);
+    json_add_number(object, "commit_index", member->commit_index);
+    json_add_number(object, "applied_index", member->applied_index);
+    json_add_number(object, "first_index", member->first_index);
+    json_add_number(object, "last_index", member->last_index);
+    json_add_number(object, "lag", member->lag);
+    json_add_boolean(object, "answers", member->answers);
+    json_add_string(object, "error", member->error);
+    json_add_string(object, "version", member->version);
+    json_add_string(object, "peer_address", member->peer_address);
+    json_add_string(object, "client_address", member->client_address);
+    json_add_id(object, "cluster_id", member->cluster_id);
+    json_add_string(object, "alarm", member->alarm);
+    if (member->unprotected)
+        json_add_boolean(object, "unprotected", true);
+    add_snapshots(object, member);
+    return object;
+}
+
+static void add_status_row(struct table *table, const Raftkv__V1__MemberStatus *member) {
+    bool answers = member->answers;
+
+    table_add(table, text_cell(member->name));
+    table_add_format(table, "%s", role_word(member->role));
+    table_add_format(table, "%s", answers ? state_word(member->state) : "-");
+    table_add(table, number_cell(answers, member->term));
+    table_add(table, number_cell(answers, member->applied_index));
+    table_add(table, number_cell(answers, member->lag));
+    table_add(table, text_cell(member->client_address));
+    if (answers && *member->alarm) {
+        _cleanup_free_ char *alarm = text_cell(member->alarm);
+
+        table_add_format(table, "yes: %s", alarm);
+    } else if (answers || !*member->error)
+        table_add_format(table, "%s", answers ? "yes" : "no");
+    else
+        table_add_format(table, "no: %s", member->error);
+}
+
+/* One side of a state's way. How much there is to come is an estimate. */
+static void add_progress_row(struct table *table, const char *from, const char *to,
+                             const Raftkv__V1__SnapshotProgress *progress) {
+    table_add(table, text_cell(from));
+    table_add(table, text_cell(to));
+    table_add(table, number_cell(true, progress->bytes));
+    table_add(table, number_cell(progress->total_bytes > 0, progress->total_bytes));
+    table_add_format(table, "%u%%", progress->percent);
+    table_add(table, number_cell(progress->milliseconds > 0, progress->bytes_per_second));
+}
+
+/* The states on their way, as their senders see them, or else as their receivers do. */
+static void output_progress(const struct output *output, Raftkv__V1__MemberStatus **members,
+                            size_t count) {
+    static const char *const headers[] = {"FROM",    "TO",      "BYTES", "TOTAL",
+                                          "PERCENT", "BYTES/S", NULL};
+    struct table *table = table_new(headers);
+    bool any_sent = false, any = false;
+
+    for (size_t i = 0; i < count; i++)
+        for (size_t j = 0; j < members[i]->n_sending; j++) {
+            add_progress_row(table, members[i]->name, members[i]->sending[j]->member,
+                             members[i]->sending[j]);
+            any_sent = any = true;
+        }
+    for (size_t i = 0; i < count && !any_sent; i++)
+        if (members[i]->receiving) {
+            add_progress_row(table, members[i]->receiving->member, members[i]->name,
+                             members[i]->receiving);
+            any = true;
+        }
+    if (any) {
+        fputs("\nStates on their way:\n", output->file);
+        table_print(table, output->file, output->color);
+    }
+    table_free(table);
+}
+
+void output_status(const struct output *output, const Raftkv__V1__StatusResponse *response) {
+    static const char *const headers[] = {"NAME", "ROLE",    "STATE",   "TERM", "REVISION",
+                                          "LAG",  "ADDRESS", "ANSWERS", NULL};
+    struct table *table;
+
+    /* A node that is in no cluster yet knows no members, but itself. */
+    Raftkv__V1__MemberStatus **members =
+        response->n_members ? response->members : without_const(&response->self);
+    size_t count = response->n_members ? response->n_members : 1;
+
+    if (output->json) {
+        struct json_object *object = json_object_new_object();
+        struct json_object *array = json_object_new_array();
+
+        json_add_string(object, "node", response->self->name);
+        for (size_t i = 0; i < count; i++)
+            json_object_array_add(array, json_member_status(members[i]));
+        json_object_object_add(object, "members", array);
+        json_print(output, object);
+        return;
+    }
+    table = table_new(headers);
+    for (size_t i = 0; i < count; i++)
+        add_status_row(table, members[i]);
+    table_print(table, output->file, output->color);
+    table_free(table);
+    output_progress(output, members, count);
+    /* Over D-Bus no more than its name is known here. */
+    if (response->self->peer_address[0] && response->self->cluster_id == 0 &&
+        response->self->role == RAFTKV__V1__ROLE__ROLE_NONE)
+        fprintf(output->file,
+                "\n%s is in no cluster: set Bootstrap=yes (a new one) or Join= in its "
+                "configuration, or add it on a member: raftkvctl add-voter %s %s\n",
+                response->self->name, response->self->name, response->self->peer_address);
+}
+
+static struct json_object *json_member(const Raftkv__V1__Member *member) {
+    struct json_object *object = json_object_new_object();
+
+    json_add_string(object, "name", member->name);
+    json_add_id(object, "id", member->id);
+    json_add_string(object, "role", role_word(member->role));
+    json_add_string(object, "peer_address", member->peer_address);
+    json_add_string(object, "client_address", member->client_address);
+    json_add_boolean(object, "leader", member->leader);
+    json_add_boolean(object, "promoting", member->promoting);
+    return object;
+}
+
+static const char *member_role(const Raftkv__V1__Member *member) {
+    if (member->promoting)
+        return "non-voter (becomes voter)";
+    return role_word(member->role);
+}
+
+void output_members(const struct output *output, const Raftkv__V1__MembersResponse *response) {
+    static const char *const headers[] = {"NAME", "ID", "ROLE", "LEADER", "PEERS", "CLIENTS", NULL};
+    struct table *table;
+
+    if (output->json) {
+        struct json_object *object = json_object_new_object();
+        struct json_object *array = json_object_new_array();
+
+        json_add_id(object, "cluster_id", response->cluster_id);
+        json_add_number(object, "configuration_index", response->configuration_index);
+        for (size_t i = 0; i < response->n_members; i++)
+            json_object_array_add(array, json_member(response->members[i]));
+        json_object_object_add(object, "members", array);
+        json_print(output, object);
+        return;
+    }
+    table = table_new(headers);
+    for (size_t i = 0; i < response->n_members; i++) {
+        const Raftkv__V1__Member *member = response->members[i];
+
+        table_add(table, text_cell(member->name));
+        table_add_format(table, "%016" PRIx64, member->id);
+        table_add_format(table, "%s", member_role(member));
+        table_add_format(table, "%s", member->leader ? "yes" : "no");
+        table_add(table, text_cell(member->peer_address));
+        table_add(table, text_cell(member->client_address));
+    }
+    table_print(table, output->file, output->color);
+    table_free(table);
+    fprintf(output->file, "Cluster %016" PRIx64 ", configuration index %" PRIu64 "\n",
+            response->cluster_id, response->configuration_index);
+}
+
+void output_configuration(const struct output *output,
+                          const Raftkv__V1__ConfigurationResponse *response) {
+    if (output->json) {
+        struct json_object *object = json_object_new_object();
+
+        json_add_number(object, "configuration_index", response->configuration_index);
+        json_print(output, object);
+        return;
+    }
+    fprintf(output->file, "configuration index %" PRIu64 "\n", response->configuration_index);
+}
+
+void output_transfer(const struct output *output,
+                     const Raftkv__V1__TransferLeadershipResponse *response) {
+    _cleanup_free_ char *leader = NULL;
+
+    if (output->json) {
+        struct json_object *object = json_object_new_object();
+
+        json_add_string(object, "leader", response->leader);
+        json_print(output, object);
+        return;
+    }
+    leader = text_cell(response->leader);
+    fprintf(output->file, "leader %s\n", leader);
+}
+
+void output_barrier(const struct output *output, const Raftkv__V1__BarrierResponse *response) {
+    if (output->json) {
+        struct json_object *object = json_object_new_object();
+
+        json_add_number(object, "index", response->index);
+        json_print(output, object);
+        return;
+    }
+    fprintf(output->file, "index %" PRIu64 "\n", response->index);
+}
+
+void output_verify_leader(const struct output *output,
+                          const Raftkv__V1__VerifyLeaderResponse *response) {
+    _cleanup_free_ char *leader = NULL;
+
+    if (output->json) {
+        struct json_object *object = json_object_new_object();
+
+        json_add_string(object, "leader", response->leader);
+        json_add_number(object, "term", response->term);
+        json_print(output, object);
+        return;
+    }
+    leader = text_cell(response->leader);
+    fprintf(output->file, "leader %s, term %" PRIu64 "\n", leader, response->term);
+}
+
+void output_snapshot(const struct output *output, const Raftkv__V1__SnapshotResponse *response) {
+    if (output->json) {
+        struct json_object *object = json_object_new_object();
+
+        json_add_number(object, "index", response->index);
+        json_add_number(object, "milliseconds", response->milliseconds);
+        json_print(output, object);
+        return;
+    }
+    fprintf(output->file, "index %" PRIu64 ", %" PRIu64 " ms\n", response->index,
+            response->milliseconds);
+}
+
+void output_backup(const struct output *output, const struct backup_summary *summary) {
+    const struct backup_header *header = &summary->header;
+    _cleanup_free_ char *version =
+        text_escape((const uint8_t *)header->version, strlen(header->version));
+
+    if (output->json) {
+        struct json_object *object = json_object_new_object();
+
+        json_add_number(object, "index", header->snapshot.index);
+        json_add_number(object, "term", header->snapshot.term);
+        json_add_number(object, "records", summary->records);
+        json_add_number(object, "bytes", summary->bytes);
+        json_add_number(object, "size", summary->size);
+        json_add_id(object, "cluster_id", header->cluster_id);
+        json_add_string(object, "version", header->version);
+        json_print(output, object);
+        return;
+    }
+    fprintf(output->file,
+            "index %" PRIu64 ", %" PRIu64 " keys with %" PRIu64 " bytes, of cluster %016" PRIx64
+            ", written by raftkv %s\n",
+            header->snapshot.index, summary->records, summary->bytes, header->cluster_id, version);
+}
+
+/* ---- nodes that ask to join ---- */
+
+static struct json_object *json_pending(const Raftkv__V1__PendingNode *node) {
+    struct json_object *object = json_object_new_object();
+
+    json_add_string(object, "name", node->name);
+    json_add_id(object, "id", node->id);
+    json_add_string(object, "peer_address", node->peer_address);
+    json_add_string(object, "client_address", node->client_address);
+    json_add_number(object, "milliseconds", node->milliseconds);
+    return object;
+}
+
+void output_pending(const struct output *output, const Raftkv__V1__PendingResponse *response) {
+    static const char *const headers[] = {"NAME", "ID", "PEERS", "CLIENTS", "SECONDS", NULL};
+    struct table *table;
+
+    if (output->json) {
+        struct json_object *object = json_object_new_object();
+        struct json_object *array = json_object_new_array();
+
+        for (size_t i = 0; i < response->n_nodes; i++)
+            json_object_array_add(array, json_pending(response->nodes[i]));
+        json_object_object_add(object, "nodes", array);
+        json_print(output, object);
+        return;
+    }
+    table = table_new(headers);
+    for (size_t i = 0; i < response->n_nodes; i++) {
+        const Raftkv__V1__PendingNode *node = response->nodes[i];
+
+        table_add(table, text_cell(node->name));
+        table_add_format(table, "%016" PRIx64, node->id);
+        table_add(table, text_cell(node->peer_address));
+        table_add(table, text_cell(node->client_address));
+        table_add_format(table, "%" PRIu64, node->milliseconds / 1000);
+    }
+    table_print(table, output->file, output->color);
+    table_free(table);
+}
+
+void output_rejected(const struct output *output, const char *name) {
+    struct json_object *object;
+
+    if (!output->json) {
+        fprintf(output->file, "%s is not added\n", name);
+        return;
+    }
+    object = json_object_new_object();
+    json_add_string(object, "rejected", name);
+    json_print(output, object);
+}

@@ -1,0 +1,210 @@
+/* How raftkvctl shows users and roles. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "client/output/json.h"
+#include "client/output/output.h"
+#include "client/output/text.h"
+
+void output_access_changed(const struct output *output, uint64_t revision) {
+    struct json_object *object;
+
+    if (!output->json) {
+        fprintf(output->file, "revision %" PRIu64 "\n", revision);
+        return;
+    }
+    object = json_object_new_object();
+    json_add_number(object, "revision", revision);
+    json_print(output, object);
+}
+
+void output_token(const struct output *output, const char *token, uint64_t revision) {
+    struct json_object *object;
+
+    if (!output->json) {
+        fprintf(output->file, "%s\n", token);
+        return;
+    }
+    object = json_object_new_object();
+    json_add_string(object, "token", token);
+    json_add_number(object, "revision", revision);
+    json_print(output, object);
+}
+
+static struct json_object *json_names(char *const *names, size_t count) {
+    struct json_object *list = json_object_new_array();
+
+    for (size_t i = 0; i < count; i++)
+        json_object_array_add(list, json_object_new_string(names[i]));
+    return list;
+}
+
+static void add_word(struct buffer *line, const char *word) {
+    buffer_append(line, " ", line->size > 0);
+    buffer_append(line, word, strlen(word));
+}
+
+/* Names with blanks between, for a cell. */
+static char *join_names(char *const *names, size_t count) {
+    struct buffer line = BUFFER_NULL;
+
+    for (size_t i = 0; i < count; i++)
+        add_word(&line, names[i]);
+    if (count == 0)
+        add_word(&line, "-");
+    buffer_append(&line, "", 1);
+    return (char *)line.data;
+}
+
+/* ---- roles ---- */
+
+static struct json_object *json_permission(const Raftkv__V1__Permission *permission) {
+    const Raftkv__V1__KeyRange all = RAFTKV__V1__KEY_RANGE__INIT;
+    const Raftkv__V1__KeyRange *range = permission->range ? permission->range : &all;
+    struct json_object *object = json_object_new_object();
+
+    json_add_boolean(object, "read", permission->read);
+    json_add_boolean(object, "write", permission->write);
+    json_add_bytes(object, "prefix", "prefix_base64", &range->prefix);
+    if (range->from.len > 0)
+        json_add_bytes(object, "from", "from_base64", &range->from);
+    if (range->to.len > 0)
+        json_add_bytes(object, "to", "to_base64", &range->to);
+    return object;
+}
+
+static struct json_object *json_role(const Raftkv__V1__AccessRole *role) {
+    struct json_object *object = json_object_new_object(), *list = json_object_new_array();
+
+    json_add_string(object, "name", role->name);
+    json_add_boolean(object, "administer", role->administer);
+    for (size_t i = 0; i < role->n_permissions; i++)
+        json_object_array_add(list, json_permission(role->permissions[i]));
+    json_object_object_add(object, "permissions", list);
+    return object;
+}
+
+/* As role set takes it; a range, which that has not, with its ends behind. */
+static char *permission_word(const Raftkv__V1__Permission *permission) {
+    const Raftkv__V1__KeyRange all = RAFTKV__V1__KEY_RANGE__INIT;
+    const Raftkv__V1__KeyRange *range = permission->range ? permission->range : &all;
+    _cleanup_free_ char *prefix = text_escape(range->prefix.data, range->prefix.len);
+    _cleanup_free_ char *from = text_escape(range->from.data, range->from.len);
+    _cleanup_free_ char *to = text_escape(range->to.data, range->to.len);
+
+    return xasprintf("%s:%s%s%s%s%s%s",
+                     !permission->write  ? "read"
+                     : !permission->read ? "write"
+                                         : "read-write",
+                     prefix, *from || *to ? "[" : "", from, *from || *to ? ".." : "", to,
+                     *from || *to ? "]" : "");
+}
+
+static char *join_permissions(const Raftkv__V1__AccessRole *role) {
+    struct buffer line = BUFFER_NULL;
+
+    if (role->administer)
+        add_word(&line, "administer");
+    for (size_t i = 0; i < role->n_permissions; i++) {
+        _cleanup_free_ char *word = permission_word(role->permissions[i]);
+
+        add_word(&line, word);
+    }
+    if (line.size == 0)
+        add_word(&line, "-");
+    buffer_append(&line, "", 1);
+    return (char *)line.data;
+}
+
+static void print_list(const struct output *output, const char *name, struct json_object *list) {
+    struct json_object *object = json_object_new_object();
+
+    json_object_object_add(object, name, list);
+    json_print(output, object);
+}
+
+void output_roles(const struct output *output, const Raftkv__V1__AccessResponse *access) {
+    static const char *const headers[] = {"ROLE", "PERMISSIONS", NULL};
+    struct json_object *list;
+    struct table *table;
+
+    if (output->json) {
+        list = json_object_new_array();
+        for (size_t i = 0; i < access->n_roles; i++)
+            json_object_array_add(list, json_role(access->roles[i]));
+        print_list(output, "roles", list);
+        return;
+    }
+    table = table_new(headers);
+    for (size_t i = 0; i < access->n_roles; i++) {
+        table_add(table, text_cell(access->roles[i]->name));
+        table_add(table, join_permissions(access->roles[i]));
+    }
+    table_print(table, output->file, output->color);
+    table_free(table);
+}
+
+/* ---- users ---- */
+
+static struct json_object *json_user(const Raftkv__V1__User *user) {
+    struct json_object *object = json_object_new_object();
+
+    json_add_string(object, "name", user->name);
+    json_object_object_add(object, "roles", json_names(user->roles, user->n_roles));
+    json_add_number(object, "account", user->account);
+    json_add_boolean(object, "has_password", user->has_password);
+    return object;
+}
+
+void output_users(const struct output *output, const Raftkv__V1__AccessResponse *access) {
+    static const char *const headers[] = {"USER", "ROLES", "ACCOUNT", "PASSWORD", NULL};
+    struct json_object *list;
+    struct table *table;
+
+    if (output->json) {
+        list = json_object_new_array();
+        for (size_t i = 0; i < access->n_users; i++)
+            json_object_array_add(list, json_user(access->users[i]));
+        print_list(output, "users", list);
+        return;
+    }
+    table = table_new(headers);
+    for (size_t i = 0; i < access->n_users; i++) {
+        const Raftkv__V1__User *user = access->users[i];
+
+        table_add(table, text_cell(user->name));
+        table_add(table, join_names(user->roles, user->n_roles));
+        if (user->account > 0)
+            table_add_format(table, "%" PRIu32, user->account);
+        else
+            table_add_format(table, "-");
+        table_add_format(table, user->has_password ? "yes" : "no");
+    }
+    table_print(table, output->file, output->color);
+    table_free(table);
+}
+
+void output_who_am_i(const struct output *output, const Raftkv__V1__WhoAmIResponse *response) {
+    static const char *const headers[] = {"USER", "ROLES", "ADMINISTERS", NULL};
+    struct json_object *object;
+    struct table *table;
+
+    if (output->json) {
+        object = json_object_new_object();
+        json_add_string(object, "user", response->user);
+        json_object_object_add(object, "roles", json_names(response->roles, response->n_roles));
+        json_add_boolean(object, "administers", response->administers);
+        json_add_boolean(object, "open", response->open);
+        json_print(output, object);
+        return;
+    }
+    table = table_new(headers);
+    table_add(table, text_cell(response->user));
+    table_add(table, join_names(response->roles, response->n_roles));
+    table_add_format(table, response->administers ? "yes" : "no");
+    table_print(table, output->file, output->color);
+    table_free(table);
+    if (response->open)
+        fputs("There are no roles, so everyone may do everything.\n", output->file);
+}
