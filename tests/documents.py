@@ -54,8 +54,8 @@ def journal_fields():
 
 
 def documented_rights():
-    """Of each request: its name, and who may make it, a letter (y or n) for each column of docs/users.md."""
-    table = section("docs/users.md", "## What a role allows")
+    """Of each request: its name, and who may make it, a letter (y or n) for each column of docs/guide/users.md."""
+    table = section("docs/guide/users.md", "## What a role allows")
     lines = [line for line in table.splitlines() if line.startswith("| ")]
     rows = [[cell.strip() for cell in line.strip("|").split("|")] for line in lines]
     return {request: "".join(cell[0] for cell in who) for request, *who in rows[1:]}

@@ -1,5 +1,5 @@
 /*
- * Deliberate defects: the simulator has to find each of them (docs/testing.md). They exist in
+ * Deliberate defects: the simulator has to find each of them (docs/internals/testing.md). They exist in
  * one program of the tests only; everywhere else DEFECT() is the constant false.
  */
 #pragma once

@@ -1,4 +1,4 @@
-/* mirror: an exact copy of a range, as docs/watches.md says how to make one: a list, page by page,
+/* mirror: an exact copy of a range, as docs/guide/watches.md says how to make one: a list, page by page,
  * and a watch from behind the revision of its first page. */
 #pragma once
 

@@ -1,4 +1,4 @@
-"""Carries out the commands that docs/recovery.md gives for a disaster, on the nodes of a test."""
+"""Carries out the commands that docs/guide/recovery.md gives for a disaster, on the nodes of a test."""
 
 from cluster import RAFTKVCTL, RAFTKVD, run
 from documents import blocks, section
@@ -13,7 +13,7 @@ class Operator:
 
     def carry_out(self, heading):
         """Returns what each command printed."""
-        [block] = blocks(section("docs/recovery.md", f"## {heading}"))
+        [block] = blocks(section("docs/guide/recovery.md", f"## {heading}"))
         return [self._command(line.split()) for line in block.splitlines()]
 
     def _command(self, words):

@@ -181,7 +181,7 @@ def test_the_documented_commands_work(tmp_path):
     place = tmp_path / "etc"
     nearby = 'ssh() { shift; "$@"; }; systemctl() { :; }; set -eo pipefail; '
     path = f"{RAFTKVCTL.parent}:{os.environ['PATH']}"
-    for block in blocks((REPOSITORY / "docs/certificates.md").read_text(), "console"):
+    for block in blocks((REPOSITORY / "docs/guide/certificates.md").read_text(), "console"):
         for prompt, command, _ in commands(block):
             own = tmp_path / ("root" if prompt == "#" else "alice")
             result = run(

@@ -9,8 +9,8 @@ from documents import REPOSITORY, examples, form
 from waiting import LIMIT, wait_until
 
 PAGES = [
-    "man/raftkvctl.1.scd", "man/raftkv-bench.1.scd", "man/dbus_page.py", "docs/leases.md",
-    "docs/locks.md", "docs/transactions.md", "docs/watches.md",
+    "man/raftkvctl.1.scd", "man/raftkv-bench.1.scd", "man/dbus_page.py", "docs/guide/leases.md",
+    "docs/guide/locks.md", "docs/guide/transactions.md", "docs/guide/watches.md",
 ]  # fmt: skip
 
 

@@ -1,5 +1,5 @@
 """What README.md and docs/ tell to do without packages, and beside the configuration, is done, and gives what it shows.
-Nodes from packages are a system test; what docs/recovery.md says is done by test_disaster.py."""
+Nodes from packages are a system test; what docs/guide/recovery.md says is done by test_disaster.py."""
 
 import re
 
@@ -59,9 +59,9 @@ def test_one_node_is_built_and_answers_as_the_first_screen_shows(directory):
 
 
 def test_three_nodes_without_packages_do_what_is_shown(directory):
-    build, start = blocks(section("docs/install.md", "## From source"), "console")
-    tour = blocks(section("docs/install.md", "## The tour"), "console")
-    end = blocks(section("docs/install.md", "## Stop what was started from source"), "console")
+    build, start = blocks(section("docs/guide/install.md", "## From source"), "console")
+    tour = blocks(section("docs/guide/install.md", "## The tour"), "console")
+    end = blocks(section("docs/guide/install.md", "## Stop what was started from source"), "console")
     *building, (_, path, _) = commands(build)
     # scripts/test has done the same, in a directory of its own.
     assert [command for _, command, _ in building] == ["scripts/deps", "meson setup build", "ninja -C build"]
@@ -77,8 +77,8 @@ def test_three_nodes_without_packages_do_what_is_shown(directory):
 
 
 def operating_block(containing):
-    """The block of docs/operating.md that has this in it."""
-    page = (REPOSITORY / "docs/operating.md").read_text()
+    """The block of docs/guide/operating.md that has this in it."""
+    page = (REPOSITORY / "docs/guide/operating.md").read_text()
     return next(block for block in blocks(page) if containing in block)
 
 
@@ -132,7 +132,7 @@ def test_the_log_is_cut_and_the_state_saved_as_shown(make_cluster):
 
 
 def test_the_examples_of_a_configuration_are_valid(directory):
-    for path, heading, kind in [("docs/operating.md", "## Configuration", "ini"), ("man/raftkv.conf.5.scd", "# EXAMPLE", "")]:
+    for path, heading, kind in [("docs/guide/operating.md", "## Configuration", "ini"), ("man/raftkv.conf.5.scd", "# EXAMPLE", "")]:
         [example] = blocks(section(path, heading), kind)
         file = directory / "nodeA.conf"
         file.write_text(example)

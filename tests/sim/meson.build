@@ -112,7 +112,7 @@ test(
 )
 
 # The defects, and the seeds that are run at most until one is found: at least five times what the worst of six ranges
-# took (docs/testing.md), because every change of the code shifts what a seed does. After the number come the faults that are
+# took (docs/internals/testing.md), because every change of the code shifts what a seed does. After the number come the faults that are
 # wanted, where all of them together take longer.
 foreach defect, how : {
   'acknowledge-before-flush': ['30'],

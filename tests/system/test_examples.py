@@ -9,7 +9,7 @@ from hosts import Host, wait_until
 
 EXAMPLES = "/usr/share/doc/raftkv-client/examples"
 SYSTEM_BUS = "unix:path=/run/dbus/system_bus_socket"
-PAGES = ["man/raftkvctl.1.scd", "man/raftkv-bench.1.scd", "man/dbus_page.py", "docs/locks.md"]
+PAGES = ["man/raftkvctl.1.scd", "man/raftkv-bench.1.scd", "man/dbus_page.py", "docs/guide/locks.md"]
 
 
 def test_the_unit_runs_on_one_host_at_a_time(cluster: Cluster, hosts: list[Host]) -> None:

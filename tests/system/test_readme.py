@@ -1,4 +1,4 @@
-"""The tour of docs/install.md with nodes from packages: every command is run on a fresh host, and prints what the page
+"""The tour of docs/guide/install.md with nodes from packages: every command is run on a fresh host, and prints what the page
 shows, but for numbers, ids and times."""
 
 import pytest
@@ -9,7 +9,7 @@ from hosts import Host, wait_until
 
 
 def of_page(heading):
-    return [commands(block) for block in blocks(section("docs/install.md", heading), "console")]
+    return [commands(block) for block in blocks(section("docs/guide/install.md", heading), "console")]
 
 
 FIRST, *REST = [

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Writes what docs/users.md says of who may do what as the initializers of an array in C."""
+"""Writes what docs/guide/users.md says of who may do what as the initializers of an array in C."""
 
 import sys
 from pathlib import Path

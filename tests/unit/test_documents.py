@@ -12,7 +12,7 @@ SOURCES = ["src", "proto", "tests", "bench", "dbus", "debian", "systemd", "scrip
 
 
 def documents(repository):
-    patterns = ["*.md", "docs/*.md", "bench/*.md", "tests/*/*.md"]
+    patterns = ["*.md", "docs/**/*.md", "bench/*.md", "tests/*/*.md"]
     return [page for pattern in patterns for page in sorted(repository.glob(pattern))]
 
 

@@ -1,6 +1,6 @@
 /*
  * What a start says to a damaged log that was cut, and to one whose cutting was interrupted: the
- * table in docs/damage.md.
+ * table in docs/reference/damage.md.
  */
 #include "base/without_const.h"
 #include "test_log_bytes.h"

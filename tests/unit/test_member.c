@@ -1,4 +1,4 @@
-/* What drives libraft: each hazard of docs/libraft.md that the driver, not the guard, keeps
+/* What drives libraft: each hazard of docs/internals/libraft.md that the driver, not the guard, keeps
  * away has a test with its number. */
 #include "member_world.h"
 

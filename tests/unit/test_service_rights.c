@@ -1,4 +1,4 @@
-/* Who may do what, through each door, as docs/users.md has it; and what becomes of rights that are
+/* Who may do what, through each door, as docs/guide/users.md has it; and what becomes of rights that are
  * taken away. */
 #include "test_service_world.h"
 
@@ -275,7 +275,7 @@ static const char *documented_for(const char *row) {
     for (size_t i = 0; i < sizeof documented / sizeof *documented; i++)
         if (strcmp(documented[i].row, row) == 0)
             return documented[i].who;
-    fail_msg("docs/users.md has no row \"%s\"", row);
+    fail_msg("docs/guide/users.md has no row \"%s\"", row);
     return NULL;
 }
 
@@ -372,7 +372,7 @@ static void each_kind_of_request_is_in_the_documentation(void **state) {
             rows += strncmp(requests[j].request, field->name, length) == 0 &&
                     strchr(" ", requests[j].request[length]);
         if (rows == 0)
-            fail_msg("docs/users.md does not say who may make the request %s", field->name);
+            fail_msg("docs/guide/users.md does not say who may make the request %s", field->name);
         request.body_case = (Raftkv__V1__Request__BodyCase)field->id;
         if (request_kind(&request))
             assert_int_not_equal(request_kind(&request)->needs, NEEDS_UNSAID);

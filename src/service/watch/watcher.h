@@ -1,6 +1,6 @@
 /*
  * watcher: watches, for those who have a door (src/rpc, src/api/dbus), and for the node, which says what
- * it has applied. docs/watches.md has what they do.
+ * it has applied. docs/guide/watches.md has what they do.
  */
 #pragma once
 

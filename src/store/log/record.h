@@ -1,5 +1,5 @@
 /*
- * record: the bytes of one record of the raft log, as docs/disk-format.md tables them. All numbers are
+ * record: the bytes of one record of the raft log, as docs/internals/disk-format.md tables them. All numbers are
  * little-endian. Berkeley DB checks that a record is whole, but not that it is the one that belongs
  * there; so each says whose it is, which one it is, and its checksum covers its position.
  */

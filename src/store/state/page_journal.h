@@ -4,7 +4,7 @@
  * what it writes to `keys` and `meta` goes to a journal beside them, and is read from there; only
  * when a tree is synced, or much has gathered, its pages are made durable in the journal first and
  * then written in their places and synced there. A start writes them there once more when that
- * may have been cut short (docs/crash-safety.md).
+ * may have been cut short (docs/internals/crash-safety.md).
  *
  * The journal has two halves, each a file: while the pages of one are on their way to the trees,
  * the other one takes what is written. All functions are called by Berkeley DB's hooks
