@@ -5,13 +5,18 @@
 #include "base/limits.h"
 #include "library/client.h"
 #include "library/kinds.h"
-#include "library/session.h"
-#include "library/watch.h"
 
 enum {
+    ANSWER_MARGIN_MAX_MS = 500,
     RETRY_DELAY_MIN_MS = 50,
     RETRY_DELAY_MAX_MS = 1000,
 };
+
+static const struct call_hooks no_hooks;
+
+uint64_t answer_margin(uint64_t milliseconds) {
+    return milliseconds / 10 < ANSWER_MARGIN_MAX_MS ? milliseconds / 10 : ANSWER_MARGIN_MAX_MS;
+}
 
 void failure_of(struct failure *ret, const Raftkv__V1__Error *error) {
     failure_set(ret, ERROR_INTERNAL, "%s", error->message);
@@ -30,8 +35,7 @@ static void leave_rest(struct raftkv_pending *call) {
     call->frame = NULL;
     rest->is_rest = true;
     rest->reason = NULL;
-    rest->session = NULL;
-    rest->watch = NULL;
+    rest->hooks = &no_hooks;
     rest->client->calls++;
     rest->client->calls_bytes += rest->size;
     TAILQ_INSERT_HEAD(rest->list, rest, entry);
@@ -68,12 +72,20 @@ void call_free(struct raftkv_pending *call) {
         leave_list(call);
     call->client->calls--;
     call->client->calls_bytes -= call->size;
-    if (call->session)
-        session_leave(call->session, call);
-    watch_free(call->watch);
+    if (call->hooks->freed)
+        call->hooks->freed(call);
     free(call->reason);
     free(call->frame);
     free(call);
+}
+
+struct raftkv_pending *raftkv_pending_cancel(struct raftkv_pending *pending) {
+    if (!pending)
+        return NULL;
+    if (pending->hooks->cancelled)
+        pending->hooks->cancelled(pending);
+    call_free(pending);
+    return NULL;
 }
 
 static void refuse_too_much(struct raftkv_pending *call) {
@@ -95,11 +107,9 @@ static void refuse_too_much(struct raftkv_pending *call) {
     call_fail(call, &failure);
 }
 
-/* Whether there is nothing to send of it but its body. That of a watch changes: see
- * watch_resume(). */
+/* Whether there is nothing to send of it but its body. */
 static bool is_only_body(const Raftkv__V1__Request *message) {
-    return message->body_case != RAFTKV__V1__REQUEST__BODY__NOT_SET &&
-           message->body_case != RAFTKV__V1__REQUEST__BODY_WATCH && !message->progress &&
+    return message->body_case != RAFTKV__V1__REQUEST__BODY__NOT_SET && !message->progress &&
            message->session == 0 && message->number == 0 && message->answered == 0 &&
            message->base.n_unknown_fields == 0;
 }
@@ -129,6 +139,7 @@ struct raftkv_pending *call_new(struct raftkv_client *client, const Raftkv__V1__
         .moves = request_may_move(message),
         .awaits = request_awaits(message),
         .receiver = receiver,
+        .hooks = &no_hooks,
         .deadline = timeout_ms == CALL_WITHOUT_TIMEOUT ? LOOP_NEVER : loop_now() + timeout_ms,
         .margin = answer_margin(timeout_ms),
     };
@@ -151,10 +162,6 @@ void call_set_deadline(struct raftkv_pending *call, uint64_t deadline) {
         return;
     client->deadline = deadline;
     loop_wake(&client->loop, deadline);
-}
-
-bool call_repeats(const struct raftkv_pending *call) {
-    return call->session || call->repeats;
 }
 
 /* ---- ends ---- */
@@ -182,7 +189,8 @@ static void finish(struct raftkv_pending *call, Raftkv__V1__Response *response,
                    const struct failure *failure) {
     struct receiver receiver = call->receiver;
 
-    receiver.revision = call->client->revision = watch_revision(call->watch);
+    receiver.revision = call->client->revision =
+        call->hooks->revision ? call->hooks->revision(call) : 0;
     call->client->sent_at = call->sent_at;
     call->client->asked = call->asked;
     call_free(call);
@@ -241,6 +249,10 @@ static bool try_again(struct raftkv_pending *call, const struct failure *failure
     return true;
 }
 
+bool call_missed(struct raftkv_pending *call) {
+    return call->hooks->missed && call->hooks->missed(call);
+}
+
 void call_lost(struct raftkv_pending *call, const struct failure *failure, bool untouched) {
     struct failure lost = *failure;
 
@@ -250,11 +262,11 @@ void call_lost(struct raftkv_pending *call, const struct failure *failure, bool 
     }
     lost.outcome_unknown = !untouched && !call->reads;
     call->asked = !untouched || failure->code != ERROR_UNAVAILABLE;
-    if (call->watch && watch_missed(call))
+    if (call_missed(call))
         return;
-    if (call_repeats(call))
+    if (call->repeats)
         call->outcome_unknown |= lost.outcome_unknown;
-    if (!call->here && (!lost.outcome_unknown || call_repeats(call)) && try_again(call, &lost))
+    if (!call->here && (!lost.outcome_unknown || call->repeats) && try_again(call, &lost))
         return;
     call_fail(call, &lost);
 }
@@ -287,9 +299,9 @@ static bool take_failure(struct raftkv_pending *call, Raftkv__V1__Response *resp
     failure_of(&failure, response->error);
     /* A write of a session can be sent again whatever became of it. */
     call->asked = true;
-    if (call_repeats(call))
+    if (call->repeats)
         call->outcome_unknown |= failure.outcome_unknown;
-    says_nothing = nothing_happened(&failure) || (call_repeats(call) && failure.outcome_unknown) ||
+    says_nothing = nothing_happened(&failure) || (call->repeats && failure.outcome_unknown) ||
                    (failure.code == ERROR_TIMEOUT && call->deadline == LOOP_NEVER);
     if (!call->here && says_nothing && !is_final(call, response->error) &&
         try_again(call, &failure)) {
@@ -327,7 +339,7 @@ bool call_answered(struct raftkv_pending *call, Raftkv__V1__Response *response) 
     call->connection->useful = true;
     if (!response->error && response->body_case == RAFTKV__V1__RESPONSE__BODY_PROGRESS)
         give_progress(call, response);
-    else if (call->watch && watch_answered(call, response))
+    else if (call->hooks->answered && call->hooks->answered(call, response))
         return true;
     else if (!response->error)
         finish(call, response, NULL);
@@ -359,7 +371,7 @@ static void expire(struct raftkv_pending *call) {
     call_fail(call, &failure);
 }
 
-static void expire_list(struct raftkv_client *client, struct call_list *list, uint64_t now) {
+void calls_expire(struct call_list *list, uint64_t now) {
     struct raftkv_pending *call, *next;
 
     for (call = TAILQ_FIRST(list); call; call = next) {
@@ -368,8 +380,8 @@ static void expire_list(struct raftkv_client *client, struct call_list *list, ui
             continue;
         if (call->deadline <= now)
             expire(call);
-        else if (call->deadline < client->deadline)
-            client->deadline = call->deadline;
+        else
+            call_set_deadline(call, call->deadline);
     }
 }
 
@@ -385,21 +397,21 @@ static void send_delayed(struct raftkv_client *client, uint64_t now) {
     }
 }
 
-void calls_woken(struct raftkv_client *client, uint64_t now) {
+bool calls_woken(struct raftkv_client *client, uint64_t now) {
     struct connection *connection;
 
     send_delayed(client, now);
-    if (client->deadline <= now) {
-        client->deadline = LOOP_NEVER;
-        expire_list(client, &client->waiting, now);
-        expire_list(client, &client->delayed, now);
-        sessions_expire(client, now, expire_list);
-        TAILQ_FOREACH(connection, &client->connections, entry) {
-            expire_list(client, &connection->output, now);
-            expire_list(client, &connection->sent, now);
-            expire_list(client, &connection->watches, now);
-        }
-    }
-    if (client->deadline != LOOP_NEVER)
+    if (client->deadline > now) {
         loop_wake(&client->loop, client->deadline);
+        return false;
+    }
+    client->deadline = LOOP_NEVER;
+    calls_expire(&client->waiting, now);
+    calls_expire(&client->delayed, now);
+    TAILQ_FOREACH(connection, &client->connections, entry) {
+        calls_expire(&connection->output, now);
+        calls_expire(&connection->sent, now);
+        calls_expire(&connection->watches, now);
+    }
+    return true;
 }

@@ -41,15 +41,6 @@ struct raftkv_pending *raftkv_call_async(struct raftkv_client *client,
     return begin(client, request, (struct receiver){.callback = callback, .data = data});
 }
 
-struct raftkv_pending *raftkv_pending_cancel(struct raftkv_pending *pending) {
-    if (!pending)
-        return NULL;
-    if (pending->watch)
-        watch_end(pending);
-    call_free(pending);
-    return NULL;
-}
-
 /* ---- waiting for it ---- */
 
 struct waiter {
@@ -73,55 +64,6 @@ static bool is_answered(const void *data) {
     return waiter->done;
 }
 
-int client_note_failure(struct raftkv_client *client, const struct raftkv_failure *failure) {
-    if (!failure)
-        return 0;
-    free(client->message);
-    client->message = xstrdup(failure->message);
-    client->failure = *failure;
-    client->failure.message = client->message;
-    return failure->code;
-}
-
-const struct raftkv_failure *raftkv_client_failure(const struct raftkv_client *client) {
-    return &client->failure;
-}
-
-static int note_errno(struct raftkv_client *client, int r) {
-    const bool in_callback = r == -EDEADLK;
-    const struct raftkv_failure failure = {
-        .code = RAFTKV_ERROR_INTERNAL,
-        .message = in_callback ? "A callback of this client can't wait." : strerror(-r),
-    };
-
-    client_note_failure(client, &failure);
-    return r;
-}
-
-static int note_timeout(struct raftkv_client *client) {
-    const struct raftkv_failure failure = {
-        .code = RAFTKV_ERROR_TIMEOUT,
-        .message = "It did not happen within the time that the program waits.",
-    };
-
-    return client_note_failure(client, &failure);
-}
-
-int client_wait_until(struct raftkv_client *client, bool (*done)(const void *data),
-                      const void *data, int milliseconds) {
-    uint64_t end = milliseconds < 0 ? LOOP_NEVER : loop_now() + (uint64_t)milliseconds;
-    int r = client->loop.turning ? -EDEADLK : 0;
-
-    while (r == 0 && !done(data)) {
-        uint64_t now = loop_now();
-
-        if (now >= end)
-            return note_timeout(client);
-        r = raftkv_client_wait(client, end == LOOP_NEVER ? -1 : (int)(end - now));
-    }
-    return r < 0 && r != -ECANCELED ? note_errno(client, r) : r;
-}
-
 int raftkv_call(struct raftkv_client *client, struct raftkv_request *request,
                 struct raftkv_answer **ret) {
     struct waiter waiter = {0};
@@ -130,7 +72,7 @@ int raftkv_call(struct raftkv_client *client, struct raftkv_request *request,
 
     if (client->loop.turning) {
         raftkv_request_free(request);
-        return note_errno(client, -EDEADLK);
+        return client_note_errno(client, -EDEADLK);
     }
     if (is_watch(request))
         request_refuse(request, "A watch has many answers: raftkv_call_async() takes it.");

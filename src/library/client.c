@@ -1,72 +1,16 @@
-/* A client: which node it talks to, and what it does in a turn of the loop. */
+/* A client: its lifetime, and what it does in a turn of the loop. */
 #include <errno.h>
 #include <string.h>
 
-#include "base/address.h"
 #include "base/check.h"
 #include "library/client.h"
 #include "library/lock.h"
 #include "library/mirror.h"
 #include "library/session.h"
-#include "library/watch.h"
 
-#define DEFAULT_ENDPOINT "127.0.0.1:4711"
+enum { TIMEOUT_DEFAULT_MS = 20000 };
 
-enum {
-    TIMEOUT_DEFAULT_MS = 20000,
-    ROUND_DELAY_MIN_MS = 50, /* after all endpoints have failed, ... */
-    ROUND_DELAY_MAX_MS = 1000,
-};
-
-/* ---- endpoints ---- */
-
-static void next_endpoint(struct raftkv_client *client) {
-    client->current_endpoint = (client->current_endpoint + 1) % client->endpoints_count;
-}
-
-/* No endpoint is of use now: who has not asked to wait is told so. */
-static void give_up(struct raftkv_client *client) {
-    struct call_list *const lists[] = {&client->waiting, &client->delayed};
-
-    for (size_t i = 0; i < 2; i++) {
-        struct raftkv_pending *call, *next;
-
-        for (call = TAILQ_FIRST(lists[i]); call; call = next) {
-            next = TAILQ_NEXT(call, entry);
-            if (!call->patient && !call->outcome_unknown && !client->waits_for_nodes)
-                call_fail(call, &client->unreachable);
-        }
-    }
-}
-
-/* The current endpoint can't be reached, or has given no answer at all. */
-static void note_failed(struct raftkv_client *client, bool may_do_better) {
-    size_t rounds = client->failed++ / client->endpoints_count;
-    uint64_t delay = (uint64_t)ROUND_DELAY_MIN_MS << (rounds < 6 ? rounds : 6);
-
-    next_endpoint(client);
-    client->hopeful |= may_do_better;
-    if (client->failed % client->endpoints_count != 0)
-        return;
-    client->dial_at = loop_now() + (delay < ROUND_DELAY_MAX_MS ? delay : ROUND_DELAY_MAX_MS);
-    if (!client->hopeful)
-        give_up(client);
-    client->hopeful = false;
-}
-
-/* Calls that wait for a node hear why the last one was no use. */
-static void tell_waiting(struct raftkv_client *client) {
-    struct raftkv_pending *call, *next;
-
-    for (call = TAILQ_FIRST(&client->waiting); call; call = next) {
-        next = TAILQ_NEXT(call, entry);
-        if (call->watch && watch_missed(call))
-            continue;
-        call->asked = false;
-        if (call->reason)
-            *call->reason = client->unreachable;
-    }
-}
+/* ---- a turn of the loop ---- */
 
 static void on_dialled(struct dial *dial, const struct endpoint *endpoint, int fd,
                        const char *reason) {
@@ -84,73 +28,8 @@ static void on_dialled(struct dial *dial, const struct endpoint *endpoint, int f
         connection_log_in(connection);
         return;
     }
-    if (endpoint == &client->leader)
-        return; /* the current node forwards what the leader has to do */
-    client->unreachable = failure;
-    tell_waiting(client);
-    note_failed(client, endpoint->lookup != NULL); /* its name is still looked up */
+    client_dial_failed(client, endpoint, &failure);
 }
-
-void client_leave(struct connection *connection) {
-    struct raftkv_client *client = connection->client;
-
-    bool is_only_one = client->endpoints_count == 1 &&
-                       strcmp(connection->address, client->endpoints[0].address) == 0;
-
-    if (client->current != connection || is_only_one)
-        return;
-    client->current = NULL;
-    next_endpoint(client);
-}
-
-void client_abandon(struct connection *connection, const struct failure *failure) {
-    struct raftkv_client *client = connection->client;
-    struct call_list *const lists[] = {&connection->sent, &connection->watches};
-
-    connection->abandoned = true;
-    if (client->current == connection) {
-        client->current = NULL;
-        next_endpoint(client);
-    }
-    for (size_t i = 0; i < 2; i++) {
-        struct raftkv_pending *call, *next;
-
-        for (call = TAILQ_FIRST(lists[i]); call; call = next) {
-            next = TAILQ_NEXT(call, entry);
-            if (!call->here && (call->moves || call_repeats(call)))
-                call_lost(call, failure, false);
-        }
-    }
-}
-
-void client_lost(struct connection *connection, const struct failure *failure, bool untouched) {
-    struct raftkv_client *client = connection->client;
-    /* A node that is stopped may be back at once; one with too many connections takes longer. */
-    bool may_do_better = failure->code == ERROR_BUSY || client->failed < client->endpoints_count;
-    struct raftkv_pending *call;
-
-    if (connection->source.fd < 0)
-        return;
-    loop_close(&client->loop, &connection->source);
-    TAILQ_REMOVE(&client->connections, connection, entry);
-    TAILQ_INSERT_TAIL(&client->closed, connection, entry);
-    client->unreachable = *failure;
-    while ((call = TAILQ_FIRST(&connection->sent)))
-        call_lost(call, failure, untouched);
-    while ((call = TAILQ_FIRST(&connection->watches)))
-        call_lost(call, failure, untouched);
-    while ((call = TAILQ_FIRST(&connection->output)))
-        call_lost(call, failure, true);
-    if (client->current != connection)
-        return;
-    client->current = NULL;
-    if (connection->useful)
-        next_endpoint(client);
-    else
-        note_failed(client, may_do_better);
-}
-
-/* ---- a turn of the loop ---- */
 
 static void dispatch(struct raftkv_client *client) {
     struct raftkv_pending *call;
@@ -178,9 +57,11 @@ static bool on_expected(struct loop *loop) {
 
 static void on_woken(struct loop *loop) {
     struct raftkv_client *client = container_of(loop, struct raftkv_client, loop);
+    uint64_t now = loop_now();
 
     dial_woken(&client->dial);
-    calls_woken(client, loop_now());
+    if (calls_woken(client, now))
+        sessions_expire(client, now);
 }
 
 static bool is_idle(const struct connection *connection) {
@@ -231,46 +112,14 @@ static void on_turned(struct loop *loop) {
 
 /* ---- its life ---- */
 
-static void free_endpoints(struct raftkv_client *client) {
-    for (size_t i = 0; i < client->endpoints_count; i++)
-        endpoint_deinit(&client->endpoints[i]);
-    free(client->endpoints);
-    endpoint_deinit(&client->leader);
-}
-
-/* Returns 0 or -EINVAL. */
-static int read_endpoints(struct raftkv_client *client, const char *text) {
-    _cleanup_free_ char *copy = xstrdup(text);
-    char *rest = copy, *address;
-
-    while ((address = strsep(&rest, ", \t\n"))) {
-        size_t size = (client->endpoints_count + 1) * sizeof *client->endpoints;
-
-        if (!*address)
-            continue;
-        if (!address_valid(address))
-            return -EINVAL;
-        client->endpoints = xrealloc(client->endpoints, size);
-        client->endpoints[client->endpoints_count++] =
-            (struct endpoint){.address = xstrdup(address)};
-    }
-    return client->endpoints_count > 0 ? 0 : -EINVAL;
-}
-
-static const char *default_endpoints(void) {
-    const char *variable = getenv("RAFTKV_ENDPOINTS");
-
-    return variable && *variable ? variable : DEFAULT_ENDPOINT;
-}
-
 int raftkv_client_new(struct raftkv_client **ret, const char *endpoints) {
     struct raftkv_client *client = xcalloc(1, sizeof *client);
-    int r = read_endpoints(client, endpoints ? endpoints : default_endpoints());
+    int r = endpoints_init(client, endpoints);
 
     if (r == 0)
         r = loop_init(&client->loop);
     if (r < 0) {
-        free_endpoints(client);
+        endpoints_deinit(client);
         free(client);
         return r;
     }
@@ -348,7 +197,7 @@ struct raftkv_client *raftkv_client_free(struct raftkv_client *client) {
     }
     free_closed(client);
     loop_deinit(&client->loop);
-    free_endpoints(client);
+    endpoints_deinit(client);
     secure_files_deinit(&client->files);
     raftkv_client_set_user(client, NULL, NULL);
     free(client->message);

@@ -6,9 +6,12 @@
  *     dispatch                                client.c      to the current connection
  *     connection_send, connection_flush       connection.c  sending, then sent
  *     call_answered                           calls.c       the callback; or waiting again
- *     client_lost                             client.c      the same for all calls of a connection
+ *     client_lost                             failover.c    the same for all calls of a connection
  *     watch.c, session.c, lock.c, mirror.c    what goes on for longer than one answer
  *     health.c, leader.c                      whether another node is the better one
+ *
+ * Calls and connections never call watches, sessions, locks or mirrors, except through a call's
+ * receiver and hooks.
  *
  * Callbacks are only called within a turn of the loop, and may free whatever they like: a call is
  * out of all lists before its callback, connections are freed at the end of the turn, and what
@@ -40,7 +43,6 @@ enum {
 #define CALLS_BYTES_MAX ((size_t)512 << 20)
 
 struct connection;
-struct watch;
 
 /* Takes the response when it wants to keep it. The response is NULL when the library itself has
  * failed. `failure` is NULL when the request has succeeded. */
@@ -53,6 +55,20 @@ struct receiver {
     raftkv_callback callback;
     void *data;
     uint64_t revision; /* of a watch that has failed: everything up to it has come */
+};
+
+/* How a layer above extends a call. Each hook may be NULL. */
+struct call_hooks {
+    /* Before each try. May change the frame and the fields of its head. */
+    void (*sending)(struct raftkv_pending *call);
+    /* True: it has taken the response. False: the response is handled as usual. */
+    bool (*answered)(struct raftkv_pending *call, Raftkv__V1__Response *response);
+    /* An endpoint has failed. True: it has ended the call. */
+    bool (*missed)(struct raftkv_pending *call);
+    /* The revision to report with a failure. */
+    uint64_t (*revision)(const struct raftkv_pending *call);
+    void (*cancelled)(struct raftkv_pending *call);
+    void (*freed)(struct raftkv_pending *call);
 };
 
 /* A call: one request on its way. */
@@ -80,14 +96,15 @@ struct raftkv_pending {
     bool awaits;          /* its answer has that of another request */
     bool patient;         /* it waits when no node can be reached */
     bool here;            /* it is about this connection, and of no use on another one */
-    bool repeats;         /* the same is true of this write, in its place */
+    bool repeats;         /* a write that may be sent again when its outcome is unknown */
+    bool streams;         /* it has many answers, so silence is no sign of a fault */
     bool asked;           /* a node had it, or refused it, when it was tried last */
     bool outcome_unknown; /* an earlier try may have taken effect */
     Raftkv__V1__Request__BodyCase kind;
 
-    struct raftkv_session *session; /* that it is a write of, with its number */
-    uint64_t number;
-    struct watch *watch;
+    uint64_t session, number, answered; /* fields of the frame's head; 0: absent */
+    const struct call_hooks *hooks;     /* never NULL */
+    void *owner;                        /* for the hooks */
     struct failure *reason; /* why the last try did not succeed; NULL: it is the first */
 
     struct receiver receiver;
@@ -160,11 +177,25 @@ struct raftkv_client {
     char *message;                 /* of it */
 };
 
-/* ---- client.c ---- */
+/* ---- endpoints.c ---- */
 
+/* Parses the list; NULL: the default. Returns 0 or -EINVAL. */
+int endpoints_init(struct raftkv_client *client, const char *text);
+void endpoints_deinit(struct raftkv_client *client);
+void endpoints_advance(struct raftkv_client *client);
+/* The current node stays current until the leader is connected. False: no dial was started. */
+bool leader_dial(struct raftkv_client *client, const char *address);
+/* A node says that this one leads: it is the next to be asked. */
+void leader_follow(struct raftkv_client *client, const char *address);
 /* This connection is of no use for new calls, if there is another endpoint for them. */
 void client_leave(struct connection *connection);
-/* The same, even if there is none, and what can be sent again goes elsewhere at once. */
+
+/* ---- failover.c ---- */
+
+void client_dial_failed(struct raftkv_client *client, const struct endpoint *endpoint,
+                        const struct failure *failure);
+/* Like client_leave(), even with one endpoint, and what can be sent again goes elsewhere at once.
+ */
 void client_abandon(struct connection *connection, const struct failure *failure);
 /* A connection has ended. With `untouched` the node did nothing that it had not answered. */
 void client_lost(struct connection *connection, const struct failure *failure, bool untouched);
@@ -181,26 +212,21 @@ void connection_log_in(struct connection *connection);
 
 /* ---- leader.c ---- */
 
-/* A node says that this one leads: it is the next to be asked. */
-void leader_follow(struct raftkv_client *client, const char *address);
-
 /* To be called in each turn. */
 void leader_check(struct raftkv_client *client, uint64_t now);
 
-/* ---- carry_out.c ---- */
+/* ---- wait.c ---- */
 
 /* Keeps it for raftkv_client_failure(). Returns its code; 0 for NULL. */
 int client_note_failure(struct raftkv_client *client, const struct raftkv_failure *failure);
+/* The same for a negative errno, which it returns. */
+int client_note_errno(struct raftkv_client *client, int r);
 /* Serves the client until it is done, or for so long (-1: without a limit). Returns 0; -ECANCELED:
  * the client is gone; ERROR_TIMEOUT or another negative errno, which are noted as a failure. */
 int client_wait_until(struct raftkv_client *client, bool (*done)(const void *data),
                       const void *data, int milliseconds);
 
 /* ---- connection.c ---- */
-
-/* What is kept of so many milliseconds for the node's answer, which knows more than that there is
- * none, to arrive. */
-uint64_t answer_margin(uint64_t milliseconds);
 
 /* Takes the descriptor. NULL: it is closed, and the failure says why. */
 struct connection *connection_new(struct raftkv_client *client, int fd, const char *address,
@@ -221,12 +247,14 @@ void connection_finish(struct connection *connection);
 
 /* ---- calls.c ---- */
 
+/* What is kept of so many milliseconds for the node's answer, which knows more than that there is
+ * none, to arrive. */
+uint64_t answer_margin(uint64_t milliseconds);
+
 /* Makes a call of the message, which is only read, and lets it wait for a connection. */
 struct raftkv_pending *call_new(struct raftkv_client *client, const Raftkv__V1__Request *message,
                                 uint32_t timeout_ms, struct receiver receiver);
 void call_set_deadline(struct raftkv_pending *call, uint64_t deadline);
-/* Whether it may be sent again when an earlier try may have taken effect. */
-bool call_repeats(const struct raftkv_pending *call);
 /* Out of its list, and into another one. */
 void call_move(struct raftkv_pending *call, struct call_list *list);
 /* Without its callback. */
@@ -237,13 +265,17 @@ void call_ignore(void *data, Raftkv__V1__Response **response, const struct failu
 bool call_answered(struct raftkv_pending *call, Raftkv__V1__Response *response);
 /* Has the callback called soon. */
 void call_fail(struct raftkv_pending *call, const struct failure *failure);
+/* An endpoint has failed while the call needed one. True: that has ended the call. */
+bool call_missed(struct raftkv_pending *call);
 /* It has no connection any more: it waits for the next one, or fails. `untouched`: the node did
  * nothing with it. */
 void call_lost(struct raftkv_pending *call, const struct failure *failure, bool untouched);
 /* Calls the callbacks of those that have ended. */
 void calls_deliver(struct raftkv_client *client);
-/* At this time: ends those whose deadline has passed, and sends delayed ones again. */
-void calls_woken(struct raftkv_client *client, uint64_t now);
+/* At this time: ends those whose deadline has passed, and sends delayed ones again. True: deadlines
+ * were due, and lists kept elsewhere need calls_expire(). */
+bool calls_woken(struct raftkv_client *client, uint64_t now);
+void calls_expire(struct call_list *list, uint64_t now);
 void failure_of(struct failure *ret, const Raftkv__V1__Error *error);
 void receiver_give(const struct receiver *receiver, Raftkv__V1__Response **response,
                    const struct failure *failure);

@@ -9,11 +9,8 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "library/client.h"
-#include "library/session.h"
-#include "library/watch.h"
 
 enum {
-    ANSWER_MARGIN_MAX_MS = 500,
     PAUSE_MS = 100,
     HANDSHAKE_PAUSE_MS = 2000, /* within it, where there is another endpoint to turn to */
     FRAMES_AT_ONCE = 64,
@@ -77,10 +74,6 @@ static uint8_t *put_field(uint8_t *end, unsigned field, uint64_t value) {
     return value > 0 ? put_varint(put_varint(end, value), field << 3) : end;
 }
 
-uint64_t answer_margin(uint64_t milliseconds) {
-    return milliseconds / 10 < ANSWER_MARGIN_MAX_MS ? milliseconds / 10 : ANSWER_MARGIN_MAX_MS;
-}
-
 static uint64_t timeout_for_node(uint64_t deadline) {
     uint64_t now = loop_now(), left = deadline > now ? deadline - now : 0;
 
@@ -100,9 +93,9 @@ static void write_head(struct raftkv_pending *call) {
     if (call->field)
         at = put_varint(put_varint(at, call->size), call->field << 3 | 2); /* length-delimited */
     if (call->session) {
-        at = put_field(at, 6, session_answered(call->session));
+        at = put_field(at, 6, call->answered);
         at = put_field(at, 5, call->number);
-        at = put_field(at, 4, raftkv_session_lease(call->session));
+        at = put_field(at, 4, call->session);
     }
     at = put_field(at, 2, timeout_for_node(call->deadline));
     at = put_field(at, 1, call->id);
@@ -114,8 +107,8 @@ static void write_head(struct raftkv_pending *call) {
 }
 
 void connection_send(struct connection *connection, struct raftkv_pending *call) {
-    if (call->watch && call->tries > 0)
-        watch_resume(call);
+    if (call->hooks->sending)
+        call->hooks->sending(call);
     call->connection = connection;
     call->id = connection->next_id++;
     call->sent_at = loop_now();
@@ -139,7 +132,7 @@ static void take_written(struct connection *connection, size_t size) {
             call_free(call);
             continue;
         }
-        call_move(call, call->watch ? &connection->watches : &connection->sent);
+        call_move(call, call->streams ? &connection->watches : &connection->sent);
         LIST_INSERT_HEAD(&connection->buckets[call->id % BUCKETS], call, bucket);
         call->in_bucket = true;
     }

@@ -2,7 +2,6 @@
  * and if not, who does. Leadership moves, so this is repeated. */
 #include <string.h>
 
-#include "base/address.h"
 #include "library/client.h"
 
 enum { LOOK_AGAIN_MS = 5000, LOOK_MS = 2000 };
@@ -10,21 +9,6 @@ enum { LOOK_AGAIN_MS = 5000, LOOK_MS = 2000 };
 static void look_later(struct raftkv_client *client) {
     client->looks_for_leader = false;
     client->leader_at = loop_now() + LOOK_AGAIN_MS;
-}
-
-/* The current node stays the current one until that has succeeded. */
-static bool dial_leader(struct raftkv_client *client, const char *address) {
-    if (!address_valid(address) || client->dial.endpoint)
-        return false;
-    endpoint_deinit(&client->leader);
-    client->leader = (struct endpoint){.address = xstrdup(address)};
-    dial_start(&client->dial, &client->leader);
-    return true;
-}
-
-void leader_follow(struct raftkv_client *client, const char *address) {
-    if (dial_leader(client, address))
-        client->current = NULL;
 }
 
 static void begin(struct raftkv_client *client, const Raftkv__V1__Request *request,
@@ -44,7 +28,7 @@ static void take_members(void *data, Raftkv__V1__Response **response,
     look_later(client);
     for (size_t i = 0; members && i < members->n_members; i++)
         if (members->members[i]->leader)
-            dial_leader(client, members->members[i]->client_address);
+            leader_dial(client, members->members[i]->client_address);
 }
 
 static void take_status(void *data, Raftkv__V1__Response **response,

@@ -342,7 +342,8 @@ struct raftkv_lock *raftkv_lock_new(struct raftkv_session *session, const char *
                                     void *data) {
     struct raftkv_lock *lock = xcalloc(1, sizeof *lock);
 
-    lock->client = session_keep(session);
+    session_keep(session);
+    lock->client = session_client(session);
     lock->session = session;
     lock->folder = xasprintf("%s/", name);
     if (value.size > 0)
@@ -371,15 +372,6 @@ void locks_drop(struct raftkv_client *client) {
     }
 }
 
-static bool is_decided(const void *data) {
-    int state = raftkv_lock_get_state(data);
-
-    return state == RAFTKV_LOCK_HELD || state == RAFTKV_LOCK_LOST;
-}
-
-int raftkv_lock_wait(struct raftkv_lock *lock, int milliseconds) {
-    struct raftkv_client *client = lock->client;
-    int r = client_wait_until(client, is_decided, lock, milliseconds);
-
-    return r != 0 ? r : client_note_failure(client, raftkv_lock_failure(lock));
+struct raftkv_client *lock_client(const struct raftkv_lock *lock) {
+    return lock->client;
 }

@@ -4,6 +4,7 @@
 
 #include "library/client.h"
 
+struct raftkv_client *lock_client(const struct raftkv_lock *lock);
 /* At the end of each turn: begins those whose session has begun, and tells what has changed. */
 void locks_turn(struct raftkv_client *client);
 void locks_drop(struct raftkv_client *client);

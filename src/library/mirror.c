@@ -220,17 +220,8 @@ struct raftkv_mirror *raftkv_mirror_new(struct raftkv_client *client, struct raf
 
 /* ---- what programs ask for ---- */
 
-static bool is_decided(const void *data) {
-    const struct raftkv_mirror *mirror = data;
-
-    return mirror->revision > 0 || mirror->failed;
-}
-
-int raftkv_mirror_wait(struct raftkv_mirror *mirror, int milliseconds) {
-    struct raftkv_client *client = mirror->client;
-    int r = client_wait_until(client, is_decided, mirror, milliseconds);
-
-    return r != 0 ? r : client_note_failure(client, raftkv_mirror_failure(mirror));
+struct raftkv_client *mirror_client(const struct raftkv_mirror *mirror) {
+    return mirror->client;
 }
 
 uint64_t raftkv_mirror_revision(const struct raftkv_mirror *mirror) {

@@ -43,30 +43,13 @@ static void number_writes(struct raftkv_session *session) {
     }
 }
 
-void session_take(struct raftkv_session *session, struct raftkv_pending *call) {
-    if (call->list == &session->client->ended)
-        return; /* it was refused already */
-    call->session = session;
-    session->users++;
-    call_move(call, &session->waiting);
-    if (session->state == RAFTKV_SESSION_ENDED)
-        call_fail(call, &session->failure);
-    else
-        number_writes(session);
-}
-
-uint64_t session_answered(const struct raftkv_session *session) {
-    return session->answered;
-}
-
 static void free_if_unused(struct raftkv_session *session) {
     if (session->freed && session->users == 0)
         free(session);
 }
 
-struct raftkv_client *session_keep(struct raftkv_session *session) {
+void session_keep(struct raftkv_session *session) {
     session->users++;
-    return session->client;
 }
 
 void session_let_go(struct raftkv_session *session) {
@@ -74,7 +57,8 @@ void session_let_go(struct raftkv_session *session) {
     free_if_unused(session);
 }
 
-void session_leave(struct raftkv_session *session, const struct raftkv_pending *call) {
+static void on_write_freed(struct raftkv_pending *call) {
+    struct raftkv_session *session = call->owner;
     bool *ended = session->ended;
 
     if (call->number > 0)
@@ -86,13 +70,34 @@ void session_leave(struct raftkv_session *session, const struct raftkv_pending *
     free_if_unused(session);
 }
 
-void sessions_expire(struct raftkv_client *client, uint64_t now,
-                     void (*expire)(struct raftkv_client *client, struct call_list *list,
-                                    uint64_t now)) {
+static void on_write_sending(struct raftkv_pending *call) {
+    const struct raftkv_session *session = call->owner;
+
+    call->session = session->lease;
+    call->answered = session->answered;
+}
+
+void session_take(struct raftkv_session *session, struct raftkv_pending *call) {
+    static const struct call_hooks hooks = {.sending = on_write_sending, .freed = on_write_freed};
+
+    if (call->list == &session->client->ended)
+        return; /* it was refused already */
+    call->hooks = &hooks;
+    call->owner = session;
+    call->repeats = true;
+    session->users++;
+    call_move(call, &session->waiting);
+    if (session->state == RAFTKV_SESSION_ENDED)
+        call_fail(call, &session->failure);
+    else
+        number_writes(session);
+}
+
+void sessions_expire(struct raftkv_client *client, uint64_t now) {
     struct raftkv_session *session;
 
     LIST_FOREACH(session, &client->sessions, entry)
-    expire(client, &session->waiting, now);
+    calls_expire(&session->waiting, now);
 }
 
 /* ---- its lease ---- */
@@ -266,17 +271,8 @@ void sessions_drop(struct raftkv_client *client) {
     }
 }
 
-static bool is_decided(const void *data) {
-    const struct raftkv_session *session = data;
-
-    return session->state != RAFTKV_SESSION_BEGINS;
-}
-
-int raftkv_session_wait(struct raftkv_session *session) {
-    struct raftkv_client *client = session->client;
-    int r = client_wait_until(client, is_decided, session, -1); /* at most the client's timeout */
-
-    return r != 0 ? r : client_note_failure(client, raftkv_session_failure(session));
+struct raftkv_client *session_client(const struct raftkv_session *session) {
+    return session->client;
 }
 
 int raftkv_session_get_state(const struct raftkv_session *session) {

@@ -10,24 +10,23 @@ struct watch {
     uint32_t limit_ms;        /* 0: none */
 };
 
-void watch_begin(struct raftkv_pending *call) {
-    call->watch = xcalloc(1, sizeof *call->watch);
-}
-
-struct watch *watch_free(struct watch *watch) {
-    free(watch);
-    return NULL;
+static void watch_free(struct raftkv_pending *call) {
+    free(call->owner);
 }
 
 void watch_set_limit(struct raftkv_pending *call, uint32_t milliseconds) {
-    call->watch->limit_ms = milliseconds;
+    struct watch *watch = call->owner;
+
+    watch->limit_ms = milliseconds;
 }
 
-uint64_t watch_revision(const struct watch *watch) {
-    return watch && watch->position.next > 0 ? watch->position.next - 1 : 0;
+static uint64_t watch_revision(const struct raftkv_pending *call) {
+    const struct watch *watch = call->owner;
+
+    return watch->position.next > 0 ? watch->position.next - 1 : 0;
 }
 
-void watch_end(struct raftkv_pending *call) {
+static void watch_end(struct raftkv_pending *call) {
     Raftkv__V1__UnwatchRequest body = RAFTKV__V1__UNWATCH_REQUEST__INIT;
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
     struct connection *connection = call->connection;
@@ -47,7 +46,7 @@ void watch_end(struct raftkv_pending *call) {
 /* ---- answers ---- */
 
 static void take_events(struct raftkv_pending *call, Raftkv__V1__Response *response) {
-    struct watch *watch = call->watch;
+    struct watch *watch = call->owner;
     const struct receiver receiver = call->receiver; /* its callback may end the watch */
     Raftkv__V1__WatchResponse *changes = response->watch;
     uint64_t before = watch->position.next;
@@ -65,9 +64,9 @@ static void take_events(struct raftkv_pending *call, Raftkv__V1__Response *respo
     response_release(response);
 }
 
-bool watch_answered(struct raftkv_pending *call, Raftkv__V1__Response *response) {
+static bool watch_answered(struct raftkv_pending *call, Raftkv__V1__Response *response) {
     struct connection *connection = call->connection;
-    struct watch *watch = call->watch;
+    struct watch *watch = call->owner;
     struct failure failure;
 
     if (!response->error) {
@@ -97,8 +96,9 @@ bool watch_answered(struct raftkv_pending *call, Raftkv__V1__Response *response)
 
 /* ---- another node ---- */
 
-bool watch_missed(struct raftkv_pending *call) {
-    struct watch *watch = call->watch;
+/* Fails the watch when one endpoint has compacted its changes and no other has helped. */
+static bool watch_missed(struct raftkv_pending *call) {
+    struct watch *watch = call->owner;
 
     if (watch->limit_ms > 0 && call->deadline == LOOP_NEVER)
         call_set_deadline(call, loop_now() + watch->limit_ms);
@@ -109,22 +109,43 @@ bool watch_missed(struct raftkv_pending *call) {
     return true;
 }
 
-void watch_resume(struct raftkv_pending *call) {
-    struct watch *watch = call->watch;
+/* A watch that is sent again starts at the first change that has not arrived. */
+static void watch_resume(struct raftkv_pending *call) {
+    struct watch *watch = call->owner;
     const char *reason;
     ProtobufCMessage *message;
-    Raftkv__V1__Request *request;
+    Raftkv__V1__WatchRequest *body;
 
+    if (call->tries == 0)
+        return;
     position_resume(&watch->position);
     if (watch->position.next == 0)
         return;
-    check(unpack(&raftkv__v1__request__descriptor, call->frame + FRAME_HEAD_MAX, call->size,
-                 &unpack_client_limits, &message, &reason) == 0);
-    request = (Raftkv__V1__Request *)message;
-    request->watch->from_revision = watch->position.next;
+    check(unpack(call->field ? &raftkv__v1__watch_request__descriptor
+                             : &raftkv__v1__request__descriptor,
+                 call->frame + FRAME_HEAD_MAX, call->size, &unpack_client_limits, &message,
+                 &reason) == 0);
+    body =
+        call->field ? (Raftkv__V1__WatchRequest *)message : ((Raftkv__V1__Request *)message)->watch;
+    body->from_revision = watch->position.next;
     free(call->frame);
     call->client->calls_bytes -= call->size;
     call->frame = pack(message, FRAME_HEAD_MAX, &call->size);
     call->client->calls_bytes += call->size;
     protobuf_c_message_free_unpacked(message, NULL);
+}
+
+void watch_begin(struct raftkv_pending *call) {
+    static const struct call_hooks hooks = {
+        .sending = watch_resume,
+        .answered = watch_answered,
+        .missed = watch_missed,
+        .revision = watch_revision,
+        .cancelled = watch_end,
+        .freed = watch_free,
+    };
+
+    call->hooks = &hooks;
+    call->owner = xcalloc(1, sizeof(struct watch));
+    call->streams = true;
 }

@@ -1,0 +1,107 @@
+/* What happens to calls when a node cannot be reached, hangs or closes the connection. */
+#include "library/client.h"
+
+enum {
+    ROUND_DELAY_MIN_MS = 50, /* after all endpoints have failed */
+    ROUND_DELAY_MAX_MS = 1000,
+};
+
+/* No endpoint is of use now: who has not asked to wait is told so. */
+static void give_up(struct raftkv_client *client) {
+    struct call_list *const lists[] = {&client->waiting, &client->delayed};
+
+    for (size_t i = 0; i < 2; i++) {
+        struct raftkv_pending *call, *next;
+
+        for (call = TAILQ_FIRST(lists[i]); call; call = next) {
+            next = TAILQ_NEXT(call, entry);
+            if (!call->patient && !call->outcome_unknown && !client->waits_for_nodes)
+                call_fail(call, &client->unreachable);
+        }
+    }
+}
+
+/* The current endpoint can't be reached, or has given no answer at all. */
+static void note_failed(struct raftkv_client *client, bool may_do_better) {
+    size_t rounds = client->failed++ / client->endpoints_count;
+    uint64_t delay = (uint64_t)ROUND_DELAY_MIN_MS << (rounds < 6 ? rounds : 6);
+
+    endpoints_advance(client);
+    client->hopeful |= may_do_better;
+    if (client->failed % client->endpoints_count != 0)
+        return;
+    client->dial_at = loop_now() + (delay < ROUND_DELAY_MAX_MS ? delay : ROUND_DELAY_MAX_MS);
+    if (!client->hopeful)
+        give_up(client);
+    client->hopeful = false;
+}
+
+/* Calls that wait for a node hear why the last one was no use. */
+static void tell_waiting(struct raftkv_client *client) {
+    struct raftkv_pending *call, *next;
+
+    for (call = TAILQ_FIRST(&client->waiting); call; call = next) {
+        next = TAILQ_NEXT(call, entry);
+        if (call_missed(call))
+            continue;
+        call->asked = false;
+        if (call->reason)
+            *call->reason = client->unreachable;
+    }
+}
+
+void client_dial_failed(struct raftkv_client *client, const struct endpoint *endpoint,
+                        const struct failure *failure) {
+    if (endpoint == &client->leader)
+        return; /* the current node forwards what the leader has to do */
+    client->unreachable = *failure;
+    tell_waiting(client);
+    note_failed(client, endpoint->lookup != NULL); /* its name is still looked up */
+}
+
+void client_abandon(struct connection *connection, const struct failure *failure) {
+    struct raftkv_client *client = connection->client;
+    struct call_list *const lists[] = {&connection->sent, &connection->watches};
+
+    connection->abandoned = true;
+    if (client->current == connection) {
+        client->current = NULL;
+        endpoints_advance(client);
+    }
+    for (size_t i = 0; i < 2; i++) {
+        struct raftkv_pending *call, *next;
+
+        for (call = TAILQ_FIRST(lists[i]); call; call = next) {
+            next = TAILQ_NEXT(call, entry);
+            if (!call->here && (call->moves || call->repeats))
+                call_lost(call, failure, false);
+        }
+    }
+}
+
+void client_lost(struct connection *connection, const struct failure *failure, bool untouched) {
+    struct raftkv_client *client = connection->client;
+    /* A node that is stopped may be back at once; one with too many connections takes longer. */
+    bool may_do_better = failure->code == ERROR_BUSY || client->failed < client->endpoints_count;
+    struct raftkv_pending *call;
+
+    if (connection->source.fd < 0)
+        return;
+    loop_close(&client->loop, &connection->source);
+    TAILQ_REMOVE(&client->connections, connection, entry);
+    TAILQ_INSERT_TAIL(&client->closed, connection, entry);
+    client->unreachable = *failure;
+    while ((call = TAILQ_FIRST(&connection->sent)))
+        call_lost(call, failure, untouched);
+    while ((call = TAILQ_FIRST(&connection->watches)))
+        call_lost(call, failure, untouched);
+    while ((call = TAILQ_FIRST(&connection->output)))
+        call_lost(call, failure, true);
+    if (client->current != connection)
+        return;
+    client->current = NULL;
+    if (connection->useful)
+        endpoints_advance(client);
+    else
+        note_failed(client, may_do_better);
+}
