@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "base/memory.h"
+#include "base/utf8.h"
 #include "proto/wire.h"
 
 enum {
@@ -78,41 +79,6 @@ static int take_value(struct walk *walk, struct bytes *span, unsigned wire_type,
     }
 }
 
-/* RFC 3629: no overlong forms, no surrogates, nothing above U+10FFFF; and no NUL, which would cut
- * a C string short. */
-static bool text_valid(const uint8_t *text, size_t size) {
-    for (size_t i = 0; i < size;) {
-        uint8_t first = text[i];
-        uint8_t low = 0x80, high = 0xbf; /* what the second byte may be */
-        size_t more;
-
-        if (first == 0)
-            return false;
-        if (first < 0x80) {
-            i++;
-            continue;
-        }
-        if (first < 0xc2 || first > 0xf4)
-            return false;
-        more = first < 0xe0 ? 1 : first < 0xf0 ? 2 : 3;
-        if (first == 0xe0)
-            low = 0xa0;
-        if (first == 0xed)
-            high = 0x9f;
-        if (first == 0xf0)
-            low = 0x90;
-        if (first == 0xf4)
-            high = 0x8f;
-        if (size - i <= more || text[i + 1] < low || text[i + 1] > high)
-            return false;
-        for (size_t k = 2; k <= more; k++)
-            if ((text[i + k] & 0xc0) != 0x80)
-                return false;
-        i += more + 1;
-    }
-    return true;
-}
-
 static int count_fields(struct walk *walk, size_t count) {
     walk->fields += count;
     if (walk->fields > walk->limits->fields)
@@ -155,7 +121,7 @@ static int walk_known(struct walk *walk, const ProtobufCFieldDescriptor *field, 
         return r;
     if (field->label == PROTOBUF_C_LABEL_REPEATED && *count > walk->limits->repeated)
         return refuse(walk, -EMSGSIZE, "A repeated field of the message has too many elements.");
-    if (field->type == PROTOBUF_C_TYPE_STRING && !text_valid(value.data, value.size))
+    if (field->type == PROTOBUF_C_TYPE_STRING && !utf8_is_text(value.data, value.size))
         return refuse(walk, -EBADMSG, "A text of the message is not UTF-8 or holds NUL.");
     if (field->type == PROTOBUF_C_TYPE_MESSAGE)
         return walk_message(walk, field->descriptor, value, depth + 1);

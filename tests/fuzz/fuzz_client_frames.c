@@ -8,6 +8,7 @@
 #include <errno.h>
 
 #include "base/limits.h"
+#include "base/utf8.h"
 #include "client/output/text.h"
 #include "fuzz.h"
 #include "proto/unpack.h"
@@ -30,7 +31,7 @@ static void look_at_request(const Raftkv__V1__Request *request) {
 
 static void look_at_response(const Raftkv__V1__Response *response) {
     if (response->error)
-        check(text_is_utf8((const uint8_t *)response->error->message,
+        check(utf8_is_text((const uint8_t *)response->error->message,
                            strlen(response->error->message)));
 }
 

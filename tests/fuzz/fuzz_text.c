@@ -10,6 +10,7 @@
 #include "base/address.h"
 #include "base/limits.h"
 #include "api/dbus/text.h"
+#include "base/utf8.h"
 #include "client/output/text.h"
 #include "daemon/option_values.h"
 #include "fuzz.h"
@@ -59,7 +60,7 @@ static void take_bus_text(const char *text, const uint8_t *data, size_t size) {
     check(text_valid(clean, strlen(clean)) && strlen(clean) == strlen(text));
     check(!text_valid(text, strlen(text)) || strcmp(text, clean) == 0);
     /* The bus takes a little less than UTF-8. */
-    check(!text_valid(data, size) || text_is_utf8(data, size));
+    check(!text_valid(data, size) || utf8_is_text(data, size));
 }
 
 static unsigned hexadecimal(char digit) {

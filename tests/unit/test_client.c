@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "base/utf8.h"
 #include "client/certificates/certificate.h"
 #include "client/commands.h"
 #include "client/options.h"
@@ -325,7 +326,7 @@ static void every_command_has_help(void **state) {
 }
 
 static bool utf8(const char *text, size_t size) {
-    return text_is_utf8((const uint8_t *)text, size);
+    return utf8_is_text((const uint8_t *)text, size);
 }
 
 static void only_valid_utf8_without_nul_is_text(void **state) {

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/utf8.h"
 
 static bool is_noncharacter(uint32_t character) {
     return (character >= 0xfdd0 && character <= 0xfdef) || (character & 0xfffe) == 0xfffe;
@@ -11,25 +12,10 @@ static bool is_noncharacter(uint32_t character) {
 
 /* Bytes of the valid character at the begin of the text; 0: there is none. */
 static size_t character_size(const uint8_t *text, size_t size) {
-    static const uint32_t smallest[] = {0, 0, 0x80, 0x800, 0x10000};
     uint32_t character;
-    size_t length;
+    size_t length = utf8_decode(text, size, &character);
 
-    if (text[0] < 0x80)
-        return text[0] != 0;
-    length = text[0] >= 0xf0 ? 4 : text[0] >= 0xe0 ? 3 : 2;
-    if (text[0] < 0xc2 || text[0] > 0xf4 || length > size)
-        return 0;
-    character = text[0] & (0xffu >> (length + 1));
-    for (size_t i = 1; i < length; i++) {
-        if ((text[i] & 0xc0) != 0x80)
-            return 0;
-        character = character << 6 | (text[i] & 0x3f);
-    }
-    if (character < smallest[length] || character > 0x10ffff ||
-        (character >= 0xd800 && character <= 0xdfff) || is_noncharacter(character))
-        return 0;
-    return length;
+    return length > 0 && character != 0 && !is_noncharacter(character) ? length : 0;
 }
 
 bool text_valid(const void *data, size_t size) {

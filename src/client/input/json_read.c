@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/limits.h"
+#include "base/utf8.h"
 #include "client/output/text.h"
 
 /* One value may be a key and a value, each byte of which takes up to six characters ("\u001f"). */
@@ -166,7 +167,7 @@ uint8_t *json_bytes(const char *member, struct json_object *value, size_t *ret_s
     if (!json_object_is_type(value, json_type_string))
         return NULL;
     length = (size_t)json_object_get_string_len(value);
-    if (!text_is_utf8((const uint8_t *)text, length))
+    if (!utf8_is_text((const uint8_t *)text, length))
         return NULL;
     bytes = xmalloc(length + 1);
     memcpy(bytes, text, length + 1);

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/memory.h"
+#include "base/utf8.h"
 #include "client/output/text.h"
 
 void json_add_number(struct json_object *object, const char *name, uint64_t number) {
@@ -28,7 +29,7 @@ void json_add_bytes(struct json_object *object, const char *name, const char *ba
                     const ProtobufCBinaryData *bytes) {
     _cleanup_free_ char *encoded = NULL;
 
-    if (text_is_utf8(bytes->data, bytes->len)) {
+    if (utf8_is_text(bytes->data, bytes->len)) {
         const char *text = bytes->len > 0 ? (const char *)bytes->data : "";
 
         json_object_object_add(object, name, json_object_new_string_len(text, (int)bytes->len));

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/utf8.h"
 #include "client/output/json.h"
 #include "client/output/output.h"
 #include "client/output/text.h"
@@ -167,7 +168,7 @@ void output_list_page(struct output_list *list, const Raftkv__V1__ListResponse *
 }
 
 static void print_next(const struct output *output, const ProtobufCBinaryData *key) {
-    bool is_text = text_is_utf8(key->data, key->len);
+    bool is_text = utf8_is_text(key->data, key->len);
     _cleanup_free_ char *encoded = is_text ? NULL : text_base64(key->data, key->len);
     struct json_object *text =
         is_text ? json_object_new_string_len(key->len ? (const char *)key->data : "", (int)key->len)

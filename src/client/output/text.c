@@ -4,32 +4,7 @@
 #include <string.h>
 
 #include "base/memory.h"
-
-/* The length of the UTF-8 sequence at the start (RFC 3629 section 4), with its code point; 0: there
- * is none. */
-static size_t sequence(const uint8_t *data, size_t size, uint32_t *ret_character) {
-    static const uint32_t lowest[] = {0, 0, 0x80, 0x800, 0x10000};
-    uint8_t first = data[0];
-    size_t length = first < 0x80 ? 1 : (first & 0xe0) == 0xc0 ? 2 : (first & 0xf0) == 0xe0 ? 3 : 4;
-    uint32_t character = first;
-
-    if (length == 4 && (first & 0xf8) != 0xf0)
-        return 0;
-    if (length > size)
-        return 0;
-    if (length > 1)
-        character = first & (0xffu >> (length + 1));
-    for (size_t i = 1; i < length; i++) {
-        if ((data[i] & 0xc0) != 0x80)
-            return 0;
-        character = character << 6 | (data[i] & 0x3f);
-    }
-    if (character < lowest[length] || character > 0x10ffff ||
-        (character >= 0xd800 && character <= 0xdfff))
-        return 0;
-    *ret_character = character;
-    return length;
-}
+#include "base/utf8.h"
 
 /* C0, DEL and C1, and the marks that change the direction of what follows. */
 static bool is_control(uint32_t character) {
@@ -38,22 +13,10 @@ static bool is_control(uint32_t character) {
            (character >= 0x2066 && character <= 0x2069);
 }
 
-bool text_is_utf8(const uint8_t *data, size_t size) {
-    for (size_t i = 0; i < size;) {
-        uint32_t character;
-        size_t length = sequence(data + i, size - i, &character);
-
-        if (length == 0 || character == 0)
-            return false;
-        i += length;
-    }
-    return true;
-}
-
 bool text_is_printable(const uint8_t *data, size_t size, bool lines) {
     for (size_t i = 0; i < size;) {
         uint32_t character;
-        size_t length = sequence(data + i, size - i, &character);
+        size_t length = utf8_decode(data + i, size - i, &character);
         bool allowed = lines && length == 1 && (data[i] == '\n' || data[i] == '\t');
 
         if (length == 0 || (is_control(character) && !allowed))
@@ -84,7 +47,7 @@ char *text_escape(const uint8_t *data, size_t size) {
 
     for (size_t i = 0; i < size;) {
         uint32_t character = 0;
-        size_t length = sequence(data + i, size - i, &character);
+        size_t length = utf8_decode(data + i, size - i, &character);
 
         if (short_escape(data[i])) {
             *end++ = '\\';

@@ -5,8 +5,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Whether this is UTF-8 (RFC 3629) without NUL. */
-bool text_is_utf8(const uint8_t *data, size_t size);
 /* Whether it is UTF-8 without control characters; with `lines`, newlines and tabs are fine. */
 bool text_is_printable(const uint8_t *data, size_t size, bool lines);
 /*

@@ -1,0 +1,15 @@
+/* utf8: decoding and validation as defined by RFC 3629. */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/*
+ * Decodes the first character of `size` > 0 bytes and returns its length in bytes. Returns 0 for a
+ * malformed or truncated sequence, an overlong form, a surrogate, or a value above U+10FFFF.
+ */
+size_t utf8_decode(const uint8_t *data, size_t size, uint32_t *ret_character);
+
+/* Whether the bytes are valid UTF-8 without NUL, and so can be used as a C string. */
+bool utf8_is_text(const uint8_t *data, size_t size);
