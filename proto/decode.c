@@ -2,6 +2,7 @@
 
 #include <endian.h>
 
+#include "base/varint.h"
 #include "base/without_const.h"
 #include "proto/wire.h"
 
@@ -21,9 +22,9 @@ struct value {
 
 static bool take_value(struct bytes *rest, unsigned wire_type, struct value *ret) {
     if (wire_type == PROTOBUF_C_WIRE_TYPE_VARINT)
-        return wire_take_varint(rest, 10, &ret->number);
+        return varint_take(rest, &ret->number);
     if (wire_type == PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED)
-        return wire_take_varint(rest, 4, &ret->number) &&
+        return varint_take_within(rest, 4, &ret->number) &&
                wire_take_bytes(rest, ret->number, &ret->bytes);
     if (wire_type != PROTOBUF_C_WIRE_TYPE_64BIT ||
         !wire_take_bytes(rest, sizeof ret->number, &ret->bytes))
@@ -119,7 +120,7 @@ static bool decode_field(struct decoder *decoder, ProtobufCMessage *message, str
     void *place, *quantifier;
     uint64_t tag, bit;
 
-    if (decoder->fields_left-- == 0 || !wire_take_varint(rest, 2, &tag))
+    if (decoder->fields_left-- == 0 || !varint_take_within(rest, 2, &tag))
         return false;
     field = wire_find_field(message->descriptor, tag >> 3);
     if (!field || (tag & 7) != wire_type_of(field->type) || !take_value(rest, tag & 7, &value))

@@ -8,6 +8,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "base/varint.h"
 #include "proto/wire.h"
 
 enum {
@@ -44,7 +45,7 @@ static int refuse(struct walk *walk, int error, const char *reason) {
 }
 
 static int take_varint(struct walk *walk, struct bytes *span, size_t bytes_max, uint64_t *ret) {
-    if (wire_take_varint(span, bytes_max, ret))
+    if (varint_take_within(span, bytes_max, ret))
         return 0;
     if (span->size < bytes_max)
         return refuse(walk, -EBADMSG, "The message ends within a number.");
@@ -66,7 +67,7 @@ static int take_value(struct walk *walk, struct bytes *span, unsigned wire_type,
     switch (wire_type) {
     case PROTOBUF_C_WIRE_TYPE_VARINT:
         *ret = (struct bytes){span->data, 0};
-        return take_varint(walk, span, 10, &number);
+        return take_varint(walk, span, VARINT_SIZE_MAX, &number);
     case PROTOBUF_C_WIRE_TYPE_64BIT:
         return take_bytes(walk, span, 8, ret);
     case PROTOBUF_C_WIRE_TYPE_32BIT:

@@ -5,21 +5,6 @@
 
 #include "base/memory.h"
 
-/* https://protobuf.dev/programming-guides/encoding: seven bits a byte, the lowest first. */
-static inline bool wire_take_varint(struct bytes *rest, size_t size_max, uint64_t *ret) {
-    uint64_t number = 0;
-
-    for (size_t i = 0; i < size_max && i < rest->size; i++) {
-        number |= (uint64_t)(rest->data[i] & 0x7f) << (7 * i);
-        if (rest->data[i] < 0x80) {
-            *rest = (struct bytes){rest->data + i + 1, rest->size - i - 1};
-            *ret = number;
-            return true;
-        }
-    }
-    return false;
-}
-
 static inline bool wire_take_bytes(struct bytes *rest, uint64_t size, struct bytes *ret) {
     if (size > rest->size)
         return false;

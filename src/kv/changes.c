@@ -9,6 +9,8 @@
 #include <string.h>
 
 #include "base/limits.h"
+#include "base/varint.h"
+#include "proto/wire.h"
 
 enum {
     DELETED = 1,
@@ -25,28 +27,6 @@ struct previous_place {
     size_t at, from, size;
 };
 
-static uint8_t *write_number(uint8_t *to, uint64_t number) {
-    for (; number >= 0x80; number >>= 7)
-        *to++ = (uint8_t)(number | 0x80);
-    *to++ = (uint8_t)number;
-    return to;
-}
-
-static bool read_number(const uint8_t **data, const uint8_t *end, uint64_t *ret) {
-    uint64_t number = 0;
-
-    for (unsigned shift = 0; shift < 64 && *data < end; shift += 7) {
-        uint8_t byte = *(*data)++;
-
-        number |= (uint64_t)(byte & 0x7f) << shift;
-        if (!(byte & 0x80)) {
-            *ret = number;
-            return true;
-        }
-    }
-    return false;
-}
-
 void changes_encode(const struct kv_change *change, struct buffer *ret) {
     uint8_t *start = buffer_reserve(ret, CHANGE_OVERHEAD + change->key.size), *to = start;
     bool existed = change->previous_revision > 0;
@@ -54,65 +34,56 @@ void changes_encode(const struct kv_change *change, struct buffer *ret) {
     *to++ = (uint8_t)((change->deleted ? DELETED : 0) | (existed ? EXISTED : 0) |
                       (change->number ? NUMBERED : 0) | (change->operation ? OPERATION : 0) |
                       (change->lease ? LEASE : 0) | (change->replaces_deleted ? REPLACES : 0));
-    to = write_number(to, change->revision);
+    to = varint_put(to, change->revision);
     if (change->number)
-        to = write_number(to, change->number);
+        to = varint_put(to, change->number);
     if (change->operation)
-        to = write_number(to, change->operation);
-    to = write_number(to, change->key.size);
+        to = varint_put(to, change->operation);
+    to = varint_put(to, change->key.size);
     if (change->key.size > 0)
         memcpy(to, change->key.data, change->key.size);
     to += change->key.size;
     if (existed) {
-        to = write_number(to, change->revision - change->create_revision);
-        to = write_number(to, change->version);
-        to = write_number(to, change->revision - change->previous_revision);
+        to = varint_put(to, change->revision - change->create_revision);
+        to = varint_put(to, change->version);
+        to = varint_put(to, change->revision - change->previous_revision);
     }
     if (change->lease)
-        to = write_number(to, change->lease);
+        to = varint_put(to, change->lease);
     ret->size += (size_t)(to - start);
 }
 
-static bool decode_key(const uint8_t **data, const uint8_t *end, struct kv_change *ret) {
-    uint64_t size;
-
-    if (!read_number(data, end, &size) || size > (size_t)(end - *data))
-        return false;
-    ret->key = (struct bytes){*data, size};
-    *data += size;
-    return true;
-}
-
 bool kv_next_change(struct bytes *changes, struct kv_change *ret) {
-    const uint8_t *data = changes->data, *end = data + changes->size;
-    uint64_t number = 0, operation = 0, created, changed;
+    struct bytes rest = *changes;
+    uint64_t number = 0, operation = 0, key_size, created, changed;
     struct kv_change change = {0};
     uint8_t flags;
 
     if (changes->size == 0)
         return false;
-    flags = *data++;
+    flags = *rest.data++;
+    rest.size--;
     change.deleted = flags & DELETED;
     change.replaces_deleted = flags & REPLACES;
-    if (!read_number(&data, end, &change.revision) ||
-        ((flags & NUMBERED) && !read_number(&data, end, &number)) ||
-        ((flags & OPERATION) && !read_number(&data, end, &operation)) ||
-        !decode_key(&data, end, &change))
+    if (!varint_take(&rest, &change.revision) ||
+        ((flags & NUMBERED) && !varint_take(&rest, &number)) ||
+        ((flags & OPERATION) && !varint_take(&rest, &operation)) ||
+        !varint_take(&rest, &key_size) || !wire_take_bytes(&rest, key_size, &change.key))
         return false;
     change.number = (uint32_t)number;
     change.operation = (uint32_t)operation;
     change.create_revision = change.revision;
     change.version = 1;
     if (flags & EXISTED) {
-        if (!read_number(&data, end, &created) || !read_number(&data, end, &change.version) ||
-            !read_number(&data, end, &changed))
+        if (!varint_take(&rest, &created) || !varint_take(&rest, &change.version) ||
+            !varint_take(&rest, &changed))
             return false;
         change.create_revision = change.revision - created;
         change.previous_revision = change.revision - changed;
     }
-    if ((flags & LEASE) && !read_number(&data, end, &change.lease))
+    if ((flags & LEASE) && !varint_take(&rest, &change.lease))
         return false;
-    *changes = (struct bytes){data, (size_t)(end - data)};
+    *changes = rest;
     *ret = change;
     return true;
 }

@@ -4,6 +4,7 @@
  * proto/raftkv.proto.
  */
 #include "base/limits.h"
+#include "base/varint.h"
 #include "kv/kv.h"
 
 enum {
@@ -15,22 +16,6 @@ enum {
     FIXED_32 = 5,
 };
 
-static bool take_number(struct bytes *data, uint64_t *ret) {
-    uint64_t number = 0;
-
-    for (unsigned shift = 0; shift < 64 && data->size > 0; shift += 7) {
-        uint8_t byte = *data->data++;
-
-        data->size--;
-        number |= (uint64_t)(byte & 0x7f) << shift;
-        if (!(byte & 0x80)) {
-            *ret = number;
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Takes the next field off. False: there is none, or it makes no sense. Without bytes its content
  * is empty. */
 static bool take_field(struct bytes *message, uint64_t *ret_field, struct bytes *ret_content) {
@@ -38,16 +23,16 @@ static bool take_field(struct bytes *message, uint64_t *ret_field, struct bytes 
     bool has_content;
 
     *ret_content = (struct bytes){0};
-    if (!take_number(message, &tag))
+    if (!varint_take(message, &tag))
         return false;
     has_content = (tag & 7) == BYTES;
     if ((tag & 7) == VARINT)
-        return *ret_field = tag >> 3, take_number(message, &size);
+        return *ret_field = tag >> 3, varint_take(message, &size);
     if ((tag & 7) == FIXED_64)
         size = 8;
     else if ((tag & 7) == FIXED_32)
         size = 4;
-    else if (!has_content || !take_number(message, &size))
+    else if (!has_content || !varint_take(message, &size))
         return false;
     if (size > message->size)
         return false;

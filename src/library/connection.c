@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/limits.h"
+#include "base/varint.h"
 #include "library/client.h"
 
 enum {
@@ -61,12 +62,9 @@ static bool has_output(const struct connection *connection) {
 
 /* Each writes before what is there, and returns where that begins. */
 static uint8_t *put_varint(uint8_t *end, uint64_t value) {
-    uint8_t bytes[10];
-    size_t size = 0;
+    uint8_t bytes[VARINT_SIZE_MAX];
+    size_t size = (size_t)(varint_put(bytes, value) - bytes);
 
-    for (; value > 0x7f; value >>= 7)
-        bytes[size++] = (uint8_t)(value | 0x80);
-    bytes[size++] = (uint8_t)value;
     return memcpy(end - size, bytes, size);
 }
 
