@@ -189,9 +189,7 @@ int kv_read_lease_keys(struct state *state, uint64_t lease, size_t count, struct
  * any thread. */
 uint32_t kv_protocol(const struct state *state);
 
-/* Whether a transaction writes nothing, whatever its compares say. */
-bool kv_transaction_only_reads(const Raftkv__V1__TransactionRequest *transaction);
-/* Carries out one that only reads. 0 or ERROR_TOO_LARGE; the caller frees *ret. */
+/* Executes a transaction that only reads. 0 or ERROR_TOO_LARGE; the caller frees *ret. */
 int kv_read_transaction(struct state *state, const Raftkv__V1__TransactionRequest *transaction,
                         Raftkv__V1__TransactionResponse **ret);
 

@@ -24,16 +24,3 @@ struct kv_list_options kv_list_options_of(const Raftkv__V1__ListRequest *request
         .count_only = request->count_only,
     };
 }
-
-static bool only_reads(Raftkv__V1__TransactionOperation **operations, size_t count) {
-    for (size_t i = 0; i < count; i++)
-        if (operations[i]->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT ||
-            operations[i]->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE)
-            return false;
-    return true;
-}
-
-bool kv_transaction_only_reads(const Raftkv__V1__TransactionRequest *transaction) {
-    return only_reads(transaction->operations, transaction->n_operations) &&
-           only_reads(transaction->otherwise, transaction->n_otherwise);
-}

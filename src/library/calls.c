@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "library/client.h"
-#include "library/kinds.h"
+#include "proto/requests.h"
 
 enum {
     ANSWER_MARGIN_MAX_MS = 500,
@@ -135,7 +135,7 @@ struct raftkv_pending *call_new(struct raftkv_client *client, const Raftkv__V1__
     *call = (struct raftkv_pending){
         .client = client,
         .kind = message->body_case,
-        .reads = !request_writes(message),
+        .reads = request_may_repeat(message),
         .moves = request_may_move(message),
         .awaits = request_awaits(message),
         .receiver = receiver,

@@ -11,7 +11,6 @@ lib_library = static_library(
     'endpoints.c',
     'failover.c',
     'health.c',
-    'kinds.c',
     'leader.c',
     'login.c',
     'lookup.c',

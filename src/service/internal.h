@@ -8,6 +8,7 @@
 
 #include "base/complaints.h"
 #include "kv/kv.h"
+#include "proto/requests.h"
 #include "raft/member.h"
 #include "service/core/deadlines.h"
 #include "service/lease/leases.h"
@@ -47,28 +48,13 @@ enum request_needs {
     NEEDS_ADMINISTRATOR, /* with a role that may administer */
 };
 
-/* What there is to know about one kind of request. */
-struct request_kind {
-    const char *name;
+struct request_handler {
     enum request_needs needs;
-    bool writes; /* unless it is a transaction that only reads */
-    Raftkv__V1__Response__BodyCase answer;
-    bool (*needs_leader)(const Raftkv__V1__Request *request);
     bool reads_state; /* unless it writes; any member can, once it knows the read index */
-    /* Where the request belongs: on the serving leader, or anywhere when no leader is needed. */
     void (*execute)(struct call *call);
-    bool is_operation; /* it may take long: operations.c keeps an eye on it */
+    bool own_operation; /* execute() creates the operation, which spans several calls */
 };
-/* NULL for a request without a known body. */
-const struct request_kind *request_kind(const Raftkv__V1__Request *request);
-/* The kinds have numbers below request_kind_count(); not every number is one. */
-size_t request_kind_count(void);
-/* Whether this one writes (carried out twice, it might take effect twice), and whether the state
- * may grow by it. */
-bool request_writes(const Raftkv__V1__Request *request);
-bool request_grows(const Raftkv__V1__Request *request);
-size_t request_kind_number(const struct request_kind *kind);
-const struct request_kind *request_kind_at(size_t number);
+const struct request_handler *request_handler(const Raftkv__V1__Request *request);
 
 /* What a call waits for: a constant in the file that lets it wait. Functions may be NULL. */
 struct stage {
@@ -89,6 +75,7 @@ struct call {
     struct service *service; /* NULL once the service is gone */
     Raftkv__V1__Request *request;
     const struct request_kind *kind;
+    const struct request_handler *handler;
     bool writes, grows; /* request_writes(), request_grows() */
     service_reply reply;
     service_reply progress; /* NULL: nobody wants to know */

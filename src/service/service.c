@@ -123,7 +123,7 @@ static bool within_limits(struct service *service) {
 /* A forwarded request that is refused here may find the next leader; whoever forwarded it looks for
  * one when it is told NotLeader. */
 static void refuse_draining(struct call *call) {
-    bool other_may = call->from && call->kind && call->kind->needs_leader(call->request);
+    bool other_may = call->from && call->kind && request_needs_leader(call->request);
 
     call_fail_with(call, other_may ? ERROR_NOT_LEADER : ERROR_UNAVAILABLE,
                    "This node is stopping; nothing happened.");
@@ -134,7 +134,7 @@ static void refuse_draining(struct call *call) {
 static bool begin_operation(struct call *call) {
     struct failure failure;
 
-    return !call->kind->is_operation ||
+    return !(call->kind->flags & REQUEST_OPERATION) || call->handler->own_operation ||
            rights_check(call->service->access, &call->asker, call->request, &failure) != 0 ||
            operation_begin(call);
 }
@@ -149,7 +149,8 @@ static void begin(struct call *call) {
         call_fail(call, &failure);
         return;
     }
-    call->kind = request_kind(call->request);
+    call->kind = request_kind(call->request->body_case);
+    call->handler = request_handler(call->request);
     check(call->kind);
     if (call->asker.exposed && rights_has_password(call->request)) {
         call_fail_with(call, ERROR_PERMISSION_DENIED,
@@ -185,7 +186,7 @@ static void begin(struct call *call) {
     if (call->request->body_case == RAFTKV__V1__REQUEST__BODY_SET_USER &&
         call->request->set_user->password[0])
         password_hide(call, route_call);
-    else if (call->kind->needs_leader(call->request))
+    else if (request_needs_leader(call->request))
         route_call(call);
     else
         call_execute(call);

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "history.h"
 #include "kv/kv.h"
+#include "proto/requests.h"
 #include "world.h"
 
 /* Of values, in bytes. Larger ones are put alone, as a whole write has to fit into a file of the
@@ -430,7 +431,7 @@ bool requests_writes(const Raftkv__V1__Request *request) {
     case RAFTKV__V1__REQUEST__BODY_DELETE:
         return true;
     case RAFTKV__V1__REQUEST__BODY_TRANSACTION:
-        return !kv_transaction_only_reads(request->transaction);
+        return !transaction_only_reads(request->transaction);
     default:
         return false;
     }

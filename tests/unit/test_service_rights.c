@@ -1,5 +1,5 @@
-/* Who may do what, through each door, as docs/guide/users.md has it; and what becomes of rights that are
- * taken away. */
+/* Who may do what, through each door, as docs/guide/users.md has it; and what becomes of rights
+ * that are taken away. */
 #include "test_service_world.h"
 
 #include <stdio.h>
@@ -374,8 +374,8 @@ static void each_kind_of_request_is_in_the_documentation(void **state) {
         if (rows == 0)
             fail_msg("docs/guide/users.md does not say who may make the request %s", field->name);
         request.body_case = (Raftkv__V1__Request__BodyCase)field->id;
-        if (request_kind(&request))
-            assert_int_not_equal(request_kind(&request)->needs, NEEDS_UNSAID);
+        if (request_handler(&request))
+            assert_int_not_equal(request_handler(&request)->needs, NEEDS_UNSAID);
     }
 }
 

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "proto/requests.h"
+
 typedef Raftkv__V1__Request Request;
 typedef Raftkv__V1__Response Response;
 
@@ -65,22 +67,6 @@ static void renew(struct writes *writes, uint64_t deadline) {
         writes->renewed = now;
 }
 
-static bool has_writes(Raftkv__V1__TransactionOperation *const *operations, size_t count) {
-    for (size_t i = 0; i < count; i++)
-        if (operations[i]->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT ||
-            operations[i]->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE)
-            return true;
-    return false;
-}
-
-static bool only_reads(const Request *request) {
-    const Raftkv__V1__TransactionRequest *transaction = request->transaction;
-
-    return request->body_case == RAFTKV__V1__REQUEST__BODY_TRANSACTION &&
-           !has_writes(transaction->operations, transaction->n_operations) &&
-           !has_writes(transaction->otherwise, transaction->n_otherwise);
-}
-
 static bool is_too_large(const Response *response) {
     return response && response->error &&
            response->error->code == RAFTKV__V1__ERROR_CODE__ERROR_CODE_TOO_LARGE;
@@ -106,7 +92,7 @@ int writes_call(struct writes *writes, Request *request, Response **ret) {
     struct failure failure = {0};
     int status, r;
 
-    writes->plain |= session->arguments->bus || only_reads(request);
+    writes->plain |= session->arguments->bus || !request_writes(request);
     if (!writes->plain && writes->lease == 0) {
         status = begin(writes, deadline);
         if (status != 0)

@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "client/dbus/bus_messages.h"
 #include "client/transport.h"
-#include "library/kinds.h"
+#include "proto/requests.h"
 
 struct bus_transport {
     struct transport base;
@@ -113,7 +113,7 @@ static int interpret_error(const struct bus_transport *t, const sd_bus_error *er
         failure_set(failure, ERROR_TIMEOUT, "%s did not answer in time.", t->destination);
     else
         failure_set(failure, ERROR_UNAVAILABLE, "%s: %s", t->destination, message);
-    failure->outcome_unknown = request_writes(request);
+    failure->outcome_unknown = !request_may_repeat(request);
     return failure->code;
 }
 
@@ -160,7 +160,7 @@ static int bus_call(struct transport *base, Raftkv__V1__Request *request,
     if (r < 0) {
         failure_set(failure, ERROR_UNAVAILABLE, "%s gave an answer that is not one of raftkv: %s.",
                     t->destination, strerror(-r));
-        failure->outcome_unknown = request_writes(request);
+        failure->outcome_unknown = !request_may_repeat(request);
         return failure->code;
     }
     return 0;

@@ -5,8 +5,8 @@
 #include "base/memory.h"
 #include "client/dbus/bus_messages.h"
 #include "client/follow_way.h"
-#include "library/kinds.h"
 #include "library/position.h"
+#include "proto/requests.h"
 
 #define _cleanup_message_ _cleanup_(sd_bus_message_unrefp)
 #define WATCH_INTERFACE "org.raftkv1.Watch"

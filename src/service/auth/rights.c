@@ -245,7 +245,7 @@ static enum request_needs needs_of(const Raftkv__V1__Request *request) {
         return NEEDS_ADMINISTRATOR;
     if (request->body_case == RAFTKV__V1__REQUEST__BODY_LEASES && request->leases->lease > 0)
         return NEEDS_USER; /* and it has to be his */
-    return request_kind(request)->needs;
+    return request_handler(request)->needs;
 }
 
 static int refuse_unknown(const struct asker *asker, struct failure *failure) {

@@ -15,11 +15,11 @@ struct request_counts {
 };
 
 void stats_init(struct service *service) {
-    service->counts = xcalloc(request_kind_count(), sizeof *service->counts);
+    service->counts = xcalloc(REQUEST_BODY_LIMIT, sizeof *service->counts);
 }
 
 void stats_deinit(struct service *service) {
-    for (size_t i = 0; i < request_kind_count(); i++)
+    for (size_t i = 0; i < REQUEST_BODY_LIMIT; i++)
         free(service->counts[i].latency);
     free(TAKE(service->counts));
 }
@@ -31,7 +31,7 @@ void stats_count(const struct call *call, const Raftkv__V1__Error *error) {
 
     if (call->from || !call->kind)
         return;
-    counts = &service->counts[request_kind_number(call->kind)];
+    counts = &service->counts[call->request->body_case];
     counts->answered[code < ERROR_CODE_COUNT ? code : ERROR_INTERNAL]++;
     if (!counts->latency)
         counts->latency = xcalloc(1, sizeof *counts->latency);
@@ -43,9 +43,9 @@ static void add_requests(const struct service *service, struct statistics *stati
     statistics_add(statistics, STATISTIC_REQUESTS_UNDER_WAY, NULL, service->unanswered);
     statistics_add(statistics, STATISTIC_REQUESTS_BYTES, NULL, service->bytes);
     statistics_add(statistics, STATISTIC_REQUESTS_OF_MEMBERS, NULL, service->forwarded_to_us);
-    for (size_t i = 0; i < request_kind_count(); i++) {
+    for (size_t i = 0; i < REQUEST_BODY_LIMIT; i++) {
         const struct request_counts *counts = &service->counts[i];
-        const char *kind = request_kind_at(i) ? request_kind_at(i)->name : "";
+        const char *kind = request_kind(i) ? request_kind(i)->name : "";
 
         for (enum error_code code = ERROR_OK; code < ERROR_CODE_COUNT; code++) {
             char of[64];

@@ -182,7 +182,7 @@ static void answer_read(struct call *call, struct read *read, struct kv_access *
         answer_unreadable(call, read->result);
     else if (read->refused)
         refuse_call(call, read->refused);
-    else if (call->kind->execute == execute_look_at_access)
+    else if (call->handler->execute == execute_look_at_access)
         answer_look_at_access(call, access);
     else if (read->result == ERROR_NOT_FOUND &&
              call->request->body_case == RAFTKV__V1__REQUEST__BODY_LEASES)

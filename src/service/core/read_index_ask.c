@@ -62,7 +62,7 @@ void read_index_ask_flush(struct service *service) {
 }
 
 bool read_index_suffices(const struct call *call) {
-    return call->kind->reads_state && !call->writes && !call->leader_reads &&
+    return call->handler->reads_state && !call->writes && !call->leader_reads &&
            service_has_transactions(call->service);
 }
 

@@ -105,15 +105,15 @@ static void execute_or(struct call *call,
                        void (*refuse)(struct call *call, const struct failure *failure)) {
     struct failure failure;
 
-    if ((!call->writes && call->kind->reads_state) ||
+    if ((!call->writes && call->handler->reads_state) ||
         rights_check(call->service->access, &call->asker, call->request, &failure) == 0)
-        call->kind->execute(call);
+        call->handler->execute(call);
     else
         refuse(call, &failure);
 }
 
 void call_execute(struct call *call) {
-    execute_or(call, call->kind->needs_leader(call->request) ? doubt : refuse_call);
+    execute_or(call, request_needs_leader(call->request) ? doubt : refuse_call);
 }
 
 void call_execute_doubted(struct call *call) {

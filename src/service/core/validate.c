@@ -7,6 +7,7 @@
 #include "base/limits.h"
 #include "base/version.h"
 #include "kv/kv.h"
+#include "proto/requests.h"
 #include "service/keys/validate_keys.h"
 
 enum { EXCERPT_MAX = 64 };
@@ -177,7 +178,7 @@ static bool is_write_of_state(const Raftkv__V1__Request *request) {
     case RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE:
         return true;
     case RAFTKV__V1__REQUEST__BODY_TRANSACTION:
-        return !kv_transaction_only_reads(request->transaction);
+        return !transaction_only_reads(request->transaction);
     default:
         return false;
     }

@@ -122,7 +122,7 @@ static void answer_written(struct call *call, const struct kv_result *result) {
         answer_transacted(call, result->transaction);
         return;
     }
-    if (result->code != ERROR_OK && call->kind->execute != execute_change_of_access) {
+    if (result->code != ERROR_OK && call->handler->execute != execute_change_of_access) {
         explain(call, result, &failure);
         call_fail(call, &failure);
         return;

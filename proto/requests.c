@@ -1,0 +1,154 @@
+#include "proto/requests.h"
+
+#define REQUEST(name) RAFTKV__V1__REQUEST__BODY_##name
+#define RESPONSE(name) RAFTKV__V1__RESPONSE__BODY_##name
+
+static const struct request_kind kinds[REQUEST_BODY_LIMIT] = {
+    [REQUEST(PUT)] = {"put", 1, RESPONSE(PUT),
+                      REQUEST_WRITES | REQUEST_GROWS | REQUEST_LEADER | REQUEST_SESSION},
+    [REQUEST(GET)] = {"get", 1, RESPONSE(GET), REQUEST_LEADER},
+    [REQUEST(DELETE)] = {"delete", 1, RESPONSE(DELETE),
+                         REQUEST_WRITES | REQUEST_LEADER | REQUEST_SESSION},
+    [REQUEST(LIST)] = {"list", 1, RESPONSE(LIST), REQUEST_LEADER},
+    [REQUEST(TRANSACTION)] = {"transaction", 2, RESPONSE(TRANSACTION),
+                              REQUEST_WRITES | REQUEST_GROWS | REQUEST_LEADER | REQUEST_SESSION},
+
+    [REQUEST(WATCH)] = {"watch", 2, RESPONSE(WATCH), 0},
+    [REQUEST(UNWATCH)] = {"unwatch", 2, RESPONSE(UNWATCH), 0},
+
+    /* A lease whose grant was never acknowledged simply expires. */
+    [REQUEST(GRANT_LEASE)] = {"grant-lease", 2, RESPONSE(GRANT_LEASE),
+                              REQUEST_WRITES | REQUEST_GROWS | REQUEST_LEADER | REQUEST_SESSION |
+                                  REQUEST_REPEATABLE},
+    [REQUEST(RENEW_LEASES)] = {"renew-leases", 2, RESPONSE(RENEW_LEASES), REQUEST_LEADER},
+    [REQUEST(REVOKE_LEASE)] = {"revoke-lease", 2, RESPONSE(REVOKE_LEASE),
+                               REQUEST_WRITES | REQUEST_LEADER | REQUEST_SESSION},
+    [REQUEST(LEASES)] = {"leases", 2, RESPONSE(LEASES), REQUEST_LEADER},
+
+    [REQUEST(STATUS)] = {"status", 1, RESPONSE(STATUS), 0},
+    [REQUEST(MEMBERS)] = {"members", 1, RESPONSE(MEMBERS), REQUEST_LEADER},
+    [REQUEST(SNAPSHOT)] = {"snapshot", 1, RESPONSE(SNAPSHOT), REQUEST_OPERATION | REQUEST_PINNED},
+    [REQUEST(BACKUP)] = {"backup", 1, RESPONSE(BACKUP), REQUEST_OPERATION | REQUEST_PINNED},
+    [REQUEST(STATS)] = {"stats", 1, RESPONSE(STATS), REQUEST_PINNED},
+    [REQUEST(BARRIER)] = {"barrier", 1, RESPONSE(BARRIER), REQUEST_LEADER | REQUEST_PINNED},
+    [REQUEST(VERIFY_LEADER)] = {"verify-leader", 1, RESPONSE(VERIFY_LEADER), REQUEST_LEADER},
+    [REQUEST(OPERATION)] = {"operation", 1, RESPONSE(OPERATION), REQUEST_PINNED},
+    [REQUEST(OPERATIONS)] = {"operations", 1, RESPONSE(OPERATIONS), REQUEST_PINNED},
+    [REQUEST(ADD_VOTER)] = {"add-voter", 1, RESPONSE(CONFIGURATION),
+                            REQUEST_WRITES | REQUEST_LEADER | REQUEST_OPERATION},
+    [REQUEST(ADD_NONVOTER)] = {"add-nonvoter", 1, RESPONSE(CONFIGURATION),
+                               REQUEST_WRITES | REQUEST_LEADER | REQUEST_OPERATION},
+    [REQUEST(REMOVE_SERVER)] = {"remove-server", 1, RESPONSE(CONFIGURATION),
+                                REQUEST_WRITES | REQUEST_LEADER | REQUEST_OPERATION},
+    [REQUEST(DEMOTE_VOTER)] = {"demote-voter", 1, RESPONSE(CONFIGURATION),
+                               REQUEST_WRITES | REQUEST_LEADER | REQUEST_OPERATION},
+    [REQUEST(TRANSFER_LEADERSHIP)] = {"transfer-leadership", 1, RESPONSE(TRANSFER_LEADERSHIP),
+                                      REQUEST_WRITES | REQUEST_LEADER | REQUEST_OPERATION},
+    [REQUEST(PENDING)] = {"pending", 1, RESPONSE(PENDING), REQUEST_LEADER},
+    [REQUEST(ACCEPT)] = {"accept", 1, RESPONSE(CONFIGURATION),
+                         REQUEST_WRITES | REQUEST_LEADER | REQUEST_OPERATION},
+    [REQUEST(REJECT)] = {"reject", 1, RESPONSE(REJECT), REQUEST_LEADER | REQUEST_PINNED},
+
+    [REQUEST(SET_ROLE)] = {"set-role", 3, RESPONSE(SET_ROLE), REQUEST_WRITES | REQUEST_LEADER},
+    [REQUEST(REMOVE_ROLE)] = {"remove-role", 3, RESPONSE(REMOVE_ROLE),
+                              REQUEST_WRITES | REQUEST_LEADER},
+    [REQUEST(SET_USER)] = {"set-user", 3, RESPONSE(SET_USER), REQUEST_WRITES | REQUEST_LEADER},
+    [REQUEST(REMOVE_USER)] = {"remove-user", 3, RESPONSE(REMOVE_USER),
+                              REQUEST_WRITES | REQUEST_LEADER},
+    [REQUEST(ACCESS)] = {"access", 3, RESPONSE(ACCESS), REQUEST_LEADER},
+    [REQUEST(AUTHENTICATE)] = {"authenticate", 3, RESPONSE(AUTHENTICATE), REQUEST_LEADER},
+    [REQUEST(WHO_AM_I)] = {"who-am-i", 3, RESPONSE(WHO_AM_I), 0},
+};
+
+const struct request_kind *request_kind(Raftkv__V1__Request__BodyCase body) {
+    return (unsigned)body < REQUEST_BODY_LIMIT && kinds[body].name ? &kinds[body] : NULL;
+}
+
+static bool has_flag(Raftkv__V1__Request__BodyCase body, unsigned flag) {
+    return (unsigned)body < REQUEST_BODY_LIMIT && (kinds[body].flags & flag);
+}
+
+static bool transaction_has(const Raftkv__V1__TransactionRequest *transaction,
+                            Raftkv__V1__TransactionOperation__BodyCase operation) {
+    for (size_t i = 0; i < transaction->n_operations; i++)
+        if (transaction->operations[i]->body_case == operation)
+            return true;
+    for (size_t i = 0; i < transaction->n_otherwise; i++)
+        if (transaction->otherwise[i]->body_case == operation)
+            return true;
+    return false;
+}
+
+bool transaction_only_reads(const Raftkv__V1__TransactionRequest *transaction) {
+    return !transaction_has(transaction, RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT) &&
+           !transaction_has(transaction, RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE);
+}
+
+bool request_writes(const Raftkv__V1__Request *request) {
+    if (request->body_case == REQUEST(TRANSACTION))
+        return !transaction_only_reads(request->transaction);
+    return has_flag(request->body_case, REQUEST_WRITES);
+}
+
+bool request_grows(const Raftkv__V1__Request *request) {
+    if (request->body_case == REQUEST(TRANSACTION))
+        return transaction_has(request->transaction, RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT);
+    return has_flag(request->body_case, REQUEST_GROWS);
+}
+
+bool request_needs_leader(const Raftkv__V1__Request *request) {
+    switch (request->body_case) {
+    case REQUEST(GET):
+        return !request->get->stale;
+    case REQUEST(LIST):
+        return !request->list->stale;
+    case REQUEST(MEMBERS):
+        return !request->members->stale;
+    default:
+        return has_flag(request->body_case, REQUEST_LEADER);
+    }
+}
+
+bool request_is_operation(Raftkv__V1__Request__BodyCase body) {
+    return has_flag(body, REQUEST_OPERATION);
+}
+
+bool request_may_repeat(const Raftkv__V1__Request *request) {
+    return !request_writes(request) || has_flag(request->body_case, REQUEST_REPEATABLE);
+}
+
+bool request_may_move(const Raftkv__V1__Request *request) {
+    return request_may_repeat(request) && !has_flag(request->body_case, REQUEST_PINNED);
+}
+
+bool request_awaits(const Raftkv__V1__Request *request) {
+    return request->body_case == REQUEST(OPERATION) &&
+           request->operation->action == RAFTKV__V1__OPERATION_ACTION__OPERATION_ACTION_AWAIT;
+}
+
+bool changes_fit(const Raftkv__V1__WatchResponse *watch) {
+    for (size_t i = 0; i < watch->n_events; i++)
+        if (!watch->events[i]->item)
+            return false;
+    return true;
+}
+
+bool response_fits(Raftkv__V1__Request__BodyCase request, bool awaits,
+                   const Raftkv__V1__Response *response) {
+    const struct request_kind *kind = request_kind(request);
+
+    if (!kind || response->body_case != kind->answer)
+        return false;
+    switch (request) {
+    case REQUEST(GET):
+        return response->get->item;
+    case REQUEST(STATUS):
+        return response->status->self;
+    case REQUEST(OPERATION):
+        return response->operation->operation && (!awaits || response->operation->result);
+    case REQUEST(WATCH):
+        return changes_fit(response->watch);
+    default:
+        return true;
+    }
+}

@@ -1,0 +1,63 @@
+/*
+ * The table of requests: the properties of each kind of request that nodes and clients must agree
+ * on. How a node validates, authorizes and executes a request is up to its handler
+ * (src/service/core/feature.h).
+ */
+#pragma once
+
+#include <stdbool.h>
+
+#include "proto/unpack.h"
+
+/* The field numbers of all request bodies are below this. */
+enum { REQUEST_BODY_LIMIT = 64 };
+
+struct request_kind {
+    const char *name;                      /* in messages, statistics and the journal */
+    uint32_t protocol;                     /* the first protocol version that has it */
+    Raftkv__V1__Response__BodyCase answer; /* the body of a successful response */
+    unsigned flags;
+};
+
+enum {
+    /* Changes the state or the membership. See request_writes(). */
+    REQUEST_WRITES = 1 << 0,
+    /* Is refused when the disk is full. See request_grows(). */
+    REQUEST_GROWS = 1 << 1,
+    /* Waits for a leader. See request_needs_leader(). */
+    REQUEST_LEADER = 1 << 2,
+    /* May take long, and can be listed, awaited and cancelled. */
+    REQUEST_OPERATION = 1 << 3,
+    /* May be numbered in a session, so that it takes effect at most once. */
+    REQUEST_SESSION = 1 << 4,
+    /* Writes, but a client may repeat it without harm. */
+    REQUEST_REPEATABLE = 1 << 5,
+    /* Stays with a slow node, because it is about that node or is expected to take long. */
+    REQUEST_PINNED = 1 << 6,
+};
+
+/* Returns NULL for a body that this version does not know. */
+const struct request_kind *request_kind(Raftkv__V1__Request__BodyCase body);
+
+/* Whether neither branch of the transaction has a put or a delete. */
+bool transaction_only_reads(const Raftkv__V1__TransactionRequest *transaction);
+/* REQUEST_WRITES, except for a transaction that only reads. */
+bool request_writes(const Raftkv__V1__Request *request);
+/* REQUEST_GROWS, except for a transaction without a put. */
+bool request_grows(const Raftkv__V1__Request *request);
+/* REQUEST_LEADER, except for a stale read. */
+bool request_needs_leader(const Raftkv__V1__Request *request);
+bool request_is_operation(Raftkv__V1__Request__BodyCase body);
+
+/* Whether a client may send it again, outside a session, when its outcome is unknown. */
+bool request_may_repeat(const Raftkv__V1__Request *request);
+/* Whether a client should try another node when the first one is slow to answer. */
+bool request_may_move(const Raftkv__V1__Request *request);
+/* Whether it awaits an operation, so that the response must hold that operation's result. */
+bool request_awaits(const Raftkv__V1__Request *request);
+
+/* Whether a successful response has the right body for the request, with all required parts. */
+bool response_fits(Raftkv__V1__Request__BodyCase request, bool awaits,
+                   const Raftkv__V1__Response *response);
+/* Whether every event has an item. */
+bool changes_fit(const Raftkv__V1__WatchResponse *watch);
