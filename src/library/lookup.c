@@ -1,8 +1,6 @@
 #include "library/lookup.h"
 
 #include <errno.h>
-#include <pthread.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <sys/eventfd.h>
@@ -10,11 +8,11 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/resolver.h"
 
 struct lookup {
     atomic_uint owners; /* the client and the thread; the last one frees it */
     int event;
-    char *host, *port;
     int error;
     struct addrinfo *list;
     atomic_bool ended; /* after these were written */
@@ -26,38 +24,18 @@ struct lookup *lookup_free(struct lookup *lookup) {
     if (lookup->list)
         freeaddrinfo(lookup->list);
     close(lookup->event);
-    free(lookup->host);
-    free(lookup->port);
     free(lookup);
     return NULL;
 }
 
-static void *look_up(void *data) {
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+static void on_resolved(void *data, int error, struct addrinfo *list) {
     struct lookup *lookup = data;
 
-    lookup->error = getaddrinfo(lookup->host, lookup->port, &hints, &lookup->list);
+    lookup->error = error;
+    lookup->list = list;
     lookup->ended = true;
     check(eventfd_write(lookup->event, 1) == 0);
     lookup_free(lookup);
-    return NULL;
-}
-
-/* Signals are for the caller's threads. */
-static int start_thread(struct lookup *lookup) {
-    pthread_attr_t attributes;
-    sigset_t all, before;
-    pthread_t thread;
-    int r;
-
-    check(pthread_attr_init(&attributes) == 0);
-    check(pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED) == 0);
-    sigfillset(&all);
-    check(pthread_sigmask(SIG_SETMASK, &all, &before) == 0);
-    r = pthread_create(&thread, &attributes, look_up, lookup);
-    check(pthread_sigmask(SIG_SETMASK, &before, NULL) == 0);
-    pthread_attr_destroy(&attributes);
-    return -r;
 }
 
 int lookup_start(const char *host, const char *port, struct lookup **ret, int *ret_fd) {
@@ -69,9 +47,7 @@ int lookup_start(const char *host, const char *port, struct lookup **ret, int *r
     lookup = xcalloc(1, sizeof *lookup);
     lookup->owners = 2;
     lookup->event = event;
-    lookup->host = xstrdup(host);
-    lookup->port = xstrdup(port);
-    r = start_thread(lookup);
+    r = resolver_start(host, port, on_resolved, lookup);
     if (r < 0) {
         lookup->owners = 1;
         lookup_free(lookup);

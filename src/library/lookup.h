@@ -1,8 +1,4 @@
-/*
- * lookup: the addresses of a host's name. getaddrinfo(3) blocks for as long as name servers are
- * silent, keeps no deadline and can't be interrupted, so each look-up has a thread of its own,
- * which ends with it and gets no signals. Addresses, and localhost, need none.
- */
+/* lookup: a query of base/resolver.h as a file descriptor for the client's event loop. */
 #pragma once
 
 #include <netdb.h>

@@ -2,12 +2,12 @@
 
 #include <netdb.h>
 #include <pthread.h>
-#include <signal.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "base/limits.h"
 #include "base/memory.h"
+#include "base/resolver.h"
 
 enum {
     /* Names that no server answers for hold their threads for a minute. A host that has a thread
@@ -113,13 +113,11 @@ static void take_answer(struct host_name *host, const struct host_addresses *fou
 
 /* ---- threads ---- */
 
-static void *look_up(void *data) {
-    struct host_name *host = data; /* stays while it has threads; its name does not change */
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *list = NULL;
+static void on_resolved(void *data, int error, struct addrinfo *list) {
+    struct host_name *host = data; /* stays while it has threads */
     struct host_addresses found;
-    int r = getaddrinfo(host->name, "0", &hints, &list);
 
-    host_addresses_take(&found, r, list);
+    host_addresses_take(&found, error, list);
     if (list)
         freeaddrinfo(list);
     pthread_mutex_lock(&mutex);
@@ -128,24 +126,6 @@ static void *look_up(void *data) {
     take_answer(host, &found);
     forget_if_unused(host);
     pthread_mutex_unlock(&mutex);
-    return NULL;
-}
-
-/* Signals are the loop's. */
-static int start_thread(struct host_name *host) {
-    sigset_t all, before;
-    pthread_attr_t attributes;
-    pthread_t thread;
-    int r;
-
-    sigfillset(&all);
-    check(pthread_attr_init(&attributes) == 0);
-    check(pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED) == 0);
-    check(pthread_sigmask(SIG_SETMASK, &all, &before) == 0);
-    r = pthread_create(&thread, &attributes, look_up, host);
-    check(pthread_sigmask(SIG_SETMASK, &before, NULL) == 0);
-    pthread_attr_destroy(&attributes);
-    return r;
 }
 
 static void begin(struct host_name *host) {
@@ -156,7 +136,8 @@ static void begin(struct host_name *host) {
         answer_all(host, &host->late);
         return;
     }
-    if (threads < (host->threads > 0 ? THREADS_MAX / 2 : THREADS_MAX) && start_thread(host) == 0) {
+    if (threads < (host->threads > 0 ? THREADS_MAX / 2 : THREADS_MAX) &&
+        resolver_start(host->name, "0", on_resolved, host) == 0) {
         threads++;
         host->threads++;
     } else if (host->threads == 0) {

@@ -1,9 +1,6 @@
 /*
- * lookup: the addresses of a host's name, as the machine's own resolver gives them (getaddrinfo(3):
- * /etc/hosts, nsswitch.conf and the name servers count as they do for every other program).
- *
- * A resolver keeps no deadline and can't be interrupted, so each look-up has a thread that nobody
- * waits for: neither other names, nor the lanes, nor the end of the process.
+ * lookup: queries of base/resolver.h on the node's event loop. Lookups of the same host share their
+ * results, and the number of threads is limited.
  */
 #pragma once
 
