@@ -1,4 +1,7 @@
 /*
+ * net: listeners and TCP connections on libuv, with optional TLS, framing and backpressure. It
+ * never interprets the contents of a frame. It may use base, tls, protobuf-c and libuv.
+ *
  * network: what the connections of one door share: the loop, the buffer that all of them read into,
  * deadlines, work that is gathered until the end of a turn of the loop, and the count of what must
  * be gone before the door's memory may go.

@@ -1,8 +1,9 @@
 /*
- * links: the connections between nodes. A link is one TCP connection in one direction
- * (proto/peer.proto): this node dials every peer it was told of, sends on what it dialled, and
- * receives on what others dialled. Reconnects with backoff and jitter. Messages are opaque bytes
- * here.
+ * peer: the links between nodes. It never interprets the messages that it carries, and leaves it to
+ * the node whom to admit. It may use base, proto, net, tls, the service's statistics and libuv.
+ *
+ * A link is one TCP connection in one direction (proto/peer.proto): a node sends on the connections
+ * that it opened and receives on those that it accepted. It reconnects with backoff and jitter.
  */
 #pragma once
 

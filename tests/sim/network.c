@@ -20,7 +20,7 @@ enum {
     LINK_BULK_MAX = LINK_QUEUE_SIZE_MAX,
 };
 
-/* What is sent: a frame, as src/rpc sends it, but whole messages. */
+/* What is sent: a frame, as src/peer sends it, but whole messages. */
 struct message {
     struct message *next;
     uint64_t time; /* not before */

@@ -1,7 +1,7 @@
 /*
- * rpc: the network. Frames, listeners, client connections and peer links on libuv, and the limits
- * on each. It turns bytes into checked messages and back, and decides nothing else. May use base,
- * proto, service and libuv.
+ * api/native: the client port, which carries protobuf requests over TCP. It decodes requests,
+ * passes them to the service and limits what clients can consume; it never executes or authorizes
+ * a request. It may use base, proto, net, tls, service and libuv.
  *
  * client_door: the listener for clients. Every connection is a pipeline of Request frames; answers
  * go back as they come.

@@ -1,5 +1,5 @@
 /*
- * watcher: watches, for those who have a door (src/rpc, src/api/dbus), and for the node, which says what
+ * watcher: watches, for those who have a door (src/api), and for the node, which says what
  * it has applied. docs/guide/watches.md has what they do.
  */
 #pragma once
