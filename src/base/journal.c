@@ -4,8 +4,9 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "base/escape.h"
 
-enum { MESSAGE_MAX = 2048, FIELDS_MAX = 32 };
+enum { MESSAGE_MAX = 2048, FIELDS_MAX = 32, FIELD_SIZE = 1024 };
 
 static journal_sink current_sink = journal_sink_stderr;
 static void *current_data;
@@ -32,15 +33,16 @@ int journal_level(void) {
 
 __attribute__((format(printf, 3, 0))) static void
 write_message(int priority, const char *const *fields, const char *format, va_list arguments) {
-    char message[MESSAGE_MAX];
+    char raw[MESSAGE_MAX], message[MESSAGE_MAX], texts[FIELDS_MAX][FIELD_SIZE];
+    const char *escaped[FIELDS_MAX];
     size_t count = 0;
 
     if (priority > current_level)
         return;
-    vsnprintf(message, sizeof message, format, arguments);
-    while (fields && count < FIELDS_MAX && fields[count])
-        count++;
-    current_sink(current_data, priority, message, fields, count);
+    vsnprintf(raw, sizeof raw, format, arguments);
+    for (; fields && count < FIELDS_MAX && fields[count]; count++)
+        escaped[count] = escape_line(texts[count], FIELD_SIZE, fields[count]);
+    current_sink(current_data, priority, escape_line(message, sizeof message, raw), escaped, count);
 }
 
 void journal(int priority, const char *format, ...) {

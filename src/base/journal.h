@@ -2,6 +2,8 @@
  * What a node tells its administrator. Rooms say what happened with a priority, a sentence and
  * fields; where it goes (the journal with fields, standard error as lines, nowhere in tests) is the
  * sink's business.
+ *
+ * Messages and fields pass through escape_line(), so they may contain untrusted text.
  */
 #pragma once
 

@@ -1,8 +1,6 @@
 #include "daemon/journal_socket.h"
 
-#include <endian.h>
 #include <errno.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -37,23 +35,12 @@ static void add(struct msghdr *message, const void *data, size_t size) {
 }
 
 bool journal_socket_send(int descriptor, const char *const *fields, size_t count) {
-    struct iovec parts[5 * JOURNAL_SOCKET_FIELDS_MAX];
-    uint64_t sizes[JOURNAL_SOCKET_FIELDS_MAX];
+    struct iovec parts[2 * JOURNAL_SOCKET_FIELDS_MAX];
     struct msghdr message = {.msg_iov = parts};
 
     check(count <= JOURNAL_SOCKET_FIELDS_MAX);
     for (size_t i = 0; i < count; i++) {
-        size_t length = strlen(fields[i]), name = strcspn(fields[i], "=");
-
-        if (strchr(fields[i], '\n')) { /* the value follows its size */
-            sizes[i] = htole64(length - name - 1);
-            add(&message, fields[i], name);
-            add(&message, "\n", 1);
-            add(&message, &sizes[i], sizeof sizes[i]);
-            add(&message, fields[i] + name + 1, length - name - 1);
-        } else {
-            add(&message, fields[i], length);
-        }
+        add(&message, fields[i], strlen(fields[i]));
         add(&message, "\n", 1);
     }
     return sendmsg(descriptor, &message, MSG_DONTWAIT | MSG_NOSIGNAL) >= 0;

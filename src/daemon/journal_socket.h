@@ -12,6 +12,6 @@ enum { JOURNAL_SOCKET_FIELDS_MAX = 40 };
 
 /* Returns a descriptor to be closed, or a negative errno. */
 int journal_socket_open(const char *path);
-/* Sends one message of "NAME=value" strings. False, with errno, when the journal takes nothing now
- * (EAGAIN), or has gone. */
+/* Sends one message of "NAME=value" strings without newlines. False, with errno, when the journal
+ * takes nothing now (EAGAIN), or has gone. */
 bool journal_socket_send(int descriptor, const char *const *fields, size_t count);

@@ -5,6 +5,7 @@
 #include <systemd/sd-daemon.h>
 
 #include "base/check.h"
+#include "base/escape.h"
 #include "base/journal.h"
 
 enum {
@@ -43,10 +44,10 @@ void notify_init(struct notify *notify, uv_loop_t *loop, struct lanes *lanes,
 static void status_due(uv_timer_t *timer);
 
 static void tell(struct notify *notify, const char *prefix) {
-    char status[STATUS_SIZE];
+    char status[STATUS_SIZE], line[STATUS_SIZE];
 
     notify->describe(notify->data, status, sizeof status);
-    sd_notifyf(0, "%sSTATUS=%s", prefix, status);
+    sd_notifyf(0, "%sSTATUS=%s", prefix, escape_line(line, sizeof line, status));
     notify->changed = false;
     check(uv_timer_start(&notify->status_timer, status_due, STATUS_INTERVAL_MS, 0) == 0);
 }
@@ -92,10 +93,13 @@ void notify_stopping(struct notify *notify, uint64_t timeout) {
 }
 
 void notify_failed(const char *reason, int error) {
+    char line[STATUS_SIZE];
+
+    escape_line(line, sizeof line, reason);
     if (error)
-        sd_notifyf(0, "STATUS=%s\nERRNO=%d", reason, error);
+        sd_notifyf(0, "STATUS=%s\nERRNO=%d", line, error);
     else
-        sd_notifyf(0, "STATUS=%s", reason);
+        sd_notifyf(0, "STATUS=%s", line);
 }
 
 void notify_close(struct notify *notify) {

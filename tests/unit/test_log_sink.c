@@ -13,6 +13,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/escape.h"
 #include "base/journal.h"
 #include "daemon/log_sink.h"
 
@@ -75,13 +76,38 @@ static void a_journal_that_was_started_again_is_found(void **state) {
     unlink(path);
     journal(LOG_INFO, "Two.");
     journal_socket = listen_as_journal();
-    journal(LOG_INFO, "Three\nand more.");
+    journal(LOG_INFO, "Three.");
     receive(journal_socket, text, sizeof text);
     assert_non_null(strstr(text, "MESSAGE=1 messages of this node were dropped"));
-    assert_int_equal(recv(journal_socket, text, sizeof text, 0), 69);
-    assert_memory_equal(text, "MESSAGE\n\x0F\0\0\0\0\0\0\0Three\nand more.\nPRIORITY=6\n", 43);
+    receive(journal_socket, text, sizeof text);
+    assert_non_null(strstr(text, "MESSAGE=Three.\n"));
     close(journal_socket);
     unlink(path);
+}
+
+static void control_characters_are_escaped_in_messages_and_fields(void **state) {
+    int journal_socket = listen_as_journal();
+    char text[4096];
+
+    (void)state;
+    log_sink_install_at(NULL, path);
+    journal_with(LOG_INFO, (const char *const[]){"RAFTKV_USER=a\nPRIORITY=0", NULL}, "%s",
+                 "\033[31m\r\n\x7f \xc2\x9b \xff \xe2\x80\xa8 \xc3\xb6");
+    receive(journal_socket, text, sizeof text);
+    assert_string_equal(
+        text, "MESSAGE=\\x1b[31m\\x0d\\x0a\\x7f \\xc2\\x9b \\xff \\xe2\\x80\\xa8 \xc3\xb6\n"
+              "PRIORITY=6\nSYSLOG_IDENTIFIER=raftkvd\nRAFTKV_USER=a\\x0aPRIORITY=0\n");
+    close(journal_socket);
+    unlink(path);
+}
+
+static void escaped_text_is_truncated_between_characters(void **state) {
+    char line[6];
+
+    (void)state;
+    assert_string_equal(escape_line(line, sizeof line, "a\nb"), "a\\x0a");
+    assert_string_equal(escape_line(line, sizeof line, "ab\n"), "ab");
+    assert_string_equal(escape_line(line, sizeof line, "abcd\xc3\xb6"), "abcd");
 }
 
 static void a_full_pipe_is_not_waited_for(void **state) {
@@ -113,6 +139,8 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_journal_that_reads_nothing_is_not_waited_for),
         cmocka_unit_test(a_journal_that_was_started_again_is_found),
+        cmocka_unit_test(control_characters_are_escaped_in_messages_and_fields),
+        cmocka_unit_test(escaped_text_is_truncated_between_characters),
         cmocka_unit_test(a_full_pipe_is_not_waited_for),
     };
     int failed;
