@@ -1,6 +1,7 @@
 /* A client: its lifetime, and what it does in a turn of the loop. */
 #include <errno.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "library/client.h"
@@ -59,6 +60,7 @@ static void on_woken(struct loop *loop) {
     struct raftkv_client *client = container_of(loop, struct raftkv_client, loop);
     uint64_t now = loop_now();
 
+    client->process = getpid(); /* a program may daemonize and continue in the child */
     dial_woken(&client->dial);
     if (calls_woken(client, now))
         sessions_expire(client, now);
@@ -123,6 +125,7 @@ int raftkv_client_new(struct raftkv_client **ret, const char *endpoints) {
         free(client);
         return r;
     }
+    client->process = getpid();
     client->loop.expect = on_expected;
     client->loop.woken = on_woken;
     client->loop.turned = on_turned;
@@ -190,6 +193,11 @@ static void drop(struct raftkv_client *client) {
 struct raftkv_client *raftkv_client_free(struct raftkv_client *client) {
     if (!client)
         return NULL;
+    /* A forked child shares the sockets, the epoll set and the timer with its parent. */
+    if (client->process != getpid()) {
+        loop_deinit(&client->loop);
+        client->current = NULL;
+    }
     drop(client);
     if (client->loop.turning) {
         client->freed = true;

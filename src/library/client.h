@@ -138,6 +138,7 @@ struct connection {
 
 struct raftkv_client {
     struct loop loop;
+    pid_t process; /* that created the client or last ran its timers */
     struct endpoint *endpoints;
     size_t endpoints_count;
     size_t current_endpoint;

@@ -38,8 +38,11 @@ int loop_init(struct loop *loop) {
 }
 
 void loop_deinit(struct loop *loop) {
+    if (loop->epoll < 0)
+        return;
     close(loop->timer);
     close(loop->epoll);
+    loop->timer = loop->epoll = -1;
 }
 
 static int control(const struct loop *loop, int operation, struct source *source, uint32_t events) {
@@ -57,7 +60,7 @@ void loop_change(struct loop *loop, struct source *source, uint32_t events) {
 }
 
 void loop_remove(struct loop *loop, struct source *source) {
-    if (source->fd >= 0)
+    if (source->fd >= 0 && loop->epoll >= 0)
         epoll_ctl(loop->epoll, EPOLL_CTL_DEL, source->fd, NULL);
     source->fd = -1;
 }
@@ -74,6 +77,8 @@ void loop_close(struct loop *loop, struct source *source) {
 static void arm(struct loop *loop) {
     struct itimerspec time = {0};
 
+    if (loop->timer < 0)
+        return;
     if (loop->wake != LOOP_NEVER) {
         time.it_value.tv_sec = (time_t)(loop->wake / 1000);
         time.it_value.tv_nsec = (long)(loop->wake % 1000) * 1000000 + 1; /* 0 would disarm it */

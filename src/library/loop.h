@@ -35,6 +35,7 @@ struct loop {
 
 /* Returns 0 or a negative errno. */
 int loop_init(struct loop *loop);
+/* Afterwards, removing sources and setting the timer have no effect in the kernel. */
 void loop_deinit(struct loop *loop);
 /* Milliseconds, which pass while the machine is suspended, too, as they do for leases. */
 uint64_t loop_now(void);
