@@ -67,7 +67,7 @@ void call_move(struct raftkv_pending *call, struct call_list *list) {
     TAILQ_INSERT_TAIL(list, call, entry);
 }
 
-void call_free(struct raftkv_pending *call) {
+static void call_deinit(struct raftkv_pending *call) {
     if (call->list)
         leave_list(call);
     call->client->calls--;
@@ -76,11 +76,15 @@ void call_free(struct raftkv_pending *call) {
         call->hooks->freed(call);
     free(call->reason);
     free(call->frame);
+}
+
+void call_free(struct raftkv_pending *call) {
+    call_deinit(call);
     free(call);
 }
 
 struct raftkv_pending *raftkv_pending_cancel(struct raftkv_pending *pending) {
-    if (!pending)
+    if (!pending || !pending->list) /* in no list: its last callback is running */
         return NULL;
     if (pending->hooks->cancelled)
         pending->hooks->cancelled(pending);
@@ -193,8 +197,9 @@ static void finish(struct raftkv_pending *call, Raftkv__V1__Response *response,
         call->hooks->revision ? call->hooks->revision(call) : 0;
     call->client->sent_at = call->sent_at;
     call->client->asked = call->asked;
-    call_free(call);
+    call_deinit(call);
     receiver_give(&receiver, &response, failure);
+    free(call);
     response_release(response);
 }
 

@@ -80,9 +80,8 @@ int raftkv_call(struct raftkv_client *client, struct raftkv_request *request,
     r = client_wait_until(client, is_answered, &waiter, -1);
     if (r < 0 && r != -ECANCELED && !waiter.done)
         call_free(call);
-    if (r < 0)
-        return r;
-    r = client_note_failure(client, raftkv_answer_failure(waiter.answer));
+    if (r == 0)
+        r = client_note_failure(client, raftkv_answer_failure(waiter.answer));
     if (r == 0 && ret)
         *ret = TAKE(waiter.answer);
     raftkv_answer_free(waiter.answer);

@@ -150,19 +150,26 @@ static void free_calls(struct call_list *list) {
         call_free(call);
 }
 
-/* What ends leases goes out if that is possible at once: then others need not wait for the end of
- * their time. */
-static void end_sessions(struct raftkv_client *client) {
+static void keep_only_parting(struct call_list *list) {
     struct raftkv_pending *call, *next;
 
-    free_calls(&client->waiting);
+    for (call = TAILQ_FIRST(list); call; call = next) {
+        next = TAILQ_NEXT(call, entry);
+        if (!call->parting && !call->is_rest)
+            call_free(call);
+    }
+}
+
+/* Revokes the leases if that is possible without blocking, so that others need not wait for them to
+ * expire. */
+static void end_sessions(struct raftkv_client *client) {
+    struct raftkv_pending *call;
+
     sessions_drop(client);
     if (!client->current)
         return;
-    for (call = TAILQ_FIRST(&client->current->output); call; call = next) {
-        next = TAILQ_NEXT(call, entry);
-        call_free(call); /* but for the rest of what is partly written */
-    }
+    keep_only_parting(&client->waiting);
+    keep_only_parting(&client->current->output);
     while ((call = TAILQ_FIRST(&client->waiting)))
         connection_send(client->current, call);
     connection_finish(client->current);

@@ -97,6 +97,7 @@ struct raftkv_pending {
     bool patient;         /* it waits when no node can be reached */
     bool here;            /* it is about this connection, and of no use on another one */
     bool repeats;         /* a write that may be sent again when its outcome is unknown */
+    bool parting;         /* it is still sent when the client is freed */
     bool streams;         /* it has many answers, so silence is no sign of a fault */
     bool asked;           /* a node had it, or refused it, when it was tried last */
     bool outcome_unknown; /* an earlier try may have taken effect */
@@ -165,6 +166,8 @@ struct raftkv_client {
     LIST_HEAD(, raftkv_mirror) mirrors;
     TAILQ_HEAD(, raftkv_lock) locks;
 
+    const void *awaited; /* by client_wait_until(); NULL once a callback has freed it */
+
     struct secure_files files;
     char *user, *password; /* NULL: it does not log in */
     uint32_t timeout_ms;
@@ -177,6 +180,12 @@ struct raftkv_client {
     struct raftkv_failure failure; /* of the last call that was waited for and failed */
     char *message;                 /* of it */
 };
+
+/* To be called when the program frees an object for which it may be waiting. */
+static inline void client_forget(struct raftkv_client *client, const void *object) {
+    if (client->awaited == object)
+        client->awaited = NULL;
+}
 
 /* ---- endpoints.c ---- */
 
@@ -223,7 +232,8 @@ int client_note_failure(struct raftkv_client *client, const struct raftkv_failur
 /* The same for a negative errno, which it returns. */
 int client_note_errno(struct raftkv_client *client, int r);
 /* Serves the client until it is done, or for so long (-1: without a limit). Returns 0; -ECANCELED:
- * the client is gone; ERROR_TIMEOUT or another negative errno, which are noted as a failure. */
+ * a callback has freed the client or `data`; ERROR_TIMEOUT or another negative errno, which are
+ * noted as a failure. */
 int client_wait_until(struct raftkv_client *client, bool (*done)(const void *data),
                       const void *data, int milliseconds);
 

@@ -296,9 +296,12 @@ void connection_refresh(struct connection *connection) {
 }
 
 void connection_finish(struct connection *connection) {
+    struct buffer unread = BUFFER_NULL; /* a callback may get here while the input is in use */
+
     connection_flush(connection);
-    while (read_bytes(connection, &connection->input) > 0)
-        connection->input.size = 0;
+    while (read_bytes(connection, &unread) > 0)
+        unread.size = 0;
+    buffer_deinit(&unread);
 }
 
 static void on_ready(struct source *source, uint32_t events) {

@@ -358,6 +358,7 @@ struct raftkv_lock *raftkv_lock_new(struct raftkv_session *session, const char *
 struct raftkv_lock *raftkv_lock_free(struct raftkv_lock *lock) {
     if (!lock)
         return NULL;
+    client_forget(lock->client, lock);
     lock->freed = true;
     leave(lock);
     return NULL;

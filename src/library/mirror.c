@@ -94,6 +94,7 @@ struct raftkv_mirror *raftkv_mirror_free(struct raftkv_mirror *mirror) {
     raftkv_pending_cancel(mirror->listing);
     raftkv_pending_cancel(mirror->watching);
     LIST_REMOVE(mirror, entry);
+    client_forget(mirror->client, mirror);
     mirror->freed = true;
     if (!mirror->busy)
         deinit(mirror);

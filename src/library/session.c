@@ -173,14 +173,16 @@ static void renew(struct raftkv_session *session) {
 static void revoke(const struct raftkv_session *session) {
     Raftkv__V1__RevokeLeaseRequest body = RAFTKV__V1__REVOKE_LEASE_REQUEST__INIT;
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    struct raftkv_pending *call;
 
     if (!session->lease || session->state == RAFTKV_SESSION_ENDED)
         return;
     body.lease = session->lease;
     request.body_case = RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE;
     request.revoke_lease = &body;
-    call_new(session->client, &request, session->client->timeout_ms,
-             (struct receiver){.take = call_ignore});
+    call = call_new(session->client, &request, session->client->timeout_ms,
+                    (struct receiver){.take = call_ignore});
+    call->parting = true;
 }
 
 /* ---- time ---- */
@@ -257,6 +259,7 @@ struct raftkv_session *raftkv_session_free(struct raftkv_session *session) {
     failure_set(&freed, ERROR_SESSION_ENDED, "The program has ended the session.");
     end(session, &freed);
     LIST_REMOVE(session, entry);
+    client_forget(session->client, session);
     session->freed = true;
     free_if_unused(session);
     return NULL;

@@ -43,14 +43,19 @@ static int note_timeout(struct raftkv_client *client) {
 int client_wait_until(struct raftkv_client *client, bool (*done)(const void *data),
                       const void *data, int milliseconds) {
     uint64_t end = milliseconds < 0 ? LOOP_NEVER : loop_now() + (uint64_t)milliseconds;
-    int r = client->loop.turning ? -EDEADLK : 0;
+    int r = 0;
 
+    if (client->loop.turning)
+        return client_note_errno(client, -EDEADLK);
+    client->awaited = data;
     while (r == 0 && !done(data)) {
         uint64_t now = loop_now();
 
         if (now >= end)
             return note_timeout(client);
         r = raftkv_client_wait(client, end == LOOP_NEVER ? -1 : (int)(end - now));
+        if (r == 0 && !client->awaited)
+            return client_note_errno(client, -ECANCELED);
     }
     return r < 0 && r != -ECANCELED ? client_note_errno(client, r) : r;
 }
