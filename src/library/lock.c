@@ -1,6 +1,7 @@
 #include "library/lock.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/limits.h"
@@ -166,10 +167,21 @@ static void watch_keys(struct raftkv_lock *lock) {
     watch_begin(lock->watch);
 }
 
+bool lock_key_is_nested(const struct raftkv_item *item, size_t folder_size) {
+    char suffix[sizeof "/18446744073709551615"];
+    size_t size = (size_t)snprintf(suffix, sizeof suffix, "/%" PRIu64, item->lease);
+
+    return item->key.size >= folder_size + size &&
+           memcmp((const char *)item->key.data + item->key.size - size, suffix, size) == 0;
+}
+
 static void take_items(struct raftkv_lock *lock, const Raftkv__V1__ListResponse *page) {
     for (size_t i = 0; i < page->n_items; i++) {
         const Raftkv__V1__KeyValue *item = page->items[i];
+        const struct raftkv_item contender = item_of(item);
 
+        if (lock_key_is_nested(&contender, strlen(lock->folder)))
+            continue;
         lock->listed |= item->create_revision == lock->created;
         if (item->create_revision >= lock->created || item->create_revision <= lock->before)
             continue;

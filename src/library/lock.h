@@ -1,5 +1,5 @@
-/* lock: a place in a queue of keys: whoever came first has the lock. The recipe is the one of
- * `raftkvctl lock` (src/client/lock/lock.h), so that both can wait for the same lock. */
+/* lock: a queue of keys NAME/LEASE, in which the oldest key holds the lock. Other clients follow
+ * the same recipe (docs/guide/locks.md), so it must stay compatible. */
 #pragma once
 
 #include "library/client.h"
@@ -8,3 +8,6 @@ struct raftkv_client *lock_client(const struct raftkv_lock *lock);
 /* At the end of each turn: begins those whose session has begun, and tells what has changed. */
 void locks_turn(struct raftkv_client *client);
 void locks_drop(struct raftkv_client *client);
+/* Whether a key below a lock's folder ("locks/db/") belongs to a lock with a longer name
+ * ("locks/db/users/LEASE"). Any other key is a contender: clients may name theirs freely. */
+bool lock_key_is_nested(const struct raftkv_item *item, size_t folder_size);

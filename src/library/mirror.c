@@ -1,5 +1,6 @@
 #include "library/mirror.h"
 
+#include "library/lock.h"
 #include "library/ordered.h"
 #include "library/request.h"
 #include "library/watch.h"
@@ -249,11 +250,22 @@ const struct raftkv_item *raftkv_mirror_next(const struct raftkv_mirror *mirror,
     return first_there(ordered_seek(&mirror->items, key, true));
 }
 
+/* Whether the mirror is of "elections/NAME/" and the key is of "elections/NAME/OTHER". */
+static bool is_of_other_election(const struct raftkv_mirror *mirror,
+                                 const struct raftkv_item *item) {
+    static const char folder[] = "elections/";
+    const ProtobufCBinaryData prefix = mirror->list->body.list.prefix;
+
+    return prefix.len > strlen(folder) && memcmp(prefix.data, folder, strlen(folder)) == 0 &&
+           prefix.data[prefix.len - 1] == '/' && lock_key_is_nested(item, prefix.len);
+}
+
 const struct raftkv_item *raftkv_mirror_oldest(const struct raftkv_mirror *mirror) {
     const struct raftkv_item *oldest = NULL;
 
     for (const struct ordered_entry *entry = mirror->items.first[0]; entry; entry = entry->next[0])
-        if (!entry->deleted && (!oldest || entry->item.create_revision < oldest->create_revision))
+        if (!entry->deleted && (!oldest || entry->item.create_revision < oldest->create_revision) &&
+            !is_of_other_election(mirror, &entry->item))
             oldest = &entry->item;
     return oldest;
 }
