@@ -147,6 +147,7 @@ struct raftkv_pending *call_new(struct raftkv_client *client, const Raftkv__V1__
         .deadline = timeout_ms == CALL_WITHOUT_TIMEOUT ? LOOP_NEVER : loop_now() + timeout_ms,
         .margin = answer_margin(timeout_ms),
     };
+    call->receiver.client = client;
     encode(call, message);
     client->calls++;
     client->calls_bytes += call->size;
@@ -173,13 +174,16 @@ void call_set_deadline(struct raftkv_pending *call, uint64_t deadline) {
 void receiver_give(const struct receiver *receiver, Raftkv__V1__Response **response,
                    const struct failure *failure) {
     struct raftkv_answer *answer;
+    uint64_t started;
 
     if (receiver->take) {
         receiver->take(receiver->data, response, failure);
         return;
     }
     answer = answer_new(TAKE(*response), failure, receiver->revision);
+    started = callback_enter(receiver->client);
     receiver->callback(receiver->data, answer);
+    callback_leave(receiver->client, started);
     raftkv_answer_free(answer);
 }
 

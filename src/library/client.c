@@ -8,6 +8,7 @@
 #include "library/lock.h"
 #include "library/mirror.h"
 #include "library/session.h"
+#include "library/spare.h"
 
 enum { TIMEOUT_DEFAULT_MS = 20000 };
 
@@ -94,6 +95,8 @@ static void on_turned(struct loop *loop) {
         sessions_turn(client, now);
         locks_turn(client);
     } while (!TAILQ_EMPTY(&client->ended));
+    client->after_callback = LIST_EMPTY(&client->sessions) ? NULL : spare_run;
+    spare_trim(client);
     leader_check(client, now);
     dispatch(client);
     for (connection = TAILQ_FIRST(&client->connections); connection; connection = next) {
@@ -183,6 +186,7 @@ static void drop(struct raftkv_client *client) {
     mirrors_drop(client);
     locks_drop(client);
     end_sessions(client);
+    spare_trim(client);
     client->current = NULL;
     free_calls(&client->waiting);
     free_calls(&client->delayed);

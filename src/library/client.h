@@ -53,6 +53,7 @@ typedef void (*call_taker)(void *data, Raftkv__V1__Response **response,
 struct receiver {
     call_taker take;
     raftkv_callback callback;
+    struct raftkv_client *client; /* set by call_new() */
     void *data;
     uint64_t revision; /* of a watch that has failed: everything up to it has come */
 };
@@ -166,7 +167,11 @@ struct raftkv_client {
     LIST_HEAD(, raftkv_mirror) mirrors;
     TAILQ_HEAD(, raftkv_lock) locks;
 
-    const void *awaited; /* by client_wait_until(); NULL once a callback has freed it */
+    /* Runs after each callback of the program; NULL: nothing is that urgent. */
+    void (*after_callback)(struct raftkv_client *client, uint64_t started);
+    struct raftkv_client *spare; /* see spare.h; usually NULL */
+    uint64_t spare_at;           /* when it may run again */
+    const void *awaited;         /* by client_wait_until(); NULL once a callback has freed it */
 
     struct secure_files files;
     char *user, *password; /* NULL: it does not log in */
@@ -181,6 +186,16 @@ struct raftkv_client {
     char *message;                 /* of it */
 };
 
+/* These two surround a callback of the program. */
+static inline uint64_t callback_enter(const struct raftkv_client *client) {
+    return client->after_callback ? loop_now() : 0;
+}
+
+static inline void callback_leave(struct raftkv_client *client, uint64_t started) {
+    if (client->after_callback)
+        client->after_callback(client, started);
+}
+
 /* To be called when the program frees an object for which it may be waiting. */
 static inline void client_forget(struct raftkv_client *client, const void *object) {
     if (client->awaited == object)
@@ -191,6 +206,7 @@ static inline void client_forget(struct raftkv_client *client, const void *objec
 
 /* Parses the list; NULL: the default. Returns 0 or -EINVAL. */
 int endpoints_init(struct raftkv_client *client, const char *text);
+void endpoints_add(struct raftkv_client *client, const char *address);
 void endpoints_deinit(struct raftkv_client *client);
 void endpoints_advance(struct raftkv_client *client);
 /* The current node stays current until the leader is connected. False: no dial was started. */

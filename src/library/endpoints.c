@@ -13,20 +13,23 @@ static const char *default_endpoints(void) {
     return variable && *variable ? variable : DEFAULT_ENDPOINT;
 }
 
+void endpoints_add(struct raftkv_client *client, const char *address) {
+    size_t size = (client->endpoints_count + 1) * sizeof *client->endpoints;
+
+    client->endpoints = xrealloc(client->endpoints, size);
+    client->endpoints[client->endpoints_count++] = (struct endpoint){.address = xstrdup(address)};
+}
+
 int endpoints_init(struct raftkv_client *client, const char *text) {
     _cleanup_free_ char *copy = xstrdup(text ? text : default_endpoints());
     char *rest = copy, *address;
 
     while ((address = strsep(&rest, ", \t\n"))) {
-        size_t size = (client->endpoints_count + 1) * sizeof *client->endpoints;
-
         if (!*address)
             continue;
         if (!address_valid(address))
             return -EINVAL;
-        client->endpoints = xrealloc(client->endpoints, size);
-        client->endpoints[client->endpoints_count++] =
-            (struct endpoint){.address = xstrdup(address)};
+        endpoints_add(client, address);
     }
     return client->endpoints_count > 0 ? 0 : -EINVAL;
 }

@@ -23,6 +23,7 @@ lib_library = static_library(
     'response.c',
     'secure.c',
     'session.c',
+    'spare.c',
     'wait.c',
     'watch.c',
   ],

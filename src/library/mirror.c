@@ -30,8 +30,11 @@ static void begin_list(struct raftkv_mirror *mirror);
 
 static void tell(struct raftkv_mirror *mirror, const struct raftkv_item *before,
                  const struct raftkv_item *after) {
+    uint64_t started = callback_enter(mirror->client);
+
     if (mirror->callback && !mirror->freed)
         mirror->callback(mirror->data, before, after);
+    callback_leave(mirror->client, started);
 }
 
 /* What is known of the key now, unless that is known already, or older. */

@@ -17,8 +17,10 @@ struct raftkv_session {
     uint64_t ttl_ms;
     uint64_t lease;
     enum raftkv_session_state state, told;
-    uint64_t certain_until;
-    uint64_t renew_at;
+    uint64_t confirmed_at; /* when the last successful grant or renewal was sent */
+    bool needs_spare;      /* until a renewal succeeds on the client's own connection */
+    struct raftkv_pending *spare_call;
+    uint64_t renew_at, spare_at;
     struct raftkv_pending *call;     /* that begins or renews it */
     struct failure failure;          /* why it has ended */
     struct raftkv_failure explained; /* the same for programs */
@@ -102,9 +104,16 @@ void sessions_expire(struct raftkv_client *client, uint64_t now) {
 
 /* ---- its lease ---- */
 
+static void leave_spare(struct raftkv_session *session) {
+    session->spare_call = raftkv_pending_cancel(session->spare_call);
+    session->needs_spare = false;
+}
+
 static void end(struct raftkv_session *session, const struct failure *failure) {
     struct raftkv_pending *call;
 
+    session->call = raftkv_pending_cancel(session->call);
+    leave_spare(session);
     session->state = RAFTKV_SESSION_ENDED;
     session->failure = *failure;
     session->explained = failure_for_program(&session->failure);
@@ -114,31 +123,50 @@ static void end(struct raftkv_session *session, const struct failure *failure) {
 
 /* The lease lives for its whole time from before the request was sent that was just answered. Of
  * that a sixth is left to the program, to stop what it does, and to clocks that differ. */
-static void note_renewed(struct raftkv_session *session) {
-    uint64_t sent_at = session->client->sent_at;
+static uint64_t certain_until(const struct raftkv_session *session) {
+    return session->confirmed_at + session->ttl_ms - session->ttl_ms / 6;
+}
 
-    session->certain_until = sent_at + session->ttl_ms - session->ttl_ms / 6;
-    session->renew_at = sent_at + session->ttl_ms / RENEWALS;
+static void note_renewed(struct raftkv_session *session, uint64_t sent_at) {
+    if (sent_at > session->confirmed_at)
+        session->confirmed_at = sent_at;
+    session->renew_at = session->confirmed_at + session->ttl_ms / RENEWALS;
     session->state =
-        session->certain_until > loop_now() ? RAFTKV_SESSION_ALIVE : RAFTKV_SESSION_UNSURE;
+        certain_until(session) > loop_now() ? RAFTKV_SESSION_ALIVE : RAFTKV_SESSION_UNSURE;
+}
+
+static void take_renewal(struct raftkv_session *session, const Raftkv__V1__Response *response,
+                         uint64_t sent_at) {
+    struct failure ended = {0};
+
+    if (response->renew_leases->n_ended == 0) {
+        note_renewed(session, sent_at);
+        return;
+    }
+    failure_set(&ended, ERROR_SESSION_ENDED, "The session's lease no longer exists.");
+    end(session, &ended);
 }
 
 static void take_renewed(void *data, Raftkv__V1__Response **response,
                          const struct failure *failure) {
     struct raftkv_session *session = data;
-    struct failure ended = {0};
 
     session->call = NULL;
     if (failure) {
         session->renew_at = loop_now() + RENEW_AGAIN_MS;
         return;
     }
-    if ((*response)->renew_leases->n_ended == 0) {
-        note_renewed(session);
-        return;
-    }
-    failure_set(&ended, ERROR_SESSION_ENDED, "The session was not renewed in time.");
-    end(session, &ended);
+    leave_spare(session);
+    take_renewal(session, *response, session->client->sent_at);
+}
+
+static void take_spare_renewed(void *data, Raftkv__V1__Response **response,
+                               const struct failure *failure) {
+    struct raftkv_session *session = data;
+
+    session->spare_call = NULL;
+    if (!failure)
+        take_renewal(session, *response, session->client->spare->sent_at);
 }
 
 static void take_granted(void *data, Raftkv__V1__Response **response,
@@ -151,11 +179,12 @@ static void take_granted(void *data, Raftkv__V1__Response **response,
         return;
     }
     session->lease = (*response)->grant_lease->lease;
-    note_renewed(session);
+    note_renewed(session, session->client->sent_at);
     number_writes(session);
 }
 
-static void renew(struct raftkv_session *session) {
+static struct raftkv_pending *renew(struct raftkv_session *session, struct raftkv_client *through,
+                                    call_taker take) {
     Raftkv__V1__RenewLeasesRequest body = RAFTKV__V1__RENEW_LEASES_REQUEST__INIT;
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
     uint64_t timeout_ms = session->ttl_ms / RENEWALS;
@@ -166,8 +195,8 @@ static void renew(struct raftkv_session *session) {
     request.renew_leases = &body;
     if (timeout_ms > session->client->timeout_ms)
         timeout_ms = session->client->timeout_ms;
-    session->call = call_new(session->client, &request, (uint32_t)timeout_ms,
-                             (struct receiver){.take = take_renewed, .data = session});
+    return call_new(through, &request, (uint32_t)timeout_ms,
+                    (struct receiver){.take = take, .data = session});
 }
 
 static void revoke(const struct raftkv_session *session) {
@@ -192,14 +221,14 @@ static void check_time(struct raftkv_session *session, uint64_t now) {
 
     if (!session->lease || session->state == RAFTKV_SESSION_ENDED)
         return;
-    if (now >= session->certain_until)
+    if (now >= certain_until(session))
         session->state = RAFTKV_SESSION_UNSURE;
     else
-        loop_wake(loop, session->certain_until);
+        loop_wake(loop, certain_until(session));
     if (session->call)
         return;
     if (now >= session->renew_at)
-        renew(session);
+        session->call = renew(session, session->client, take_renewed);
     else
         loop_wake(loop, session->renew_at);
 }
@@ -224,6 +253,45 @@ void sessions_turn(struct raftkv_client *client, uint64_t now) {
         if (session->callback)
             session->callback(session->data, session, (int)session->state);
     }
+}
+
+/* ---- overdue renewals ---- */
+
+static bool is_overdue(const struct raftkv_session *session, uint64_t now) {
+    return session->lease && session->state != RAFTKV_SESSION_ENDED &&
+           now >= session->confirmed_at + session->ttl_ms / RENEWALS + session->ttl_ms / 12;
+}
+
+bool sessions_any_overdue(const struct raftkv_client *client, uint64_t now) {
+    const struct raftkv_session *session;
+
+    LIST_FOREACH(session, &client->sessions, entry) {
+        if (is_overdue(session, now))
+            return true;
+    }
+    return false;
+}
+
+void sessions_renew_overdue(struct raftkv_client *client, uint64_t now) {
+    struct raftkv_session *session;
+
+    LIST_FOREACH(session, &client->sessions, entry) {
+        if (session->spare_call || now < session->spare_at || !is_overdue(session, now))
+            continue;
+        session->needs_spare = true;
+        session->spare_at = now + RENEW_AGAIN_MS;
+        session->spare_call = renew(session, client->spare, take_spare_renewed);
+    }
+}
+
+bool sessions_need_spare(const struct raftkv_client *client) {
+    const struct raftkv_session *session;
+
+    LIST_FOREACH(session, &client->sessions, entry) {
+        if (session->needs_spare)
+            return true;
+    }
+    return false;
 }
 
 /* ---- its life ---- */
@@ -253,8 +321,6 @@ struct raftkv_session *raftkv_session_free(struct raftkv_session *session) {
 
     if (!session)
         return NULL;
-    if (session->call)
-        call_free(session->call);
     revoke(session);
     failure_set(&freed, ERROR_SESSION_ENDED, "The program has ended the session.");
     end(session, &freed);
@@ -280,7 +346,7 @@ struct raftkv_client *session_client(const struct raftkv_session *session) {
 
 int raftkv_session_get_state(const struct raftkv_session *session) {
     /* The program may not have served the client for a while. */
-    if (session->state == RAFTKV_SESSION_ALIVE && loop_now() >= session->certain_until)
+    if (session->state == RAFTKV_SESSION_ALIVE && loop_now() >= certain_until(session))
         return RAFTKV_SESSION_UNSURE;
     return (int)session->state;
 }

@@ -17,3 +17,9 @@ void sessions_turn(struct raftkv_client *client, uint64_t now);
 void sessions_drop(struct raftkv_client *client);
 /* Fails the writes whose deadline has passed while they waited for their session. */
 void sessions_expire(struct raftkv_client *client, uint64_t now);
+
+/* Whether a renewal should have been answered by now. */
+bool sessions_any_overdue(const struct raftkv_client *client, uint64_t now);
+/* Repeats those renewals through client->spare. */
+void sessions_renew_overdue(struct raftkv_client *client, uint64_t now);
+bool sessions_need_spare(const struct raftkv_client *client);

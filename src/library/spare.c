@@ -1,0 +1,49 @@
+#include "library/spare.h"
+
+#include "library/session.h"
+
+enum { INTERVAL_MS = 5, WAIT_MAX_MS = 250 };
+
+/* NULL: out of file descriptors. */
+static struct raftkv_client *spare_new(const struct raftkv_client *client) {
+    const struct secure_files *files = &client->files;
+    struct raftkv_client *spare;
+
+    if (raftkv_client_new(&spare, client->endpoints[0].address) < 0)
+        return NULL;
+    for (size_t i = 1; i < client->endpoints_count; i++)
+        endpoints_add(spare, client->endpoints[i].address);
+    spare->current_endpoint = client->current_endpoint;
+    if (files->given)
+        raftkv_client_set_tls(spare, files->authority, files->certificate, files->key);
+    raftkv_client_set_user(spare, client->user, client->password);
+    return spare;
+}
+
+void spare_run(struct raftkv_client *client, uint64_t callback_started) {
+    uint64_t now = loop_now(), wait = (now - callback_started) / 4;
+    uint64_t until = now + (wait < WAIT_MAX_MS ? wait : WAIT_MAX_MS);
+
+    if (now < client->spare_at)
+        return;
+    client->spare_at = now + INTERVAL_MS;
+    if (!sessions_any_overdue(client, now))
+        return;
+    if (!client->spare)
+        client->spare = spare_new(client);
+    if (!client->spare)
+        return;
+    sessions_renew_overdue(client, now);
+    /* Connecting and logging in take several round trips. With one step per slow callback the lease
+     * would expire first, so wait for a fraction of the time that the callback took. */
+    do {
+        if (raftkv_client_wait(client->spare, (int)(until - now)) < 0)
+            return;
+        now = loop_now();
+    } while (client->spare->calls > 0 && now < until);
+}
+
+void spare_trim(struct raftkv_client *client) {
+    if (client->spare && !sessions_need_spare(client))
+        client->spare = raftkv_client_free(client->spare);
+}
