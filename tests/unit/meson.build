@@ -42,13 +42,19 @@ foreach name : ['page_journal', 'state', 'state_damage', 'state_merge', 'state_s
     timeout: 120,
   )
 endforeach
+test_kv_fixture = static_library(
+  'test_kv_fixture',
+  'test_kv_fixture.c',
+  dependencies: [cmocka, dep_proto],
+  include_directories: includes,
+)
 foreach name : ['kv', 'kv_access', 'kv_history', 'kv_lease_model', 'kv_leases', 'kv_range_deletes', 'kv_transactions']
   test(
     name,
     executable(
       'test_' + name,
       'test_' + name + '.c',
-      link_with: [test_state_fixture, lib_kv, lib_store, lib_format, lib_proto, lib_proto_generated, lib_base],
+      link_with: [test_kv_fixture, test_state_fixture, lib_kv, lib_store, lib_format, lib_proto, lib_proto_generated, lib_base],
       dependencies: [cmocka, dep_proto, libprotobuf_c, libdb, threads],
       include_directories: includes,
     ),

@@ -1,4 +1,4 @@
-#include "test_state_fixture.h"
+#include "test_kv_fixture.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -12,31 +12,6 @@
 #include "base/without_const.h"
 #include "kv/kv.h"
 #include "proto/unpack.h"
-
-struct fixture {
-    char *directory;
-    struct state *state;
-    uint64_t next; /* the index of the next entry */
-};
-
-static int setup(void **ret) {
-    struct fixture *fixture = xcalloc(1, sizeof *fixture);
-
-    fixture->directory = make_directory();
-    fixture->state = open_state(fixture->directory, 0);
-    fixture->next = 1;
-    *ret = fixture;
-    return 0;
-}
-
-static int teardown(void **data) {
-    struct fixture *fixture = *data;
-
-    state_close(fixture->state);
-    remove_directory(fixture->directory);
-    free(fixture);
-    return 0;
-}
 
 static struct log_entry put_entry(const void *key, size_t key_size, const void *value,
                                   size_t value_size) {
@@ -66,7 +41,7 @@ static void free_entry(const struct log_entry *entry) {
 }
 
 /* Applies one entry and frees it. */
-static struct kv_result apply(struct fixture *fixture, struct log_entry entry) {
+static struct kv_result apply(struct kv_fixture *fixture, struct log_entry entry) {
     struct kv_result result = {.code = ERROR_BUSY};
 
     assert_int_equal(kv_apply(fixture->state, fixture->next, &entry, 1, &result), 0);
@@ -76,11 +51,11 @@ static struct kv_result apply(struct fixture *fixture, struct log_entry entry) {
     return result;
 }
 
-static void put(struct fixture *fixture, const char *key, const char *value) {
+static void put(struct kv_fixture *fixture, const char *key, const char *value) {
     assert_int_equal(apply(fixture, put_entry(key, strlen(key), value, strlen(value))).code, 0);
 }
 
-static void assert_item(struct fixture *fixture, const void *key, size_t key_size,
+static void assert_item(struct kv_fixture *fixture, const void *key, size_t key_size,
                         const void *value, size_t value_size, uint64_t create_revision,
                         uint64_t modify_revision, uint64_t version) {
     struct kv_item item = {0};
@@ -100,7 +75,7 @@ static void assert_item(struct fixture *fixture, const void *key, size_t key_siz
     assert_null(item.key);
 }
 
-static void assert_missing(struct fixture *fixture, const void *key, size_t key_size) {
+static void assert_missing(struct kv_fixture *fixture, const void *key, size_t key_size) {
     struct kv_item item = {0};
     uint64_t revision = 0;
 
@@ -110,7 +85,7 @@ static void assert_missing(struct fixture *fixture, const void *key, size_t key_
 }
 
 static void writes_keep_revisions_and_versions(void **data) {
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
 
     assert_missing(fixture, "a", 1);
     assert_false(apply(fixture, put_entry("a", 1, "one", 3)).existed);
@@ -127,7 +102,7 @@ static void writes_keep_revisions_and_versions(void **data) {
 }
 
 static void a_batch_sees_its_own_writes(void **data) {
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
     struct log_entry entries[] = {put_entry("a", 1, "1", 1), put_entry("a", 1, "2", 1),
                                   delete_entry("a", 1), put_entry("a", 1, "3", 1),
                                   put_entry("a", 1, "4", 1)};
@@ -145,7 +120,7 @@ static void a_batch_sees_its_own_writes(void **data) {
 }
 
 static void keys_and_values_of_any_bytes_and_size_come_back(void **data) {
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
     _cleanup_free_ uint8_t *value = xmalloc(VALUE_SIZE_MAX);
     uint8_t key[KEY_SIZE_MAX];
 
@@ -167,7 +142,7 @@ static void keys_and_values_of_any_bytes_and_size_come_back(void **data) {
 }
 
 static void barriers_do_nothing_and_changes_are_the_configuration(void **data) {
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
     const uint8_t *configuration;
     uint64_t index, term;
     size_t size;
@@ -202,7 +177,7 @@ static void bytes_that_are_no_command_are_skipped(void **data) {
         "\x0a\x80\x80\x80\x80\x80\x80\x80\x80\x80\x80\x80", /* a length without end */
         "\x0b\x0c",                                         /* a group */
     };
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
     struct log_entry entries[8];
     struct kv_result results[8];
     uint8_t byte;
@@ -237,7 +212,7 @@ static void bytes_that_are_no_command_are_skipped(void **data) {
 
 static void a_command_that_repeats_its_fields_is_bounded(void **data) {
     enum { REPEATS = 20000 };
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
     _cleanup_free_ uint8_t *bytes = xmalloc(REPEATS * 5);
 
     /* put { key: "k" } again and again: protobuf merges them. */
@@ -304,7 +279,7 @@ static void how_entries_are_batched_does_not_matter(void **data) {
 }
 
 static void an_index_that_does_not_follow_is_our_own_defect(void **data) {
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
     int status;
 
     put(fixture, "a", "1");
@@ -329,7 +304,7 @@ static void an_index_that_does_not_follow_is_our_own_defect(void **data) {
     }
 }
 
-static struct kv_list list(struct fixture *fixture, struct kv_list_options options) {
+static struct kv_list list(struct kv_fixture *fixture, struct kv_list_options options) {
     struct kv_list result = {0};
 
     options.limit = options.limit ? options.limit : LIST_ITEMS_MAX;
@@ -375,7 +350,7 @@ static void a_list_keeps_to_prefix_and_from(void **data) {
         {"a/1", "", "a/1"},
         {"a/1x", "", ""},
     };
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
     struct kv_list result = list(fixture, (struct kv_list_options){0});
 
     assert_int_equal(result.count, 0);
@@ -404,7 +379,7 @@ static void a_list_keeps_to_prefix_and_from(void **data) {
 
 static void prefixes_of_any_byte_select_theirs(void **data) {
     static const char keys[][3] = {"\xff", "\xff\xff", "\xff\xfe", "\xfe", "\xff\1"};
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
     struct kv_list result;
 
     for (size_t i = 0; i < 5; i++)
@@ -428,7 +403,7 @@ static void prefixes_of_any_byte_select_theirs(void **data) {
 }
 
 /* Reads all pages; the keys must come in order, each once. */
-static size_t read_pages(struct fixture *fixture, struct kv_list_options options,
+static size_t read_pages(struct kv_fixture *fixture, struct kv_list_options options,
                          size_t *ret_pages) {
     size_t seen = 0, pages = 0;
     struct kv_list page = {0}, next;
@@ -456,7 +431,7 @@ static size_t read_pages(struct fixture *fixture, struct kv_list_options options
 
 static void pages_of_every_limit_give_every_key_once(void **data) {
     enum { COUNT = 60 };
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
     struct kv_list_options options = {.range.prefix = {bytes("p/"), 2}};
     size_t pages;
     char key[16];
@@ -488,7 +463,7 @@ static void pages_of_every_limit_give_every_key_once(void **data) {
 }
 
 static void the_first_item_is_given_however_large(void **data) {
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
     _cleanup_free_ uint8_t *value = xcalloc(1, VALUE_SIZE_MAX);
     struct kv_list result;
 
@@ -531,7 +506,7 @@ static void commands_are_what_the_schema_says(void **data) {
     free(encoded);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, kv_setup, kv_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {

@@ -1,5 +1,5 @@
 /* Users and roles in the state: how they change, and what they allow. */
-#include "test_state_fixture.h"
+#include "test_kv_fixture.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,43 +11,14 @@
 #include "kv/kv.h"
 #include "proto/bytes.h"
 
-struct fixture {
-    char *directory;
-    struct state *state;
-    uint64_t next;
-};
+static enum error_code apply_data(struct kv_fixture *fixture, uint8_t *data, size_t size) {
+    struct kv_result result = kv_fixture_apply(fixture, (struct command){data, size});
 
-static int setup(void **ret) {
-    struct fixture *fixture = xcalloc(1, sizeof *fixture);
-
-    fixture->directory = make_directory();
-    fixture->state = open_state(fixture->directory, 0);
-    fixture->next = 1;
-    *ret = fixture;
-    return 0;
-}
-
-static int teardown(void **data) {
-    struct fixture *fixture = *data;
-
-    state_close(fixture->state);
-    remove_directory(fixture->directory);
-    free(fixture);
-    return 0;
-}
-
-static enum error_code apply_data(struct fixture *fixture, uint8_t *data, size_t size) {
-    struct log_entry entry = {.term = 1, .type = ENTRY_COMMAND, .data = data, .size = size};
-    struct kv_result result;
-
-    assert_int_equal(kv_apply(fixture->state, fixture->next, &entry, 1, &result), 0);
-    fixture->next++;
-    free(data);
     kv_result_deinit(&result);
     return result.code;
 }
 
-static enum error_code apply(struct fixture *fixture, const Raftkv__V1__Command *command) {
+static enum error_code apply(struct kv_fixture *fixture, const Raftkv__V1__Command *command) {
     uint8_t *data;
     size_t size;
 
@@ -58,7 +29,7 @@ static enum error_code apply(struct fixture *fixture, const Raftkv__V1__Command 
 enum { ADMINISTER = 1, READ = 2, WRITE = 4 };
 
 /* `prefix` NULL: no keys. */
-static enum error_code set_role(struct fixture *fixture, const char *name, const char *prefix,
+static enum error_code set_role(struct kv_fixture *fixture, const char *name, const char *prefix,
                                 unsigned what) {
     Raftkv__V1__Command command = RAFTKV__V1__COMMAND__INIT;
     Raftkv__V1__AccessRole role;
@@ -81,7 +52,7 @@ static enum error_code set_role(struct fixture *fixture, const char *name, const
     return apply(fixture, &command);
 }
 
-static enum error_code remove_role(struct fixture *fixture, const char *name) {
+static enum error_code remove_role(struct kv_fixture *fixture, const char *name) {
     Raftkv__V1__Command command = RAFTKV__V1__COMMAND__INIT;
     Raftkv__V1__RemoveRoleCommand remove;
 
@@ -92,7 +63,7 @@ static enum error_code remove_role(struct fixture *fixture, const char *name) {
     return apply(fixture, &command);
 }
 
-static enum error_code set_user(struct fixture *fixture, const char *name, uint32_t account,
+static enum error_code set_user(struct kv_fixture *fixture, const char *name, uint32_t account,
                                 const char *role, const char *other_role) {
     Raftkv__V1__Command command = RAFTKV__V1__COMMAND__INIT;
     Raftkv__V1__SetUserCommand set = RAFTKV__V1__SET_USER_COMMAND__INIT;
@@ -110,7 +81,7 @@ static enum error_code set_user(struct fixture *fixture, const char *name, uint3
     return apply(fixture, &command);
 }
 
-static enum error_code remove_user(struct fixture *fixture, const char *name) {
+static enum error_code remove_user(struct kv_fixture *fixture, const char *name) {
     Raftkv__V1__Command command = RAFTKV__V1__COMMAND__INIT;
     Raftkv__V1__RemoveUserCommand remove;
 
@@ -121,12 +92,12 @@ static enum error_code remove_user(struct fixture *fixture, const char *name) {
     return apply(fixture, &command);
 }
 
-static void set_administrator(struct fixture *fixture) {
+static void set_administrator(struct kv_fixture *fixture) {
     assert_int_equal(set_user(fixture, "root", 1000, "admin", NULL), ERROR_OK);
     assert_int_equal(set_role(fixture, "admin", NULL, ADMINISTER), ERROR_OK);
 }
 
-static struct kv_access *get_access(struct fixture *fixture) {
+static struct kv_access *get_access(struct kv_fixture *fixture) {
     struct kv_access *access;
 
     assert_int_equal(kv_get_access(fixture->state, &access), 0);
@@ -134,7 +105,7 @@ static struct kv_access *get_access(struct fixture *fixture) {
 }
 
 /* "all", "none", or the part that is allowed: "a..b". */
-static const char *allowed(struct fixture *fixture, const char *name, enum kv_right right,
+static const char *allowed(struct kv_fixture *fixture, const char *name, enum kv_right right,
                            const char *first, const char *end) {
     static char text[64];
     struct kv_access *access = get_access(fixture);
@@ -159,7 +130,7 @@ static const char *allowed(struct fixture *fixture, const char *name, enum kv_ri
 /* ---- tests ---- */
 
 static void the_first_role_needs_somebody_who_can_administer(void **data) {
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
     struct kv_access *access;
 
     assert_int_equal(set_role(fixture, "reader", "a/", READ), ERROR_COMPARE_FAILED);
@@ -176,7 +147,7 @@ static void the_first_role_needs_somebody_who_can_administer(void **data) {
 }
 
 static void the_last_administrator_stays_while_there_are_roles(void **data) {
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
     struct kv_access *access;
 
     set_administrator(fixture);
@@ -195,7 +166,7 @@ static void the_last_administrator_stays_while_there_are_roles(void **data) {
 
 /* An older one could apply no such command, and would have another state. */
 static void the_first_user_keeps_older_members_out(void **data) {
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
     uint8_t *put;
     size_t size;
 
@@ -207,7 +178,7 @@ static void the_first_user_keeps_older_members_out(void **data) {
 }
 
 static void an_account_belongs_to_one_user(void **data) {
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
     struct kv_access *access;
 
     set_administrator(fixture);
@@ -223,7 +194,7 @@ static void an_account_belongs_to_one_user(void **data) {
 }
 
 static void a_part_of_a_range_is_named(void **data) {
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
 
     set_administrator(fixture);
     set_role(fixture, "b", "b", READ | WRITE);
@@ -241,7 +212,7 @@ static void a_part_of_a_range_is_named(void **data) {
 }
 
 static void all_keys_can_be_allowed(void **data) {
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
 
     set_administrator(fixture);
     set_role(fixture, "all", "", READ);
@@ -253,7 +224,7 @@ static void all_keys_can_be_allowed(void **data) {
 }
 
 static void what_was_refused_leaves_no_trace(void **data) {
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
     struct kv_access *access;
 
     set_administrator(fixture);
@@ -271,12 +242,12 @@ static void what_was_refused_leaves_no_trace(void **data) {
 
 /* ---- leases ---- */
 
-static enum error_code as(struct fixture *fixture, uint64_t user, uint8_t *data, size_t size) {
+static enum error_code as(struct kv_fixture *fixture, uint64_t user, uint8_t *data, size_t size) {
     kv_encode_asker(user, 0, &data, &size);
     return apply_data(fixture, data, size);
 }
 
-static enum error_code end_as(struct fixture *fixture, uint64_t user, uint64_t lease) {
+static enum error_code end_as(struct kv_fixture *fixture, uint64_t user, uint64_t lease) {
     uint8_t *data;
     size_t size;
 
@@ -284,7 +255,8 @@ static enum error_code end_as(struct fixture *fixture, uint64_t user, uint64_t l
     return as(fixture, user, data, size);
 }
 
-static enum error_code put_in_session_as(struct fixture *fixture, uint64_t user, uint64_t lease) {
+static enum error_code put_in_session_as(struct kv_fixture *fixture, uint64_t user,
+                                         uint64_t lease) {
     const struct kv_session_write write = {.session = lease, .number = 1};
     uint8_t *data;
     size_t size;
@@ -295,7 +267,7 @@ static enum error_code put_in_session_as(struct fixture *fixture, uint64_t user,
 }
 
 static void the_lease_of_another_user_is_not_there(void **data) {
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
     uint64_t lease = fixture->next;
     uint8_t *grant;
     size_t size;
@@ -312,7 +284,7 @@ static void the_lease_of_another_user_is_not_there(void **data) {
     assert_int_equal(end_as(fixture, 0, lease), ERROR_OK);
 }
 
-static enum error_code put_with_lease_as(struct fixture *fixture, uint64_t user, const char *key,
+static enum error_code put_with_lease_as(struct kv_fixture *fixture, uint64_t user, const char *key,
                                          uint64_t lease) {
     Raftkv__V1__TransactionRequest request = RAFTKV__V1__TRANSACTION_REQUEST__INIT;
     Raftkv__V1__TransactionOperation operation = RAFTKV__V1__TRANSACTION_OPERATION__INIT;
@@ -332,7 +304,7 @@ static enum error_code put_with_lease_as(struct fixture *fixture, uint64_t user,
 }
 
 static void who_may_not_delete_a_key_does_not_do_it_by_a_lease(void **data) {
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
     uint64_t alice, bob = 1, lease;
     uint8_t *grant;
     size_t size;
@@ -354,7 +326,7 @@ static void who_may_not_delete_a_key_does_not_do_it_by_a_lease(void **data) {
 
 /* ---- what was allowed by older users and roles ---- */
 
-static enum error_code put_allowed_at(struct fixture *fixture, uint64_t access) {
+static enum error_code put_allowed_at(struct kv_fixture *fixture, uint64_t access) {
     uint8_t *data;
     size_t size;
 
@@ -364,7 +336,7 @@ static enum error_code put_allowed_at(struct fixture *fixture, uint64_t access) 
 }
 
 static void a_write_allowed_by_older_roles_does_not_happen(void **data) {
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
     struct kv_access *access;
     uint64_t version;
     struct kv_item item;
@@ -387,7 +359,7 @@ static void a_write_allowed_by_older_roles_does_not_happen(void **data) {
 
 /* ---- passwords ---- */
 
-static enum error_code set_password(struct fixture *fixture, const char *name, uint8_t content) {
+static enum error_code set_password(struct kv_fixture *fixture, const char *name, uint8_t content) {
     Raftkv__V1__Command command = RAFTKV__V1__COMMAND__INIT;
     Raftkv__V1__SetUserCommand set = RAFTKV__V1__SET_USER_COMMAND__INIT;
     Raftkv__V1__PasswordHash hash = RAFTKV__V1__PASSWORD_HASH__INIT;
@@ -405,7 +377,7 @@ static enum error_code set_password(struct fixture *fixture, const char *name, u
 }
 
 static void a_password_is_set_alone_and_stays_when_the_roles_change(void **data) {
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
     const struct kv_user *user;
     struct kv_access *access;
     uint64_t revision;
@@ -428,22 +400,24 @@ static void a_password_is_set_alone_and_stays_when_the_roles_change(void **data)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(the_first_role_needs_somebody_who_can_administer, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(the_last_administrator_stays_while_there_are_roles, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(the_first_user_keeps_older_members_out, setup, teardown),
-        cmocka_unit_test_setup_teardown(an_account_belongs_to_one_user, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_part_of_a_range_is_named, setup, teardown),
-        cmocka_unit_test_setup_teardown(all_keys_can_be_allowed, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_was_refused_leaves_no_trace, setup, teardown),
-        cmocka_unit_test_setup_teardown(the_lease_of_another_user_is_not_there, setup, teardown),
-        cmocka_unit_test_setup_teardown(who_may_not_delete_a_key_does_not_do_it_by_a_lease, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(a_write_allowed_by_older_roles_does_not_happen, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(the_first_role_needs_somebody_who_can_administer, kv_setup,
+                                        kv_teardown),
+        cmocka_unit_test_setup_teardown(the_last_administrator_stays_while_there_are_roles,
+                                        kv_setup, kv_teardown),
+        cmocka_unit_test_setup_teardown(the_first_user_keeps_older_members_out, kv_setup,
+                                        kv_teardown),
+        cmocka_unit_test_setup_teardown(an_account_belongs_to_one_user, kv_setup, kv_teardown),
+        cmocka_unit_test_setup_teardown(a_part_of_a_range_is_named, kv_setup, kv_teardown),
+        cmocka_unit_test_setup_teardown(all_keys_can_be_allowed, kv_setup, kv_teardown),
+        cmocka_unit_test_setup_teardown(what_was_refused_leaves_no_trace, kv_setup, kv_teardown),
+        cmocka_unit_test_setup_teardown(the_lease_of_another_user_is_not_there, kv_setup,
+                                        kv_teardown),
+        cmocka_unit_test_setup_teardown(who_may_not_delete_a_key_does_not_do_it_by_a_lease,
+                                        kv_setup, kv_teardown),
+        cmocka_unit_test_setup_teardown(a_write_allowed_by_older_roles_does_not_happen, kv_setup,
+                                        kv_teardown),
         cmocka_unit_test_setup_teardown(a_password_is_set_alone_and_stays_when_the_roles_change,
-                                        setup, teardown),
+                                        kv_setup, kv_teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

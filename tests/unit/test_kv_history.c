@@ -1,5 +1,5 @@
 /* The history of changes: who follows it knows what every key was, without the values. */
-#include "test_state_fixture.h"
+#include "test_kv_fixture.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,39 +15,9 @@ struct known {
     uint64_t create_revision, modify_revision, version; /* all 0: it is not there */
 };
 
-struct world {
-    char *directory;
-    struct state *state;
-    uint64_t next, random;
-};
-
-static int setup(void **ret) {
-    struct world *world = xcalloc(1, sizeof *world);
-
-    world->directory = make_directory();
-    world->state = open_state(world->directory, 0);
-    world->next = 1;
-    *ret = world;
-    return 0;
-}
-
-static int teardown(void **data) {
-    struct world *world = *data;
-
-    state_close(world->state);
-    remove_directory(world->directory);
-    free(world);
-    return 0;
-}
-
-static void restart(struct world *world) {
-    state_close(world->state);
-    world->state = open_state(world->directory, 0);
-}
-
-static uint64_t chance(struct world *world, uint64_t of) {
-    world->random = world->random * 6364136223846793005ULL + 1442695040888963407ULL;
-    return (world->random >> 33) % of;
+static void restart(struct kv_fixture *fixture) {
+    state_close(fixture->state);
+    fixture->state = open_state(fixture->directory, 0);
 }
 
 static ProtobufCBinaryData name_key(uint64_t number, char name[static 512]) {
@@ -56,13 +26,13 @@ static ProtobufCBinaryData name_key(uint64_t number, char name[static 512]) {
 }
 
 /* Takes the entry over. */
-static void apply(struct world *world, uint8_t *data, size_t size, enum error_code code,
+static void apply(struct kv_fixture *fixture, uint8_t *data, size_t size, enum error_code code,
                   struct kv_changes *ret_changes) {
     struct log_entry entry = {.term = 1, .type = ENTRY_COMMAND, .data = data, .size = size};
     struct kv_result result;
     size_t done;
 
-    assert_int_equal(kv_apply_some(world->state, world->next++, &entry, 1, UINT64_MAX, &result,
+    assert_int_equal(kv_apply_some(fixture->state, fixture->next++, &entry, 1, UINT64_MAX, &result,
                                    &done, ret_changes),
                      0);
     assert_int_equal(result.code, code);
@@ -70,18 +40,18 @@ static void apply(struct world *world, uint8_t *data, size_t size, enum error_co
     free(data);
 }
 
-static void put(struct world *world, uint64_t key, struct kv_changes *ret_changes) {
+static void put(struct kv_fixture *fixture, uint64_t key, struct kv_changes *ret_changes) {
     char name[512];
     ProtobufCBinaryData bytes = name_key(key, name);
     uint8_t *data;
     size_t size;
 
     kv_encode_put(bytes.data, bytes.len, NULL, 0, &data, &size);
-    apply(world, data, size, ERROR_OK, ret_changes);
+    apply(fixture, data, size, ERROR_OK, ret_changes);
 }
 
 /* Puts a key, and deletes those from another one on. */
-static void change_many(struct world *world, uint64_t put_key, uint64_t from, bool fails) {
+static void change_many(struct kv_fixture *fixture, uint64_t put_key, uint64_t from, bool fails) {
     Raftkv__V1__TransactionRequest request = RAFTKV__V1__TRANSACTION_REQUEST__INIT;
     Raftkv__V1__TransactionOperation first = RAFTKV__V1__TRANSACTION_OPERATION__INIT,
                                      second = first, third = first,
@@ -112,7 +82,7 @@ static void change_many(struct world *world, uint64_t put_key, uint64_t from, bo
         request.n_operations = 4;
     }
     kv_encode_transaction(&request, &data, &size);
-    apply(world, data, size, fails ? ERROR_TOO_LARGE : ERROR_OK, NULL);
+    apply(fixture, data, size, fails ? ERROR_TOO_LARGE : ERROR_OK, NULL);
 }
 
 static uint64_t number_of(const uint8_t *key, size_t size) {
@@ -167,42 +137,43 @@ static bool compare(void *data, const uint8_t *key, size_t key_size,
     return true;
 }
 
-static void check_history(struct world *world) {
+static void check_history(struct kv_fixture *fixture) {
     struct known known[KEYS + 1] = {0};
     struct buffer all = BUFFER_NULL;
 
     assert_int_equal(
-        state_walk_changes(world->state, (struct change_place){1, 0}, follow_piece, &all), 0);
+        state_walk_changes(fixture->state, (struct change_place){1, 0}, follow_piece, &all), 0);
     follow(known, (struct bytes){all.data, all.size});
     buffer_deinit(&all);
-    assert_int_equal(state_walk(world->state, NULL, 0, compare, known), 0);
+    assert_int_equal(state_walk(fixture->state, NULL, 0, compare, known), 0);
     for (size_t i = 0; i <= KEYS; i++)
         assert_int_equal(known[i].version, 0);
 }
 
 static void whoever_follows_the_history_knows_every_key(void **data) {
-    struct world *world = *data;
+    struct kv_fixture *fixture = *data;
 
     for (unsigned step = 0; step < STEPS; step++) {
-        if (chance(world, 4) == 0)
-            change_many(world, chance(world, KEYS / 2), KEYS / 2 + chance(world, KEYS / 2),
-                        chance(world, 8) == 0);
+        if (kv_fixture_random(fixture, 4) == 0)
+            change_many(fixture, kv_fixture_random(fixture, KEYS / 2),
+                        KEYS / 2 + kv_fixture_random(fixture, KEYS / 2),
+                        kv_fixture_random(fixture, 8) == 0);
         else
-            put(world, chance(world, KEYS), NULL);
-        if (chance(world, 100) == 0)
-            restart(world);
+            put(fixture, kv_fixture_random(fixture, KEYS), NULL);
+        if (kv_fixture_random(fixture, 100) == 0)
+            restart(fixture);
     }
-    check_history(world);
+    check_history(fixture);
 }
 
 static void what_a_batch_has_changed_is_handed_on(void **data) {
-    struct world *world = *data;
+    struct kv_fixture *fixture = *data;
     struct kv_changes changes = {0};
     struct kv_change change;
     struct bytes bytes;
 
-    put(world, 7, NULL);
-    put(world, 7, &changes);
+    put(fixture, 7, NULL);
+    put(fixture, 7, &changes);
     bytes = (struct bytes){changes.data.data, changes.data.size};
     assert_true(kv_next_change(&bytes, &change));
     assert_int_equal(change.revision, 2);
@@ -217,23 +188,23 @@ static void what_a_batch_has_changed_is_handed_on(void **data) {
 
 /* So does one that was restored, or has come from another node. */
 static void a_state_that_was_written_without_a_history_begins_one_at_its_end(void **data) {
-    struct world *world = *data;
+    struct kv_fixture *fixture = *data;
     struct buffer all = BUFFER_NULL;
 
-    put(world, 1, NULL);
-    assert_true(state_first_changes(world->state) <= 1);
-    assert_int_equal(state_begin(world->state), 0);
-    assert_int_equal(state_commit(world->state, world->next++, 1), 0);
-    restart(world);
-    assert_int_equal(state_first_changes(world->state), 3);
+    put(fixture, 1, NULL);
+    assert_true(state_first_changes(fixture->state) <= 1);
+    assert_int_equal(state_begin(fixture->state), 0);
+    assert_int_equal(state_commit(fixture->state, fixture->next++, 1), 0);
+    restart(fixture);
+    assert_int_equal(state_first_changes(fixture->state), 3);
     assert_int_equal(
-        state_walk_changes(world->state, (struct change_place){2, 0}, follow_piece, &all),
+        state_walk_changes(fixture->state, (struct change_place){2, 0}, follow_piece, &all),
         ERROR_COMPACTED);
-    put(world, 1, NULL);
-    restart(world);
-    assert_int_equal(state_first_changes(world->state), 3);
+    put(fixture, 1, NULL);
+    restart(fixture);
+    assert_int_equal(state_first_changes(fixture->state), 3);
     assert_int_equal(
-        state_walk_changes(world->state, (struct change_place){3, 0}, follow_piece, &all), 0);
+        state_walk_changes(fixture->state, (struct change_place){3, 0}, follow_piece, &all), 0);
     assert_true(all.size > 300 && all.size < 600);
     buffer_deinit(&all);
 }
@@ -249,31 +220,34 @@ static bool count_piece(void *data, struct change_place last, const uint8_t *cha
 }
 
 static void what_is_forgotten_goes_with_later_writes(void **data) {
-    struct world *world = *data;
+    struct kv_fixture *fixture = *data;
     size_t count = 0;
 
-    while (world->next <= 100)
-        put(world, 1, NULL);
-    state_forget_changes(world->state, 91);
-    state_forget_changes(world->state, 50);
-    assert_int_equal(state_first_changes(world->state), 91);
-    while (world->next <= 120)
-        put(world, 1, NULL);
-    restart(world);
-    assert_int_equal(state_first_changes(world->state), 91);
+    while (fixture->next <= 100)
+        put(fixture, 1, NULL);
+    state_forget_changes(fixture->state, 91);
+    state_forget_changes(fixture->state, 50);
+    assert_int_equal(state_first_changes(fixture->state), 91);
+    while (fixture->next <= 120)
+        put(fixture, 1, NULL);
+    restart(fixture);
+    assert_int_equal(state_first_changes(fixture->state), 91);
     assert_int_equal(
-        state_walk_changes(world->state, (struct change_place){91, 0}, count_piece, &count), 0);
+        state_walk_changes(fixture->state, (struct change_place){91, 0}, count_piece, &count), 0);
     assert_int_equal(count, 30);
 }
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(whoever_follows_the_history_knows_every_key, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(what_a_batch_has_changed_is_handed_on, setup, teardown),
+        cmocka_unit_test_setup_teardown(whoever_follows_the_history_knows_every_key, kv_setup,
+                                        kv_teardown),
+        cmocka_unit_test_setup_teardown(what_a_batch_has_changed_is_handed_on, kv_setup,
+                                        kv_teardown),
         cmocka_unit_test_setup_teardown(
-            a_state_that_was_written_without_a_history_begins_one_at_its_end, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_is_forgotten_goes_with_later_writes, setup, teardown),
+            a_state_that_was_written_without_a_history_begins_one_at_its_end, kv_setup,
+            kv_teardown),
+        cmocka_unit_test_setup_teardown(what_is_forgotten_goes_with_later_writes, kv_setup,
+                                        kv_teardown),
     };
 
     return cmocka_run_group_tests_name("kv history", tests, NULL, NULL);

@@ -2,7 +2,7 @@
  * Random leases, sessions and writes, held against a plain model: a table of the keys, each with
  * its lease, and what every write was answered. RAFTKV_KV_SEED=N runs one seed.
  */
-#include "test_state_fixture.h"
+#include "test_kv_fixture.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -54,20 +54,13 @@ struct lease {
 };
 
 struct world {
-    char *directory;
-    struct state *state;
-    uint64_t next, random;
+    struct kv_fixture kv;
     struct key keys[KEYS];
     struct lease *leases[STEPS];
     unsigned lease_count;
     struct buffer history;
     uint64_t history_from; /* revision */
 };
-
-static unsigned chance(struct world *world, uint64_t count) {
-    world->random = world->random * 6364136223846793005ULL + 1442695040888963407ULL;
-    return (unsigned)((world->random >> 33) % count);
-}
 
 static bool is_alive(const struct world *world, uint64_t lease) {
     for (unsigned i = 0; i < world->lease_count; i++)
@@ -106,7 +99,7 @@ static enum error_code model_write(struct world *world, const struct write *writ
         unsigned end = (operation->key / GROUP + 1) * GROUP;
 
         if (operation->kind == PUT)
-            model_put(&world->keys[operation->key], operation, world->next, &existed);
+            model_put(&world->keys[operation->key], operation, world->kv.next, &existed);
         for (unsigned key = operation->key; operation->kind != PUT && key < end; key++) {
             model_delete(&world->keys[key], &existed);
             if (operation->kind == DELETE)
@@ -120,7 +113,7 @@ static enum error_code model_write(struct world *world, const struct write *writ
 static struct lease *new_lease(struct world *world, uint64_t ttl_ms) {
     struct lease *lease = xcalloc(1, sizeof *lease);
 
-    lease->id = world->next;
+    lease->id = world->kv.next;
     lease->ttl_ms = ttl_ms;
     world->leases[world->lease_count++] = lease;
     return lease;
@@ -142,7 +135,7 @@ static enum error_code model_end(struct world *world, uint64_t lease, struct ans
 }
 
 static struct answer model_run(struct world *world, const struct write *write) {
-    struct answer answer = {.revision = world->next};
+    struct answer answer = {.revision = world->kv.next};
 
     if (write->kind == GRANT)
         new_lease(world, write->ttl_ms);
@@ -158,26 +151,33 @@ static struct answer model_run(struct world *world, const struct write *write) {
 static uint64_t any_lease(struct world *world) {
     unsigned recent = world->lease_count < 5 ? world->lease_count : 5;
 
-    return recent ? world->leases[world->lease_count - 1 - chance(world, recent)]->id : 1000000;
+    return recent
+               ? world->leases[world->lease_count - 1 - kv_fixture_random(&world->kv, recent)]->id
+               : 1000000;
 }
 
 static struct write make_write(struct world *world) {
-    struct write write = {.kind = chance(world, 8) ? chance(world, 2) : GRANT + chance(world, 2)};
+    struct write write = {.kind = kv_fixture_random(&world->kv, 8)
+                                      ? kv_fixture_random(&world->kv, 2)
+                                      : GRANT + kv_fixture_random(&world->kv, 2)};
 
-    write.ttl_ms = 1000 + chance(world, 1000000);
+    write.ttl_ms = 1000 + kv_fixture_random(&world->kv, 1000000);
     write.lease = any_lease(world);
     if (write.kind == ONE)
         write.count = 1;
     else if (write.kind == TRANSACTION)
-        write.count = 1 + chance(world, GROUPS);
+        write.count = 1 + kv_fixture_random(&world->kv, GROUPS);
     for (unsigned i = 0; i < write.count; i++)
         write.operations[i] = (struct operation){
-            .kind = chance(world, 3) ? PUT : DELETE + chance(world, write.kind == ONE ? 1 : 2),
-            .key = i * GROUP + chance(world, GROUP),
-            .value_size = chance(world, VALUE_MAX),
+            .kind = kv_fixture_random(&world->kv, 3)
+                        ? PUT
+                        : DELETE + kv_fixture_random(&world->kv, write.kind == ONE ? 1 : 2),
+            .key = i * GROUP + kv_fixture_random(&world->kv, GROUP),
+            .value_size = kv_fixture_random(&world->kv, VALUE_MAX),
         };
     for (unsigned i = 0; i < write.count; i++)
-        if (write.kind == TRANSACTION && write.operations[i].kind == PUT && chance(world, 3))
+        if (write.kind == TRANSACTION && write.operations[i].kind == PUT &&
+            kv_fixture_random(&world->kv, 3))
             write.operations[i].lease = any_lease(world);
     return write;
 }
@@ -278,7 +278,7 @@ static void check_changes(struct world *world, const struct key *before, uint64_
     for (; kv_next_change(&rest, &change); found++) {
         unsigned at = (unsigned)(change.key.data[0] - 'a');
 
-        assert_int_equal(change.revision, world->next);
+        assert_int_equal(change.revision, world->kv.next);
         assert_int_equal(change.number, found);
         assert_int_equal(change.deleted, !world->keys[at].exists);
         assert_int_equal(change.previous_revision, before[at].modify_revision);
@@ -294,7 +294,7 @@ static void check_keys(struct world *world) {
         const struct key *key = &world->keys[i];
         struct kv_item item = {0};
         uint64_t revision;
-        int r = kv_get(world->state, name_key(i).data, 1, &item, &revision);
+        int r = kv_get(world->kv.state, name_key(i).data, 1, &item, &revision);
 
         assert_int_equal(r, key->exists ? 0 : ERROR_NOT_FOUND);
         assert_int_equal(item.create_revision, key->create_revision);
@@ -313,7 +313,7 @@ static void check_lease(struct world *world, const struct lease *lease,
 
     assert_int_equal(stored->id, lease->id);
     assert_int_equal(stored->ttl_ms, lease->ttl_ms);
-    assert_int_equal(kv_read_lease_keys(world->state, lease->id, KEYS, &list), 0);
+    assert_int_equal(kv_read_lease_keys(world->kv.state, lease->id, KEYS, &list), 0);
     for (unsigned i = 0; i < KEYS; i++) {
         if (world->keys[i].lease != lease->id)
             continue;
@@ -333,7 +333,7 @@ static void check_leases(struct world *world) {
     struct kv_lease leases[STEPS];
     size_t count, at = 0;
 
-    assert_int_equal(kv_read_leases(world->state, 0, STEPS, leases, &count), 0);
+    assert_int_equal(kv_read_leases(world->kv.state, 0, STEPS, leases, &count), 0);
     for (unsigned i = 0; i < world->lease_count; i++) {
         if (world->leases[i]->ended)
             continue;
@@ -352,8 +352,8 @@ static struct answer apply(struct world *world, uint8_t *data, size_t size,
     struct kv_result result;
     size_t done;
 
-    assert_int_equal(kv_apply_some(world->state, world->next, &entry, 1, UINT64_MAX, &result, &done,
-                                   ret_changes),
+    assert_int_equal(kv_apply_some(world->kv.state, world->kv.next, &entry, 1, UINT64_MAX, &result,
+                                   &done, ret_changes),
                      0);
     free(data);
     return take_answer(&result);
@@ -364,15 +364,18 @@ static struct answer apply(struct world *world, uint8_t *data, size_t size,
 static bool begin_session(struct world *world, struct write *write, struct lease **ret_session,
                           struct kv_session_write *ret, struct answer *ret_expected) {
     unsigned recent = world->lease_count < 4 ? world->lease_count : 4;
-    struct lease *session = world->leases[world->lease_count - 1 - chance(world, recent)];
-    bool again = session->last_number > 0 && chance(world, 2);
-    uint64_t number = again ? 1 + chance(world, session->last_number) : ++session->last_number;
+    struct lease *session =
+        world->leases[world->lease_count - 1 - kv_fixture_random(&world->kv, recent)];
+    bool again = session->last_number > 0 && kv_fixture_random(&world->kv, 2);
+    uint64_t number =
+        again ? 1 + kv_fixture_random(&world->kv, session->last_number) : ++session->last_number;
 
     *ret_session = session;
-    *ret = (struct kv_session_write){session->id, number, chance(world, 2) ? session->answered : 0};
-    if (chance(world, 4) == 0)
-        ret->answered = chance(world, number);
-    *ret_expected = (struct answer){.revision = world->next};
+    *ret = (struct kv_session_write){session->id, number,
+                                     kv_fixture_random(&world->kv, 2) ? session->answered : 0};
+    if (kv_fixture_random(&world->kv, 4) == 0)
+        ret->answered = kv_fixture_random(&world->kv, number);
+    *ret_expected = (struct answer){.revision = world->kv.next};
     if (again)
         *write = session->writes[number];
     session->writes[number] = *write;
@@ -399,7 +402,7 @@ static void step(struct world *world) {
     size_t size;
 
     memcpy(before, world->keys, sizeof before);
-    if (world->lease_count > 0 && chance(world, 2))
+    if (world->lease_count > 0 && kv_fixture_random(&world->kv, 2))
         is_new = begin_session(world, &write, &session, &session_write, &expected);
     if (is_new)
         expected = model_run(world, &write);
@@ -418,16 +421,15 @@ static void step(struct world *world) {
         session->answers[session_write.number] = answer;
     else
         free(answer.transaction);
-    world->next++;
+    world->kv.next++;
 }
 
 static struct world *world_new(uint64_t seed) {
     struct world *world = xcalloc(1, sizeof *world);
 
-    world->directory = make_directory();
-    world->state = open_state(world->directory, 0);
-    world->next = world->history_from = 1;
-    world->random = seed;
+    kv_fixture_init(&world->kv);
+    world->history_from = 1;
+    world->kv.random = seed;
     return world;
 }
 
@@ -438,8 +440,7 @@ static void world_free(struct world *world) {
         free(world->leases[i]);
     }
     buffer_deinit(&world->history);
-    state_close(world->state);
-    remove_directory(world->directory);
+    kv_fixture_deinit(&world->kv);
     free(world);
 }
 
@@ -447,10 +448,10 @@ static void check_history(struct world *world) {
     _cleanup_(buffer_deinit) struct buffer history = BUFFER_NULL;
     uint64_t revision;
 
-    assert_int_equal(kv_read_changes(world->state, (struct change_place){world->history_from, 0},
+    assert_int_equal(kv_read_changes(world->kv.state, (struct change_place){world->history_from, 0},
                                      SIZE_MAX, &history, &revision),
                      0);
-    assert_int_equal(revision, world->next - 1);
+    assert_int_equal(revision, world->kv.next - 1);
     assert_int_equal(history.size, world->history.size);
     assert_memory_equal(history.data, world->history.data, history.size);
 }
@@ -480,16 +481,15 @@ static void move_to_another_member(struct world *world) {
     struct state *state = open_state(directory, 0);
     uint64_t before, after;
 
-    send_state(world->state, state, directory);
-    assert_int_equal(state_hash(world->state, &before), 0);
+    send_state(world->kv.state, state, directory);
+    assert_int_equal(state_hash(world->kv.state, &before), 0);
     assert_int_equal(state_hash(state, &after), 0);
     assert_true(before == after);
-    state_close(world->state);
-    remove_directory(world->directory);
-    world->state = state;
-    world->directory = directory;
+    kv_fixture_deinit(&world->kv);
+    world->kv.state = state;
+    world->kv.directory = directory;
     world->history.size = 0;
-    world->history_from = world->next;
+    world->history_from = world->kv.next;
 }
 
 static void leases_and_sessions_do_what_the_model_does(void **state) {
@@ -501,11 +501,11 @@ static void leases_and_sessions_do_what_the_model_does(void **state) {
         struct world *world = world_new(seed);
 
         print_message("RAFTKV_KV_SEED=%llu\n", (unsigned long long)seed);
-        while (world->next < STEPS) {
+        while (world->kv.next < STEPS) {
             step(world);
             check_keys(world);
             check_leases(world);
-            if (world->next == STEPS / 2)
+            if (world->kv.next == STEPS / 2)
                 move_to_another_member(world);
         }
         check_history(world);

@@ -1,5 +1,5 @@
 /* What leases and sessions do, one thing at a time; test_kv_lease_model.c has them all together. */
-#include "test_state_fixture.h"
+#include "test_kv_fixture.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -9,48 +9,6 @@
 #include "kv/kv.h"
 #include "kv/shared.h"
 #include "proto/bytes.h"
-
-struct fixture {
-    char *directory;
-    struct state *state;
-    uint64_t next;
-};
-
-static int setup(void **ret) {
-    struct fixture *fixture = xcalloc(1, sizeof *fixture);
-
-    fixture->directory = make_directory();
-    fixture->state = open_state(fixture->directory, 0);
-    fixture->next = 1;
-    *ret = fixture;
-    return 0;
-}
-
-static int teardown(void **data) {
-    struct fixture *fixture = *data;
-
-    state_close(fixture->state);
-    remove_directory(fixture->directory);
-    free(fixture);
-    return 0;
-}
-
-struct command {
-    uint8_t *data;
-    size_t size;
-};
-
-/* Takes the command over. The caller frees what the result has. */
-static struct kv_result apply(struct fixture *fixture, struct command command) {
-    struct log_entry entry = {
-        .term = 1, .type = ENTRY_COMMAND, .data = command.data, .size = command.size};
-    struct kv_result result;
-
-    assert_int_equal(kv_apply(fixture->state, fixture->next, &entry, 1, &result), 0);
-    fixture->next++;
-    free(command.data);
-    return result;
-}
 
 static enum error_code code_of(struct kv_result result) {
     kv_result_deinit(&result);
@@ -154,15 +112,15 @@ static struct command in_session(struct command command, uint64_t session, uint6
     return command;
 }
 
-static uint64_t new_lease(struct fixture *fixture) {
-    struct kv_result result = apply(fixture, grant());
+static uint64_t new_lease(struct kv_fixture *fixture) {
+    struct kv_result result = kv_fixture_apply(fixture, grant());
 
     assert_int_equal(result.code, ERROR_OK);
     assert_int_equal(result.granted_ttl_ms, 5000);
     return result.revision;
 }
 
-static uint64_t count_keys(struct fixture *fixture) {
+static uint64_t count_keys(struct kv_fixture *fixture) {
     struct state_stats stats;
 
     assert_int_equal(state_get_stats(fixture->state, &stats), 0);
@@ -170,19 +128,20 @@ static uint64_t count_keys(struct fixture *fixture) {
 }
 
 static void a_lease_takes_its_keys_with_it(void **data) {
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
     uint64_t lease = new_lease(fixture);
     struct kv_result result;
 
-    assert_int_equal(code_of(apply(fixture, put("stays", 1))), ERROR_OK);
-    assert_int_equal(code_of(apply(fixture, put_many("goes", 0, 100, 1, lease, false))), ERROR_OK);
+    assert_int_equal(code_of(kv_fixture_apply(fixture, put("stays", 1))), ERROR_OK);
+    assert_int_equal(code_of(kv_fixture_apply(fixture, put_many("goes", 0, 100, 1, lease, false))),
+                     ERROR_OK);
     assert_int_equal(count_keys(fixture), 101);
-    result = apply(fixture, end(lease));
+    result = kv_fixture_apply(fixture, end(lease));
     assert_int_equal(result.code, ERROR_OK);
     assert_int_equal(result.ended_lease, lease);
     assert_int_equal(result.deleted, 100);
     assert_int_equal(count_keys(fixture), 1);
-    result = apply(fixture, end(lease));
+    result = kv_fixture_apply(fixture, end(lease));
     assert_int_equal(result.code, ERROR_NOT_FOUND);
     assert_int_equal(result.ended_lease, 0);
     assert_int_equal(result.deleted, 0);
@@ -190,41 +149,44 @@ static void a_lease_takes_its_keys_with_it(void **data) {
 }
 
 static void a_lease_has_so_many_keys_and_not_one_more(void **data) {
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
     uint64_t lease = new_lease(fixture);
     unsigned count = 0;
 
     for (; count + 100 <= LEASE_KEYS_MAX; count += 100)
-        assert_int_equal(code_of(apply(fixture, put_many("k", count, 100, 0, lease, false))),
-                         ERROR_OK);
-    assert_int_equal(code_of(apply(fixture, put_many("k", count - 1, 2, 0, lease, false))),
-                     ERROR_TOO_LARGE);
+        assert_int_equal(
+            code_of(kv_fixture_apply(fixture, put_many("k", count, 100, 0, lease, false))),
+            ERROR_OK);
+    assert_int_equal(
+        code_of(kv_fixture_apply(fixture, put_many("k", count - 1, 2, 0, lease, false))),
+        ERROR_TOO_LARGE);
     assert_int_equal(count_keys(fixture), LEASE_KEYS_MAX);
-    assert_int_equal(code_of(apply(fixture, put("k0", 0))), ERROR_OK);
-    assert_int_equal(code_of(apply(fixture, put_many("k", count - 1, 2, 0, lease, false))),
-                     ERROR_OK);
-    assert_int_equal(apply(fixture, end(lease)).deleted, LEASE_KEYS_MAX);
+    assert_int_equal(code_of(kv_fixture_apply(fixture, put("k0", 0))), ERROR_OK);
+    assert_int_equal(
+        code_of(kv_fixture_apply(fixture, put_many("k", count - 1, 2, 0, lease, false))), ERROR_OK);
+    assert_int_equal(kv_fixture_apply(fixture, end(lease)).deleted, LEASE_KEYS_MAX);
     assert_int_equal(count_keys(fixture), 1);
 }
 
 static void a_lease_has_so_many_bytes_and_not_one_more(void **data) {
     enum { FULL = LEASE_BYTES_MAX / VALUE_SIZE_MAX };
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
     uint64_t lease = new_lease(fixture);
 
     for (unsigned i = 1; i < FULL; i++)
-        assert_int_equal(
-            code_of(apply(fixture, put_many("k", 10 + i, 1, VALUE_SIZE_MAX - 3, lease, false))),
-            ERROR_OK);
-    assert_int_equal(code_of(apply(fixture, put_with("k", VALUE_SIZE_MAX - 1, lease))),
+        assert_int_equal(code_of(kv_fixture_apply(
+                             fixture, put_many("k", 10 + i, 1, VALUE_SIZE_MAX - 3, lease, false))),
+                         ERROR_OK);
+    assert_int_equal(code_of(kv_fixture_apply(fixture, put_with("k", VALUE_SIZE_MAX - 1, lease))),
                      ERROR_TOO_LARGE);
-    assert_int_equal(code_of(apply(fixture, put_with("k", VALUE_SIZE_MAX - 2, lease))), ERROR_OK);
+    assert_int_equal(code_of(kv_fixture_apply(fixture, put_with("k", VALUE_SIZE_MAX - 2, lease))),
+                     ERROR_OK);
     assert_int_equal(count_keys(fixture), FULL);
 }
 
 static void there_are_so_many_leases_and_not_one_more(void **data) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
     uint64_t lease = new_lease(fixture);
 
     assert_int_equal(state_begin(fixture->state), 0);
@@ -233,50 +195,53 @@ static void there_are_so_many_leases_and_not_one_more(void **data) {
                                        LEASES_MAX),
                      0);
     assert_int_equal(state_commit(fixture->state, fixture->next++, 1), 0);
-    assert_int_equal(code_of(apply(fixture, grant())), ERROR_BUSY);
-    assert_int_equal(code_of(apply(fixture, end(lease))), ERROR_OK);
+    assert_int_equal(code_of(kv_fixture_apply(fixture, grant())), ERROR_BUSY);
+    assert_int_equal(code_of(kv_fixture_apply(fixture, end(lease))), ERROR_OK);
     new_lease(fixture);
-    assert_int_equal(code_of(apply(fixture, grant())), ERROR_BUSY);
+    assert_int_equal(code_of(kv_fixture_apply(fixture, grant())), ERROR_BUSY);
 }
 
 static void a_write_of_a_session_takes_effect_once(void **data) {
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
     uint64_t session = new_lease(fixture), lease;
     struct kv_result first, again;
 
-    first = apply(fixture, in_session(put("k", 1), session, 1, 0));
+    first = kv_fixture_apply(fixture, in_session(put("k", 1), session, 1, 0));
     assert_int_equal(first.code, ERROR_OK);
     assert_false(first.existed);
-    assert_int_equal(code_of(apply(fixture, put("k", 2))), ERROR_OK);
-    again = apply(fixture, in_session(put("k", 1), session, 1, 0));
+    assert_int_equal(code_of(kv_fixture_apply(fixture, put("k", 2))), ERROR_OK);
+    again = kv_fixture_apply(fixture, in_session(put("k", 1), session, 1, 0));
     assert_int_equal(again.revision, first.revision);
     assert_false(again.existed);
-    first = apply(fixture, in_session(grant(), session, 2, 1));
+    first = kv_fixture_apply(fixture, in_session(grant(), session, 2, 1));
     lease = first.revision;
-    again = apply(fixture, in_session(grant(), session, 2, 1));
+    again = kv_fixture_apply(fixture, in_session(grant(), session, 2, 1));
     assert_int_equal(again.revision, lease);
     assert_int_equal(again.granted_ttl_ms, 0);
-    assert_int_equal(code_of(apply(fixture, put_with("leased", 1, lease))), ERROR_OK);
-    first = apply(fixture, in_session(end(lease), session, 3, 1));
+    assert_int_equal(code_of(kv_fixture_apply(fixture, put_with("leased", 1, lease))), ERROR_OK);
+    first = kv_fixture_apply(fixture, in_session(end(lease), session, 3, 1));
     assert_int_equal(first.ended_lease, lease);
-    again = apply(fixture, in_session(end(lease), session, 3, 1));
+    again = kv_fixture_apply(fixture, in_session(end(lease), session, 3, 1));
     assert_int_equal(again.code, ERROR_OK);
     assert_int_equal(again.deleted, 1);
     assert_int_equal(again.ended_lease, 0);
-    assert_int_equal(code_of(apply(fixture, in_session(put("k", 1), session, 1, 0))),
+    assert_int_equal(code_of(kv_fixture_apply(fixture, in_session(put("k", 1), session, 1, 0))),
                      ERROR_INVALID_ARGUMENT);
     assert_int_equal(count_keys(fixture), 1);
 }
 
 static void a_session_ends_with_its_lease(void **data) {
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
     uint64_t session = new_lease(fixture);
 
-    assert_int_equal(code_of(apply(fixture, in_session(put("k", 1), session, 1, 0))), ERROR_OK);
-    assert_int_equal(code_of(apply(fixture, in_session(end(session), session, 2, 0))), ERROR_OK);
+    assert_int_equal(code_of(kv_fixture_apply(fixture, in_session(put("k", 1), session, 1, 0))),
+                     ERROR_OK);
+    assert_int_equal(code_of(kv_fixture_apply(fixture, in_session(end(session), session, 2, 0))),
+                     ERROR_OK);
     for (uint64_t number = 1; number <= 3; number++)
-        assert_int_equal(code_of(apply(fixture, in_session(put("k", 1), session, number, 0))),
-                         ERROR_SESSION_ENDED);
+        assert_int_equal(
+            code_of(kv_fixture_apply(fixture, in_session(put("k", 1), session, number, 0))),
+            ERROR_SESSION_ENDED);
 }
 
 static bool count_record(void *data, struct bytes name, struct bytes content) {
@@ -287,26 +252,27 @@ static bool count_record(void *data, struct bytes name, struct bytes content) {
 }
 
 static void what_is_answered_is_forgotten(void **data) {
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
     uint64_t session = new_lease(fixture);
     unsigned before = 0, after = 0;
 
     assert_int_equal(state_walk_shared(fixture->state, (struct bytes){0}, count_record, &before),
                      0);
     for (uint64_t number = 1; number <= SESSION_WRITES_MAX; number++)
-        assert_int_equal(code_of(apply(fixture, in_session(put("k", 1), session, number, 0))),
-                         ERROR_OK);
-    assert_int_equal(
-        code_of(apply(fixture, in_session(put("new", 1), session, SESSION_WRITES_MAX + 1, 0))),
-        ERROR_BUSY);
+        assert_int_equal(
+            code_of(kv_fixture_apply(fixture, in_session(put("k", 1), session, number, 0))),
+            ERROR_OK);
+    assert_int_equal(code_of(kv_fixture_apply(
+                         fixture, in_session(put("new", 1), session, SESSION_WRITES_MAX + 1, 0))),
+                     ERROR_BUSY);
     assert_int_equal(count_keys(fixture), 1);
     assert_int_equal(
-        code_of(apply(fixture, in_session(put("new", 1), session, SESSION_WRITES_MAX + 1,
-                                          SESSION_WRITES_MAX))),
+        code_of(kv_fixture_apply(fixture, in_session(put("new", 1), session, SESSION_WRITES_MAX + 1,
+                                                     SESSION_WRITES_MAX))),
         ERROR_OK);
     assert_int_equal(state_walk_shared(fixture->state, (struct bytes){0}, count_record, &after), 0);
     assert_int_equal(after, before + 1);
-    assert_int_equal(code_of(apply(fixture, end(session))), ERROR_OK);
+    assert_int_equal(code_of(kv_fixture_apply(fixture, end(session))), ERROR_OK);
     after = 0;
     assert_int_equal(state_walk_shared(fixture->state, (struct bytes){0}, count_record, &after), 0);
     assert_int_equal(after, 1);
@@ -315,58 +281,62 @@ static void what_is_answered_is_forgotten(void **data) {
 /* Another copy of the write may come when it could succeed: the client was told already that
  * nothing was done. */
 static void an_error_is_the_answer_for_good(void **data) {
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
     uint64_t session = new_lease(fixture);
 
-    assert_int_equal(code_of(apply(fixture, put_with("k", SESSION_ANSWER_MAX, 0))), ERROR_OK);
-    assert_int_equal(
-        code_of(apply(fixture, in_session(put_many("k", 0, 2, 1, 0, true), session, 1, 0))),
-        ERROR_TOO_LARGE);
+    assert_int_equal(code_of(kv_fixture_apply(fixture, put_with("k", SESSION_ANSWER_MAX, 0))),
+                     ERROR_OK);
+    assert_int_equal(code_of(kv_fixture_apply(
+                         fixture, in_session(put_many("k", 0, 2, 1, 0, true), session, 1, 0))),
+                     ERROR_TOO_LARGE);
     assert_int_equal(count_keys(fixture), 1);
-    assert_int_equal(code_of(apply(fixture, put_with("k", 1, 0))), ERROR_OK);
-    assert_int_equal(
-        code_of(apply(fixture, in_session(put_many("k", 0, 2, 1, 0, true), session, 1, 0))),
-        ERROR_TOO_LARGE);
+    assert_int_equal(code_of(kv_fixture_apply(fixture, put_with("k", 1, 0))), ERROR_OK);
+    assert_int_equal(code_of(kv_fixture_apply(
+                         fixture, in_session(put_many("k", 0, 2, 1, 0, true), session, 1, 0))),
+                     ERROR_TOO_LARGE);
     assert_int_equal(count_keys(fixture), 1);
-    assert_int_equal(
-        code_of(apply(fixture, in_session(put_many("k", 0, 2, 1, 0, true), session, 2, 0))),
-        ERROR_OK);
+    assert_int_equal(code_of(kv_fixture_apply(
+                         fixture, in_session(put_many("k", 0, 2, 1, 0, true), session, 2, 0))),
+                     ERROR_OK);
 }
 
 static void the_answer_of_another_write_is_not_given(void **data) {
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
     uint64_t session = new_lease(fixture);
 
-    assert_int_equal(
-        code_of(apply(fixture, in_session(put_many("k", 0, 2, 1, 0, false), session, 1, 0))),
-        ERROR_OK);
-    assert_int_equal(
-        code_of(apply(fixture, in_session(put_many("k", 0, 3, 1, 0, false), session, 1, 0))),
-        ERROR_INVALID_ARGUMENT);
-    assert_int_equal(code_of(apply(fixture, in_session(put("k", 1), session, 1, 0))),
+    assert_int_equal(code_of(kv_fixture_apply(
+                         fixture, in_session(put_many("k", 0, 2, 1, 0, false), session, 1, 0))),
+                     ERROR_OK);
+    assert_int_equal(code_of(kv_fixture_apply(
+                         fixture, in_session(put_many("k", 0, 3, 1, 0, false), session, 1, 0))),
                      ERROR_INVALID_ARGUMENT);
-    assert_int_equal(
-        code_of(apply(fixture, in_session(put_many("k", 0, 2, 1, 0, false), session, 1, 0))),
-        ERROR_OK);
+    assert_int_equal(code_of(kv_fixture_apply(fixture, in_session(put("k", 1), session, 1, 0))),
+                     ERROR_INVALID_ARGUMENT);
+    assert_int_equal(code_of(kv_fixture_apply(
+                         fixture, in_session(put_many("k", 0, 2, 1, 0, false), session, 1, 0))),
+                     ERROR_OK);
     assert_int_equal(count_keys(fixture), 2);
 }
 
 /* He may have been allowed to read them then. */
 static void nobody_gets_an_answer_about_other_keys_than_he_asks_for(void **data) {
-    struct fixture *fixture = *data;
+    struct kv_fixture *fixture = *data;
     uint64_t session = new_lease(fixture);
 
-    assert_int_equal(code_of(apply(fixture, put_many("k", 0, 2, 1, 0, false))), ERROR_OK);
-    assert_int_equal(
-        code_of(apply(fixture, in_session(put_many("k", 0, 2, 1, 0, true), session, 1, 0))),
-        ERROR_OK);
-    assert_int_equal(
-        code_of(apply(fixture, in_session(put_many("l", 0, 2, 1, 0, true), session, 1, 0))),
-        ERROR_INVALID_ARGUMENT);
-    assert_int_equal(code_of(apply(fixture, in_session(take("k"), session, 2, 0))), ERROR_OK);
-    assert_int_equal(code_of(apply(fixture, in_session(take("l"), session, 2, 0))),
+    assert_int_equal(code_of(kv_fixture_apply(fixture, put_many("k", 0, 2, 1, 0, false))),
+                     ERROR_OK);
+    assert_int_equal(code_of(kv_fixture_apply(
+                         fixture, in_session(put_many("k", 0, 2, 1, 0, true), session, 1, 0))),
+                     ERROR_OK);
+    assert_int_equal(code_of(kv_fixture_apply(
+                         fixture, in_session(put_many("l", 0, 2, 1, 0, true), session, 1, 0))),
                      ERROR_INVALID_ARGUMENT);
-    assert_int_equal(code_of(apply(fixture, in_session(take("k"), session, 2, 0))), ERROR_OK);
+    assert_int_equal(code_of(kv_fixture_apply(fixture, in_session(take("k"), session, 2, 0))),
+                     ERROR_OK);
+    assert_int_equal(code_of(kv_fixture_apply(fixture, in_session(take("l"), session, 2, 0))),
+                     ERROR_INVALID_ARGUMENT);
+    assert_int_equal(code_of(kv_fixture_apply(fixture, in_session(take("k"), session, 2, 0))),
+                     ERROR_OK);
 }
 
 static void values_are_found_in_entries_of_sessions(void **data) {
@@ -386,7 +356,7 @@ static void values_are_found_in_entries_of_sessions(void **data) {
     }
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, kv_setup, kv_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {

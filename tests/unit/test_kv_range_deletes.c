@@ -1,6 +1,6 @@
 /* Deletes of ranges whose keys are removed by several entries: their meeting with leases, sessions
  * and watches. test_kv_transactions.c has them among random writes and reads. */
-#include "test_state_fixture.h"
+#include "test_kv_fixture.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -14,56 +14,15 @@ enum { KEYS = 10, STEP = 3 };
 
 static const struct kv_step step = {STEP, 1024};
 
-struct fixture {
-    char *directory;
-    struct state *state;
-    uint64_t next;
-    struct kv_changes changes; /* of the last entry */
-};
-
-static int setup(void **ret) {
-    struct fixture *fixture = xcalloc(1, sizeof *fixture);
-
-    fixture->directory = make_directory();
-    fixture->state = open_state(fixture->directory, 0);
-    fixture->next = 1;
-    *ret = fixture;
-    return 0;
-}
-
-static int teardown(void **data) {
-    struct fixture *fixture = *data;
-
-    kv_changes_deinit(&fixture->changes);
-    state_close(fixture->state);
-    remove_directory(fixture->directory);
-    free(fixture);
-    return 0;
-}
-
-struct command {
-    uint8_t *data;
-    size_t size;
-};
-
 /* Takes the command over. */
-static struct kv_result apply(struct fixture *fixture, struct command command) {
-    struct log_entry entry = {
-        .term = 1, .type = ENTRY_COMMAND, .data = command.data, .size = command.size};
-    struct kv_result result;
-    size_t count;
+static struct kv_result apply(struct kv_fixture *fixture, struct command command) {
+    struct kv_result result = kv_fixture_apply(fixture, command);
 
-    kv_changes_deinit(&fixture->changes);
-    assert_int_equal(kv_apply_some(fixture->state, fixture->next, &entry, 1, UINT64_MAX, &result,
-                                   &count, &fixture->changes),
-                     0);
-    fixture->next++;
-    free(command.data);
     kv_result_deinit(&result);
     return result;
 }
 
-static struct kv_result put(struct fixture *fixture, unsigned number, uint64_t lease) {
+static struct kv_result put(struct kv_fixture *fixture, unsigned number, uint64_t lease) {
     Raftkv__V1__TransactionRequest request = RAFTKV__V1__TRANSACTION_REQUEST__INIT;
     Raftkv__V1__TransactionOperation operation = RAFTKV__V1__TRANSACTION_OPERATION__INIT,
                                      *operations[] = {&operation};
@@ -82,7 +41,7 @@ static struct kv_result put(struct fixture *fixture, unsigned number, uint64_t l
     return apply(fixture, command);
 }
 
-static void fill(struct fixture *fixture, uint64_t lease) {
+static void fill(struct kv_fixture *fixture, uint64_t lease) {
     for (unsigned i = 0; i < KEYS; i++)
         assert_int_equal(put(fixture, i, lease).code, ERROR_OK);
 }
@@ -96,7 +55,7 @@ static struct command delete_all(void) {
     return command;
 }
 
-static struct kv_result go_on(struct fixture *fixture) {
+static struct kv_result go_on(struct kv_fixture *fixture) {
     struct command command;
     uint64_t revision;
 
@@ -106,7 +65,7 @@ static struct kv_result go_on(struct fixture *fixture) {
     return apply(fixture, command);
 }
 
-static struct kv_result go_on_to_the_end(struct fixture *fixture) {
+static struct kv_result go_on_to_the_end(struct kv_fixture *fixture) {
     struct kv_result result;
 
     do
@@ -115,21 +74,21 @@ static struct kv_result go_on_to_the_end(struct fixture *fixture) {
     return result;
 }
 
-static uint64_t new_lease(struct fixture *fixture) {
+static uint64_t new_lease(struct kv_fixture *fixture) {
     struct command command;
 
     kv_encode_grant_lease(5000, &command.data, &command.size);
     return apply(fixture, command).revision;
 }
 
-static struct kv_result end_lease(struct fixture *fixture, uint64_t lease) {
+static struct kv_result end_lease(struct kv_fixture *fixture, uint64_t lease) {
     struct command command;
 
     kv_encode_end_lease(lease, &command.data, &command.size);
     return apply(fixture, command);
 }
 
-static size_t count_keys_of(struct fixture *fixture, uint64_t lease) {
+static size_t count_keys_of(struct kv_fixture *fixture, uint64_t lease) {
     struct kv_list list = {0};
     size_t count;
 
@@ -139,7 +98,7 @@ static size_t count_keys_of(struct fixture *fixture, uint64_t lease) {
     return count;
 }
 
-static size_t count_deletes(const struct fixture *fixture) {
+static size_t count_deletes(const struct kv_fixture *fixture) {
     struct bytes rest = {fixture->changes.data.data, fixture->changes.data.size};
     struct kv_change change;
     size_t count = 0;
@@ -149,7 +108,7 @@ static size_t count_deletes(const struct fixture *fixture) {
     return count;
 }
 
-static struct kv_change first_change(const struct fixture *fixture) {
+static struct kv_change first_change(const struct kv_fixture *fixture) {
     struct bytes rest = {fixture->changes.data.data, fixture->changes.data.size};
     struct kv_change change;
 
@@ -158,7 +117,7 @@ static struct kv_change first_change(const struct fixture *fixture) {
 }
 
 static void keys_leave_their_lease_when_they_are_removed(void **state) {
-    struct fixture *fixture = *state;
+    struct kv_fixture *fixture = *state;
     uint64_t lease = new_lease(fixture);
 
     fill(fixture, lease);
@@ -172,7 +131,7 @@ static void keys_leave_their_lease_when_they_are_removed(void **state) {
 }
 
 static void a_lease_that_ends_in_the_middle_has_none_of_the_deleted_keys(void **state) {
-    struct fixture *fixture = *state;
+    struct kv_fixture *fixture = *state;
     uint64_t lease = new_lease(fixture);
 
     fill(fixture, lease);
@@ -187,7 +146,7 @@ static void a_lease_that_ends_in_the_middle_has_none_of_the_deleted_keys(void **
 }
 
 static void each_entry_tells_those_who_watch_what_it_removes(void **state) {
-    struct fixture *fixture = *state;
+    struct kv_fixture *fixture = *state;
     size_t told;
 
     fill(fixture, 0);
@@ -204,7 +163,7 @@ static void each_entry_tells_those_who_watch_what_it_removes(void **state) {
 }
 
 static void a_session_is_told_the_whole_number_when_its_delete_comes_again(void **state) {
-    struct fixture *fixture = *state;
+    struct kv_fixture *fixture = *state;
     uint64_t session = new_lease(fixture), revision;
     struct kv_session_write write = {.session = session, .number = 1};
     struct command command = delete_all();
@@ -229,7 +188,7 @@ static void a_session_is_told_the_whole_number_when_its_delete_comes_again(void 
 }
 
 static void there_are_not_too_many_at_once(void **state) {
-    struct fixture *fixture = *state;
+    struct kv_fixture *fixture = *state;
 
     for (unsigned i = 0; i < RANGE_DELETES_MAX; i++) {
         fill(fixture, 0);
@@ -240,7 +199,7 @@ static void there_are_not_too_many_at_once(void **state) {
     go_on_to_the_end(fixture);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, kv_setup, kv_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {

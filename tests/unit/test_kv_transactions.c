@@ -3,7 +3,7 @@
  * there can be, in their order. RAFTKV_KV_SEED=N runs one seed.
  */
 #include "proto/bytes.h"
-#include "test_state_fixture.h"
+#include "test_kv_fixture.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -28,18 +28,11 @@ struct delete {
 };
 
 struct world {
-    struct state *state;
-    char *directory;
-    uint64_t random, next;
+    struct kv_fixture kv;
     char keys[KEYS][5];
     struct record records[KEYS];
     struct delete deletes[DELETES];
 };
-
-static unsigned chance(struct world *world, unsigned count) {
-    world->random = world->random * 6364136223846793005ULL + 1442695040888963407ULL;
-    return (unsigned)(world->random >> 33) % count;
-}
 
 static int compare_texts(const void *a, const void *b) {
     return strcmp(a, b);
@@ -60,9 +53,7 @@ static void make_keys(struct world *world) {
 static int setup(void **state) {
     struct world *world = xcalloc(1, sizeof *world);
 
-    world->directory = make_directory();
-    world->state = open_state(world->directory, 0);
-    world->next = 1;
+    kv_fixture_init(&world->kv);
     make_keys(world);
     *state = world;
     return 0;
@@ -71,8 +62,7 @@ static int setup(void **state) {
 static int teardown(void **state) {
     struct world *world = *state;
 
-    state_close(world->state);
-    remove_directory(world->directory);
+    kv_fixture_deinit(&world->kv);
     free(world);
     return 0;
 }
@@ -86,7 +76,7 @@ static struct delete *find_delete(struct world *world, uint64_t revision) {
 }
 
 static const char *any_key(struct world *world) {
-    return world->keys[chance(world, KEYS)];
+    return world->keys[kv_fixture_random(&world->kv, KEYS)];
 }
 
 /* ---- the model ---- */
@@ -187,9 +177,9 @@ static void check_put(struct world *world, const Raftkv__V1__PutRequest *request
     assert_int_equal(response->previous != NULL, request->previous && record->exists);
     if (response->previous)
         assert_item(response->previous, (char *)request->key.data, record, true);
-    record->create_revision = record->exists ? record->create_revision : world->next;
+    record->create_revision = record->exists ? record->create_revision : world->kv.next;
     record->version = record->exists ? record->version + 1 : 1;
-    record->modify_revision = world->next;
+    record->modify_revision = world->kv.next;
     record->exists = true;
     memcpy(record->value, request->value.data, VALUE_SIZE);
 }
@@ -266,12 +256,12 @@ struct made {
 };
 
 static ProtobufCBinaryData maybe_key(struct world *world) {
-    return chance(world, 2) ? bytes_field_of(any_key(world)) : bytes_field_of("");
+    return kv_fixture_random(&world->kv, 2) ? bytes_field_of(any_key(world)) : bytes_field_of("");
 }
 
 static void make_operation(struct world *world, struct made *made) {
     raftkv__v1__transaction_operation__init(&made->operation);
-    made->operation.body_case = 1 + chance(world, 4);
+    made->operation.body_case = 1 + kv_fixture_random(&world->kv, 4);
     switch (made->operation.body_case) {
     case RAFTKV__V1__TRANSACTION_OPERATION__BODY_GET:
         raftkv__v1__get_request__init(&made->get);
@@ -283,19 +273,19 @@ static void make_operation(struct world *world, struct made *made) {
         made->list.prefix = maybe_key(world);
         made->list.from = maybe_key(world);
         made->list.to = maybe_key(world);
-        made->list.reverse = chance(world, 2);
-        made->list.keys_only = chance(world, 2);
-        made->list.count_only = chance(world, 4) == 0;
-        made->list.limit = chance(world, 8);
+        made->list.reverse = kv_fixture_random(&world->kv, 2);
+        made->list.keys_only = kv_fixture_random(&world->kv, 2);
+        made->list.count_only = kv_fixture_random(&world->kv, 4) == 0;
+        made->list.limit = kv_fixture_random(&world->kv, 8);
         made->operation.list = &made->list;
         break;
     case RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT:
         raftkv__v1__put_request__init(&made->put);
         for (size_t i = 0; i < VALUE_SIZE; i++)
-            made->value[i] = (uint8_t)chance(world, 3);
+            made->value[i] = (uint8_t)kv_fixture_random(&world->kv, 3);
         made->put.key = bytes_field_of(any_key(world));
         made->put.value = (ProtobufCBinaryData){VALUE_SIZE, made->value};
-        made->put.previous = chance(world, 2);
+        made->put.previous = kv_fixture_random(&world->kv, 2);
         made->operation.put = &made->put;
         break;
     default:
@@ -303,11 +293,11 @@ static void make_operation(struct world *world, struct made *made) {
         raftkv__v1__key_range__init(&made->range);
         made->range = (Raftkv__V1__KeyRange){made->range.base, bytes_field_of(any_key(world)),
                                              maybe_key(world), maybe_key(world)};
-        if (chance(world, 2))
+        if (kv_fixture_random(&world->kv, 2))
             made->delete.range = &made->range;
         else
             made->delete.key = bytes_field_of(any_key(world));
-        made->delete.previous = chance(world, 2);
+        made->delete.previous = kv_fixture_random(&world->kv, 2);
         made->operation.delete_ = &made->delete;
         break;
     }
@@ -320,19 +310,19 @@ static void make_compare(struct world *world, Raftkv__V1__Compare *compare) {
     raftkv__v1__compare__init(compare);
     compare->key = bytes_field_of(any_key(world));
     record = find(world, compare->key);
-    compare->relation = chance(world, 4);
-    compare->target_case = RAFTKV__V1__COMPARE__TARGET_EXISTS + chance(world, 5);
+    compare->relation = kv_fixture_random(&world->kv, 4);
+    compare->target_case = RAFTKV__V1__COMPARE__TARGET_EXISTS + kv_fixture_random(&world->kv, 5);
     if (compare->target_case == RAFTKV__V1__COMPARE__TARGET_EXISTS) {
-        compare->exists = chance(world, 2);
-        compare->relation = chance(world, 2);
+        compare->exists = kv_fixture_random(&world->kv, 2);
+        compare->relation = kv_fixture_random(&world->kv, 2);
     } else if (compare->target_case == RAFTKV__V1__COMPARE__TARGET_VALUE) {
         compare->value = bytes_field(value, VALUE_SIZE);
     } else if (compare->target_case == RAFTKV__V1__COMPARE__TARGET_VERSION) {
-        compare->version = record->version + chance(world, 2);
+        compare->version = record->version + kv_fixture_random(&world->kv, 2);
     } else if (compare->target_case == RAFTKV__V1__COMPARE__TARGET_CREATE_REVISION) {
         compare->create_revision = record->create_revision;
     } else {
-        compare->modify_revision = record->modify_revision + chance(world, 2);
+        compare->modify_revision = record->modify_revision + kv_fixture_random(&world->kv, 2);
     }
 }
 
@@ -343,7 +333,7 @@ static void apply(struct world *world, const Raftkv__V1__TransactionRequest *req
 
     kv_encode_transaction(request, &data, &entry.size);
     entry.data = data;
-    assert_int_equal(kv_apply(world->state, world->next, &entry, 1, ret), 0);
+    assert_int_equal(kv_apply(world->kv.state, world->kv.next, &entry, 1, ret), 0);
     free(data);
 }
 
@@ -362,17 +352,17 @@ static void run_one(struct world *world) {
     make_compare(world, &compares[0]);
     make_compare(world, &compares[1]);
     request.compares = compare_pointers;
-    request.n_compares = chance(world, 3);
+    request.n_compares = kv_fixture_random(&world->kv, 3);
     request.operations = pointers[0];
-    request.n_operations = chance(world, OPERATIONS + 1);
+    request.n_operations = kv_fixture_random(&world->kv, OPERATIONS + 1);
     request.otherwise = pointers[1];
-    request.n_otherwise = chance(world, OPERATIONS + 1);
+    request.n_otherwise = kv_fixture_random(&world->kv, OPERATIONS + 1);
     apply(world, &request, &result);
     assert_int_equal(result.code, ERROR_OK);
-    assert_int_equal(result.transaction->revision, world->next);
+    assert_int_equal(result.transaction->revision, world->kv.next);
     check_transaction(world, &request, result.transaction);
     kv_result_deinit(&result);
-    world->next++;
+    world->kv.next++;
 }
 
 /* ---- deletes of ranges that take several entries ---- */
@@ -381,10 +371,10 @@ static void run_one(struct world *world) {
 static void apply_command(struct world *world, uint8_t *data, size_t size, struct kv_result *ret) {
     struct log_entry entry = {.term = 1, .type = ENTRY_COMMAND, .data = data, .size = size};
 
-    assert_int_equal(kv_apply(world->state, world->next, &entry, 1, ret), 0);
+    assert_int_equal(kv_apply(world->kv.state, world->kv.next, &entry, 1, ret), 0);
     assert_int_equal(ret->code, ERROR_OK);
     free(data);
-    world->next++;
+    world->kv.next++;
 }
 
 static void note_progress(struct world *world, const struct kv_result *result) {
@@ -400,7 +390,8 @@ static void note_progress(struct world *world, const struct kv_result *result) {
 }
 
 static void begin_delete(struct world *world) {
-    struct kv_step step = {.keys = 1 + chance(world, 4), .bytes = 1 + chance(world, 40)};
+    struct kv_step step = {.keys = 1 + kv_fixture_random(&world->kv, 4),
+                           .bytes = 1 + kv_fixture_random(&world->kv, 40)};
     Raftkv__V1__KeyRange range = RAFTKV__V1__KEY_RANGE__INIT;
     struct delete *delete = find_delete(world, 0);
     struct kv_result result;
@@ -410,7 +401,7 @@ static void begin_delete(struct world *world) {
     range.prefix = maybe_key(world);
     range.from = maybe_key(world);
     range.to = maybe_key(world);
-    *delete = (struct delete){.revision = world->next};
+    *delete = (struct delete){.revision = world->kv.next};
     for (size_t i = 0; i < KEYS; i++)
         if (world->records[i].exists && is_in(world->keys[i], range.prefix, range.from, range.to)) {
             world->records[i] = (struct record){0};
@@ -424,13 +415,14 @@ static void begin_delete(struct world *world) {
 
 /* False: all are done. */
 static bool continue_delete(struct world *world) {
-    struct kv_step step = {.keys = 1 + chance(world, 4), .bytes = 1 + chance(world, 40)};
+    struct kv_step step = {.keys = 1 + kv_fixture_random(&world->kv, 4),
+                           .bytes = 1 + kv_fixture_random(&world->kv, 40)};
     struct kv_result result;
     uint64_t revision;
     uint8_t *data;
     size_t size;
 
-    assert_int_equal(kv_next_range_delete(world->state, &revision), 0);
+    assert_int_equal(kv_next_range_delete(world->kv.state, &revision), 0);
     if (revision == 0)
         return false;
     kv_encode_continue_delete(revision, &step, &data, &size);
@@ -448,18 +440,18 @@ static bool is_left(void *data, struct bytes name, struct bytes content) {
 }
 
 static void reopen(struct world *world) {
-    state_close(world->state);
-    world->state = open_state(world->directory, 0);
+    state_close(world->kv.state);
+    world->kv.state = open_state(world->kv.directory, 0);
 }
 
 static void take_turn(struct world *world) {
-    unsigned turn = chance(world, 12);
+    unsigned turn = kv_fixture_random(&world->kv, 12);
 
     if (turn < 2 && find_delete(world, 0))
         begin_delete(world);
     else if (turn < 4)
         continue_delete(world);
-    else if (turn == 4 && chance(world, 10) == 0)
+    else if (turn == 4 && kv_fixture_random(&world->kv, 10) == 0)
         reopen(world);
     else
         run_one(world);
@@ -475,7 +467,7 @@ static void transactions_do_what_the_model_does(void **state) {
         size_t existing = 0;
 
         setup((void **)&world);
-        world->random = seed;
+        world->kv.random = seed;
         print_message("RAFTKV_KV_SEED=%llu\n", (unsigned long long)seed);
         for (size_t i = 0; i < STEPS; i++)
             take_turn(world);
@@ -483,9 +475,9 @@ static void transactions_do_what_the_model_does(void **state) {
             ;
         for (size_t i = 0; i < KEYS; i++)
             existing += world->records[i].exists;
-        assert_int_equal(state_get_stats(world->state, &stats), 0);
+        assert_int_equal(state_get_stats(world->kv.state, &stats), 0);
         assert_int_equal(stats.keys, existing);
-        assert_int_equal(state_walk_shared(world->state, (struct bytes){0}, is_left, NULL), 0);
+        assert_int_equal(state_walk_shared(world->kv.state, (struct bytes){0}, is_left, NULL), 0);
         teardown((void **)&world);
     }
     (void)state;
@@ -507,8 +499,8 @@ static void what_answers_too_much_is_undone(void **state) {
     request.operations = operations;
     first.body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT;
     first.put = &put;
-    for (request.n_operations = 1; world->next <= 2; world->next++) {
-        put.key = bytes_field_of(world->keys[world->next]);
+    for (request.n_operations = 1; world->kv.next <= 2; world->kv.next++) {
+        put.key = bytes_field_of(world->keys[world->kv.next]);
         put.value = (ProtobufCBinaryData){VALUE_SIZE_MAX, value};
         apply(world, &request, &result);
         assert_int_equal(result.code, ERROR_OK);
@@ -524,8 +516,8 @@ static void what_answers_too_much_is_undone(void **state) {
     apply(world, &request, &result);
     assert_int_equal(result.code, ERROR_TOO_LARGE);
     assert_null(result.transaction);
-    world->next++;
-    assert_int_equal(state_get_stats(world->state, &stats), 0);
+    world->kv.next++;
+    assert_int_equal(state_get_stats(world->kv.state, &stats), 0);
     assert_int_equal(stats.keys, 2);
     delete.previous = false;
     apply(world, &request, &result);
@@ -536,15 +528,15 @@ static void what_answers_too_much_is_undone(void **state) {
 
 static void a_range_is_deleted_only_up_to_a_size(void **state) {
     struct world *world = *state;
-    struct recorder recorder = {.state = world->state};
-    struct writer writer = {.state = world->state, .recorder = &recorder, .revision = 1};
+    struct recorder recorder = {.state = world->kv.state};
+    struct writer writer = {.state = world->kv.state, .recorder = &recorder, .revision = 1};
     struct kv_range range = {.from = {(const uint8_t *)"b", 1}, .to = {(const uint8_t *)"bb", 2}};
     struct allowance allowance = {0}, less;
     struct state_stats stats;
     uint64_t deleted = 0;
     bool existed;
 
-    assert_int_equal(state_begin(world->state), 0);
+    assert_int_equal(state_begin(world->kv.state), 0);
     for (unsigned i = 0; i < KEYS; i++) {
         struct bytes key = {(const uint8_t *)world->keys[i], strlen(world->keys[i])};
 
@@ -554,10 +546,10 @@ static void a_range_is_deleted_only_up_to_a_size(void **state) {
     }
     for (unsigned i = 0; i < 2; i++) {
         less = (struct allowance){allowance.keys - (i == 0), allowance.bytes - (i == 1)};
-        state_begin_part(world->state);
+        state_begin_part(world->kv.state);
         recorder_begin_part(&recorder);
         assert_int_equal(write_delete_range(&writer, &range, &less, &deleted), ERROR_TOO_LARGE);
-        state_end_part(world->state, false);
+        state_end_part(world->kv.state, false);
         recorder_end_part(&recorder, false);
     }
     less = allowance;
@@ -566,9 +558,9 @@ static void a_range_is_deleted_only_up_to_a_size(void **state) {
     assert_int_equal(less.keys + less.bytes, 0);
     assert_int_equal(write_delete_range(&writer, &range, &less, &deleted), 0);
     assert_int_equal(deleted, 0);
-    assert_int_equal(state_commit(world->state, 1, 1), 0);
+    assert_int_equal(state_commit(world->kv.state, 1, 1), 0);
     recorder_deinit(&recorder);
-    assert_int_equal(state_get_stats(world->state, &stats), 0);
+    assert_int_equal(state_get_stats(world->kv.state, &stats), 0);
     assert_int_equal(stats.keys, KEYS - allowance.keys);
 }
 
