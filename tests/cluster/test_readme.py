@@ -2,6 +2,7 @@
 Nodes from packages are a system test; what docs/guide/recovery.md says is done by test_disaster.py."""
 
 import re
+import socket
 
 from cluster import BUILD, RAFTKVD, assert_no_complaint, free_port, run
 from documents import REPOSITORY, blocks, commands, form, section
@@ -46,22 +47,36 @@ class Reader:
             assert_no_complaint(file.read_text(errors="replace"))
 
 
-def test_one_node_is_built_and_answers_as_the_first_screen_shows(directory):
-    first, tests = blocks(section("README.md", "## Try it"), "console")
-    *building, path = commands(first)[:4]
-    assert [command for _, command, _ in building] == ["scripts/deps", "meson setup build", "ninja -C build"]
-    assert [command for _, command, _ in commands(tests)] == ["scripts/test", "scripts/test unit"]
-    (directory / "build").symlink_to(BUILD)
-    reader = Reader(directory)
-    with Shell(directory, CLEAN_UP, RAFTKV_ENDPOINTS=reader.address("4711")) as shell:
-        for _, command, shown in [path, *commands(first)[4:]]:
-            reader.follow(shell, command, shown)
+def quickstart_shell(directory):
+    (directory / "scripts").symlink_to(REPOSITORY / "scripts")
+    return Shell(directory, "trap 'scripts/quickstart stop' EXIT", RAFTKV_BUILD_ROOT=str(directory))
+
+
+def test_the_first_command_starts_a_node_and_can_be_repeated(directory):
+    [(_, start, shown)], [(_, test, _)] = map(commands, blocks(section("README.md", "## Try it"), "console"))
+    assert test == "scripts/test"
+    port = free_port()
+    start += f" --built={BUILD} --ports={port},{free_port()}"
+    with quickstart_shell(directory) as shell:
+        printed = shell.run(start)
+        assert [form(line.replace(f" --endpoints=127.0.0.1:{port}", "")) for line in printed] == list(map(form, shown))
+        put, get, stop = [line for line in printed if line.startswith(" ")]
+        assert shell.run(put)[0].startswith("revision ")
+        assert shell.run(start) == printed
+        assert shell.run(stop)[0].startswith("raftkv has stopped.")
+        with socket.create_server(("127.0.0.1", port)):
+            *_, error, status = shell.run(f"{start}; echo $?")
+            assert "failed to start" in error and status == "1"
+        assert shell.run(f"{stop}; echo $?") == ["0"]
+        assert shell.run(start) == printed
+        assert shell.run(get) == ["hello"]
+    assert_no_complaint((directory / "build-quickstart/node.log").read_text())
 
 
 def test_three_nodes_without_packages_do_what_is_shown(directory):
     build, start = blocks(section("docs/guide/install.md", "## From source"), "console")
     tour = blocks(section("docs/guide/install.md", "## The tour"), "console")
-    end = blocks(section("docs/guide/install.md", "## Stop what was started from source"), "console")
+    end = blocks(section("docs/guide/install.md", "## Stop the nodes built from source"), "console")
     *building, (_, path, _) = commands(build)
     # scripts/test has done the same, in a directory of its own.
     assert [command for _, command, _ in building] == ["scripts/deps", "meson setup build", "ninja -C build"]
