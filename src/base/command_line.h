@@ -1,0 +1,65 @@
+/*
+ * Reads a command line with getopt_long(3), and reports what getopt accepts silently: an option
+ * that takes "--" or the next option as its value, an option given twice with different values,
+ * and abbreviations. Messages go to standard error and never contain a value, which may be a
+ * secret.
+ */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+
+enum {
+    COMMAND_LINE_OPTIONS_MAX = 64,
+    /* Results of command_line_next() other than the index of an option. */
+    COMMAND_LINE_END = -1,
+    COMMAND_LINE_ARGUMENT = -2,
+    COMMAND_LINE_ERROR = -3, /* already reported */
+};
+
+/* What it means to give an option twice with different values. */
+enum option_repeat {
+    REPEAT_REFUSED,
+    REPEAT_OVERRIDES, /* a setting: the last value is used, with a warning */
+    REPEAT_ADDS,      /* the program uses every value */
+};
+
+struct command_option {
+    const char *name;
+    const char *argument; /* the placeholder for its value; NULL: it takes none */
+    const char *help;
+    enum option_repeat repeat;
+    char letter; /* the short form; 0: none */
+};
+
+struct command_line {
+    /* Set by the caller. `accepted` and `command` may change after an argument. */
+    const char *program;
+    const char *command; /* the subcommand, for messages; NULL: none */
+    const struct command_option *options;
+    int options_count;
+    uint64_t accepted; /* bit i: options[i] is allowed */
+    int argc;
+    char **argv;
+
+    bool started;
+    bool options_ended; /* "--" was read; the caller may reset it */
+    uint64_t given;     /* bit i: options[i] was read */
+    const char *values[COMMAND_LINE_OPTIONS_MAX];
+};
+
+/*
+ * Returns the index of the next option, or a COMMAND_LINE_ result. `*ret_value` is the option's
+ * value or the argument, and points into argv. A negative number is an argument. This uses getopt's
+ * global state, so only one command line can be read at a time.
+ */
+int command_line_next(struct command_line *line, char **ret_value);
+
+/* Lists the options in `set` for --help. */
+void command_line_print_options(FILE *file, const struct command_option *options, int count,
+                                uint64_t set);
+
+/* Prints text for --help and a newline, wrapped at spaces. The cursor is at column `indent`, where
+ * continuation lines start too. */
+void command_line_print_text(FILE *file, const char *text, int indent);
