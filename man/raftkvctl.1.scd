@@ -10,65 +10,67 @@ raftkvctl - read, write and administer a raftkv cluster
 
 # DESCRIPTION
 
-*raftkvctl* sends requests to a node of a raftkv cluster, over TCP or over D-Bus. Every node answers them all: what only the leader
-can do is forwarded to it. See *raftkv*(7) for what a cluster is.
+*raftkvctl* sends requests to a raftkv cluster over TCP or D-Bus. Any node accepts any request, and forwards it to the leader if
+necessary. See *raftkv*(7) for an overview.
 
-Without options it asks the node that listens on 127.0.0.1:4711. Of several endpoints it tries the next one when a machine does not
-accept the connection within 2 s, or when the last node reported that it did nothing. When a node does not answer within 2 s, *get*,
-*list*, *status*, *members*, *verify-leader* and *health* are sent to the next one.
+The default endpoint is 127.0.0.1:4711. Given several endpoints, *raftkvctl* tries the next one if a node does not accept the
+connection within 2 s, or reports that it did not execute the request. *get*, *list*, *status*, *members*, *verify-leader* and *health*
+also move on if a node does not respond within 2 s.
 
-*put*, *delete*, *txn* and *import* are sent again in the same way, and still take effect once: a write belongs to a session, by
-which the cluster recognizes one that it has already carried out. A session costs a write of its own, about as much time as
-*raftkvctl* needs to start; for many keys use *txn* or *import*, which need one session. Over D-Bus, and while some members do not
-support sessions, a write whose outcome is unknown is reported as such and not sent again. Changes of the membership never are.
+*put*, *delete*, *txn* and *import* are retried in the same way. They take effect only once, because each write belongs to a session
+that lets the cluster detect duplicates. Opening the session costs one extra write per invocation, so use *txn* or *import* for many
+keys. Over D-Bus, or while some members do not support sessions, a write with an unknown outcome is reported instead of retried.
+The same always applies to membership changes.
 
-On a terminal, commands that take long show their progress, and control characters in values and messages are escaped. In a pipe the
-output is plain and always has the same form.
+On a terminal, long-running commands show their progress, and control characters in values are escaped. They are always escaped in
+tables, JSON and messages. Output to a pipe is plain text in a stable format.
 
 # COMMANDS
 
 ## Keys
 
-A key has 1 to 4096 bytes, a value up to 4 MiB, any bytes. An argument that begins with "-" goes behind "--", unless it is a number.
+Keys are 1 to 4096 bytes long, and values up to 4 MiB. Both can contain any bytes. Put "--" before an argument that starts with "-",
+unless it is a number.
 
 *put* _KEY_ _VALUE_
-	Sets the key, and prints the revision of this write. Answered once a majority of the voters has it on disk. With "-" the
-	value is read from standard input.
+	Sets the key and prints the revision of the write. Returns once a majority of the voters has the write on disk. If _VALUE_ is
+	"-", the value is read from standard input.
+
+	At most one *--if* condition is allowed. If it is false, nothing is written and the command fails with CompareFailed.
 
 	*--file*=_PATH_
 		Read the value from this file.
 
 	*--if-absent*
-		Refuse unless there is no such key. When a condition does not hold, it is CompareFailed, and nothing happens. A put
-		takes one condition.
+		Write only if the key does not exist.
 
 	*--if-revision*=_REVISION_
-		Refuse unless this write was the last one of the key.
+		Write only if the key was last modified at this revision.
 
 	*--if-value*=_VALUE_
-		Refuse unless the key has this value.
+		Write only if the key has this value.
 
 	*--previous*
-		Show what the key was before, too. As JSON: the member _previous_, which is null when there was no such key.
+		Also show the previous value. In JSON, _previous_ is null if the key did not exist.
 
 	*--lease*=_ID_
-		Delete the key when this lease ends. Without it a key stays, also when it had a lease before.
+		Attach the key to this lease. A *put* without this option detaches the key from any lease.
 
 *get* [_KEY_]
-	Prints the value alone and a newline, so that scripts can use it. On a terminal a value that is not text is shown with
-	escapes. It sees every write that was acknowledged before.
+	Prints the value, followed by a newline. On a terminal, a value that is not text is escaped. The result reflects every write
+	that was acknowledged before the command started.
 
 	*--raw*
-		Print the value without a newline, and never escaped.
+		Print the value without escapes or a trailing newline.
 
 	*--stale*
-		Let the asked node answer from its own, perhaps old, state. Needs no leader and no majority.
+		Read the node's local state, which may be out of date. This works without a leader or a majority.
 
 	*--min-revision*=_REVISION_
-		Wait until the state that answers has this write. With *--stale* one reads so what one has written, from any node.
+		Wait until the node has applied this revision. Use it with *--stale* to read your own writes from any node.
 
 	*--prefix*=_PREFIX_
-		Do what *list* _PREFIX_ does, instead of printing the value of a key. It takes the options of *list* then:
+		Equivalent to *list* _PREFIX_. The following options of *list* then apply:
 
 	*--from*=_KEY_
 	*--to*=_KEY_
@@ -78,436 +80,465 @@ A key has 1 to 4096 bytes, a value up to 4 MiB, any bytes. An argument that begi
 	*--count*
 
 *delete* [_KEY_]
-	Deletes the key. It is no error when there is none. Instead of a key it takes *--prefix*=, or *--from*= with *--to*=: then it
-	deletes all those keys at once, however many there are, and prints how many there were: "at least" so many, when *--timeout*=
-	was too short to count them all. They are deleted then, too.
+	Deletes the key. A key that does not exist is not an error.
+
+	With *--prefix*=, or *--from*= and *--to*=, deletes any number of keys atomically and prints how many. If the timeout expires
+	while they are being counted, the output says "at least"; all of them are still deleted.
 
 	*--if-revision*=_REVISION_
-		Refuse unless this write was the last one of the key.
+		Delete only if the key was last modified at this revision.
 
 	*--previous*
-		Show what the key was before, too.
+		Also show the deleted value.
 
 	*--prefix*=_PREFIX_
-		All keys that begin with this.
+		Delete all keys that start with this prefix.
 
 	*--from*=_KEY_
-		Start at this key, or the first one after it.
+		Start of the key range (inclusive).
 
 	*--to*=_KEY_
-		End before this key.
+		End of the key range (exclusive).
 
 *list* [_PREFIX_]
-	Lists the keys that begin with _PREFIX_, or all, in the order of their bytes. A long list is read in pages; a later page may
-	show later writes. When *--limit*= cuts the list, its JSON has the member _next_ (or _next\_base64_): the key that *--from*=
-	takes for the next page, or *--to*= with *--reverse*. On a terminal the last line shows that option.
+	Lists all keys, or those that start with _PREFIX_, in byte order. A long list is read in pages, and later pages may include
+	later writes.
+
+	If *--limit*= truncates the list, the JSON output contains _next_ (or _next\_base64_). To continue, pass that key to *--from*=,
+	or to *--to*= when using *--reverse*. On a terminal, the last line shows the option to use.
 
 	*--min-revision*=_REVISION_
-		Wait until the state that answers has this write.
+		Wait until the node has applied this revision.
 
 	*--stale*
-		Let the asked node answer from its own, perhaps old, state.
+		Read the node's local state, which may be out of date.
 
 	*--from*=_KEY_
-		Start at this key, or the first one after it.
+		Start of the key range (inclusive).
 
 	*--to*=_KEY_
-		End before this key.
+		End of the key range (exclusive).
 
 	*--reverse*
-		Show the last keys first.
+		List in descending order.
 
 	*--limit*=_NUMBER_
-		Show at most this many.
+		Show at most this many keys.
 
 	*--keys-only*
-		Leave the values out. Into a pipe it prints one key a line, with escapes where a key is not text.
+		Omit the values. In a pipe, this prints one key per line and escapes keys that are not text.
 
 	*--count*
-		Only say how many there are.
+		Print only the number of keys.
 
 *txn*
-	Carries out several operations at once, with no other write in between, or none of them. It reads them from standard input, a
-	line each, or as JSON; *TRANSACTIONS* below has both forms. Prints of each operation what the command of its name
-	prints. As JSON: one object with _revision_, _succeeded_, and the array _results_, in which each result is below the name of its
-	operation.
+	Reads a transaction from standard input and runs it atomically. See *TRANSACTIONS* for the text and JSON formats. Each
+	operation prints the same output as the command of that name. The JSON output is one object with _revision_, _succeeded_ and
+	the array _results_, where each result is keyed by the name of its operation.
 
 	*--file*=_PATH_
-		Read from this file instead.
+		Read the transaction from this file.
 
 *import* _FILE_
-	Writes the keys and values that *list --output=json* has printed into _FILE_, or for "-" those from standard input, and prints how
-	many there were. Keys that exist get the value of the list, and keys that the list does not have stay as they are. Keys
-	that have a lease in the list are left out, such as those of locks: without their owner they would stay for good.
+	Writes the keys in _FILE_ ("-" for standard input) and prints how many. The input is the output of
+	*raftkvctl list --output=json*, *etcdctl get -w json* or *consul kv export*; the format is detected automatically. Existing
+	keys are overwritten, and keys that are not in the input are unchanged. Keys that have a lease in the input, such as locks,
+	are skipped because they would never expire.
 
-	A file is checked to its end before anything is written; from a pipe, what was read before a mistake is written. *--timeout*=
-	holds for each answer of the node. Over D-Bus, too, a part whose outcome is unknown is sent again: it puts the same values.
+	A regular file is validated before anything is written. From a pipe, keys that precede an error may already be written.
+	The timeout applies to each response. A batch with an unknown outcome is retried, even over D-Bus.
+
+	If an error, SIGINT, SIGTERM or SIGHUP stops the import, it reports which keys were written and how to resume, and fails.
 
 	*--skip*=_NUMBER_
-		Leave out so many keys from the beginning. An import that ended too early says with which number it goes on.
+		Skip this many keys at the start of the input, to resume an import.
 
 *watch* [_KEY_...] [-- _COMMAND_...]
-	Follows the changes of these keys, and of those that *--prefix*=, *--from*= and *--to*= give, which are others. Prints a line
-	for each change as soon as it comes, with tabs between its parts: the revision, *put* or *delete*, the key, the value, and
-	with *--previous* the value that the key had before. As JSON each line is an object with _event_, _revision_ and _key_; that
-	of a put also has _value_, _create_revision_, _version_ and, where the key has a lease, _lease_, and with *--previous* each has
-	_previous_. A previous value that is no longer retained is left out. That of a delete by the end of a lease has
-	_ended\_lease_.
+	Watches the given keys, and one range selected by *--prefix*=, *--from*= and *--to*=. Prints one line per change, with
+	tab-separated fields: the revision, *put* or *delete*, the key, the value and, with *--previous*, the previous value.
 
-	It follows one node. When that fails, does not answer or is cut off from the others, it continues at the next endpoint, and no
-	change is lost or comes twice. With *--bus*= there is one node, and it continues when that is back. SIGINT, SIGTERM and a closed
-	output end it with status 0. When no endpoint has answered for the time of *--timeout*=, it ends with the status of the error,
-	and prints from which revision it can continue. The status is 21 when the next changes are no longer retained: then *list* the
-	keys again, and watch from behind the revision of that list.
+	In JSON, each line is an object with _event_, _revision_ and _key_. A put also has _value_, _create_revision_, _version_ and, if
+	the key has one, _lease_. A delete caused by an expired or revoked lease has _ended\_lease_. *--previous* adds _previous_, unless
+	that value is no longer retained.
 
-	With _COMMAND_ it runs that for each change in turn, instead of printing it:
+	If the node fails, stops responding or is cut off from the cluster, the watch resumes at the next endpoint without losing or
+	repeating a change. With *--bus*=, it resumes when the node is back. If no endpoint responds within *--timeout*=, the command
+	fails and prints the revision to resume from.
+
+	The exit status is 0 after SIGINT or SIGTERM, or when the output is closed. It is 21 (Compacted) if the next changes are no
+	longer retained. In that case, *list* the keys again and watch from the list's revision plus one.
+
+	If _COMMAND_ is given, it runs once per change, in order, and the changes are not printed:
 
 	```
 	raftkvctl watch --prefix=hosts/ -- sh -c 'echo "$RAFTKV_KEY is now $RAFTKV_VALUE"'
 	```
 
-	The environment has RAFTKV_EVENT (*put* or *delete*), RAFTKV_REVISION, RAFTKV_KEY, RAFTKV_VALUE, and RAFTKV_PREVIOUS for the
-	value before. A value with a zero byte, or of more than 64 KiB, can't stand there, and is left out; a key with a zero byte is
-	in RAFTKV_KEY_BASE64. Standard input has the value, whatever it is, or the JSON object with *--output=json*. A command that
-	fails is reported, and the watch goes on.
+	Its environment contains RAFTKV_EVENT (*put* or *delete*), RAFTKV_REVISION, RAFTKV_KEY, RAFTKV_VALUE and RAFTKV_PREVIOUS.
+	Values that contain a NUL byte or exceed 64 KiB are omitted, and a key with a NUL byte is passed in RAFTKV_KEY_BASE64.
+	Standard input always carries the value, or the JSON object with *--output=json*. If the command fails, the failure is
+	reported and the watch continues.
 
 	*--prefix*=_PREFIX_
-		All keys that begin with this; all there are when it is empty.
+		Watch all keys that start with this prefix. An empty prefix selects every key.
 
 	*--from*=_KEY_
-		Start at this key, or the first one after it.
+		Start of the key range (inclusive).
 
 	*--to*=_KEY_
-		End before this key.
+		End of the key range (exclusive).
 
 	*--from-revision*=_REVISION_
-		Begin with the changes of this revision, not with those to come.
+		Start with the changes made at this revision. By default, only new changes are shown.
 
 	*--previous*
-		Show what the key was before, too.
+		Also show the previous value.
 
 	*--keys-only*
-		Leave the values out.
+		Omit the values.
 
 ## Leases
 
 *lease* _ACTION_ [_SECONDS_|_ID_]
-	A lease lives as long as it is renewed within its time to live. Keys that were put with it are deleted when it ends, all at
-	once. The _ACTION_ is one of
+	A lease expires unless it is renewed within its time to live. Keys attached to it are deleted atomically when it expires or is
+	revoked. The actions are:
 
-	*grant* _SECONDS_: grants one that lives so long, 1 s to 30 days, and prints its id.++
-*renew* _ID_: gives it its whole time again; NotFound when it has ended.++
-*revoke* _ID_: ends it now, and prints how many keys it had.++
-*show* _ID_: shows it, with the first 1,000 of its keys.++
-*list*: shows all.
+	*grant* _SECONDS_
+		Create a lease with this time to live (1 s to 30 days) and print its ID.
+
+	*renew* _ID_
+		Restart the time to live. Fails with NotFound if the lease no longer exists.
+
+	*revoke* _ID_
+		Delete the lease and its keys, and print the number of keys.
+
+	*show* _ID_
+		Show the lease and its first 1,000 keys.
+
+	*list*
+		List all leases.
 
 ## Users and roles
 
-Without a role everyone may do everything. From the first one on a request needs a user, and one of his roles has to allow it.
+Access control is off until the first role is created. After that, a request must come from a user with a role that allows it.
 
 *user* _ACTION_ [_ARGUMENT_...]
-	Makes, changes and shows users.
+	Manages users. The actions are:
+
+	*set* _NAME_ [_ROLE_...]
+		Create a user, or replace the user's roles and account.
+
+	*password* _NAME_
+		Set the password. Connections that logged in with the old password are no longer authenticated.
+
+	*token* _NAME_
+		Set a random password for use by a program, and print it once. Nodes verify tokens much faster than other passwords.
+
+	*remove* _NAME_
+		Remove the user. The user's leases remain until they expire.
+
+	*list*
+		List all users.
 
 	*--account*=_ID_
-		With *set*: the id of his account on the machines of the nodes, by which they know him over D-Bus.
+		For *set*: the Unix user ID that identifies this user on D-Bus.
 
 	*--file*=_PATH_
-		With *password*: read it from the first line of this file, or for "-" of standard input. Otherwise it is asked for.
-
-	The _ACTION_ is one of
-
-	*set* _NAME_ [_ROLE_...]: makes a user, or replaces his roles and his account.++
-*password* _NAME_: gives him a password, or another one; who has logged in with the old one is nobody from then on.++
-*token* _NAME_: the same with a random password, for a program, which is printed this once. Nodes check it much faster.++
-*remove* _NAME_: removes him. His leases end when their time is over.++
-*list*: shows all.
+		For *password*: read the new password from the first line of this file ("-" for standard input) instead of prompting.
 
 *role* _ACTION_ [_ARGUMENT_...]
-	Makes, changes and shows roles. A role has permissions: *read:*_PREFIX_, *write:*_PREFIX_ and *read-write:*_PREFIX_, for the
-	keys that begin so, and for all when the prefix is empty; and *administer*, for everything: all keys, the members, users and
-	roles. A change after which nobody could administer is CompareFailed: first make a user who has the role and a password, then
-	the role. The _ACTION_ is one of
+	Manages roles. A role is a set of permissions. *read:*_PREFIX_, *write:*_PREFIX_ and *read-write:*_PREFIX_ apply to the keys
+	that start with _PREFIX_, or to all keys if it is empty. *administer* gives full access to keys, members, users and roles.
 
-	*set* _NAME_ _PERMISSION_...: makes a role, or replaces its permissions.++
-*remove* _NAME_: removes it.++
-*list*: shows all.
+	A change that would leave no administrator fails with CompareFailed. So create the first administrator, with a password,
+	before you create that user's role. The actions are:
+
+	*set* _NAME_ _PERMISSION_...
+		Create a role, or replace its permissions.
+
+	*remove* _NAME_
+		Remove the role.
+
+	*list*
+		List all roles.
 
 *whoami*
-	Shows the user that the node takes you for, his roles, and whether he may do everything.
+	Shows which user you are authenticated as, your roles, and whether you are an administrator.
 
 ## Locks and elections
 
-These work over TCP only. _NAME_ has no "/".
+These commands require TCP, except for *elect --show*. _NAME_ must not contain "/".
 
 *lock* _NAME_ -- _COMMAND_...
-	Waits until nobody else has the lock _NAME_, runs the command, and ends with its exit status, or with 128 and the number of the
-	signal that ended it. Who asked first gets the lock first. *raftkvctl list locks/*_NAME_*/* shows who has it and who waits:
-	the host, the process id of *raftkvctl*, and the command without its arguments.
+	Acquires the lock _NAME_, runs the command, and exits with the command's status, or with 128 plus the number of the signal that
+	killed it. Waiters acquire the lock in order of arrival. *raftkvctl list locks/*_NAME_*/* shows the holder and the waiters,
+	each with its host, the process ID of *raftkvctl*, and the command name.
 
-	The command has in its environment RAFTKV_LOCK_NAME, RAFTKV_LOCK_KEY, the key of this holder, and RAFTKV_LOCK_TOKEN: a number
-	that is higher each time the lock changes hands. What the command writes to can refuse a number that is lower than one that it
-	has seen: _/usr/share/doc/raftkv-client/examples_ has a store that does, and a unit that runs on one machine at a time.
+	The command's environment contains RAFTKV_LOCK_NAME, RAFTKV_LOCK_KEY (the holder's key) and RAFTKV_LOCK_TOKEN, a fencing token
+	that increases with each new holder. The protected resource should reject a token lower than one it has already seen.
+	_/usr/share/doc/raftkv-client/examples_ contains such a store, and a unit that runs on one machine at a time.
 
-	The lock has a lease, which is renewed at whichever endpoint answers. When nothing confirms it any more, the command and all of
-	its process group get SIGTERM after two thirds of the time to live, and SIGKILL after five sixths, before anybody else can
-	get the lock; *raftkvctl* ends with 4. When the key of the holder is deleted, or its lease revoked, the command is killed at
-	once; also when *raftkvctl* is killed, or stopped for as long as the lease lives.
+	The lock is attached to a lease, which is renewed through any endpoint. If renewal fails, the command's process group receives
+	SIGTERM after two thirds of the time to live and SIGKILL after five sixths, before another client can acquire the lock. The
+	exit status is then 4. The command is killed immediately if the holder's key is deleted, its lease is revoked, or *raftkvctl*
+	is killed. It is also killed if *raftkvctl* is stopped for the whole time to live.
 
-	Only the token protects from what no program can prevent: a machine, or all of these processes, that is suspended while the lease
-	ends, goes on for a moment before the command is killed. A process that has left the group of the command is not ended.
+	If the machine is suspended while the lease expires, the command runs briefly after resuming, before it is killed. Only the
+	fencing token protects against this. Processes that leave the command's process group are not killed.
 
-	SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1 and SIGUSR2 are passed on to the process group. When the command has ended, what it
-	left running there is killed, and then the lock is free at once.
+	SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1 and SIGUSR2 are forwarded to the process group. When the command exits, processes that
+	remain in the group are killed and the lock is released.
 
 	*--ttl*=_SECONDS_
-		How long the lock is kept without a sign of life, 10 s by default: so long others wait after the machine has failed.
-		Less than 5 s gives up the lock when the cluster elects a leader slowly.
+		Time to live of the lease, which is how long others wait if the holder's machine fails. Default: 10. Below 5 s, a slow
+		leader election can cause the lock to be lost.
 
-	With *--timeout*= it ends with 5 when the lock does not become free within that time; without, it waits as long as it takes.
-	It ends with 1 when no node can be reached at first, or none answers for 20 s while it waits.
+	*lock* waits indefinitely unless *--timeout*= is given; the exit status is 5 if that time runs out. It is 1 if no node can be
+	reached at the start, or if none responds for 20 s during the wait.
 
 *elect* _NAME_ [-- _COMMAND_...]
-	With *--value*= it is a candidate: it waits until it is elected, and then does what *lock* does. Without a command it prints
-	the revision, which is its token, and stays elected until it gets SIGTERM or SIGINT. The keys are below elections/_NAME_/.
+	With *--value*=, waits until it is elected and then behaves like *lock*. Without a command, it prints its fencing token (a
+	revision) and stays elected until SIGTERM or SIGINT. The keys are stored under elections/_NAME_/.
 
 	*--value*=_VALUE_
-		What others see of the candidate, such as its address.
+		Run as a candidate that publishes this value, such as its address.
 
 	*--ttl*=_SECONDS_
-		As above.
+		See *lock*.
 
 	*--show*
-		Print the value of who is elected. NotFound when nobody is.
+		Print the value of the elected candidate. Fails with NotFound if there is none.
 
 	*--follow*
-		Print a line for who is elected, and for each new one, until SIGTERM or SIGINT, or until nobody reads it any more.
+		Print a line for the elected candidate and for every change, until SIGTERM or SIGINT, or until the output is closed.
 
 ## Members
 
 *status*
-	Shows every member: its role, its state, the term, the revision of its data, how many log entries it lags behind, and
-	whether it answers. While states are sent from one member to another, a second table shows how far each has come. When too few
-	voters answer for a majority, or none leads, standard error says so; the exit status is 0 even then. Over TCP it also names
-	each member that other machines can reach without TLS; in JSON these have _"unprotected": true_.
+	Shows each member's role, state, term and revision, how many log entries it lags behind, and whether it responds. A second
+	table shows snapshot transfers in progress.
+
+	A missing leader or majority is reported on standard error, but the exit status is still 0. Over TCP, *status* also warns about
+	members that other machines can reach without TLS; in JSON they have _"unprotected": true_.
 
 *health*
-	For scripts and load balancers. Ends with 0 when the leader has confirmed with a majority of the voters that it leads, so that
-	reads and writes are answered, and else with the status of the error: 15, 17, or 1 when no node could be reached. Waits 5 s,
-	unless *--timeout*= is given. As JSON: one object with _healthy_, and with _leader_ and _term_ or _error_ and _message_.
+	Exits with 0 if a majority of the voters confirms the leader, so that the cluster can serve reads and writes. Otherwise exits
+	with 15 or 17, or with 1 if no node can be reached. Intended for scripts and load balancers. The default timeout is 5 s.
+	The JSON output has _healthy_, and either _leader_ and _term_ or _error_ and _message_.
 
 *members* [_MEMBER_]
-	Shows the committed membership with the configuration index, which *--expected-index*= of the commands below takes; with
-	_MEMBER_ only this one, by its name or its id. An id is 16 hexadecimal digits here and in the journal, and a decimal number on
-	D-Bus; either is understood.
+	Lists the committed membership and its configuration index, for use with *--expected-index*=. _MEMBER_ selects one member by
+	name or ID. An ID can be given as 16 hexadecimal digits, as shown here and in the journal, or in decimal, as on D-Bus.
 
 	*--stale*
-		Let the asked node answer from its own, perhaps old, state.
+		Read the node's local state, which may be out of date.
 
 	*--pending*
-		Show the nodes that ask to join instead (_Join_= and _AllowJoin_= in *raftkv.conf*(5)), and how many seconds ago each
-		asked this leader first. As JSON: one object with the array _nodes_.
+		List the nodes that are waiting to join, with the seconds since each first contacted the current leader. See _Join_= and
+		_AllowJoin_= in *raftkv.conf*(5). The JSON output has the array _nodes_.
 
 *add-voter* _NAME_ _PEER-ADDRESS_
-	Contacts the node that listens for peers at _PEER-ADDRESS_ (_HOST:PORT_), checks that it is _NAME_, adds it as a non-voter,
-	lets it catch up, and promotes it. Answered when it is promoted; give it a longer *--timeout*= when there is much data. Asked
-	again for a node that is a voter already, it succeeds.
+	Connects to _PEER-ADDRESS_ (_HOST:PORT_), verifies that the node there is _NAME_, and adds it as a non-voter. Returns when the
+	node has caught up and has been promoted to voter; increase *--timeout*= for a large data set. Succeeds if the node is
+	already a voter.
 
 	*--expected-index*=_INDEX_
-		Refuse unless the configuration index (see *members*) is this one.
+		Proceed only if this is the current configuration index (see *members*).
 
 *add-nonvoter* _NAME_ _PEER-ADDRESS_
-	The same for a non-voter, which replicates and does not count in majorities. Answered when it is a member; it catches up
-	after that. Asked again for a node that is a non-voter already, it succeeds. *add-voter* makes it a voter.
+	Adds a non-voter, which replicates the data but does not count towards a majority. Does not wait for the node to catch up.
+	Succeeds if the node is already a non-voter. Use *add-voter* to promote it.
 
 	*--expected-index*=_INDEX_
-		As above.
+		Proceed only if this is the current configuration index (see *members*).
 
 *accept* _NAME_
-	Adds the node of this name that asks to join as *add-voter* does, with the address that it says. NotFound when none asks
-	the leader now.
+	Adds a node that is waiting to join, like *add-voter* with the address that the node announced. Fails with NotFound if no such
+	node is waiting.
 
 	*--nonvoter*
-		Add it as a non-voter.
+		Add the node as a non-voter.
 
 	*--expected-index*=_INDEX_
-		As above.
+		Proceed only if this is the current configuration index (see *members*).
 
 *reject* _NAME_
-	Tells the node of this name that asks to join that it is not added. It is no longer listed while it goes on asking this
-	leader; *accept* still adds it.
+	Rejects a node that is waiting to join. The current leader stops listing it as pending, but *accept* can still add it.
 
 *remove-server* _NAME_
-	Removes the member from the cluster. Refused as WouldLoseQuorum when fewer than a majority of the voters that would remain
-	answer.
+	Removes the member from the cluster. Fails with WouldLoseQuorum unless a majority of the remaining voters responds.
 
 	*--expected-index*=_INDEX_
-		As above.
+		Proceed only if this is the current configuration index (see *members*).
 
 	*--force*
-		Begin it even so. It is done, and writes go on, only when enough of the remaining voters answer again. If they never
-		do, the cluster is lost. The last voter can't be removed by force either.
+		Skip the quorum check. The removal and all writes are then blocked until enough voters return. If they never do, the
+		cluster is lost. The last voter can never be removed.
 
 *demote-voter* _NAME_
-	Makes the voter a non-voter: it goes on replicating, and does not count in majorities. Refused as *remove-server* is.
+	Demotes the voter to a non-voter. The quorum check of *remove-server* applies.
 
 	*--expected-index*=_INDEX_
-		As above.
+		Proceed only if this is the current configuration index (see *members*).
 
 	*--force*
-		As above.
+		See *remove-server*.
 
 *transfer-leadership* [_NAME_]
-	Hands leadership to the named voter, or to one that answers now, and of those to the one that has most of the log. Answered
-	when the new leader is known. When the voter does not catch up in time, or the link to it breaks, it is Timeout, and the old
-	leader serves on.
+	Transfers leadership to _NAME_, or to the most up-to-date voter that responds, and returns when the new leader is known. If the
+	voter does not catch up in time or its connection breaks, the command fails with Timeout and the leader stays the same.
 
 *barrier*
-	Writes an entry that does nothing to the log, and waits until the leader has applied it: then everything that was proposed
-	before is applied too. Prints the index of the entry.
+	Appends an empty log entry, waits until the leader has applied it and all earlier entries, and prints its index.
 
 *verify-leader*
-	Has the leader confirm with a majority of the voters that it leads, and prints its name and the term.
+	Asks the leader to confirm its leadership with a majority of the voters, and prints its name and term.
 
 *operations*
-	Lists the operations of the asked node: changes of the membership, transfers of leadership, snapshots and backups that are
-	under way, or ended in the last 5 minutes, with how far they have come. Each has a token. On D-Bus it is the decimal number at
-	the end of the operation's path; the path is understood here, too, and there the 16 digits that this shows.
+	Lists the node's membership changes, leadership transfers, snapshots and backups that are running or finished in the last
+	5 minutes, with their progress and tokens. *await* and *cancel* accept a token as shown here, the operation's D-Bus path, or
+	the decimal number at the end of that path. D-Bus paths also accept the 16 digits shown here.
 
 *await* _TOKEN_
-	Waits until the operation of this token, on the asked node, has ended, and ends as the command that began it: it prints the
-	same, or fails with the same error. Of a backup it says that all of it was read. Give it a longer *--timeout*= for what takes
-	longer than 20 s.
+	Waits for an operation on the node to finish, and reports the same result or error as the command that started it. For a backup,
+	reports only that it was read completely. Increase *--timeout*= to wait longer than 20 s.
 
 *cancel* _TOKEN_
-	Whoever waits for the operation is told that it was cancelled. What waited for a leader does not happen. What was begun goes
-	on: *remove-server* takes back an addition that is under way. A backup ends.
+	Reports the operation as cancelled to all clients that wait for it. A backup is aborted, and an operation that is still waiting
+	for a leader is dropped. Other work that has started continues; use *remove-server* to undo the addition of a member.
 
 ## State
 
 *stats*
-	Shows what the asked node has counted and measured since it started: raft, log, state, snapshots, requests and connections.
-	*org.raftkv1*(5) lists the names, units and meanings. As JSON it is one object with a number for each name, or, for
-	latencies, an object with _count_, _mean_, _maximum_, _p50_, _p90_, _p99_ and _p999_.
+	Shows the node's statistics since it started: Raft, log, state, snapshots, requests and connections. *org.raftkv1*(5) describes
+	them. The JSON output maps each name to a number or, for latencies, to an object with _count_, _mean_, _maximum_, _p50_, _p90_,
+	_p99_ and _p999_.
 
 *snapshot*
-	Flushes the state of the asked node, and drops what of its log the state holds, but for the trailing entries. A node does so
-	by itself when enough has gathered (see *raftkv.conf*(5)). Prints the index up to which the state holds the log, and how long
-	it took.
+	Flushes the node's state to disk and discards the log entries that it covers, except for the trailing entries. Prints the index
+	of the snapshot and the time taken. Nodes also take snapshots automatically; see *raftkv.conf*(5).
 
 *backup* _FILE_
-	Reads the whole state of the asked node at one index, while writes go on, into _FILE_, or for "-" to standard output. The
-	state of a follower may lag behind: the index is shown, and everything up to it is in the backup. _FILE_, or what it leads to
-	as a symbolic link, is replaced when the backup is complete and on the disk; only its owner may read it. *--timeout*= holds
-	for each answer of the node. *raftkvd*(8) makes a new cluster of a backup.
+	Writes a consistent copy of the node's state to _FILE_ ("-" for standard output) without blocking writes. The backup contains
+	everything up to the printed index; a follower may lag behind the leader.
+
+	_FILE_ is replaced only when the backup is complete and on disk, and only its owner can read it. Symbolic links are followed.
+	The timeout applies to each response. To restore a backup, see *raftkvd*(8).
 
 *check* _FILE_
-	Reads the backup in _FILE_, or for "-" from standard input, to its end, checks every byte of it, and shows what it holds.
-	Asks no node. A damaged one is InvalidArgument.
+	Verifies the whole backup in _FILE_ ("-" for standard input) and prints a summary. Does not connect to a node. Fails with
+	InvalidArgument if the backup is damaged.
 
 ## Certificates
 
 *certificate* _ACTION_ [_ARGUMENT_...]
-	Makes the keys and certificates with which nodes and users know each other by mutual TLS. Asks no node. The _ACTION_ is one of these:
+	Manages keys and certificates for mutual TLS. Does not connect to a node. The actions are:
 
 	*authority* [_NAME_]
-		Make an authority, which signs all others.
+		Create a certificate authority (CA).
 
 	*node* _NAME_
-		Make the key and the certificate of a node.
+		Create a key and certificate for a node.
 
 	*user* _NAME_
-		Make those of a user.
+		Create a key and certificate for a user.
 
 	*request* *node*|*user* _NAME_
-		Make a key, unless there is one, and print a request for a certificate.
+		Create a key if there is none, and print a certificate signing request.
 
 	*sign* [_FILE_]
-		Sign a request, and print the certificate with the authority behind it. Standard error says for whom it is.
+		Sign a request and print the certificate, followed by the CA certificate. The subject is shown on standard error.
 
 	*install* [_FILE_]
-		Check a certificate, and put it beside its key. The authorities behind it are added to those that are trusted there.
+		Validate a certificate and install it next to its key. CA certificates that follow it in _FILE_ become trusted.
 
 	*renew* [_NODE_]
-		Replace the certificate of a node, or your own, by a new one with the same names, for the same key.
+		Renew a node's certificate, or your own, keeping the names and the key.
 
 	*show* _FILE_...
-		Show for whom certificates and requests are, from whom, and until when.
+		Show the subject, issuer and expiry date of certificates and signing requests.
 
-	Without _FILE_, or with "-", it is standard input. The files of a node are in _/etc/raftkv/NAME_, and yours in _$RAFTKV\_TLS_ or _~/.config/raftkv_:
-	_tls.key_ is the key, _tls.crt_ the certificate, and _ca.crt_ has the authorities that are trusted. An authority has _ca.key_ and _ca.crt_. The group
-	_raftkv_ can read the keys of nodes; all others can be read by their owner alone. When less than a tenth of a certificate's life is left, standard error says so.
+	*sign* and *install* read standard input if _FILE_ is omitted or "-".
 
-	As JSON: one object with the array _certificates_, whose objects have _file_, _kind_, _signed_, _name_, _addresses_, _issuer_, _from_, _until_ and
-	_ends\_soon_. *request* and *sign* print PEM even then.
+	A node's files are in _/etc/raftkv/NAME_, and yours are in _$RAFTKV\_TLS_ or _~/.config/raftkv_. _tls.key_ is the key, _tls.crt_
+	the certificate, and _ca.crt_ contains the trusted CAs. A CA's directory contains _ca.key_ and _ca.crt_. Node keys are readable
+	by the group _raftkv_, and other keys only by their owner. A warning is printed for a certificate with less than a tenth of its
+	lifetime left.
+
+	The JSON output has the array _certificates_, whose objects have _file_, _kind_, _signed_, _name_, _addresses_, _issuer_, _from_,
+	_until_ and _ends\_soon_. *request* and *sign* always print PEM.
 
 	*--address*=_HOST_,...
-		Host names and addresses at which the node is reached. _localhost_, _127.0.0.1_ and _::1_ always are among them. May stand there several times.
+		Host names and IP addresses of the node. _localhost_, _127.0.0.1_ and _::1_ are always included. Can be repeated.
 
 	*--days*=_NUMBER_
-		How long the certificate is valid: 365, and that of an authority 3650, by default. None ends later than that of its authority.
+		Validity period. Default: 365, or 3650 for a CA. A certificate never expires later than its CA.
 
 	*--authority*=_DIR_
-		The directory of the authority that signs, _/etc/raftkv/authority_ by default.
+		Directory of the signing CA. Default: _/etc/raftkv/authority_.
 
 	*--directory*=_DIR_
-		Use this directory instead of those above.
+		Directory of the key and certificate files, instead of the defaults above.
 
 	*--force*
-		Replace files that are there.
+		Replace existing files.
 
 ## Help
 
 *help* [_COMMAND_]
-	Shows what commands and options there are, or the help of one command.
+	Lists the commands and global options, or describes one command.
 
 # OPTIONS
 
-These stand before or after the command.
+The global options below can appear before or after the command. A command's own options must follow it.
+
+A value follows its option after "=" or as the next word. Use "=" if the value starts with "-". Repeating a setting such as
+\--timeout prints a warning, and the last value is used. Repeating an option that selects keys, input or a condition, such as --prefix,
+is an error. An option that would have no effect causes a warning, or an error if ignoring it would change the result.
 
 *--endpoints*=_HOST:PORT_,...
-	Nodes to ask over TCP, in this order. Spaces may stand between them, too.
+	Nodes to connect to over TCP, in order, separated by commas or spaces.
 
 *--bus*=_BUS_
-	Ask a node of this machine over D-Bus: _system_, _session_, or the address of a bus such as _unix:path=/run/raftkv/bus_.
-	All commands answer as over TCP, but *stats* leaves out units and meanings, which are in *org.raftkv1*(5).
-	Needs *--node*=.
+	Connect to a local node over D-Bus: _system_, _session_, or a bus address such as _unix:path=/run/raftkv/bus_. Requires
+	*--node*=. The output is the same as over TCP, except that *stats* omits units and descriptions.
 
 *--node*=_NAME_
-	The node to ask over D-Bus.
+	Name of the node on D-Bus.
 
 *--output*=_FORMAT_
-	Also *-o* _FORMAT_. _table_ (the default) or _json_: one JSON document on a line of its own. Numbers of 64 bits are JSON
-	numbers; a key or value that is not UTF-8 is in base64, under a name that ends with "\_base64".
+	_table_ (default), or _json_ for one JSON document per line. 64-bit integers are JSON numbers. A key or value that is not UTF-8
+	is encoded in base64, and its member name ends in "\_base64". Short form: *-o* _FORMAT_.
 
 *--timeout*=_SECONDS_
-	Give up after this time: 0.001 to 3600, 20 by default. Units are those of *systemd.time*(7): _500ms_, _5s_, _1min 30s_.
+	Time limit, from 0.001 to 3600. Default: 20. Units from *systemd.time*(7) are accepted: _500ms_, _5s_, _1min 30s_.
 
 *--user*=_NAME_
-	The user to be, who has a password; also in the variable RAFTKV_USER. Over D-Bus your account says who you are.
+	Log in as this user, with a password. Default: $RAFTKV_USER. Over D-Bus, your Unix user ID identifies you instead.
 
 *--password-file*=_PATH_
-	The file whose first line is the password; also in RAFTKV_PASSWORD_FILE. Otherwise it is asked for on the terminal. Without TLS a node
-	takes passwords only from its own machine, unless _PlainPasswords_= allows others (*raftkv.conf*(5)).
+	Read the password from the first line of this file. Default: $RAFTKV_PASSWORD_FILE, or prompt on the terminal. Without TLS, a
+	node accepts passwords only from its own machine, unless _PlainPasswords_= is enabled in *raftkv.conf*(5).
 
 *--help*
-	Show what commands and options there are.
+	Show help.
 
 *--version*
 	Show the version.
 
 # TRANSACTIONS
 
-*txn* reads compares and operations, in this order. All operations are carried out, in their order, when all compares hold. When one
-does not, those behind the line *otherwise* are, and the exit status is 3; without such operations it is CompareFailed, and
-nothing happens.
+A transaction consists of comparisons followed by operations, one per line. If all comparisons are true, the operations run in order.
+If one is false, the operations after the line *otherwise* run instead, and the exit status is 3. If there are no such operations,
+the transaction fails with CompareFailed and changes nothing.
 
 *if* _KEY_ *exists*, *if* _KEY_ *absent*
-	There is such a key, or there is none.
+	Tests whether the key exists.
 
-*if* _KEY_ _WHAT_ _RELATION_ _VALUE_
-	_WHAT_ is *value*, *version* (the number of writes since the key was made), *create_revision* or *modify_revision*, the
-	revisions of its first and last write. _RELATION_ is *=*, *!=*, *<* or *>*. The numbers of a missing key are 0; no comparison
-	with its value holds.
+*if* _KEY_ _FIELD_ _RELATION_ _VALUE_
+	_FIELD_ is *value*, *version* (the number of writes since the key was created), *create_revision* or *modify_revision*.
+	_RELATION_ is *=*, *!=*, *<* or *>*. For a key that does not exist, the numeric fields are 0 and every comparison of the value
+	is false.
 
 *put* _KEY_ _VALUE_ [*--previous*] [*--lease*=_ID_]
 
@@ -516,14 +547,16 @@ nothing happens.
 *delete* _KEY_ [*--previous*], *delete --prefix*=_PREFIX_, *delete --from*=_KEY_ *--to*=_KEY_
 
 *list* [_PREFIX_] [*--from*=_KEY_] [*--to*=_KEY_] [*--reverse*] [*--limit*=_NUMBER_] [*--keys-only*] [*--count*]
-	These do what the commands do. There are at most 128 of them, and as many compares; none of them writes a key that another one
-	writes.
+	These work like the commands of the same name. The limit is 128 operations and 128 comparisons. Two operations must not write
+	the same key.
 
-Words are separated by spaces. One that holds spaces, is empty, or begins with "--" stands between double quotes. Any byte can be
-written as *list* shows it: \\\\ \\n \\r \\t, or \\x with two hexadecimal digits; a quote between quotes is \\". Lines that begin
-with "#" are comments.
+Words are separated by spaces. Use double quotes around a word that contains spaces, is empty, or starts with "--". The escapes are
+\\\\, \\n, \\r, \\t, \\x followed by two hexadecimal digits, and \\" inside quotes. Lines that start with "#" are comments.
 
-As JSON it is an object with the arrays _compares_, _operations_ and _otherwise_:
+Single quotes are ordinary characters, and blank lines are ignored. *txn* prints a warning if a word is enclosed in single quotes, or
+if a blank line seems to stand for *otherwise*, as it does in etcdctl.
+
+The JSON format is an object with the arrays _compares_, _operations_ and _otherwise_:
 
 ```
 { "compares": [ { "key": "greeting", "version": 2, "relation": "<" }, { "key": "lock", "exists": false } ],
@@ -531,73 +564,76 @@ As JSON it is an object with the arrays _compares_, _operations_ and _otherwise_
   "otherwise": [ { "get": { "key": "lock" } } ] }
 ```
 
-The members of an operation are _key_, _value_, and the options with "\_" for "-". Without _relation_ a compare is for equality.
+An operation's members are _key_, _value_, and its options with "-" replaced by "\_". The default _relation_ is "=".
 
 # ENVIRONMENT
 
 _RAFTKV_ENDPOINTS_
-	The nodes to ask when neither *--endpoints*= nor *--bus*= is given, in the form of *--endpoints*=.
+	The default for *--endpoints*=. Ignored with *--bus*=.
+
+_RAFTKV_USER_, _RAFTKV_PASSWORD_FILE_
+	The defaults for *--user*= and *--password-file*=. Ignored with *--bus*=.
 
 _RAFTKV_TLS_
-	The directory with your key, your certificate and the authorities that you trust, instead of _~/.config/raftkv_, or else
-	_/etc/raftkv/client_. Where there are such files, connections to nodes are made with TLS. _no_: they are made without.
+	The directory that contains your key, your certificate and the trusted CAs. By default, _~/.config/raftkv_ is tried, then
+	_/etc/raftkv/client_. TLS is used if these files exist. The value _no_ disables TLS.
 
 # EXIT STATUS
 
 [[ *Status*
 :[ *Meaning*
 |  0
-:  done
+:  success
 |  1
 :  no node could be reached, or another local failure
 |  2
-:  wrong usage
+:  invalid command line
 |  3
-:  *txn*: a compare did not hold, and what stands behind *otherwise* was done
+:  *txn*: a comparison failed and the *otherwise* branch ran
 |  4
-:  *lock*, *elect*: the lock was lost, and the command ended
+:  *lock*, *elect*: the lock was lost and the command was stopped
 |  5
-:  *lock*, *elect*: the lock did not become free in time
+:  *lock*, *elect*: the lock was not acquired in time
 |  11
-:  InvalidArgument: the request itself is wrong
+:  InvalidArgument: the request or input is invalid
 |  12
 :  NotFound: no such key, lease or member
 |  13
-:  AlreadyExists: a name, id or address is taken
+:  AlreadyExists: a name, ID or address is already in use
 |  14
-:  CompareFailed: a condition did not hold
+:  CompareFailed: a condition was false
 |  15
-:  NoLeader: no leader was known in time; nothing happened
+:  NoLeader: no leader was found in time; nothing was changed
 |  16
-:  NotLeader: the asked node stopped being leader; nothing happened
+:  NotLeader: the node lost leadership; nothing was changed
 |  17
-:  Timeout: no answer in time; a write may or may not take effect
+:  Timeout: no response in time; a write may or may not take effect
 |  18
-:  TooLarge: a key, value or request above its limit
+:  TooLarge: a key, value or request exceeds its limit
 |  19
-:  Busy: a limit on work under way was reached; nothing happened
+:  Busy: too much work is in progress; nothing was changed
 |  20
-:  NoSpace: fewer than a majority of the voters have room on their disks
+:  NoSpace: too few voters have free disk space
 |  21
-:  Compacted: the asked revision is no longer in the log
+:  Compacted: the requested revision is no longer retained
 |  22
-:  Unavailable: the node can't answer now
+:  Unavailable: the node cannot serve the request now
 |  23
-:  Unauthenticated: there are roles, and who asks is no user, or gave a wrong password
+:  Unauthenticated: a login is required, or the user name or password is invalid
 |  24
-:  PermissionDenied: who asks may not do this
+:  PermissionDenied: the user is not allowed to do this
 |  25
-:  ConfigurationConflict: the membership has moved on from the expected index
+:  ConfigurationConflict: the configuration index is not the expected one
 |  26
 :  WouldLoseQuorum: the change would leave too few live voters
 |  27
-:  Unsupported: the node does not know this request
+:  Unsupported: the node does not support this request
 |  28
-:  Internal: a defect or a failed disk; the journal of the node says more
+:  Internal: a bug or a disk failure; see the node's journal
 |  29
-:  SessionEnded: an earlier try of a write may or may not have taken effect
+:  SessionEnded: an earlier attempt of the write may or may not have taken effect
 
-*lock* and *elect* end with the status of their command, whatever it is.
+*lock* and *elect* pass on the exit status of their command, which can be any of these values.
 
 # EXAMPLES
 
@@ -610,7 +646,7 @@ $ raftkvctl get greeting
 hello
 ```
 
-What is stored, as JSON:
+Show a key and its metadata as JSON:
 
 ```
 $ raftkvctl --output=json get greeting
@@ -625,7 +661,7 @@ raftkvctl: NotFound: There is no such key at revision 10.
 status 12
 ```
 
-Keep a file as a value:
+Store a file as a value:
 
 ```
 $ raftkvctl put --file=/etc/hostname hosts/this
@@ -634,7 +670,7 @@ $ raftkvctl list --keys-only hosts/
 hosts/this
 ```
 
-Save the state, and look whether the file is sound:
+Take a backup and verify it:
 
 ```
 $ raftkvctl backup saved.raftkv
@@ -643,7 +679,7 @@ $ raftkvctl check saved.raftkv
 index 14, 2 keys with 32 bytes, of cluster 8d1b1f06c5a5f10e, written by raftkv 0.1.0
 ```
 
-Write a key only where there is none, and delete all that begin alike:
+Create a key only if it does not exist, then delete by prefix:
 
 ```
 $ raftkvctl put --if-absent printers/1 me
@@ -655,7 +691,7 @@ $ raftkvctl delete --prefix=printers/
 deleted 1 key
 ```
 
-Copy keys into a file, and back:
+Export and import keys:
 
 ```
 $ raftkvctl list --output=json hosts/ > hosts.json
@@ -670,7 +706,7 @@ $ raftkvctl watch --from-revision=8 greeting | head -n 1
 8	put	greeting	hello
 ```
 
-Change two keys at once, if nobody has changed the first one:
+Change two keys atomically if the first still has the expected value:
 
 ```
 $ printf '%s\n' 'if greeting value = hello' 'put greeting "good morning"' 'delete hosts/this' | raftkvctl txn
@@ -681,7 +717,7 @@ good morning
 status 3
 ```
 
-Run a command on one machine at a time, and put a key that goes after a minute, unless its lease is renewed:
+Run a command on one machine at a time, and write a key that expires after a minute unless its lease is renewed:
 
 ```
 $ raftkvctl lock report -- sh -c 'echo "$RAFTKV_LOCK_NAME is mine"'
@@ -690,7 +726,7 @@ $ raftkvctl put hosts/web1 ready --lease=$(raftkvctl lease grant 60)
 revision 24
 ```
 
-Make a user who may administer, and then the role that says so:
+Create an administrator, then turn on access control by creating the role:
 
 ```
 $ echo 'correct horse' > password
@@ -707,7 +743,7 @@ $ raftkvctl --user=alice --password-file=password role remove admin
 revision 31
 ```
 
-Make an authority, and the certificates of a node and of a user; as root, and without *--directory*= and *--authority*=, they go where raftkv looks for them:
+Create a CA and certificates for a node and a user. To use the default locations, run as root and omit *--directory*= and *--authority*=:
 
 ```
 $ raftkvctl certificate authority --directory=authority
