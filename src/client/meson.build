@@ -36,6 +36,7 @@ lib_client = static_library(
     'lock/lock_keeper.c',
     'lock/lock_waiter.c',
     'login.c',
+    'option_rules.c',
     'options.c',
     'output/json.c',
     'output/output.c',

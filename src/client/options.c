@@ -1,12 +1,12 @@
 #include "client/options.h"
 
 #include <errno.h>
-#include <getopt.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/address.h"
+#include "base/command_line.h"
 #include "base/limits.h"
 #include "base/memory.h"
 #include "client/transport.h"
@@ -15,59 +15,81 @@
 
 enum { LOCK_TTL_DEFAULT_MS = 10 * 1000 };
 
-static const struct {
-    const char *name;
-    const char *argument; /* NULL: it has none */
-    const char *help;
-} descriptions[OPTION_COUNT] = {
-    [OPTION_ENDPOINTS] = {"endpoints", "HOST:PORT,...",
-                          "Nodes to ask, in this order ($RAFTKV_ENDPOINTS, or " ENDPOINT_DEFAULT
-                          ")"},
-    [OPTION_BUS] = {"bus", "BUS", "Ask a local node over D-Bus: system, session or an address"},
-    [OPTION_NODE] = {"node", "NAME", "The node to ask over D-Bus"},
-    [OPTION_OUTPUT] = {"output", "FORMAT", "table (the default) or json; -o FORMAT is the same"},
+static const struct command_option descriptions[OPTION_COUNT] = {
+    [OPTION_ENDPOINTS] =
+        {"endpoints", "HOST:PORT,...",
+         .help =
+             "Nodes to connect to, in order (default: $RAFTKV_ENDPOINTS or " ENDPOINT_DEFAULT ")",
+         .repeat = REPEAT_OVERRIDES},
+    [OPTION_BUS] = {"bus", "BUS",
+                    .help = "Connect to a local node over D-Bus: system, session or a bus address",
+                    .repeat = REPEAT_OVERRIDES},
+    [OPTION_NODE] = {"node", "NAME", .help = "Name of the node on D-Bus",
+                     .repeat = REPEAT_OVERRIDES},
+    [OPTION_OUTPUT] = {"output", "FORMAT",
+                       .help = "Output format: table (default) or json; short form: -o",
+                       .repeat = REPEAT_OVERRIDES, .letter = 'o'},
     [OPTION_TIMEOUT] = {"timeout", "SECONDS",
-                        "Give up after this time (20); 500ms, 2min and the like, too"},
-    [OPTION_USER] = {"user", "NAME", "The user to be, with a password ($RAFTKV_USER)"},
-    [OPTION_PASSWORD_FILE] = {"password-file", "PATH",
-                              "The file that has it ($RAFTKV_PASSWORD_FILE, or it is asked for)"},
-    [OPTION_HELP] = {"help", NULL, "Show this help"},
-    [OPTION_VERSION] = {"version", NULL, "Show the version"},
-    [OPTION_FILE] = {"file", "PATH", "Read it from this file"},
-    [OPTION_RAW] = {"raw", NULL, "Print the value without a newline, and never escaped"},
-    [OPTION_STALE] = {"stale", NULL, "Let the asked node answer from its own, perhaps old, state"},
-    [OPTION_FROM] = {"from", "KEY", "Start at this key, or the first one after it"},
-    [OPTION_LIMIT] = {"limit", "NUMBER", "Show at most this many"},
-    [OPTION_KEYS_ONLY] = {"keys-only", NULL, "Leave the values out"},
+                        .help = "Time limit, in seconds or with a unit such as 500ms (default: 20)",
+                        .repeat = REPEAT_OVERRIDES},
+    [OPTION_USER] = {"user", "NAME", .help = "Log in as this user (default: $RAFTKV_USER)",
+                     .repeat = REPEAT_OVERRIDES},
+    [OPTION_PASSWORD_FILE] =
+        {"password-file", "PATH",
+         .help =
+             "Read the login password from this file (default: $RAFTKV_PASSWORD_FILE, or prompt)",
+         .repeat = REPEAT_OVERRIDES},
+    [OPTION_HELP] = {"help", NULL, .help = "Show this help", .letter = 'h'},
+    [OPTION_VERSION] = {"version", NULL, .help = "Show the version"},
+    [OPTION_FILE] = {"file", "PATH", .help = "Read the input from this file"},
+    [OPTION_RAW] = {"raw", NULL, .help = "Print the value without escapes or a trailing newline"},
+    [OPTION_STALE] = {"stale", NULL,
+                      .help = "Read the node's local state, which may be out of date"},
+    [OPTION_FROM] = {"from", "KEY", .help = "Start of the key range (inclusive)"},
+    [OPTION_LIMIT] = {"limit", "NUMBER", .help = "Show at most this many keys",
+                      .repeat = REPEAT_OVERRIDES},
+    [OPTION_KEYS_ONLY] = {"keys-only", NULL, .help = "Omit the values"},
     [OPTION_EXPECTED_INDEX] = {"expected-index", "INDEX",
-                               "Refuse unless the configuration index (see members) is this one"},
-    [OPTION_FORCE] = {"force", NULL, "Do it although it would be refused"},
-    [OPTION_PENDING] = {"pending", NULL, "Show the nodes that ask to join instead"},
-    [OPTION_NONVOTER] = {"nonvoter", NULL, "Add it as a non-voter"},
-    [OPTION_IF_ABSENT] = {"if-absent", NULL, "Refuse unless there is no such key"},
+                               .help =
+                                   "Only if this is the current configuration index (see members)"},
+    [OPTION_FORCE] = {"force", NULL, .help = "Override the safety check described above"},
+    [OPTION_PENDING] = {"pending", NULL, .help = "List the nodes that are waiting to join"},
+    [OPTION_NONVOTER] = {"nonvoter", NULL, .help = "Add the node as a non-voter"},
+    [OPTION_IF_ABSENT] = {"if-absent", NULL, .help = "Only if the key does not exist"},
     [OPTION_IF_REVISION] = {"if-revision", "REVISION",
-                            "Refuse unless this write was the last one of the key"},
-    [OPTION_IF_VALUE] = {"if-value", "VALUE", "Refuse unless the key has this value"},
-    [OPTION_PREVIOUS] = {"previous", NULL, "Show what the key was before"},
-    [OPTION_PREFIX] = {"prefix", "PREFIX", "All keys that begin with this"},
-    [OPTION_TO] = {"to", "KEY", "End before this key"},
-    [OPTION_REVERSE] = {"reverse", NULL, "Show the last keys first"},
-    [OPTION_COUNT_KEYS] = {"count", NULL, "Only say how many there are"},
+                            .help = "Only if the key was last modified at this revision"},
+    [OPTION_IF_VALUE] = {"if-value", "VALUE", .help = "Only if the key has this value"},
+    [OPTION_PREVIOUS] = {"previous", NULL, .help = "Also show the previous value"},
+    [OPTION_PREFIX] = {"prefix", "PREFIX", .help = "Select all keys that start with this prefix"},
+    [OPTION_TO] = {"to", "KEY", .help = "End of the key range (exclusive)"},
+    [OPTION_REVERSE] = {"reverse", NULL, .help = "List in descending order"},
+    [OPTION_COUNT_KEYS] = {"count", NULL, .help = "Print only the number of keys"},
     [OPTION_MIN_REVISION] = {"min-revision", "REVISION",
-                             "Wait until the state that answers has this write"},
+                             .help = "Wait until the node has applied this revision",
+                             .repeat = REPEAT_OVERRIDES},
     [OPTION_FROM_REVISION] = {"from-revision", "REVISION",
-                              "Begin with the changes of this revision"},
-    [OPTION_SKIP] = {"skip", "NUMBER", "Leave out so many keys from the beginning"},
-    [OPTION_LEASE] = {"lease", "ID", "Delete the key when this lease ends"},
-    [OPTION_TTL] = {"ttl", "SECONDS", "How long it is kept without a sign of life (10)"},
-    [OPTION_VALUE] = {"value", "VALUE", "What others see of the candidate"},
-    [OPTION_SHOW] = {"show", NULL, "Print the value of who is elected"},
-    [OPTION_FOLLOW] = {"follow", NULL, "Print a line for who is elected, and for each new one"},
-    [OPTION_ADDRESS] = {"address", "HOST,...", "Where the node is reached, besides localhost"},
-    [OPTION_AUTHORITY] = {"authority", "DIR", "Where the authority is (/etc/raftkv/authority)"},
-    [OPTION_DAYS] = {"days", "NUMBER", "How long it is valid (365; an authority: 3650)"},
-    [OPTION_DIRECTORY] = {"directory", "DIR", "Where the files are, or go to"},
-    [OPTION_ACCOUNT] = {"account", "ID", "The id of his account on the nodes, for D-Bus"},
+                              .help = "Start with the changes made at this revision",
+                              .repeat = REPEAT_OVERRIDES},
+    [OPTION_SKIP] = {"skip", "NUMBER", .help = "Skip this many keys at the start of the input",
+                     .repeat = REPEAT_OVERRIDES},
+    [OPTION_LEASE] = {"lease", "ID", .help = "Attach the key to this lease"},
+    [OPTION_TTL] = {"ttl", "SECONDS", .help = "Time to live of the holder's lease (default: 10)",
+                    .repeat = REPEAT_OVERRIDES},
+    [OPTION_VALUE] = {"value", "VALUE", .help = "Run as a candidate that publishes this value",
+                      .repeat = REPEAT_OVERRIDES},
+    [OPTION_SHOW] = {"show", NULL, .help = "Print the value of the elected candidate"},
+    [OPTION_FOLLOW] = {"follow", NULL, .help = "Like --show, then print a line for every change"},
+    [OPTION_ADDRESS] = {"address", "HOST,...",
+                        .help = "Host names and IP addresses of the node, in addition to localhost",
+                        .repeat = REPEAT_ADDS},
+    [OPTION_AUTHORITY] = {"authority", "DIR",
+                          .help = "Directory of the CA (default: /etc/raftkv/authority)",
+                          .repeat = REPEAT_OVERRIDES},
+    [OPTION_DAYS] = {"days", "NUMBER", .help = "Validity period (default: 365, or 3650 for a CA)",
+                     .repeat = REPEAT_OVERRIDES},
+    [OPTION_DIRECTORY] = {"directory", "DIR", .help = "Directory of the key and certificate files",
+                          .repeat = REPEAT_OVERRIDES},
+    [OPTION_ACCOUNT] = {"account", "ID", .help = "Unix user ID that identifies the user on D-Bus"},
 };
 
 static int wrong(const char *format, ...) __attribute__((format(printf, 1, 2)));
@@ -81,6 +103,10 @@ static int wrong(const char *format, ...) {
     fputc('\n', stderr);
     va_end(list);
     return -EINVAL;
+}
+
+const char *option_name(enum option_id id) {
+    return descriptions[id].name;
 }
 
 const struct command *command_find(const struct command *commands, const char *name) {
@@ -97,7 +123,7 @@ static int parse_number(const char *option, const char *text, uint64_t *ret) {
     errno = 0;
     number = strtoull(text, &end, 10);
     if (text[0] < '0' || text[0] > '9' || *end || errno || number == 0)
-        return wrong("--%s takes a whole number from 1, not \"%s\".", option, text);
+        return wrong("--%s must be a positive integer, not \"%s\".", option, text);
     *ret = number;
     return 0;
 }
@@ -107,8 +133,7 @@ static int parse_account(const char *text, uint32_t *ret) {
     int r = parse_number("account", text, &number);
 
     if (r == 0 && number >= UINT32_MAX)
-        return wrong("--account takes the id of an account, below %u, not \"%s\".", UINT32_MAX,
-                     text);
+        return wrong("--account must be a Unix user ID below %u, not \"%s\".", UINT32_MAX, text);
     if (r == 0)
         *ret = (uint32_t)number;
     return r;
@@ -173,15 +198,16 @@ static int parse_ttl(const char *text, uint64_t *ret) {
     *ret = time_parse(text);
     return *ret > 0
                ? 0
-               : wrong("--ttl takes seconds, or a time such as 30s or 2min, not \"%s\".", text);
+               : wrong("--ttl must be a number of seconds or a duration such as 2min, not \"%s\".",
+                       text);
 }
 
 static int parse_timeout(const char *text, uint32_t *ret) {
     double seconds = parse_seconds(text);
 
     if (!(seconds >= 0.001 && seconds <= REQUEST_TIMEOUT_MAX_MS / 1000.0))
-        return wrong("--timeout takes seconds from 0.001 to %d, or a time such as 500ms or 2min, "
-                     "not \"%s\".",
+        return wrong("--timeout must be 0.001 to %d seconds (units such as 500ms or 2min are "
+                     "allowed), not \"%s\".",
                      REQUEST_TIMEOUT_MAX_MS / 1000, text);
     *ret = (uint32_t)(seconds * 1000 + 0.5);
     return 0;
@@ -190,7 +216,7 @@ static int parse_timeout(const char *text, uint32_t *ret) {
 static int parse_output(const char *text, bool *ret_json) {
     *ret_json = strcmp(text, "json") == 0;
     if (!*ret_json && strcmp(text, "table") != 0)
-        return wrong("--output takes table or json, not \"%s\".", text);
+        return wrong("--output must be table or json, not \"%s\".", text);
     return 0;
 }
 
@@ -203,11 +229,13 @@ static int parse_endpoints(struct arguments *arguments, const char *text) {
     arguments->endpoints = xcalloc(strlen(text) + 1, sizeof *arguments->endpoints);
     arguments->endpoints_count = 0;
     while ((endpoint = endpoint_next(&rest))) {
+        if (strchr(endpoint, '@')) /* do not echo USER:PASSWORD@HOST */
+            return wrong("An endpoint must be HOST:PORT, without a user. Use --user=NAME.");
         if (!address_valid(endpoint))
-            return wrong("\"%s\" in the endpoints is not HOST:PORT.", endpoint);
+            return wrong("Invalid endpoint \"%s\": expected HOST:PORT.", endpoint);
         arguments->endpoints[arguments->endpoints_count++] = endpoint;
     }
-    return arguments->endpoints_count > 0 ? 0 : wrong("there is no HOST:PORT in the endpoints.");
+    return arguments->endpoints_count > 0 ? 0 : wrong("The list of endpoints is empty.");
 }
 
 /* The option may stand there several times. */
@@ -215,6 +243,14 @@ static int add_addresses(struct arguments *arguments, const char *text) {
     _cleanup_free_ char *before = TAKE(arguments->addresses);
 
     arguments->addresses = xasprintf("%s%s%s", before ? before : "", before ? "," : "", text);
+    return 0;
+}
+
+/* An empty path usually comes from an unset shell variable. */
+static int parse_directory(enum option_id id, const char *text, const char **ret) {
+    if (!*text)
+        return wrong("--%s must not be empty.", option_name(id));
+    *ret = text;
     return 0;
 }
 
@@ -318,75 +354,44 @@ static int take_option(struct arguments *arguments, enum option_id id, const cha
     case OPTION_ADDRESS:
         return add_addresses(arguments, value);
     case OPTION_AUTHORITY:
-        arguments->authority = value;
-        return 0;
+        return parse_directory(id, value, &arguments->authority);
     case OPTION_DAYS:
         return parse_number("days", value, &arguments->days);
     case OPTION_DIRECTORY:
-        arguments->directory = value;
-        return 0;
+        return parse_directory(id, value, &arguments->directory);
     case OPTION_ACCOUNT:
         return parse_account(value, &arguments->account);
     default:
-        return -EINVAL; /* unknown: getopt has said so */
+        return -EINVAL;
     }
 }
 
-/* Digits are options without a name of their own: a number below 0 is an argument. */
-#define NUMBERS "0::1::2::3::4::5::6::7::8::9::.::"
+/* Reads options up to the next argument. Returns 1 and that argument, 0 at the end, or -EINVAL. */
+static int next_argument(struct arguments *arguments, struct command_line *line, char **ret) {
+    int id;
 
-/* The whole word of which getopt has just taken the first digit. */
-static char *number_word(char **argv) {
-    return optarg ? optarg - 2 : argv[optind - 1];
-}
-
-/*
- * Reads the options of this set from argv[1] on; getopt names argv[0] in what it complains about.
- * Before a command it stops at the first argument, and returns its index. Behind one it gathers the
- * arguments at argv[1], with a NULL behind them, and returns its index. -EINVAL: wrong usage.
- */
-static int parse_options(struct arguments *arguments, int argc, char **argv, uint64_t set,
-                         bool before_command) {
-    struct option options[OPTION_COUNT + 1] = {0};
-    size_t count = 0;
-    int c, gathered = 1;
-
-    for (int id = 0; id < OPTION_COUNT; id++)
-        if (set & OPTION_BIT(id))
-            options[count++] = (struct option){
-                .name = descriptions[id].name,
-                .has_arg = descriptions[id].argument ? required_argument : no_argument,
-                .val = 256 + id,
-            };
-    optind = 0; /* glibc: start afresh */
-    while ((c = getopt_long(argc, argv, before_command ? "+ho:" : "-ho:" NUMBERS, options, NULL)) !=
-           -1) {
-        enum option_id id = c == 'h'   ? OPTION_HELP
-                            : c == 'o' ? OPTION_OUTPUT
-                            : c >= 256 ? (enum option_id)(c - 256)
-                                       : OPTION_COUNT;
-
-        if (c == 1 || c == '.' || (c >= '0' && c <= '9')) {
-            argv[gathered++] = c == 1 ? optarg : number_word(argv);
-            continue;
-        }
-        if (c == '?' && optopt > 0 && optopt < 256 && optopt != 'o' && !before_command)
-            return wrong(
-                "an argument that begins with \"-\" goes behind \"--\", as in raftkvctl put "
-                "-- KEY -VALUE.");
-        if (c == '?') /* getopt has said what is wrong */
-            return wrong("\"raftkvctl help%s%s\" shows the options.", before_command ? "" : " ",
-                         before_command ? "" : arguments->command->name);
-        if (take_option(arguments, id, optarg) < 0)
+    while ((id = command_line_next(line, ret)) >= 0)
+        if (take_option(arguments, (enum option_id)id, *ret) < 0)
             return -EINVAL;
+    arguments->given = line->given;
+    return id == COMMAND_LINE_ERROR ? -EINVAL : id == COMMAND_LINE_ARGUMENT;
+}
+
+/* Reads what follows the command name. */
+static int parse_command(struct arguments *arguments, struct command_line *line) {
+    char *word;
+    int r;
+
+    line->command = arguments->command->name;
+    line->accepted |= arguments->command->options;
+    line->options_ended = false;
+    arguments->positional = xcalloc((size_t)line->argc, sizeof *arguments->positional);
+    while ((r = next_argument(arguments, line, &word)) > 0) {
+        arguments->positional[arguments->positional_count++] = word;
+        if (!line->options_ended)
+            arguments->command_at++;
     }
-    if (before_command)
-        return optind;
-    arguments->command_at = gathered - 1;
-    while (optind < argc)
-        argv[gathered++] = argv[optind++];
-    argv[gathered] = NULL;
-    return gathered;
+    return r;
 }
 
 static int check_positional(const struct arguments *arguments) {
@@ -403,15 +408,15 @@ static int check_transport(struct arguments *arguments) {
     const char *variable = getenv("RAFTKV_ENDPOINTS");
 
     if (arguments->bus && !arguments->node)
-        return wrong("--bus needs --node=NAME.");
+        return wrong("--bus requires --node=NAME.");
     if (arguments->node && !arguments->bus)
-        return wrong("--node goes with --bus.");
+        return wrong("--node requires --bus=BUS.");
     if (arguments->node && !member_name_valid(arguments->node))
-        return wrong("\"%s\" is no name of a node: letters, digits and _, at most %d, the first "
-                     "one not a digit.",
+        return wrong("Invalid node name \"%s\": use up to %d letters, digits and underscores, and "
+                     "do not start with a digit.",
                      arguments->node, MEMBER_NAME_MAX);
     if (arguments->bus && arguments->endpoints)
-        return wrong("--bus and --endpoints exclude each other.");
+        return wrong("--endpoints cannot be used with --bus.");
     if (arguments->bus || arguments->endpoints)
         return 0;
     return parse_endpoints(arguments, variable && *variable ? variable : ENDPOINT_DEFAULT);
@@ -426,8 +431,8 @@ static const char *variable(const char *name) {
 /* Over D-Bus the node knows the account. */
 static int check_user(struct arguments *arguments) {
     if (arguments->bus && arguments->login.user)
-        return wrong("--user and --bus exclude each other: over D-Bus your account says who you "
-                     "are.");
+        return wrong(
+            "--user cannot be used with --bus: D-Bus identifies you by your Unix user ID.");
     if (arguments->bus)
         return 0;
     if (!arguments->login.user)
@@ -435,38 +440,37 @@ static int check_user(struct arguments *arguments) {
     if (!arguments->password_file)
         arguments->password_file = variable("RAFTKV_PASSWORD_FILE");
     else if (!arguments->login.user)
-        return wrong("--password-file needs --user=NAME.");
+        return wrong("--password-file requires --user=NAME.");
     return 0;
 }
 
 int arguments_parse(struct arguments *arguments, int argc, char **argv,
                     const struct command *commands) {
-    int at;
+    struct command_line line = {.program = "raftkvctl",
+                                .options = descriptions,
+                                .options_count = OPTION_COUNT,
+                                .accepted = OPTIONS_GLOBAL,
+                                .argc = argc,
+                                .argv = argv};
+    char *name;
+    int r;
 
     *arguments =
         (struct arguments){.timeout_ms = REQUEST_TIMEOUT_DEFAULT_MS, .ttl_ms = LOCK_TTL_DEFAULT_MS};
-    argv[0] = program_invocation_short_name; /* as getopt says it */
-    at = parse_options(arguments, argc, argv, OPTIONS_GLOBAL, true);
-    if (at < 0)
-        return at;
+    r = next_argument(arguments, &line, &name);
+    if (r < 0)
+        return r;
     if (arguments->help || arguments->version)
         return 0;
-    if (at == argc)
-        return wrong("a command is missing; \"raftkvctl help\" lists them.");
-    arguments->command = command_find(commands, argv[at]);
+    if (r == 0)
+        return wrong("No command given. See \"raftkvctl help\".");
+    arguments->command = command_find(commands, name);
     if (!arguments->command)
-        return wrong("there is no command \"%s\"; \"raftkvctl help\" lists them.", argv[at]);
-
-    argc -= at;
-    argv += at;
-    argv[0] = program_invocation_short_name;
-    at = parse_options(arguments, argc, argv, OPTIONS_GLOBAL | arguments->command->options, false);
-    if (at < 0)
-        return at;
+        return wrong("Unknown command \"%s\". See \"raftkvctl help\".", name);
+    if (parse_command(arguments, &line) < 0)
+        return -EINVAL;
     if (arguments->help || arguments->version)
         return 0;
-    arguments->positional = argv + 1;
-    arguments->positional_count = at - 1;
     if (check_positional(arguments) < 0)
         return -EINVAL;
     if (check_user(arguments) < 0)
@@ -478,21 +482,9 @@ void arguments_deinit(struct arguments *arguments) {
     free(arguments->endpoints);
     free(arguments->endpoints_text);
     free(arguments->addresses);
+    free(arguments->positional);
     password_free(arguments->login.password);
     *arguments = (struct arguments){0};
-}
-
-static void print_options(FILE *file, uint64_t set) {
-    for (int id = 0; id < OPTION_COUNT; id++) {
-        char left[64];
-
-        if (!(set & OPTION_BIT(id)))
-            continue;
-        snprintf(left, sizeof left, "--%s%s%s", descriptions[id].name,
-                 descriptions[id].argument ? "=" : "",
-                 descriptions[id].argument ? descriptions[id].argument : "");
-        fprintf(file, "  %-26s%s\n", left, descriptions[id].help);
-    }
 }
 
 static void print_commands(FILE *file, const struct command *commands) {
@@ -506,14 +498,17 @@ static void print_commands(FILE *file, const struct command *commands) {
 
 void help_print(FILE *file, const struct command *commands, const struct command *command) {
     if (command) {
-        fprintf(file, "Usage: raftkvctl [OPTION...] %s%s%s\n\n%s\n", command->name,
-                *command->arguments ? " " : "", command->arguments, command->details);
+        fprintf(file, "Usage: raftkvctl [OPTION...] %s%s%s\n\n", command->name,
+                *command->arguments ? " " : "", command->arguments);
+        command_line_print_text(file, command->details, 0);
         if (command->options) {
             fputs("\nOptions:\n", file);
-            print_options(file, command->options);
+            command_line_print_options(file, descriptions, OPTION_COUNT, command->options);
         }
         if (command->run)
-            fputs("\n\"raftkvctl --help\" shows the options of all commands.\n", file);
+            fputs("\n"
+                  "See \"raftkvctl --help\" for the global options.\n",
+                  file);
         return;
     }
     fputs("Usage: raftkvctl [OPTION...] COMMAND [ARGUMENT...]\n\n"
@@ -521,10 +516,17 @@ void help_print(FILE *file, const struct command *commands, const struct command
           file);
     print_commands(file, commands);
     fputs("\nOptions:\n", file);
-    print_options(file, OPTIONS_GLOBAL);
-    fputs("\nExit status: 0 done; 1 no node could be reached, or another local failure; 2 wrong "
-          "usage;\n3 txn did what stands behind otherwise; 10 and the number of the error that the "
-          "node gave\n(12: NotFound, 15: NoLeader, 17: Timeout ...). \"raftkvctl COMMAND --help\" "
-          "says more of a command.\n",
-          file);
+    command_line_print_options(file, descriptions, OPTION_COUNT, OPTIONS_GLOBAL);
+    fputs(
+        "\n"
+        "Exit status:\n"
+        "  0    success\n"
+        "  1    no node could be reached, or another local failure\n"
+        "  2    invalid command line\n"
+        "  3    txn: a comparison failed and the \"otherwise\" branch ran\n"
+        "  4    lock, elect: the lock was lost\n"
+        "  5    lock, elect: the lock was not acquired in time\n"
+        "  11+  the request failed: 12 NotFound, 14 CompareFailed, 15 NoLeader, 17 Timeout, ...\n\n"
+        "See \"raftkvctl COMMAND --help\" and raftkvctl(1) for details.\n",
+        file);
 }

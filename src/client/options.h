@@ -74,6 +74,7 @@ struct command {
 
 struct arguments {
     const struct command *command; /* NULL with help or version of the whole */
+    uint64_t given;                /* the set of options on the command line */
     bool help, version;
     char **endpoints; /* at least one; what to free is in endpoints_text */
     size_t endpoints_count;
@@ -103,19 +104,22 @@ struct arguments {
     const char *authority, *directory;
     uint64_t days;     /* 0: not given */
     uint32_t account;  /* 0: none */
-    char **positional; /* of the command, in argv */
+    char **positional; /* of the command; ends with NULL */
     int positional_count;
     int command_at; /* of them, the first one behind "--", or positional_count */
 };
 
 /*
- * Reads argv, whose elements may be reordered, and the variables RAFTKV_ENDPOINTS, RAFTKV_USER and
+ * Reads argv and the variables RAFTKV_ENDPOINTS, RAFTKV_USER and
  * RAFTKV_PASSWORD_FILE. Returns 0, or
  * -EINVAL for wrong usage, after saying on standard error what is wrong.
  */
 int arguments_parse(struct arguments *arguments, int argc, char **argv,
                     const struct command *commands);
 void arguments_deinit(struct arguments *arguments);
+
+/* The name of an option, without the dashes. */
+const char *option_name(enum option_id id);
 
 /* Reads a time as --timeout= takes it, seconds or numbers with units. Returns milliseconds, or 0
  * when the text is neither. */

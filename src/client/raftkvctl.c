@@ -6,15 +6,14 @@
 #include "base/memory.h"
 #include "base/version.h"
 #include "client/commands.h"
-#include "client/options.h"
+#include "client/option_rules.h"
 
 static int run_help(const struct arguments *arguments) {
     const char *name = arguments->positional_count > 0 ? arguments->positional[0] : NULL;
     const struct command *command = name ? command_find(commands, name) : NULL;
 
     if (name && !command) {
-        fprintf(stderr, "raftkvctl: there is no command \"%s\"; \"raftkvctl help\" lists them.\n",
-                name);
+        fprintf(stderr, "raftkvctl: Unknown command \"%s\". See \"raftkvctl help\".\n", name);
         return EXIT_STATUS_USAGE;
     }
     help_print(stdout, commands, command);
@@ -70,6 +69,8 @@ static int dispatch(struct arguments *arguments) {
     }
     if (!arguments->command->run)
         return run_help(arguments);
+    if (option_rules_check(arguments, stderr) < 0)
+        return EXIT_STATUS_USAGE;
     return read_password(arguments) < 0 ? EXIT_STATUS_LOCAL : run(arguments);
 }
 

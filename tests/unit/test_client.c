@@ -12,7 +12,7 @@
 #include "base/utf8.h"
 #include "client/certificates/certificate.h"
 #include "client/commands.h"
-#include "client/options.h"
+#include "client/option_rules.h"
 #include "client/output/output.h"
 #include "client/output/text.h"
 #include "proto/bytes.h"
@@ -251,7 +251,11 @@ static int status_of(const char *const *words) {
     int status;
 
     assert_int_equal(parse(&arguments, argv, words), 0);
-    status = arguments.command->run(&session, &arguments); /* refused, so no transport is needed */
+    if (option_rules_check(&arguments, session.errors) < 0)
+        status = EXIT_STATUS_USAGE;
+    else
+        status =
+            arguments.command->run(&session, &arguments); /* refused, so no transport is needed */
     fclose(session.errors);
     assert_non_null(strstr(text, "raftkvctl: "));
     free(text);
@@ -320,7 +324,7 @@ static void every_command_has_help(void **state) {
         help_print(file, commands, c);
         fclose(file);
         assert_non_null(strstr(text, c->name));
-        assert_non_null(strstr(text, c->details));
+        assert_non_null(memmem(text, size, c->details, 40)); /* the rest is wrapped */
         free(text);
     }
 }

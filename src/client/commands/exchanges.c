@@ -117,7 +117,7 @@ static int show_members(struct session *session, const Response *response) {
         shown.n_members--;
     }
     if (wanted && shown.n_members == 0) {
-        failure_set(&failure, ERROR_NOT_FOUND, "No member has the name or the id %s.", wanted);
+        failure_set(&failure, ERROR_NOT_FOUND, "No member has the name or ID %s.", wanted);
         return report_failure(session->errors, &failure);
     }
     if (wanted)
@@ -252,7 +252,8 @@ static int fill_operation(union body *body, const struct session *session,
     if (read_token(text, &body->operation.token))
         return 0;
     fprintf(session->errors,
-            "raftkvctl: \"%s\" is no token; raftkvctl operations shows those there are.\n", text);
+            "raftkvctl: Invalid token \"%s\". Run \"raftkvctl operations\" to list the tokens.\n",
+            text);
     return EXIT_STATUS_USAGE;
 }
 
@@ -286,9 +287,9 @@ static int show_awaited(struct session *session, const Response *response) {
         output_backup_read(&session->output);
         return 0;
     default:
-        fputs(
-            "raftkvctl: The operation has ended with a result that this raftkvctl does not know.\n",
-            session->errors);
+        fputs("raftkvctl: The operation finished, but this version of raftkvctl cannot show its "
+              "result.\n",
+              session->errors);
         return EXIT_STATUS_LOCAL;
     }
 }
@@ -354,10 +355,8 @@ int run_members(struct session *session, const struct arguments *arguments) {
 
     if (!arguments->pending)
         return run_exchange(session, arguments);
-    if (!arguments->stale && arguments->positional_count == 0)
+    if (arguments->positional_count == 0)
         return carry_out(session, &pending);
-    fputs("raftkvctl: members takes --pending alone, without --stale and MEMBER; the leader alone "
-          "knows who asks.\n",
-          session->errors);
+    fputs("raftkvctl: MEMBER cannot be used with --pending.\n", session->errors);
     return EXIT_STATUS_USAGE;
 }

@@ -90,12 +90,7 @@ int run_put(struct session *session, const struct arguments *arguments) {
     int r;
 
     if (!value == !arguments->file) {
-        fputs("raftkvctl: put takes either VALUE or --file=PATH.\n", session->errors);
-        return EXIT_STATUS_USAGE;
-    }
-    if (arguments->if_absent + (arguments->if_revision > 0) + (arguments->if_value != NULL) > 1) {
-        fputs("raftkvctl: put takes one of --if-absent, --if-revision= and --if-value=.\n",
-              session->errors);
+        fputs("raftkvctl: put requires either VALUE or --file=PATH.\n", session->errors);
         return EXIT_STATUS_USAGE;
     }
     if (value && strcmp(value, "-") != 0)
@@ -116,11 +111,11 @@ static const char *wrong_delete(const struct arguments *arguments) {
     bool has_key = arguments->positional_count > 0;
 
     if (has_key + (prefix != NULL) + (from || to) != 1 || !from != !to)
-        return "delete takes one of KEY, --prefix=PREFIX, and --from=KEY with --to=KEY.";
+        return "delete requires exactly one of: KEY, --prefix=PREFIX, or --from=KEY with --to=KEY.";
     if ((prefix && !*prefix) || (from && (!*from || !*to)))
-        return "--prefix=, --from= and --to= of delete take at least one byte.";
+        return "delete does not accept an empty --prefix, --from or --to.";
     if (!has_key && (arguments->if_revision > 0 || arguments->previous))
-        return "--if-revision= and --previous of delete go with KEY, not with a range.";
+        return "--if-revision and --previous cannot be used when deleting a range.";
     return NULL;
 }
 
@@ -246,10 +241,6 @@ int run_list(struct session *session, const struct arguments *arguments) {
     int status = 0;
     bool more;
 
-    if (arguments->count && (left || arguments->keys_only)) {
-        fputs("raftkvctl: list takes --count without --limit= and --keys-only.\n", session->errors);
-        return EXIT_STATUS_USAGE;
-    }
     if (arguments->count)
         return count_keys(session, arguments);
     for (bool first = true;; first = false) {
@@ -287,11 +278,9 @@ int run_get(struct session *session, const struct arguments *arguments) {
     const char *wrong = NULL;
 
     if (has_key == (arguments->prefix != NULL))
-        wrong = "get takes either KEY or --prefix=PREFIX.";
+        wrong = "get requires either KEY or --prefix=PREFIX.";
     else if (has_key && lists)
-        wrong = "get takes the options of list only with --prefix=PREFIX.";
-    else if (!has_key && arguments->raw)
-        wrong = "get takes --raw only with KEY.";
+        wrong = "get accepts the options of list only with --prefix=PREFIX.";
     if (wrong) {
         fprintf(session->errors, "raftkvctl: %s\n", wrong);
         return EXIT_STATUS_USAGE;

@@ -1,0 +1,100 @@
+#include "client/option_rules.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "base/memory.h"
+
+#define BIT(name) OPTION_BIT(OPTION_##name)
+#define CONNECTION \
+    (BIT(ENDPOINTS) | BIT(BUS) | BIT(NODE) | BIT(TIMEOUT) | BIT(USER) | BIT(PASSWORD_FILE))
+
+enum verdict { REFUSE, WARN };
+
+/* `options` cannot be honoured together with the option `with`. */
+static const struct conflict {
+    uint64_t options;
+    enum option_id with;
+    enum verdict verdict;
+} conflicts[] = {
+    {BIT(IF_REVISION) | BIT(IF_VALUE), OPTION_IF_ABSENT, REFUSE},
+    {BIT(IF_VALUE), OPTION_IF_REVISION, REFUSE},
+    {BIT(LIMIT) | BIT(KEYS_ONLY), OPTION_COUNT_KEYS, REFUSE},
+    {BIT(REVERSE), OPTION_COUNT_KEYS, WARN},
+    {BIT(RAW), OPTION_PREFIX, REFUSE},
+    {BIT(RAW), OPTION_OUTPUT, WARN},
+    {BIT(STALE), OPTION_PENDING, REFUSE},
+    {BIT(TTL), OPTION_SHOW, WARN},
+    {BIT(TTL), OPTION_FOLLOW, WARN},
+    {BIT(PASSWORD_FILE), OPTION_BUS, WARN},
+};
+
+/* All options of the command but these, so that no action ignores an option that is added later. */
+#define ALL_BUT(set) (~(OPTIONS_GLOBAL | (set)))
+
+/* Options that a command, or one of its actions, does not use. */
+static const struct unused {
+    const char *command;
+    const char *action; /* NULL: any */
+    uint64_t options;
+    enum verdict verdict;
+} unused[] = {
+    {"user", "set", ALL_BUT(BIT(ACCOUNT)), REFUSE},
+    {"user", "password", ALL_BUT(BIT(FILE)), REFUSE},
+    {"user", "token", ALL_BUT(0), REFUSE},
+    {"user", "remove", ALL_BUT(0), WARN},
+    {"user", "list", ALL_BUT(0), WARN},
+    {"lock", NULL, BIT(OUTPUT), WARN},
+    {"check", NULL, CONNECTION, WARN},
+    {"certificate", NULL, CONNECTION, WARN},
+    {"certificate", "request", BIT(OUTPUT), WARN},
+    {"certificate", "sign", BIT(OUTPUT), WARN},
+};
+
+static int report(FILE *errors, uint64_t options, enum verdict verdict, const char *context) {
+    for (enum option_id id = 0; id < OPTION_COUNT; id++) {
+        if (!(options & OPTION_BIT(id)))
+            continue;
+        if (verdict == REFUSE) {
+            fprintf(errors, "raftkvctl: --%s cannot be used with %s.\n", option_name(id), context);
+            return -EINVAL;
+        }
+        fprintf(errors, "raftkvctl: warning: --%s has no effect with %s.\n", option_name(id),
+                context);
+    }
+    return 0;
+}
+
+static int check_conflict(const struct conflict *rule, uint64_t given, FILE *errors) {
+    _cleanup_free_ char *context = NULL;
+
+    if (!(given & OPTION_BIT(rule->with)))
+        return 0;
+    context = xasprintf("--%s", option_name(rule->with));
+    return report(errors, given & rule->options, rule->verdict, context);
+}
+
+static int check_unused(const struct unused *rule, const struct arguments *arguments,
+                        uint64_t given, FILE *errors) {
+    _cleanup_free_ char *context = NULL;
+
+    if (strcmp(rule->command, arguments->command->name) != 0 ||
+        (rule->action && strcmp(rule->action, arguments->positional[0]) != 0))
+        return 0;
+    context = xasprintf("\"%s%s%s\"", rule->command, rule->action ? " " : "",
+                        rule->action ? rule->action : "");
+    return report(errors, given & rule->options, rule->verdict, context);
+}
+
+int option_rules_check(const struct arguments *arguments, FILE *errors) {
+    /* --output=table only spells out the default. */
+    uint64_t given = arguments->json ? arguments->given : arguments->given & ~BIT(OUTPUT);
+
+    for (size_t i = 0; i < sizeof conflicts / sizeof *conflicts; i++)
+        if (check_conflict(&conflicts[i], given, errors) < 0)
+            return -EINVAL;
+    for (size_t i = 0; i < sizeof unused / sizeof *unused; i++)
+        if (check_unused(&unused[i], arguments, given, errors) < 0)
+            return -EINVAL;
+    return 0;
+}

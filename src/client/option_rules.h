@@ -1,0 +1,10 @@
+/* Rules for options that a command accepts, but not in every combination or for every action. */
+#pragma once
+
+#include "client/options.h"
+
+/*
+ * Reports each given option that would be ignored. Returns -EINVAL if the command would then do
+ * something other than what was asked. An option that is merely redundant gets a warning.
+ */
+int option_rules_check(const struct arguments *arguments, FILE *errors);
