@@ -8,7 +8,12 @@
 
 #include "base/check.h"
 
-enum { LINGER_MS = 2000 };
+enum {
+    LINGER_MS = 2000,
+    /* Sharing costs an extra copy, which pays only when the network has this much to send. */
+    SHARE_FROM = 16 * 1024 * 1024,
+    SLICE_SIZE = 60 * 1024, /* of the queue in one write; encrypted, it still fits in 64 KiB */
+};
 
 static void end(struct connection *c, int status) {
     if (c->closing)
@@ -144,10 +149,10 @@ void connection_resume(struct connection *c) {
 
 /* What is being closed does not count: its memory is on its way out. */
 static void count_unsent(struct connection *c) {
-    size_t unsent = c->closing ? 0 : c->output.capacity + c->writing.capacity;
+    size_t buffered = c->closing ? 0 : c->output.capacity + c->writing.capacity;
 
-    c->network->unsent += unsent - c->unsent;
-    c->unsent = unsent;
+    c->network->buffered += buffered - c->buffered;
+    c->buffered = buffered;
 }
 
 static void on_written(uv_write_t *request, int status) {
@@ -170,6 +175,8 @@ static void flush(struct connection *c) {
 
     if (c->closing || c->writing.data)
         return;
+    if (c->queue.size > 0 && c->output.size == 0)
+        send_queue_take(&c->queue, SLICE_SIZE, &c->output);
     output = secure_take_output(c);
     c->network->sent += output.size;
     buffer = uv_buf_init((char *)output.data, (unsigned)output.size);
@@ -179,6 +186,8 @@ static void flush(struct connection *c) {
         count_unsent(c);
         if (r < 0)
             end(c, r);
+        else if (r > 0 && c->queue.size > 0)
+            connection_touch(c);
         return;
     }
     c->writing = output;
@@ -186,6 +195,8 @@ static void flush(struct connection *c) {
         buffer.base += r;
         buffer.len -= (size_t)r;
     }
+    c->write_left = buffer.len;
+    c->write_seen = uv_now(c->network->loop);
     r = uv_write(&c->write, (uv_stream_t *)&c->tcp, &buffer, 1, on_written);
     if (r < 0)
         buffer_deinit(&c->writing);
@@ -219,7 +230,8 @@ static void on_turn(struct turn_task *task) {
     flush(c);
     if (!c->closing && !c->finishing && c->events->turn) {
         c->events->turn(c);
-        flush(c);
+        if (c->queue.size == 0) /* one slice of it a turn */
+            flush(c);
     }
     shut_when_written(c);
 }
@@ -234,6 +246,31 @@ void connection_end_turns(struct connection *c) {
         network_forget(c->network, &c->task);
 }
 
+struct queue_writer {
+    ProtobufCBuffer base;
+    struct send_queue *queue;
+};
+
+static void append_piece(ProtobufCBuffer *base, size_t size, const uint8_t *data) {
+    send_queue_append(container_of(base, struct queue_writer, base)->queue, data, size);
+}
+
+/* protobuf-c passes each value as a piece of its own, which the queue can share. */
+static void enqueue(struct connection *c, const ProtobufCMessage *message, size_t size) {
+    struct queue_writer writer = {{append_piece}, &c->queue};
+    uint8_t header[FRAME_HEADER_SIZE];
+
+    frame_put_header(FRAME_PLAIN, header, size);
+    send_queue_append(&c->queue, header, sizeof header);
+    check(protobuf_c_message_pack_to_buffer(message, &writer.base) == size);
+    connection_touch(c);
+}
+
+static bool is_worth_sharing(const struct connection *c, size_t size) {
+    return size >= SEND_SHARED_MIN && c->reader.kind == FRAME_PLAIN &&
+           (c->network->pool.memory > 0 || c->network->buffered >= SHARE_FROM);
+}
+
 void connection_send(struct connection *c, const ProtobufCMessage *message) {
     size_t size = protobuf_c_message_get_packed_size(message);
     size_t header_size = frame_header_size(c->reader.kind);
@@ -241,6 +278,10 @@ void connection_send(struct connection *c, const ProtobufCMessage *message) {
 
     if (c->closing || c->finishing || c->secure.state == SECURE_FAILED)
         return;
+    if (c->queue.size > 0 || is_worth_sharing(c, size)) {
+        enqueue(c, message, size);
+        return;
+    }
     frame = buffer_reserve(&c->output, header_size + size);
     check(protobuf_c_message_pack(message, frame + header_size) == size);
     frame_put_header(c->reader.kind, frame, size);
@@ -250,7 +291,18 @@ void connection_send(struct connection *c, const ProtobufCMessage *message) {
 }
 
 size_t connection_pending(const struct connection *c) {
-    return c->output.size + c->writing.size + secure_pending(c);
+    return c->queue.size + c->output.size + c->writing.size + secure_pending(c);
+}
+
+uint64_t connection_stalled_ms(struct connection *c) {
+    size_t left = uv_stream_get_write_queue_size((uv_stream_t *)&c->tcp);
+    uint64_t now = uv_now(c->network->loop);
+
+    if (left == 0 || left < c->write_left) {
+        c->write_left = left;
+        c->write_seen = now;
+    }
+    return now - c->write_seen;
 }
 
 /* ---- beginning and end ---- */
@@ -263,6 +315,7 @@ void connection_init(struct connection *c, struct network *network,
                      const struct connection_events *events, enum frame_kind kind,
                      size_t frame_max) {
     *c = (struct connection){.network = network, .events = events};
+    c->queue.pool = &network->pool;
     c->reader.kind = kind;
     c->reader.frame_max = frame_max;
     c->task.run = on_turn;
@@ -368,6 +421,7 @@ void connection_close(struct connection *c) {
     deadline_stop(&c->linger);
     network_forget(c->network, &c->task);
     secure_close(c);
+    send_queue_clear(&c->queue);
     drop_input(c);
     count_unsent(c);
     uv_close((uv_handle_t *)&c->tcp, on_closed);

@@ -39,14 +39,17 @@ struct connection {
     const struct connection_events *events;
     struct secure secure;
     struct frame_reader reader;
-    struct buffer output;  /* not handed to the loop yet */
-    struct buffer writing; /* handed to it */
+    struct send_queue queue; /* what follows `output` */
+    struct buffer output;    /* not handed to the loop yet */
+    struct buffer writing;   /* handed to it */
     uv_write_t write;
+    size_t write_left;   /* bytes of `writing` that the kernel had not taken ... */
+    uint64_t write_seen; /* ... at this time of the loop */
     uv_shutdown_t shutdown;
     struct turn_task task;
     struct deadline linger;
     size_t memory;   /* of the reader, as counted in network->held */
-    size_t unsent;   /* of the output, as counted in network->unsent */
+    size_t buffered; /* of the output, as counted in network->buffered */
     bool delivering; /* within frame_reader_next() and its frames */
     bool paused;
     bool finishing;
@@ -90,6 +93,8 @@ void connection_touch(struct connection *connection);
 void connection_end_turns(struct connection *connection);
 /* Bytes that were not taken by the kernel yet. */
 size_t connection_pending(const struct connection *connection);
+/* For how long the kernel has taken none of the pending output; 0 if there is none. */
+uint64_t connection_stalled_ms(struct connection *connection);
 
 /* No frames are delivered, and nothing is read, until connection_resume(). */
 void connection_pause(struct connection *connection);

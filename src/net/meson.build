@@ -1,12 +1,14 @@
 lib_net = static_library(
   'net',
   [
+    'backpressure.c',
     'connection.c',
     'frame.c',
     'listen.c',
     'lookup.c',
     'network.c',
     'secure.c',
+    'send_queue.c',
   ],
   link_with: [lib_tls],
   dependencies: [dep_proto, libuv],

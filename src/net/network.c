@@ -3,15 +3,19 @@
 #include "base/check.h"
 #include "base/memory.h"
 
+/* After sending this much the loop polls again, so that heartbeats are not delayed. */
+enum { TURN_BYTES_MAX = 4 * 1024 * 1024 };
+
 static void finish_turn(uv_idle_t *idle) {
     struct network *network = idle->data;
+    uint64_t sent_max = network->sent + TURN_BYTES_MAX;
     size_t count = 0;
     struct turn_task *task;
 
     TAILQ_FOREACH(task, &network->tasks, entry)
     count++;
     /* What these tasks ask for comes in the next turn, so that reading is not starved. */
-    while (count-- > 0 && (task = TAILQ_FIRST(&network->tasks))) {
+    while (count-- > 0 && network->sent < sent_max && (task = TAILQ_FIRST(&network->tasks))) {
         network_forget(network, task);
         task->run(task);
     }
@@ -99,7 +103,7 @@ void network_release(struct network *network) {
     check(network->live > 0);
     if (--network->live > 0)
         return;
-    check(network->closing && network->held == 0 && network->unsent == 0);
+    check(network->closing && network->held == 0 && network_unsent(network) == 0);
     free(network->scratch);
     buffer_deinit(&network->plain);
     network->closed(network->closed_data);

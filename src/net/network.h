@@ -15,6 +15,7 @@
 #include <uv.h>
 
 #include "net/secure.h"
+#include "net/send_queue.h"
 
 enum { NETWORK_SCRATCH_SIZE = 64 * 1024 };
 
@@ -54,7 +55,8 @@ struct network {
     size_t held_max;
     void (*overfull)(struct network *network);
     uint64_t received, sent; /* bytes, ever */
-    size_t unsent; /* bytes of output that the kernel has not taken yet, over all connections */
+    size_t buffered;         /* bytes in the output buffers of all connections */
+    struct send_pool pool;   /* of their send queues */
 
     LIST_HEAD(, connection) connections; /* that are not closed */
 
@@ -68,6 +70,11 @@ struct network {
     void (*closed)(void *data);
     void *closed_data;
 };
+
+/* Bytes of memory held by output that the kernel has not taken yet. */
+static inline size_t network_unsent(const struct network *network) {
+    return network->buffered + network->pool.memory;
+}
 
 void network_init(struct network *network, uv_loop_t *loop);
 /* `closed` is called when everything that was held is released. Whatever uses the network is closed

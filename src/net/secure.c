@@ -177,6 +177,7 @@ enum secure_result secure_receive(struct connection *c, const uint8_t **data, si
     if (result == TLS_FAILED) {
         secure->state = SECURE_FAILED;
         buffer_deinit(&c->output);
+        send_queue_clear(&c->queue);
         refuse(c, tls_reason(secure->tls));
         return SECURE_NOTHING;
     }
@@ -207,7 +208,7 @@ struct buffer secure_take_output(struct connection *c) {
     if (tls && tls_is_open(tls)) {
         tls_seal(tls, c->output.data, c->output.size);
         buffer_deinit(&c->output);
-        if (c->finishing)
+        if (c->finishing && c->queue.size == 0)
             tls_end(tls);
     }
     output = *from;

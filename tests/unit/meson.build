@@ -235,6 +235,7 @@ net_test_dependencies = [dep_proto, libuv, libprotobuf_c, cmocka, threads]
 net_tests = {
   'unpack': ['test_unpack.c'],
   'frame': ['test_frame.c'],
+  'send-queue': ['test_send_queue.c'],
   'link-queue': ['test_link_queue.c'],
   'client-door': ['test_client_door.c', 'test_wire.c'],
   'links': ['test_links.c', 'test_links_world.c', 'test_wire.c'],

@@ -43,7 +43,11 @@ static void answer(struct service *service, uint64_t id, service_reply reply, vo
     Raftkv__V1__GetResponse get = RAFTKV__V1__GET_RESPONSE__INIT;
     Raftkv__V1__KeyValue item = RAFTKV__V1__KEY_VALUE__INIT;
     _cleanup_free_ uint8_t *value = xcalloc(1, service->value_size);
+    static uint64_t answers; /* makes values differ, so that they are not shared */
 
+    answers++;
+    if (service->value_size >= sizeof answers)
+        memcpy(value, &answers, sizeof answers);
     item.value = (ProtobufCBinaryData){.data = value, .len = service->value_size};
     get.item = &item;
     response.id = id;
@@ -664,7 +668,7 @@ static void of_all_clients_the_one_with_most_unread_answers_is_closed(void **sta
     struct world *world = *state;
     struct wire wires[COUNT], greedy, modest;
 
-    world->door->sessions.unsent_max = COUNT * EACH * 1024 * 1024;
+    world->door->sessions.backpressure.limit = COUNT * EACH * 1024 * 1024;
     world->service.hold = true;
     connect_wire(world, &greedy);
     connect_wire(world, &modest);
@@ -681,7 +685,8 @@ static void of_all_clients_the_one_with_most_unread_answers_is_closed(void **sta
     }
     await_connections(world, COUNT + 2);
     answer_held(&world->service);
-    assert_true(world->door->sessions.network.unsent <= world->door->sessions.unsent_max);
+    assert_true(network_unsent(&world->door->sessions.network) <=
+                world->door->sessions.backpressure.limit);
     run_turns(&world->loop, 10);
     assert_true(client_door_connections(world->door) >= COUNT / 2);
     expect_answer(&modest, 1);
@@ -697,7 +702,7 @@ static void nobody_with_unread_answers_is_read_while_all_together_have_many(void
     struct world *world = *state;
     struct wire wire;
 
-    world->door->sessions.unsent_max = 20 * 1024 * 1024;
+    world->door->sessions.backpressure.limit = 20 * 1024 * 1024;
     world->service.value_size = 4 * 1024 * 1024; /* more than the kernel takes, and 8 in memory */
     connect_wire(world, &wire);
     for (uint64_t id = 1; id <= 10; id++)
@@ -706,6 +711,20 @@ static void nobody_with_unread_answers_is_read_while_all_together_have_many(void
     assert_true(world->service.handled < 10);
     for (uint64_t id = 1; id <= 10; id++)
         expect_answer(&wire, id);
+    wire_close(&wire);
+}
+
+static void a_client_that_has_stopped_reading_is_closed_when_others_need_the_room(void **state) {
+    struct world *world = *state;
+    struct wire wire;
+
+    world->door->sessions.backpressure.limit = 40 * 1024 * 1024;
+    world->door->sessions.backpressure.stall_ms = 1;
+    world->service.value_size = 30 * 1024 * 1024;
+    connect_wire(world, &wire);
+    await_connections(world, 1);
+    send_get(&wire, 1);
+    await_connections(world, 0);
     wire_close(&wire);
 }
 
@@ -741,7 +760,7 @@ static void a_client_that_does_not_read_its_watches_gets_no_more_until_it_does(v
     await_count(world, &world->service.watchers, 1);
     run_turns(&world->loop, 50);
     assert_true(world->service.changes > 10 && world->service.changes < CHANGES);
-    assert_true(world->door->sessions.network.unsent <= 2 * WATCH_ANSWER_BYTES);
+    assert_true(network_unsent(&world->door->sessions.network) <= 2 * WATCH_ANSWER_BYTES);
     wire.read_max = 0;
     for (size_t i = 0; i < CHANGES; i++)
         expect_answer(&wire, 3);
@@ -870,6 +889,7 @@ int main(void) {
         TEST(of_all_clients_the_one_with_most_unread_answers_is_closed),
         TEST(nobody_with_unread_answers_is_read_while_all_together_have_many),
         TEST(a_client_that_reads_slowly_gets_all_answers),
+        TEST(a_client_that_has_stopped_reading_is_closed_when_others_need_the_room),
         TEST(a_client_that_does_not_read_its_watches_gets_no_more_until_it_does),
         TEST(one_connection_too_many_is_told_busy),
         TEST(two_thousand_idle_connections_cost_little),

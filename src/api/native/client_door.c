@@ -31,22 +31,6 @@ static void drop_largest_input(struct network *network) {
                               "the last one happened.");
 }
 
-/* Answers fill the memory: the client that has read least of its own has to go. */
-static void drop_largest_output(struct client_sessions *sessions) {
-    struct client_session *session, *largest = NULL;
-
-    LIST_FOREACH(session, &sessions->open, entry)
-    if (!largest || session->connection.unsent > largest->connection.unsent)
-        largest = session;
-    if (!largest)
-        return;
-    journal(LOG_WARNING,
-            "Answers of %zu bytes wait to be read, and %zu are allowed: the client with most of "
-            "them, %zu bytes, is disconnected.",
-            sessions->network.unsent, sessions->unsent_max, largest->connection.unsent);
-    client_session_close(largest);
-}
-
 /* ---- connections ---- */
 
 static void log_turned_away(struct client_door *door) {
@@ -146,11 +130,11 @@ int client_door_open(struct client_door **ret, const struct client_door_options 
     client_door_set_limits(door, options->max_connections, options->max_in_flight);
     door->sessions.plain_passwords = options->plain_passwords;
     door->sessions.service = options->service;
-    door->sessions.unsent_max = CLIENT_OUTPUT_TOTAL_MAX;
-    door->sessions.overfull = drop_largest_output;
     door->sessions.closed = on_session_closed;
     LIST_INIT(&door->sessions.open);
     network_init(&door->sessions.network, options->loop);
+    backpressure_init(&door->sessions.backpressure, &door->sessions.network,
+                      CLIENT_OUTPUT_TOTAL_MAX);
     door->sessions.network.rules = options->rules;
     secure_network_init(&door->sessions.network, CLIENT_HANDSHAKES_MAX);
     door->sessions.network.held_max = CLIENT_RECEIVE_MAX;

@@ -10,6 +10,7 @@
 
 enum {
     DEAD_AFTER_S = 120,
+    TURN_WATCH_KEYS_MAX = 2048, /* indexed for one connection before others get their turn */
     OUTPUT_PAUSE_SIZE = CLIENT_OUTPUT_MAX / 4, /* of unread answers: no more requests are read */
 };
 
@@ -99,13 +100,15 @@ void client_session_drain(struct client_session *session) {
 
 /* ---- requests and answers ---- */
 
-/* When all together have half of what they may, nobody is read who has answers left to read. */
-static bool has_too_much(const struct client_session *session) {
-    const struct client_sessions *all = session->sessions;
-    size_t pending = connection_pending(&session->connection);
+static bool has_room(struct client_session *session, size_t window) {
+    return backpressure_has_room(&session->sessions->backpressure, &session->connection, window);
+}
 
-    return session->in_flight >= all->max_in_flight || pending > OUTPUT_PAUSE_SIZE ||
-           (pending > 0 && all->network.unsent > all->unsent_max / 2);
+/* A client that has read all its responses may always send requests: most responses are small. */
+static bool has_too_much(struct client_session *session) {
+    return session->in_flight >= session->sessions->max_in_flight ||
+           session->watch_keys >= TURN_WATCH_KEYS_MAX ||
+           (connection_pending(&session->connection) > 0 && !has_room(session, OUTPUT_PAUSE_SIZE));
 }
 
 /* ---- who asks ---- */
@@ -169,9 +172,8 @@ static void on_reply(void *data, const Raftkv__V1__Response *response) {
         connection_send(&session->connection, &response->base);
         if (connection_pending(&session->connection) > CLIENT_OUTPUT_MAX)
             client_session_close(session);
-        else if (all->network.unsent > all->unsent_max)
-            all->overfull(all);
-        else if (all->draining)
+        backpressure_enforce(&all->backpressure);
+        if (all->draining && !session->ended)
             client_session_drain(session);
     }
     free(request);
@@ -218,14 +220,8 @@ static void on_watch_answer(void *data, const Raftkv__V1__Response *response) {
     connection_send(&session->connection, &response->base);
 }
 
-/* What waits for a client is little, and nothing when others have left much unread. */
 static bool takes_changes(void *data) {
-    const struct client_session *session = data;
-    const struct client_sessions *all = session->sessions;
-    size_t pending = connection_pending(&session->connection);
-
-    return pending == 0 ||
-           (pending < WATCH_ANSWER_BYTES && all->network.unsent < all->unsent_max / 2);
+    return has_room(data, WATCH_ANSWER_BYTES);
 }
 
 static void handle_watch(struct client_session *session, Raftkv__V1__Request *message) {
@@ -236,6 +232,9 @@ static void handle_watch(struct client_session *session, Raftkv__V1__Request *me
                                                                        .takes = takes_changes,
                                                                        .data = session,
                                                                    });
+    if (message->body_case == RAFTKV__V1__REQUEST__BODY_WATCH)
+        session->watch_keys += message->watch->n_keys + message->watch->n_ranges;
+    connection_touch(&session->connection);
     watcher_handle(session->watcher, message);
 }
 
@@ -305,6 +304,7 @@ static void on_refused(struct connection *connection, const char *reason) {
 static void on_turn(struct connection *connection) {
     struct client_session *session = container_of(connection, struct client_session, connection);
 
+    session->watch_keys = 0;
     if (!has_too_much(session))
         connection_resume(connection);
     if (session->watcher)

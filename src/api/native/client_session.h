@@ -8,6 +8,7 @@
 #include <sys/queue.h>
 
 #include "base/complaints.h"
+#include "net/backpressure.h"
 #include "net/connection.h"
 #include "net/listen.h"
 #include "service/service.h"
@@ -22,12 +23,10 @@ struct client_sessions {
     struct service *service;
     LIST_HEAD(, client_session) open;
     unsigned max_in_flight; /* requests under way on one connection */
-    size_t unsent_max;      /* bytes of answers that wait for all clients to read them */
+    struct backpressure backpressure;
     struct complaints complaints;
     bool plain_passwords; /* as of the door's options */
     bool draining;        /* a session ends as soon as none of its requests is under way */
-    /* More than unsent_max wait: the door has to close a session. */
-    void (*overfull)(struct client_sessions *sessions);
     /* The connection is closed, and the memory of the session goes after this. */
     void (*closed)(struct client_session *session);
 };
@@ -41,6 +40,7 @@ struct client_session {
     struct asker asker;      /* by his certificate, or by the password that he has given since */
     bool identified;         /* the asker is known, as far as he is */
     struct watcher *watcher; /* NULL: it has had no watches yet */
+    size_t watch_keys;       /* in the watch requests of this turn of the loop */
     bool ended;              /* the connection is being finished or closed */
     bool turned_away;        /* for the door: it was one connection too many */
 };

@@ -1,0 +1,27 @@
+/*
+ * backpressure: bounds the memory that unsent output takes on one port, whatever its protocol. The
+ * owner of a connection asks before it produces large output. By the share of the limit in use:
+ *
+ * below 1/4   a connection has room until its own window is full
+ * below 1/2   only a connection without unsent output has room
+ * from 1/2    no connection has room, and those that have stopped reading are closed
+ * above all   the connection with the most unsent output is closed at once
+ */
+#pragma once
+
+#include "net/connection.h"
+
+struct backpressure {
+    struct network *network;
+    size_t limit;      /* bytes */
+    uint64_t stall_ms; /* after which a connection counts as not reading */
+    struct deadline review;
+};
+
+void backpressure_init(struct backpressure *backpressure, struct network *network, size_t limit);
+/* Whether to produce more output for the connection. After a refusal, its turn() event tells when
+ * to ask again. Never closes a connection before it returns. */
+bool backpressure_has_room(struct backpressure *backpressure, struct connection *connection,
+                           size_t window);
+/* To be called after adding output without asking. May end any connection of the network. */
+void backpressure_enforce(struct backpressure *backpressure);
