@@ -35,16 +35,9 @@ struct service_backup {
 };
 
 /* Valid during the callback. Called exactly once for each call that was not cancelled; perhaps
- * before service_handle() returns. */
+ * before service_handle_for() returns. */
 typedef void (*service_reply)(void *data, const Raftkv__V1__Response *response);
 
-/*
- * Takes over a decoded request (from unpack()) and answers it through `reply`, at the latest at its
- * deadline. `id` is echoed. Returns a handle for service_cancel(), or NULL when it was answered
- * already. It is the node's own, which may do everything.
- */
-struct call *service_handle(struct service *service, Raftkv__V1__Request *request,
-                            service_reply reply, void *data);
 /* Who asks, as a door has found out. All zero: nobody that is known. */
 struct asker {
     char user[USER_NAME_MAX + 1]; /* a user's name; may be empty */
@@ -62,6 +55,11 @@ struct service_caller {
     service_reply progress; /* NULL, or called before that with progress, if the request wants it */
     void *data;
 };
+/*
+ * Takes over a decoded request (from unpack()) and answers it through `reply`, at the latest at its
+ * deadline. `id` is echoed. Returns a handle for service_cancel(), or NULL when it was answered
+ * already.
+ */
 struct call *service_handle_for(struct service *service, Raftkv__V1__Request *request,
                                 const struct service_caller *caller);
 /* The caller is gone: reply will not be called. What was begun goes on. */
@@ -183,6 +181,18 @@ void service_member_begins(struct service *service, uint64_t member);
  * *ret what becomes of it. */
 void service_join(struct service *service, const struct identity *newcomer, enum join_policy policy,
                   struct announce_reply *ret);
+
+/* Entries that were applied: for watches and leases. */
+struct service_batch {
+    uint64_t first_index;
+    const struct log_entry *entries;
+    const struct kv_result *results; /* of each */
+    size_t count;
+    const struct kv_changes *changes; /* NULL: nobody wanted them when applying began */
+};
+void service_applied(struct service *service, const struct service_batch *batch);
+/* The state is another one now, of this index, with these users and roles (taken over). */
+void service_state_replaced(struct service *service, uint64_t index, struct kv_access *access);
 
 /* What measure() has begun has ended. */
 void service_measured(struct service *service);

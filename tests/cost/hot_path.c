@@ -7,6 +7,7 @@
  */
 #include <stdlib.h>
 
+#include "../unit/as_root.h"
 #include "proto/bytes.h"
 #include "unit/node_world.h"
 
@@ -44,7 +45,7 @@ static void ask(const Raftkv__V1__Request *request) {
     assert_int_equal(unpack(&raftkv__v1__request__descriptor, data, size, &unpack_client_limits,
                             &unpacked, &reason),
                      0);
-    service_handle(node_service(world_node(world_leader())), (Raftkv__V1__Request *)unpacked,
+    handle_as_root(node_service(world_node(world_leader())), (Raftkv__V1__Request *)unpacked,
                    count_answer, NULL);
 }
 

@@ -11,16 +11,17 @@
 #include "base/utf8.h"
 #include "client/output/text.h"
 #include "fuzz.h"
-#include "proto/unpack.h"
 #include "net/frame.h"
+#include "proto/unpack.h"
 #include "service/core/validate.h"
+#include "service/feature_list.h"
 
 /* A decoded message takes at most so many bytes for each byte of it, and some around it. */
 enum { MEMORY_FACTOR = 64, MEMORY_AROUND = 4096 };
 
 static void look_at_request(const Raftkv__V1__Request *request) {
     struct failure failure;
-    int r = validate_request(request, &failure);
+    int r = validate_request(features_find_handler(request->body_case), request, &failure);
 
     check(r >= 0);
     if (r == 0)

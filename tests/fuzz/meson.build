@@ -11,7 +11,7 @@ if cc.get_id() != 'clang' or not cc.links(
 endif
 
 lib_fuzz = static_library('fuzz', 'fuzz.c', include_directories: includes)
-fuzz_client = [lib_client, lib_service, lib_kv, lib_proto, lib_proto_generated, lib_base]
+fuzz_client = [lib_client] + node_rooms
 fuzz_raft = [lib_raft, lib_proto, lib_proto_generated, lib_base]
 fuzz_raft_dependencies = [dep_proto, libraft, libprotobuf_c]
 
@@ -22,7 +22,7 @@ fuzz_store_dependencies = [dep_proto, libprotobuf_c, libdb, threads]
 fuzz_targets = {
   'apply': [[], [lib_kv] + fuzz_store, fuzz_store_dependencies, 200, 512],
   'backup': [['chunks.c'], fuzz_store, fuzz_store_dependencies, 5000, 1024],
-  'client_frames': [[], [lib_peer] + fuzz_client, [dep_proto, libprotobuf_c, libuv], 30000, 4096],
+  'client_frames': [[], [lib_peer] + fuzz_client, fuzz_store_dependencies + [libraft, libuv, openssl], 30000, 4096],
   'command': [[], [lib_kv, lib_proto, lib_proto_generated, lib_base], [dep_proto, libprotobuf_c, libdb], 30000, 4096],
   'configuration': [[], fuzz_raft, fuzz_raft_dependencies, 50000, 2048],
   'link': [[], [lib_peer, lib_proto, lib_proto_generated, lib_base], [dep_proto, libprotobuf_c, libuv], 8000, 4096],

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "../unit/as_root.h"
 #include "base/check.h"
 #include "base/memory.h"
 #include "node/node_internal.h"
@@ -180,7 +181,7 @@ static void ask(enum wish wish, struct machine *subject) {
     admin.under_way = wished;
     admin.figures.asked++;
     record("admin %s: %s %s", asked->name, words[wish], subject->name);
-    service_handle(node_service(asked->node), (Raftkv__V1__Request *)unpacked, answered, wished);
+    handle_as_root(node_service(asked->node), (Raftkv__V1__Request *)unpacked, answered, wished);
     machine_turn(asked);
 }
 

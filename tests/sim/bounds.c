@@ -3,7 +3,8 @@
 #include "base/limits.h"
 #include "node/node_internal.h"
 #include "raft/member_internal.h"
-#include "service/internal.h"
+#include "service/cluster/cluster.h"
+#include "service/core/core.h"
 #include "store/state/page_journal.h"
 #include "store/state/snapshot_internal.h"
 
@@ -87,7 +88,8 @@ static void look_at_service(const struct machine *machine, const struct service 
     within(machine, "requests", service->count, REQUESTS_WAITING_MAX);
     within(machine, "bytes of requests", service->bytes, REQUESTS_WAITING_BYTES_MAX);
     within(machine, "deadlines", service->deadlines.count, service->count);
-    within(machine, "questions about the status of all", service->collections, CLUSTER_STATUS_MAX);
+    within(machine, "questions about the status of all", service->cluster->collections,
+           CLUSTER_STATUS_MAX);
 }
 
 void bounds_look(const struct machine *machine) {

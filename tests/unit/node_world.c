@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "as_root.h"
 #include "journal_fields.h"
 #include "proto/bytes.h"
 #include "raft/member_internal.h"
@@ -782,7 +783,7 @@ static void begin_to_ask(unsigned number, Raftkv__V1__Request *request) {
                      0);
     free(data);
     answered = false;
-    service_handle(node_service(world.nodes[number].node), (Raftkv__V1__Request *)unpacked,
+    handle_as_root(node_service(world.nodes[number].node), (Raftkv__V1__Request *)unpacked,
                    note_answer, NULL);
     node_flush(world.nodes[number].node);
 }

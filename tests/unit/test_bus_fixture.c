@@ -26,8 +26,8 @@ static Raftkv__V1__Request *copy_request(const Raftkv__V1__Request *request) {
     return raftkv__v1__request__unpack(NULL, size, data);
 }
 
-struct call *service_handle(struct service *service, Raftkv__V1__Request *request,
-                            service_reply reply, void *data) {
+static struct call *take_request(struct service *service, Raftkv__V1__Request *request,
+                                 service_reply reply, void *data) {
     struct call *held;
 
     (void)service;
@@ -50,7 +50,7 @@ struct call *service_handle(struct service *service, Raftkv__V1__Request *reques
 struct call *service_handle_for(struct service *service, Raftkv__V1__Request *request,
                                 const struct service_caller *caller) {
     fake.asker = caller->asker;
-    return service_handle(service, request, caller->reply, caller->data);
+    return take_request(service, request, caller->reply, caller->data);
 }
 
 void service_cancel(struct service *service, struct call *cancelled) {

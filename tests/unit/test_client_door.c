@@ -56,8 +56,8 @@ static void answer(struct service *service, uint64_t id, service_reply reply, vo
     reply(data, &response);
 }
 
-struct call *service_handle(struct service *service, Raftkv__V1__Request *request,
-                            service_reply reply, void *data) {
+static struct call *take_request(struct service *service, Raftkv__V1__Request *request,
+                                 service_reply reply, void *data) {
     uint64_t id = request->id;
     struct call *call;
 
@@ -96,7 +96,7 @@ struct call *service_handle_for(struct service *service, Raftkv__V1__Request *re
         let_in(caller, request);
         return NULL;
     }
-    return service_handle(service, request, caller->reply, caller->data);
+    return take_request(service, request, caller->reply, caller->data);
 }
 
 void service_cancel(struct service *service, struct call *call) {

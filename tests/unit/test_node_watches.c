@@ -3,6 +3,7 @@
  * nodes have, whatever the nodes and the readers do. Each event is checked against the copy, too: a
  * version that is not the next one was skipped, or comes twice.
  */
+#include "as_root.h"
 #include "base/crc32c.h"
 #include "base/defect.h"
 #include "node_world.h"
@@ -252,7 +253,7 @@ static void change_many(unsigned node) {
     request.body_case = RAFTKV__V1__REQUEST__BODY_TRANSACTION;
     request.transaction = &transaction;
     answered = false;
-    service_handle(node_service(world_node(node)), decode(&request), note_answer, NULL);
+    handle_as_root(node_service(world_node(node)), decode(&request), note_answer, NULL);
     node_flush(world_node(node));
     assert_true(world_run(is_answered, 30000));
 }

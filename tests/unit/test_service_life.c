@@ -1,6 +1,7 @@
 /* The service as a whole: limits, deadlines, cancelling, draining, the end, and notices. */
 #include <string.h>
 
+#include "as_root.h"
 #include "base/journal.h"
 #include "service/core/deadlines.h"
 #include "test_service_world.h"
@@ -55,12 +56,12 @@ static void too_many_requests_are_busy_until_some_have_ended(void **state) {
     (void)state;
     journal_set_sink(ignore_message, NULL, "console");
     for (size_t i = 0; i < REQUESTS_WAITING_MAX; i++)
-        call = service_handle(world.service, put_request("key", "value"), count_reply, NULL);
+        call = handle_as_root(world.service, put_request("key", "value"), count_reply, NULL);
     assert_int_equal(answered, 0);
-    assert_null(service_handle(world.service, put_request("key", ""), count_reply, NULL));
+    assert_null(handle_as_root(world.service, put_request("key", ""), count_reply, NULL));
     assert_int_equal(answered_with_error[ERROR_BUSY], 1);
     service_cancel(world.service, call);
-    assert_non_null(service_handle(world.service, put_request("key", ""), count_reply, NULL));
+    assert_non_null(handle_as_root(world.service, put_request("key", ""), count_reply, NULL));
     assert_int_equal(answered, 1);
     pass(20000);
     assert_int_equal(answered_with_error[ERROR_NO_LEADER], REQUESTS_WAITING_MAX);
@@ -75,10 +76,10 @@ static void too_many_bytes_are_busy(void **state) {
 
         /* Never touched, so that it costs nothing. */
         request->put->value = (ProtobufCBinaryData){VALUE_SIZE_MAX, xcalloc(1, VALUE_SIZE_MAX)};
-        service_handle(world.service, request, count_reply, NULL);
+        handle_as_root(world.service, request, count_reply, NULL);
     }
     assert_int_equal(answered_with_error[ERROR_BUSY], 1); /* the last one's key was too much */
-    assert_non_null(service_handle(world.service, put_request("key", ""), count_reply, NULL));
+    assert_non_null(handle_as_root(world.service, put_request("key", ""), count_reply, NULL));
     journal_set_sink(journal_sink_stderr, NULL, "console");
 }
 
@@ -207,20 +208,20 @@ static void draining_sends_forwarded_requests_to_the_next_leader(void **state) {
 
 static void the_end_answers_everything_that_waits(void **state) {
     (void)state;
-    service_handle(world.service, put_request("key", "value"), count_reply, NULL);
+    handle_as_root(world.service, put_request("key", "value"), count_reply, NULL);
     world.view.state = MEMBER_LEADER; /* the one above goes on waiting */
     world.view.serving = true;
-    service_handle(world.service, get_request("key", false), count_reply, NULL);
-    service_handle(world.service, get_request("key", false), count_reply, NULL);
-    service_handle(world.service, get_request("key", true), count_reply, NULL);
-    service_handle(world.service, get_request("key", true), count_reply, NULL);
-    service_handle(world.service, status_request(true), count_reply, NULL);
-    service_handle(world.service, put_request("key", "value"), count_reply, NULL);
-    service_handle(world.service, add_voter_request("nodeD", "hostD:4712"), count_reply, NULL);
+    handle_as_root(world.service, get_request("key", false), count_reply, NULL);
+    handle_as_root(world.service, get_request("key", false), count_reply, NULL);
+    handle_as_root(world.service, get_request("key", true), count_reply, NULL);
+    handle_as_root(world.service, get_request("key", true), count_reply, NULL);
+    handle_as_root(world.service, status_request(true), count_reply, NULL);
+    handle_as_root(world.service, put_request("key", "value"), count_reply, NULL);
+    handle_as_root(world.service, add_voter_request("nodeD", "hostD:4712"), count_reply, NULL);
     world.view.state = MEMBER_FOLLOWER;
     world.view.leader = NODE_B;
-    service_handle(world.service, get_request("key", false), count_reply, NULL);
-    service_handle(world.service, delete_request("key"), count_reply, NULL);
+    handle_as_root(world.service, get_request("key", false), count_reply, NULL);
+    handle_as_root(world.service, delete_request("key"), count_reply, NULL);
     assert_int_equal(answered, 0);
     world.service = service_free(world.service);
     assert_int_equal(answered, 10);
@@ -235,25 +236,25 @@ static size_t again;
 static void ask_again(void *data, const Raftkv__V1__Response *response) {
     assert_non_null(response);
     if (again-- > 0)
-        service_handle(data, status_request(false), ask_again, data);
+        handle_as_root(data, status_request(false), ask_again, data);
 }
 
 static void a_reply_may_hand_in_the_next_request_without_end(void **state) {
     (void)state;
     again = 200000;
-    service_handle(world.service, status_request(false), ask_again, world.service);
+    handle_as_root(world.service, status_request(false), ask_again, world.service);
     assert_int_equal(again, SIZE_MAX);
     assert_int_equal(service_drain(world.service), 0);
 }
 
 static void ask_while_it_ends(void *data, const Raftkv__V1__Response *response) {
     assert_int_equal(response->error->code, ERROR_UNAVAILABLE);
-    service_handle(data, put_request("key", "value"), count_reply, NULL);
+    handle_as_root(data, put_request("key", "value"), count_reply, NULL);
 }
 
 static void a_request_from_within_the_last_reply_is_refused(void **state) {
     (void)state;
-    service_handle(world.service, put_request("key", "value"), ask_while_it_ends, world.service);
+    handle_as_root(world.service, put_request("key", "value"), ask_while_it_ends, world.service);
     world.service = service_free(world.service);
     assert_int_equal(answered_with_error[ERROR_UNAVAILABLE], 1);
 }
@@ -262,14 +263,14 @@ static struct call *nested;
 
 static void hand_in_and_cancel(void *data, const Raftkv__V1__Response *response) {
     (void)response;
-    nested = service_handle(data, put_request("key", ""), count_reply, NULL);
+    nested = handle_as_root(data, put_request("key", ""), count_reply, NULL);
     assert_non_null(nested);
     service_cancel(data, nested);
 }
 
 static void a_reply_may_cancel_what_it_has_handed_in(void **state) {
     (void)state;
-    service_handle(world.service, status_request(false), hand_in_and_cancel, world.service);
+    handle_as_root(world.service, status_request(false), hand_in_and_cancel, world.service);
     assert_int_equal(service_drain(world.service), 0);
     assert_int_equal(answered, 0);
 }

@@ -1,6 +1,7 @@
 /* Linearizable reads on a member that does not lead, and the leader's part in them. */
 #include <errno.h>
 
+#include "as_root.h"
 #include "test_service_world.h"
 
 static const Raftkv__V1__ReadIndexRequest *index_question(size_t n) {
@@ -76,7 +77,7 @@ static void the_reads_of_one_turn_share_the_first_question(void **state) {
     (void)state;
     follow(NODE_B);
     for (size_t i = 0; i < 3; i++)
-        service_handle(world.service, get_request("key", false), caller_reply, &callers[i]);
+        handle_as_root(world.service, get_request("key", false), caller_reply, &callers[i]);
     service_flush(world.service);
     answer_index(NODE_B, index_question(0)->number, 18);
     assert_int_equal(run_jobs(), 1);

@@ -10,7 +10,8 @@
 #include "base/without_const.h"
 #include "kv/access_write.h"
 #include "proto/bytes.h"
-#include "service/internal.h"
+#include "proto/requests.h"
+#include "service/feature_list.h"
 #include "service/watch/watcher.h"
 
 /* ---- requests out of words ---- */
@@ -374,8 +375,9 @@ static void each_kind_of_request_is_in_the_documentation(void **state) {
         if (rows == 0)
             fail_msg("docs/guide/users.md does not say who may make the request %s", field->name);
         request.body_case = (Raftkv__V1__Request__BodyCase)field->id;
-        if (request_handler(&request))
-            assert_int_not_equal(request_handler(&request)->needs, NEEDS_UNSAID);
+        assert_non_null(request_kind(request.body_case));
+        assert_non_null(features_find_handler(request.body_case));
+        assert_int_not_equal(features_find_handler(request.body_case)->needs, NEEDS_UNSAID);
     }
 }
 

@@ -4,8 +4,9 @@
 #include <string.h>
 
 #include "proto/bytes.h"
-#include "service/keys/continuation.h"
 #include "service/core/validate.h"
+#include "service/feature_list.h"
+#include "service/keys/continuation.h"
 #include "test_service_world.h"
 
 /* Checks a request whose memory is the test's. */
@@ -16,7 +17,8 @@ static void assert_refused(Raftkv__V1__Request__BodyCase body, void *message, in
 
     request.body_case = body;
     request.put = message;
-    assert_int_equal(validate_request(&request, &failure), code);
+    assert_int_equal(validate_request(features_find_handler(request.body_case), &request, &failure),
+                     code);
     if (!strstr(failure.message, expected))
         fail_msg("'%s' does not say '%s'", failure.message, expected);
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "service/core/validate.h"
+#include "service/feature_list.h"
 #include "test_service_world.h"
 
 static uint8_t long_bytes[VALUE_SIZE_MAX + 1];
@@ -14,7 +15,8 @@ static void assert_refused(Raftkv__V1__Request__BodyCase body, void *message, in
 
     request.body_case = body;
     request.put = message;
-    assert_int_equal(validate_request(&request, &failure), code);
+    assert_int_equal(validate_request(features_find_handler(request.body_case), &request, &failure),
+                     code);
     if (code == 0)
         return;
     assert_int_equal(failure.code, code);
@@ -158,9 +160,11 @@ static void timeouts_are_at_most_an_hour(void **state) {
     request.body_case = RAFTKV__V1__REQUEST__BODY_STATUS;
     request.status = &status;
     request.timeout_ms = 3600000;
-    assert_int_equal(validate_request(&request, &failure), 0);
+    assert_int_equal(validate_request(features_find_handler(request.body_case), &request, &failure),
+                     0);
     request.timeout_ms = 3600001;
-    assert_int_equal(validate_request(&request, &failure), ERROR_INVALID_ARGUMENT);
+    assert_int_equal(validate_request(features_find_handler(request.body_case), &request, &failure),
+                     ERROR_INVALID_ARGUMENT);
     assert_non_null(strstr(failure.message, "at most 3600000 ms"));
 }
 
@@ -234,8 +238,9 @@ static void writes_of_sessions_are_numbered(void **state) {
             request.get = &get;
         else
             request.put = &put;
-        assert_int_equal(validate_request(&request, &failure),
-                         requests[i].says ? ERROR_INVALID_ARGUMENT : 0);
+        assert_int_equal(
+            validate_request(features_find_handler(request.body_case), &request, &failure),
+            requests[i].says ? ERROR_INVALID_ARGUMENT : 0);
         if (requests[i].says)
             assert_non_null(strstr(failure.message, requests[i].says));
     }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "as_root.h"
 #include "base/journal.h"
 #include "journal_fields.h"
 #include "proto/bytes.h"
@@ -583,7 +584,7 @@ void caller_reply(void *data, const Raftkv__V1__Response *response) {
 }
 
 void ask(struct caller *caller, Raftkv__V1__Request *request) {
-    caller->call = service_handle(world.service, request, caller_reply, caller);
+    caller->call = handle_as_root(world.service, request, caller_reply, caller);
     service_flush(world.service);
 }
 

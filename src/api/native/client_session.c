@@ -17,7 +17,7 @@ enum {
 struct client_request {
     LIST_ENTRY(client_request) entry; /* of session->requests */
     struct client_session *session;   /* NULL: the client is gone */
-    struct call *call;                /* NULL while service_handle() runs */
+    struct call *call;                /* NULL while service_handle_for() runs */
 };
 
 /* The message must stay as long as the error. */

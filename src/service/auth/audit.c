@@ -4,8 +4,9 @@
 #include <string.h>
 
 #include "base/message_ids.h"
-#include "service/internal.h"
+#include "service/auth/auth.h"
 #include "service/auth/rights.h"
+#include "service/core/core.h"
 
 struct name {
     char text[USER_NAME_MAX + 1];
@@ -37,7 +38,7 @@ void audit_refusal(struct service *service, const struct asker *asker, const cha
     const struct name user = name_of(service, asker);
 
     add_fields(service, &user, request, &event);
-    complain(&service->complaints, service->host->now(service->host), &event,
+    complain(&service->auth->complaints, service->host->now(service->host), &event,
              "Refused the request %s of %s: %s.", request, user.text, error_name(code));
 }
 

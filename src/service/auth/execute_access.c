@@ -1,12 +1,20 @@
 /* Users and roles: changed on the leader, and looked at with the state of any member. */
 #include <stdio.h>
+#include <string.h>
 
 #include "base/memory.h"
-#include "service/auth/audit.h"
 #include "base/without_const.h"
-#include "service/auth/rights.h"
-#include "service/internal.h"
+#include "service/auth/audit.h"
+#include "service/auth/auth.h"
 #include "service/auth/passwords.h"
+#include "service/auth/rights.h"
+#include "service/core/core.h"
+#include "service/core/protocol.h"
+#include "service/core/read.h"
+#include "service/core/read_index.h"
+#include "service/core/route.h"
+#include "service/core/validate.h"
+#include "service/core/write.h"
 
 void refuse_call(struct call *call, const struct failure *failure) {
     const Raftkv__V1__Request *request = call->request;
@@ -77,7 +85,7 @@ static bool may_be_first_role(const struct call *call) {
     return kv_access_version(call->service->access) > 0;
 }
 
-void execute_change_of_access(struct call *call) {
+static void execute_change_of_access(struct call *call) {
     const Raftkv__V1__Request *request = call->request;
     Raftkv__V1__Command command = RAFTKV__V1__COMMAND__INIT;
     Raftkv__V1__RemoveRoleCommand remove_role;
@@ -139,7 +147,7 @@ static void fail_change(struct call *call, const struct kv_result *result) {
     }
 }
 
-void answer_access_changed(struct call *call, const struct kv_result *result) {
+static void answer_access_changed(struct call *call, const struct kv_result *result) {
     Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
     Raftkv__V1__AccessChangedResponse changed = RAFTKV__V1__ACCESS_CHANGED_RESPONSE__INIT;
 
@@ -156,23 +164,19 @@ void answer_access_changed(struct call *call, const struct kv_result *result) {
 
 /* ---- looking ---- */
 
-void execute_look_at_access(struct call *call) {
-    read_index_wait(call);
-}
-
-static void answer_access(struct call *call, const struct kv_access *access) {
+static void answer_access(struct read *read) {
     Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
     Raftkv__V1__AccessResponse list;
 
-    kv_access_list(access, &list);
+    kv_access_list(read->access, &list);
     response.body_case = RAFTKV__V1__RESPONSE__BODY_ACCESS;
     response.access = &list;
-    call_answer(call, &response);
+    call_answer(read->call, &response);
     kv_access_list_deinit(&list);
 }
 
 /* As this node knows it, also while there is no leader. */
-void execute_who_am_i(struct call *call) {
+static void execute_who_am_i(struct call *call) {
     const struct kv_access *access = call->service->access;
     const struct kv_user *user = rights_find_user(access, &call->asker);
     Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
@@ -212,16 +216,159 @@ static void answer_authenticated(struct call *call, uint64_t revision) {
     call_answer(call, &response);
 }
 
-static void authenticate(struct call *call, const struct kv_access *access) {
+static void authenticate(struct read *read) {
+    struct call *call = read->call;
     const Raftkv__V1__AuthenticateRequest *request = call->request->authenticate;
-    const struct kv_user *user = kv_find_user(access, request->user);
+    const struct kv_user *user = kv_find_user(read->access, request->user);
 
     password_check(call, request->password, user ? user->stored : NULL, answer_authenticated);
 }
 
-void answer_look_at_access(struct call *call, struct kv_access *access) {
-    if (call->request->body_case == RAFTKV__V1__REQUEST__BODY_ACCESS)
-        answer_access(call, access);
-    else
-        authenticate(call, access);
+/* ---- handlers ---- */
+
+static int validate_user_name(const char *what, const char *name, struct failure *failure) {
+    size_t length = strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+                                 "._-@+");
+
+    if (length == 0 || length > USER_NAME_MAX || name[length])
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "'%s' is not the name of a %s; it has 1 to %d letters, digits and the "
+                           "characters . _ - @ +",
+                           excerpt_of(name).text, what, USER_NAME_MAX);
+    return 0;
 }
+
+static int validate_password(const char *password, struct failure *failure) {
+    if (strlen(password) > PASSWORD_MAX)
+        return failure_set(failure, ERROR_TOO_LARGE,
+                           "The password has %zu bytes; a password has at most %d.",
+                           strlen(password), PASSWORD_MAX);
+    return 0;
+}
+
+static int validate_role(const Raftkv__V1__Request *request, struct failure *failure) {
+    const Raftkv__V1__AccessRole *role = request->set_role->role;
+    int r;
+
+    if (!role)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT, "The request has no role.");
+    r = validate_user_name("role", role->name, failure);
+    if (r == 0 && role->n_permissions > PERMISSIONS_MAX)
+        r = failure_set(failure, ERROR_TOO_LARGE,
+                        "The role has %zu permissions; a role has at most %d.", role->n_permissions,
+                        PERMISSIONS_MAX);
+    for (size_t i = 0; r == 0 && i < role->n_permissions; i++) {
+        const Raftkv__V1__Permission *permission = role->permissions[i];
+
+        if (!permission->read && !permission->write)
+            return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                               "Permission %zu of the role allows nothing; it allows keys to be "
+                               "read, written, or both.",
+                               i + 1);
+        r = permission->range ? validate_key_range(permission->range, failure) : 0;
+    }
+    return r;
+}
+
+static int validate_set_user(const Raftkv__V1__Request *request, struct failure *failure) {
+    const Raftkv__V1__SetUserRequest *set = request->set_user;
+    int r;
+
+    if (!set->user)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT, "The request has no user.");
+    r = validate_user_name("user", set->user->name, failure);
+    if (r == 0 && set->user->n_roles > ROLES_OF_USER_MAX)
+        r = failure_set(failure, ERROR_TOO_LARGE, "The user has %zu roles; a user has at most %d.",
+                        set->user->n_roles, ROLES_OF_USER_MAX);
+    for (size_t i = 0; r == 0 && i < set->user->n_roles; i++)
+        r = validate_user_name("role", set->user->roles[i], failure);
+    if (r == 0 && set->user->account == UINT32_MAX)
+        r = failure_set(failure, ERROR_INVALID_ARGUMENT,
+                        "%u is the id of no account, but says that one is not known.", UINT32_MAX);
+    if (r == 0 && set->password[0] && set->remove_password)
+        r = failure_set(failure, ERROR_INVALID_ARGUMENT,
+                        "The password is to be set and removed; a request has one of the two.");
+    return r != 0 ? r : validate_password(set->password, failure);
+}
+
+static int validate_remove_role(const Raftkv__V1__Request *request, struct failure *failure) {
+    return validate_user_name("role", request->remove_role->name, failure);
+}
+
+static int validate_remove_user(const Raftkv__V1__Request *request, struct failure *failure) {
+    return validate_user_name("user", request->remove_user->name, failure);
+}
+
+static int validate_authenticate(const Raftkv__V1__Request *request, struct failure *failure) {
+    return validate_password(request->authenticate->password, failure);
+}
+
+static bool has_password(const Raftkv__V1__Request *request) {
+    return request->body_case == RAFTKV__V1__REQUEST__BODY_AUTHENTICATE ||
+           request->set_user->password[0];
+}
+
+static void prepare_set_user(struct call *call) {
+    if (has_password(call->request))
+        password_hide(call, route_call);
+    else
+        route_call(call);
+}
+
+static const struct reader access_reader = {.answer = answer_access};
+static const struct reader authenticate_reader = {.answer = authenticate};
+
+const struct request_handler access_handlers[] = {
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_SET_ROLE,
+        .needs = NEEDS_ADMINISTRATOR,
+        .validate = validate_role,
+        .execute = execute_change_of_access,
+        .applied = answer_access_changed,
+    },
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_REMOVE_ROLE,
+        .needs = NEEDS_ADMINISTRATOR,
+        .validate = validate_remove_role,
+        .execute = execute_change_of_access,
+        .applied = answer_access_changed,
+    },
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_SET_USER,
+        .needs = NEEDS_ADMINISTRATOR,
+        .validate = validate_set_user,
+        .has_password = has_password,
+        .prepare = prepare_set_user,
+        .execute = execute_change_of_access,
+        .applied = answer_access_changed,
+    },
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_REMOVE_USER,
+        .needs = NEEDS_ADMINISTRATOR,
+        .validate = validate_remove_user,
+        .execute = execute_change_of_access,
+        .applied = answer_access_changed,
+    },
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_ACCESS,
+        .needs = NEEDS_ADMINISTRATOR,
+        .execute = read_index_wait,
+        .reads_state = true,
+        .reader = &access_reader,
+    },
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_AUTHENTICATE,
+        .needs = NEEDS_NOTHING,
+        .validate = validate_authenticate,
+        .has_password = has_password,
+        .execute = read_index_wait,
+        .reads_state = true,
+        .reader = &authenticate_reader,
+    },
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_WHO_AM_I,
+        .needs = NEEDS_NOTHING,
+        .execute = execute_who_am_i,
+    },
+    {0},
+};

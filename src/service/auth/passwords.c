@@ -7,7 +7,8 @@
 #include "base/memory.h"
 #include "base/token.h"
 #include "proto/bytes.h"
-#include "service/internal.h"
+#include "service/auth/auth.h"
+#include "service/core/core.h"
 
 enum {
     SALT_SIZE = 16,
@@ -72,7 +73,7 @@ static void done(struct job *job) {
     struct call *call = work->call;
 
     if (call->service)
-        call->service->passwords_waiting--;
+        call->service->auth->passwords_waiting--;
     if (!call->ended) {
         call->stage = &stage_routing;
         tell(work);
@@ -88,17 +89,17 @@ static void begin(struct call *call, const char *password, const struct password
     struct service *service = call->service;
     struct password_job *work;
 
-    if (service->passwords_waiting >= PASSWORDS_WAITING_MAX) {
+    if (service->auth->passwords_waiting >= PASSWORDS_WAITING_MAX) {
         call_fail_with(call, ERROR_BUSY,
                        "%d passwords wait to be worked on by member %s already; nothing happened.",
                        PASSWORDS_WAITING_MAX, service->identity->name);
         return;
     }
-    service->passwords_waiting++;
+    service->auth->passwords_waiting++;
     work = xmemdup(like, sizeof *like);
     work->job = (struct job){.run = run, .done = done};
     work->call = call;
-    strcpy(work->password, password); /* validate.c has its limit */
+    strcpy(work->password, password); /* validate_password() checks its limit */
     call->stage = &stage_hashing;
     call_hold(call);
     service->host->submit(service->host, LANE_PASSWORDS, &work->job);

@@ -5,7 +5,6 @@
 #include "base/memory.h"
 #include "kv/kv.h"
 #include "proto/bytes.h"
-#include "service/internal.h"
 
 /* ---- who asks ---- */
 
@@ -111,7 +110,7 @@ static void look_at(struct look *look, enum kv_right right, const struct kv_span
 }
 
 /* The range of one key ends at the next possible one, which has a zero byte more. */
-static void look_at_key(struct look *look, enum kv_right right, ProtobufCBinaryData key) {
+void look_at_key(struct look *look, enum kv_right right, ProtobufCBinaryData key) {
     struct buffer next = BUFFER_NULL;
 
     buffer_append(&next, key.data, key.len);
@@ -120,133 +119,31 @@ static void look_at_key(struct look *look, enum kv_right right, ProtobufCBinaryD
     buffer_deinit(&next);
 }
 
-static void look_at_range(struct look *look, enum kv_right right, const struct kv_range *range) {
+void look_at_range(struct look *look, enum kv_right right, const struct kv_range *range) {
     _cleanup_free_ uint8_t *memory = NULL;
     const struct kv_span wanted = {range_first(range), range_end(range, &memory)};
 
     look_at(look, right, &wanted);
 }
 
-/* ---- requests about keys ---- */
-
-/*
- * Which keys a request reads and which it writes. A comparison reads: that it holds, or does not,
- * tells of the key, and a few with "less" and "greater" find out any value. A test has a list of
- * the fields that are looked at here, or need not be.
- */
-
-/* What has no line here is not allowed. */
-static void look_at_unknown(struct look *look) {
+void look_at_unknown(struct look *look) {
     if (look->result == 0)
         look->result = failure_set(look->failure, ERROR_PERMISSION_DENIED,
                                    "It is not known which keys the request is about.");
 }
 
-static void look_at_put(struct look *look, const Raftkv__V1__PutRequest *put) {
-    look_at_key(look, KV_WRITE, put->key);
-    if (put->only_if || put->previous)
-        look_at_key(look, KV_READ, put->key);
-}
-
-static void look_at_delete(struct look *look, const Raftkv__V1__DeleteRequest *delete) {
-    struct kv_range range;
-
-    if (!delete->range) {
-        look_at_key(look, KV_WRITE, delete->key);
-        if (delete->only_if || delete->previous)
-            look_at_key(look, KV_READ, delete->key);
-        return;
-    }
-    range = kv_range_of(delete->range);
-    look_at_range(look, KV_WRITE, &range);
-    if (delete->previous)
-        look_at_range(look, KV_READ, &range);
-}
-
-static void look_at_list(struct look *look, const Raftkv__V1__ListRequest *list) {
-    struct kv_list_options options = kv_list_options_of(list);
-
-    look_at_range(look, KV_READ, &options.range);
-}
-
-static void look_at_operations(struct look *look, Raftkv__V1__TransactionOperation **operations,
-                               size_t count) {
-    for (size_t i = 0; i < count; i++)
-        switch (operations[i]->body_case) {
-        case RAFTKV__V1__TRANSACTION_OPERATION__BODY_GET:
-            look_at_key(look, KV_READ, operations[i]->get->key);
-            break;
-        case RAFTKV__V1__TRANSACTION_OPERATION__BODY_LIST:
-            look_at_list(look, operations[i]->list);
-            break;
-        case RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT:
-            look_at_put(look, operations[i]->put);
-            break;
-        case RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE:
-            look_at_delete(look, operations[i]->delete_);
-            break;
-        default:
-            look_at_unknown(look);
-            break;
-        }
-}
-
-static void look_at_watch(struct look *look, const Raftkv__V1__WatchRequest *watch) {
-    for (size_t i = 0; i < watch->n_keys; i++)
-        look_at_key(look, KV_READ, watch->keys[i]);
-    for (size_t i = 0; i < watch->n_ranges; i++) {
-        struct kv_range range = kv_range_of(watch->ranges[i]);
-
-        look_at_range(look, KV_READ, &range);
-    }
-}
-
-static int look_at_keys(const struct kv_user *user, const Raftkv__V1__Request *request,
-                        struct failure *failure) {
-    const Raftkv__V1__TransactionRequest *transaction = request->transaction;
+static int look_at_keys(const struct kv_user *user, const struct request_handler *handler,
+                        const Raftkv__V1__Request *request, struct failure *failure) {
     struct look look = {.user = user, .failure = failure};
 
-    switch (request->body_case) {
-    case RAFTKV__V1__REQUEST__BODY_PUT:
-        look_at_put(&look, request->put);
-        break;
-    case RAFTKV__V1__REQUEST__BODY_GET:
-        look_at_key(&look, KV_READ, request->get->key);
-        break;
-    case RAFTKV__V1__REQUEST__BODY_DELETE:
-        look_at_delete(&look, request->delete_);
-        break;
-    case RAFTKV__V1__REQUEST__BODY_LIST:
-        look_at_list(&look, request->list);
-        break;
-    case RAFTKV__V1__REQUEST__BODY_WATCH:
-        look_at_watch(&look, request->watch);
-        break;
-    case RAFTKV__V1__REQUEST__BODY_TRANSACTION:
-        for (size_t i = 0; i < transaction->n_compares; i++)
-            look_at_key(&look, KV_READ, transaction->compares[i]->key);
-        look_at_operations(&look, transaction->operations, transaction->n_operations);
-        look_at_operations(&look, transaction->otherwise, transaction->n_otherwise);
-        break;
-    default:
+    if (handler->keys)
+        handler->keys(&look, request);
+    else
         look_at_unknown(&look);
-        break;
-    }
     return look.result;
 }
 
 /* ---- all requests ---- */
-
-static enum request_needs needs_of(const Raftkv__V1__Request *request) {
-    if (request->body_case == RAFTKV__V1__REQUEST__BODY_WATCH)
-        return NEEDS_KEYS; /* it has no line in the table, as it is not a call */
-    if (request->body_case == RAFTKV__V1__REQUEST__BODY_OPERATION &&
-        request->operation->action == RAFTKV__V1__OPERATION_ACTION__OPERATION_ACTION_CANCEL)
-        return NEEDS_ADMINISTRATOR;
-    if (request->body_case == RAFTKV__V1__REQUEST__BODY_LEASES && request->leases->lease > 0)
-        return NEEDS_USER; /* and it has to be his */
-    return request_handler(request)->needs;
-}
 
 static int refuse_unknown(const struct asker *asker, struct failure *failure) {
     if (asker->unvouched)
@@ -267,13 +164,14 @@ static int refuse_unknown(const struct asker *asker, struct failure *failure) {
 }
 
 int rights_check(const struct kv_access *access, const struct asker *asker,
-                 const Raftkv__V1__Request *request, struct failure *failure) {
+                 const struct request_handler *handler, const Raftkv__V1__Request *request,
+                 struct failure *failure) {
     enum request_needs needs;
     const struct kv_user *user;
 
     if (rights_administers(access, asker))
         return 0;
-    needs = needs_of(request);
+    needs = handler->needs_of ? handler->needs_of(request) : handler->needs;
     if (needs == NEEDS_NOTHING)
         return 0;
     user = rights_find_user(access, asker);
@@ -282,7 +180,7 @@ int rights_check(const struct kv_access *access, const struct asker *asker,
     if (needs == NEEDS_USER)
         return 0;
     if (needs == NEEDS_KEYS)
-        return look_at_keys(user, request, failure);
+        return look_at_keys(user, handler, request, failure);
     return failure_set(failure, ERROR_PERMISSION_DENIED,
                        "User %s has no role that may administer the cluster.",
                        user->stored->user->name);
@@ -299,10 +197,4 @@ int rights_check_reading(const struct kv_access *access, const struct asker *ask
         return refuse_unknown(asker, failure);
     look_at_range(&look, KV_READ, range);
     return look.result;
-}
-
-bool rights_has_password(const Raftkv__V1__Request *request) {
-    return request->body_case == RAFTKV__V1__REQUEST__BODY_AUTHENTICATE ||
-           (request->body_case == RAFTKV__V1__REQUEST__BODY_SET_USER &&
-            request->set_user->password[0]);
 }

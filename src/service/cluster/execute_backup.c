@@ -6,7 +6,8 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "proto/bytes.h"
-#include "service/internal.h"
+#include "service/cluster/cluster.h"
+#include "service/core/core.h"
 #include "service/core/operations.h"
 
 static void answer(struct call *call, const struct service_backup *backup) {
@@ -136,7 +137,7 @@ static void read_chunk(struct call *call) {
     list_append(&operation->reading, &call->link);
 }
 
-void execute_backup(struct call *call) {
+static void execute_backup(struct call *call) {
     if (!call->service->node)
         call_fail_with(call, ERROR_UNSUPPORTED, "This node can't be backed up.");
     else if (call->request->backup->end)
@@ -192,3 +193,24 @@ void service_backup_ended(struct service *service, uint64_t token, const struct 
     if (operation)
         fail_backup(service, operation, failure);
 }
+
+static int validate_backup(const Raftkv__V1__Request *request, struct failure *failure) {
+    const Raftkv__V1__BackupRequest *backup = request->backup;
+
+    if (backup->token == 0 && (backup->sequence != 0 || backup->end))
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "A backup is begun with its first chunk, number 0; later ones go with "
+                           "the token that came with it.");
+    return 0;
+}
+
+const struct request_handler backup_handlers[] = {
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_BACKUP,
+        .needs = NEEDS_ADMINISTRATOR,
+        .validate = validate_backup,
+        .own_operation = true,
+        .execute = execute_backup,
+    },
+    {0},
+};

@@ -2,12 +2,18 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/address.h"
 #include "base/memory.h"
 #include "service/auth/audit.h"
-#include "service/internal.h"
+#include "service/cluster/cluster.h"
+#include "service/core/core.h"
+#include "service/core/operations.h"
+#include "service/core/read_index.h"
 #include "service/core/response.h"
+#include "service/core/route.h"
+#include "service/core/validate.h"
 
-void answer_members(struct call *call) {
+static void answer_members(struct call *call) {
     const struct configuration *configuration = member_configuration(call->service->member);
     Raftkv__V1__Member members[MEMBERS_MAX], *pointers[MEMBERS_MAX];
     Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
@@ -28,7 +34,7 @@ void answer_members(struct call *call) {
     call_answer(call, &response);
 }
 
-void execute_members(struct call *call) {
+static void execute_members(struct call *call) {
     if (call->request->members->stale)
         answer_members(call);
     else
@@ -171,3 +177,122 @@ void execute_change(struct call *call) {
     call->stage = &stage_changing;
     member_change(call->service->member, &run->change);
 }
+
+/* ---- handlers ---- */
+
+int validate_member_name(const char *name, struct failure *failure) {
+    if (!member_name_valid(name))
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "'%s' is not a member's name; a name has 1 to %d letters, digits and "
+                           "underscores, and does not begin with a digit.",
+                           excerpt_of(name).text, MEMBER_NAME_MAX);
+    return 0;
+}
+
+static int validate_newcomer(const char *name, const char *peer_address, struct failure *failure) {
+    int r = validate_member_name(name, failure);
+
+    if (r != 0)
+        return r;
+    if (!address_valid(peer_address))
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "'%s' is not a peer address; an address is HOST:PORT, where HOST is a "
+                           "name, an IPv4 address or an IPv6 address in brackets, and PORT 1 to "
+                           "65535.",
+                           excerpt_of(peer_address).text);
+    if (address_is_wildcard(peer_address))
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The peer address '%s' is a wildcard; give an address at which the "
+                           "other members reach the node.",
+                           excerpt_of(peer_address).text);
+    return 0;
+}
+
+static int validate_add_voter(const Raftkv__V1__Request *request, struct failure *failure) {
+    return validate_newcomer(request->add_voter->name, request->add_voter->peer_address, failure);
+}
+
+static int validate_add_nonvoter(const Raftkv__V1__Request *request, struct failure *failure) {
+    return validate_newcomer(request->add_nonvoter->name, request->add_nonvoter->peer_address,
+                             failure);
+}
+
+static int validate_remove_server(const Raftkv__V1__Request *request, struct failure *failure) {
+    return validate_member_name(request->remove_server->name, failure);
+}
+
+static int validate_demote_voter(const Raftkv__V1__Request *request, struct failure *failure) {
+    return validate_member_name(request->demote_voter->name, failure);
+}
+
+static int validate_transfer_leadership(const Raftkv__V1__Request *request,
+                                        struct failure *failure) {
+    if (request->transfer_leadership->name[0] == 0)
+        return 0;
+    return validate_member_name(request->transfer_leadership->name, failure);
+}
+
+static const char *subject_of_add_voter(const Raftkv__V1__Request *request) {
+    return request->add_voter->name;
+}
+
+static const char *subject_of_add_nonvoter(const Raftkv__V1__Request *request) {
+    return request->add_nonvoter->name;
+}
+
+static const char *subject_of_remove_server(const Raftkv__V1__Request *request) {
+    return request->remove_server->name;
+}
+
+static const char *subject_of_demote_voter(const Raftkv__V1__Request *request) {
+    return request->demote_voter->name;
+}
+
+static const char *subject_of_transfer_leadership(const Raftkv__V1__Request *request) {
+    return request->transfer_leadership->name;
+}
+
+const struct request_handler member_handlers[] = {
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_MEMBERS,
+        .needs = NEEDS_NOTHING,
+        .execute = execute_members,
+        .confirmed = answer_members,
+    },
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_ADD_VOTER,
+        .needs = NEEDS_ADMINISTRATOR,
+        .validate = validate_add_voter,
+        .subject = subject_of_add_voter,
+        .execute = execute_change,
+    },
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_ADD_NONVOTER,
+        .needs = NEEDS_ADMINISTRATOR,
+        .validate = validate_add_nonvoter,
+        .subject = subject_of_add_nonvoter,
+        .execute = execute_change,
+    },
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_REMOVE_SERVER,
+        .needs = NEEDS_ADMINISTRATOR,
+        .validate = validate_remove_server,
+        .subject = subject_of_remove_server,
+        .execute = execute_change,
+    },
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_DEMOTE_VOTER,
+        .needs = NEEDS_ADMINISTRATOR,
+        .validate = validate_demote_voter,
+        .subject = subject_of_demote_voter,
+        .execute = execute_change,
+    },
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_TRANSFER_LEADERSHIP,
+        .needs = NEEDS_ADMINISTRATOR,
+        .validate = validate_transfer_leadership,
+        .subject = subject_of_transfer_leadership,
+        .execute = execute_change,
+    },
+    {0},
+};

@@ -2,7 +2,10 @@
 #include <stdio.h>
 
 #include "base/memory.h"
-#include "service/internal.h"
+#include "service/cluster/cluster.h"
+#include "service/core/core.h"
+#include "service/core/read_index.h"
+#include "service/core/route.h"
 
 /* ---- barrier ---- */
 
@@ -39,7 +42,7 @@ static void passed(struct proposal *proposal, const struct failure *failure, con
 
 static const struct stage stage_barrier = {.name = "proposed"};
 
-void execute_barrier(struct call *call) {
+static void execute_barrier(struct call *call) {
     call->proposal = proposal_of_barrier(passed);
     call->stage = &stage_barrier;
     call_hold(call);
@@ -48,7 +51,7 @@ void execute_barrier(struct call *call) {
 
 /* ---- verify-leader ---- */
 
-void answer_verified(struct call *call) {
+static void answer_verified(struct call *call) {
     Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
     Raftkv__V1__VerifyLeaderResponse verified;
     char name[MEMBER_NAME_MAX + 1];
@@ -70,6 +73,21 @@ void answer_verified(struct call *call) {
 }
 
 /* The round that gives linearizable reads their index asks a majority just that. */
-void execute_verify_leader(struct call *call) {
+static void execute_verify_leader(struct call *call) {
     read_index_wait(call);
 }
+
+const struct request_handler office_handlers[] = {
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_BARRIER,
+        .needs = NEEDS_USER,
+        .execute = execute_barrier,
+    },
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_VERIFY_LEADER,
+        .needs = NEEDS_USER,
+        .execute = execute_verify_leader,
+        .confirmed = answer_verified,
+    },
+    {0},
+};

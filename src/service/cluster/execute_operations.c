@@ -1,6 +1,8 @@
 /* operation and operations: what takes long on this node is told of, awaited and cancelled. */
 #include <string.h>
 
+#include "service/cluster/cluster.h"
+#include "service/core/core.h"
 #include "service/core/operations.h"
 
 static void cancel(struct operation *operation) {
@@ -32,7 +34,7 @@ static void execute_cancel(struct call *call, struct operation *operation) {
 
 static const struct stage stage_awaiting = {.name = "awaiting an operation"};
 
-void execute_operation(struct call *call) {
+static void execute_operation(struct call *call) {
     const Raftkv__V1__OperationRequest *request = call->request->operation;
     struct operation *operation = operation_find(call->service, request->token);
 
@@ -70,7 +72,7 @@ static size_t list_known(const struct service *service,
     return count;
 }
 
-void execute_operations(struct call *call) {
+static void execute_operations(struct call *call) {
     Raftkv__V1__Operation messages[OPERATIONS_MAX], *pointers[OPERATIONS_MAX];
     Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
     Raftkv__V1__OperationsResponse body = RAFTKV__V1__OPERATIONS_RESPONSE__INIT;
@@ -113,3 +115,24 @@ size_t service_local_operations(struct service *service,
     }
     return count;
 }
+
+static enum request_needs needs_of_operation(const Raftkv__V1__Request *request) {
+    return request->operation->action == RAFTKV__V1__OPERATION_ACTION__OPERATION_ACTION_CANCEL
+               ? NEEDS_ADMINISTRATOR
+               : NEEDS_NOTHING;
+}
+
+const struct request_handler operation_handlers[] = {
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_OPERATION,
+        .needs = NEEDS_NOTHING,
+        .needs_of = needs_of_operation,
+        .execute = execute_operation,
+    },
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_OPERATIONS,
+        .needs = NEEDS_NOTHING,
+        .execute = execute_operations,
+    },
+    {0},
+};

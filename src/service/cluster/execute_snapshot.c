@@ -3,7 +3,9 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "service/internal.h"
+#include "service/cluster/cluster.h"
+#include "service/core/core.h"
+#include "service/core/operations.h"
 
 static void report_compaction(struct call *call) {
     const struct service_node *node = call->service->node;
@@ -16,7 +18,7 @@ static void report_compaction(struct call *call) {
 
 static const struct stage stage_compacting = {.name = "compacting", .report = report_compaction};
 
-void execute_snapshot(struct call *call) {
+static void execute_snapshot(struct call *call) {
     struct service *service = call->service;
 
     if (!service->node) {
@@ -24,7 +26,7 @@ void execute_snapshot(struct call *call) {
         return;
     }
     call->stage = &stage_compacting;
-    list_append(&service->compacting, &call->link);
+    list_append(&service->cluster->compacting, &call->link);
     service->node->compact(service->node->data);
 }
 
@@ -45,7 +47,7 @@ void service_compacted(struct service *service, int result) {
     struct list calls, *element;
 
     list_init(&calls);
-    list_move(&calls, &service->compacting);
+    list_move(&calls, &service->cluster->compacting);
     while ((element = list_pop(&calls))) {
         struct call *call = container_of(element, struct call, link);
 
@@ -60,3 +62,12 @@ void service_compacted(struct service *service, int result) {
                            "The log could not be compacted: %s.", strerror(-result));
     }
 }
+
+const struct request_handler snapshot_handlers[] = {
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_SNAPSHOT,
+        .needs = NEEDS_ADMINISTRATOR,
+        .execute = execute_snapshot,
+    },
+    {0},
+};

@@ -4,61 +4,8 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "service/internal.h"
-
-/* ---- what the service counts itself ---- */
-
-/* What became of the requests of one kind. */
-struct request_counts {
-    uint64_t answered[ERROR_CODE_COUNT]; /* by outcome */
-    struct histogram *latency;           /* us; NULL: none was answered, as of most kinds */
-};
-
-void stats_init(struct service *service) {
-    service->counts = xcalloc(REQUEST_BODY_LIMIT, sizeof *service->counts);
-}
-
-void stats_deinit(struct service *service) {
-    for (size_t i = 0; i < REQUEST_BODY_LIMIT; i++)
-        free(service->counts[i].latency);
-    free(TAKE(service->counts));
-}
-
-void stats_count(const struct call *call, const Raftkv__V1__Error *error) {
-    struct service *service = call->service;
-    unsigned code = error ? (unsigned)error->code : ERROR_OK;
-    struct request_counts *counts;
-
-    if (call->from || !call->kind)
-        return;
-    counts = &service->counts[call->request->body_case];
-    counts->answered[code < ERROR_CODE_COUNT ? code : ERROR_INTERNAL]++;
-    if (!counts->latency)
-        counts->latency = xcalloc(1, sizeof *counts->latency);
-    histogram_add(counts->latency,
-                  service->host->microseconds(service->host) - call->begun_microseconds);
-}
-
-static void add_requests(const struct service *service, struct statistics *statistics) {
-    statistics_add(statistics, STATISTIC_REQUESTS_UNDER_WAY, NULL, service->unanswered);
-    statistics_add(statistics, STATISTIC_REQUESTS_BYTES, NULL, service->bytes);
-    statistics_add(statistics, STATISTIC_REQUESTS_OF_MEMBERS, NULL, service->forwarded_to_us);
-    for (size_t i = 0; i < REQUEST_BODY_LIMIT; i++) {
-        const struct request_counts *counts = &service->counts[i];
-        const char *kind = request_kind(i) ? request_kind(i)->name : "";
-
-        for (enum error_code code = ERROR_OK; code < ERROR_CODE_COUNT; code++) {
-            char of[64];
-
-            if (counts->answered[code] == 0)
-                continue;
-            snprintf(of, sizeof of, "%s.%s", kind, code == ERROR_OK ? "OK" : error_name(code));
-            statistics_add(statistics, STATISTIC_REQUESTS_ANSWERED, of, counts->answered[code]);
-        }
-        if (counts->latency)
-            statistics_add_histogram(statistics, STATISTIC_REQUESTS_LATENCY, kind, counts->latency);
-    }
-}
+#include "service/cluster/cluster.h"
+#include "service/core/core.h"
 
 /* ---- what the member counts ---- */
 
@@ -103,20 +50,11 @@ static void add_raft(const struct service *service, struct statistics *statistic
     statistics_add(statistics, STATISTIC_RAFT_TRANSFERS_FAILED, NULL, counted.transfers_failed);
 }
 
-static void add_leases(const struct service *service, struct statistics *statistics) {
-    const struct leases *leases = &service->leases;
-
-    if (leases->term > 0)
-        statistics_add(statistics, STATISTIC_LEASES_COUNT, NULL, leases->count);
-    statistics_add(statistics, STATISTIC_LEASES_RENEWED, NULL, leases->renewed);
-    statistics_add(statistics, STATISTIC_LEASES_LAPSED, NULL, leases->lapsed);
-}
-
 /* ---- the request ---- */
 
 void service_set_doors(struct service *service, service_doors doors, void *data) {
-    service->doors = doors;
-    service->doors_data = data;
+    service->cluster->doors = doors;
+    service->cluster->doors_data = data;
 }
 
 static void answer(struct call *call, struct statistics *statistics) {
@@ -132,7 +70,7 @@ static void answer(struct call *call, struct statistics *statistics) {
 
 static const struct stage stage_measuring = {.name = "measuring"};
 
-void execute_stats(struct call *call) {
+static void execute_stats(struct call *call) {
     struct service *service = call->service;
 
     if (!service->node || !service->node->measure) {
@@ -140,7 +78,7 @@ void execute_stats(struct call *call) {
         return;
     }
     call->stage = &stage_measuring;
-    list_append(&service->measuring, &call->link);
+    list_append(&service->cluster->measuring, &call->link);
     service->node->measure(service->node->data);
 }
 
@@ -149,15 +87,12 @@ void service_measured(struct service *service) {
     struct list calls, *element;
 
     add_raft(service, &statistics);
-    add_leases(service, &statistics);
-    service->node->add_statistics(service->node->data, &statistics);
-    add_requests(service, &statistics);
-    watches_add_statistics(service, &statistics);
+    FEATURES_CALL(service, add_statistics, &statistics);
     quotas_add_statistics(&service->quotas, &statistics);
-    if (service->doors)
-        service->doors(service->doors_data, &statistics);
+    if (service->cluster->doors)
+        service->cluster->doors(service->cluster->doors_data, &statistics);
     list_init(&calls);
-    list_move(&calls, &service->measuring);
+    list_move(&calls, &service->cluster->measuring);
     while ((element = list_pop(&calls))) {
         struct call *call = container_of(element, struct call, link);
 
@@ -166,3 +101,12 @@ void service_measured(struct service *service) {
     }
     statistics_deinit(&statistics);
 }
+
+const struct request_handler stats_handlers[] = {
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_STATS,
+        .needs = NEEDS_NOTHING,
+        .execute = execute_stats,
+    },
+    {0},
+};

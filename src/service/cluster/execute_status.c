@@ -4,7 +4,9 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/version.h"
-#include "service/internal.h"
+#include "service/cluster/cluster.h"
+#include "service/core/core.h"
+#include "service/core/forward.h"
 #include "service/core/response.h"
 
 static uint64_t distance(uint64_t from, uint64_t to) {
@@ -37,20 +39,20 @@ Raftkv__V1__MemberStatus *service_local_status(struct service *service) {
     status->peer_address = xstrdup(service->identity->peer_address);
     status->client_address = xstrdup(service->identity->client_address);
     status->cluster_id = service->identity->cluster_id;
-    status->unprotected = service->unprotected;
+    status->unprotected = service->cluster->unprotected;
     if (service->node)
         service->node->fill_status(service->node->data, status);
-    if (!*status->alarm && service->alarm)
-        status->alarm = xstrdup(service->alarm);
+    if (!*status->alarm && service->cluster->alarm)
+        status->alarm = xstrdup(service->cluster->alarm);
     return status;
 }
 
 void service_set_unprotected(struct service *service) {
-    service->unprotected = true;
+    service->cluster->unprotected = true;
 }
 
 void service_set_alarm(struct service *service, const char *alarm) {
-    service->alarm = alarm;
+    service->cluster->alarm = alarm;
     service_notice(service);
 }
 
@@ -108,7 +110,10 @@ size_t service_local_members(struct service *service,
     return configuration->count;
 }
 
-enum { SEATS_MAX = MEMBERS_MAX + 1 };
+enum {
+    SEATS_MAX = MEMBERS_MAX + 1,
+    STATUS_ANSWER_MS = 2000, /* for another member's own status */
+};
 
 /* The answers to one status request with `cluster`. */
 struct collection {
@@ -141,7 +146,7 @@ static struct collection *collection_take(struct call *call) {
     for (size_t i = 0; i < collection->count; i++)
         if (collection->questions[i])
             forward_forget(call->service, collection->questions[i]);
-    call->service->collections--;
+    call->service->cluster->collections--;
     call->stage = &stage_routing;
     return collection;
 }
@@ -245,7 +250,8 @@ static void collection_finish(struct call *call) {
     collection_free(collection);
 }
 
-void collection_answered(struct call *call, size_t seat, const Raftkv__V1__Response *response) {
+static void collection_answered(struct call *call, size_t seat,
+                                const Raftkv__V1__Response *response) {
     struct collection *collection = call->collection;
     Raftkv__V1__MemberStatus *member = collection->members[seat];
 
@@ -287,6 +293,7 @@ static const struct stage stage_collecting = {
     .name = "collecting status",
     .leave = collection_discard,
     .expire = collection_finish,
+    .answered = collection_answered,
 };
 
 /* Asks all other members; its deadline becomes that of their answers. */
@@ -309,7 +316,7 @@ static void collect(struct call *call) {
     collection->count = configuration->count;
     call->collection = collection;
     call->stage = &stage_collecting;
-    service->collections++;
+    service->cluster->collections++;
     for (size_t i = 0; i < configuration->count; i++) {
         const struct server *server = &configuration->servers[i];
 
@@ -326,13 +333,13 @@ static void collect(struct call *call) {
         collection_finish(call);
 }
 
-void execute_status(struct call *call) {
+static void execute_status(struct call *call) {
     Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
     Raftkv__V1__StatusResponse status = RAFTKV__V1__STATUS_RESPONSE__INIT;
 
     /* A member that is asked by another one speaks for itself only. */
     if (call->request->status->cluster && !call->from) {
-        if (call->service->collections >= CLUSTER_STATUS_MAX)
+        if (call->service->cluster->collections >= CLUSTER_STATUS_MAX)
             call_fail_with(call, ERROR_BUSY,
                            "%d requests for the status of the whole cluster are under way, which "
                            "is as many as may be.",
@@ -350,3 +357,12 @@ void execute_status(struct call *call) {
     free_roles(&status);
     raftkv__v1__member_status__free_unpacked(status.self, NULL);
 }
+
+const struct request_handler status_handlers[] = {
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_STATUS,
+        .needs = NEEDS_NOTHING,
+        .execute = execute_status,
+    },
+    {0},
+};

@@ -7,10 +7,11 @@
 #include <string.h>
 
 #include "base/announce_reply.h"
+#include "base/attempts.h"
 #include "base/journal.h"
 #include "base/memory.h"
-#include "base/attempts.h"
-#include "service/internal.h"
+#include "service/cluster/cluster.h"
+#include "service/core/core.h"
 
 enum { ADD_TIMEOUT_MS = 10 * 60 * 1000 };
 
@@ -31,11 +32,11 @@ struct joins {
 };
 
 void joins_init(struct service *service) {
-    service->joins = xcalloc(1, sizeof *service->joins);
+    service->cluster->joins = xcalloc(1, sizeof *service->cluster->joins);
 }
 
 void joins_deinit(struct service *service) {
-    free(TAKE(service->joins));
+    free(TAKE(service->cluster->joins));
 }
 
 static bool is_over(const struct service *service, const struct join *join) {
@@ -45,21 +46,22 @@ static bool is_over(const struct service *service, const struct join *join) {
 
 void joins_forget_old(struct service *service) {
     for (size_t i = 0; i < JOIN_REQUESTS_MAX; i++)
-        if (is_over(service, &service->joins->places[i]))
-            service->joins->places[i] = (struct join){0};
+        if (is_over(service, &service->cluster->joins->places[i]))
+            service->cluster->joins->places[i] = (struct join){0};
 }
 
 static struct join *find(struct service *service, uint64_t id) {
     for (size_t i = 0; i < JOIN_REQUESTS_MAX; i++)
-        if (service->joins->places[i].id == id)
-            return &service->joins->places[i];
+        if (service->cluster->joins->places[i].id == id)
+            return &service->cluster->joins->places[i];
     return NULL;
 }
 
 static struct join *find_name(struct service *service, const char *name) {
     for (size_t i = 0; i < JOIN_REQUESTS_MAX; i++)
-        if (service->joins->places[i].id != 0 && strcmp(service->joins->places[i].name, name) == 0)
-            return &service->joins->places[i];
+        if (service->cluster->joins->places[i].id != 0 &&
+            strcmp(service->cluster->joins->places[i].name, name) == 0)
+            return &service->cluster->joins->places[i];
     return NULL;
 }
 
@@ -252,7 +254,7 @@ void service_join(struct service *service, const struct identity *newcomer, enum
 
 /* ---- being asked by an administrator ---- */
 
-void execute_pending(struct call *call) {
+static void execute_pending(struct call *call) {
     Raftkv__V1__PendingNode nodes[JOIN_REQUESTS_MAX], *pointers[JOIN_REQUESTS_MAX];
     Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
     Raftkv__V1__PendingResponse answer = RAFTKV__V1__PENDING_RESPONSE__INIT;
@@ -260,7 +262,7 @@ void execute_pending(struct call *call) {
 
     joins_forget_old(call->service);
     for (size_t i = 0; i < JOIN_REQUESTS_MAX; i++) {
-        struct join *join = &call->service->joins->places[i];
+        struct join *join = &call->service->cluster->joins->places[i];
         Raftkv__V1__PendingNode *node = &nodes[answer.n_nodes];
 
         if (join->id == 0 || join->rejected || join->adding)
@@ -292,7 +294,7 @@ static struct join *find_asked_for(struct call *call, const char *name) {
     return join;
 }
 
-void execute_accept(struct call *call) {
+static void execute_accept(struct call *call) {
     struct join *join = find_asked_for(call, call->request->accept->name);
 
     if (!join)
@@ -302,7 +304,7 @@ void execute_accept(struct call *call) {
     execute_change(call);
 }
 
-void execute_reject(struct call *call) {
+static void execute_reject(struct call *call) {
     Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
     Raftkv__V1__RejectResponse answer = RAFTKV__V1__REJECT_RESPONSE__INIT;
     struct join *join = find_asked_for(call, call->request->reject->name);
@@ -316,3 +318,37 @@ void execute_reject(struct call *call) {
     response.reject = &answer;
     call_answer(call, &response);
 }
+
+static int validate_accept(const Raftkv__V1__Request *request, struct failure *failure) {
+    return validate_member_name(request->accept->name, failure);
+}
+
+static int validate_reject(const Raftkv__V1__Request *request, struct failure *failure) {
+    return validate_member_name(request->reject->name, failure);
+}
+
+static const char *subject_of_accept(const Raftkv__V1__Request *request) {
+    return request->accept->name;
+}
+
+const struct request_handler join_handlers[] = {
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_PENDING,
+        .needs = NEEDS_NOTHING,
+        .execute = execute_pending,
+    },
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_ACCEPT,
+        .needs = NEEDS_ADMINISTRATOR,
+        .validate = validate_accept,
+        .subject = subject_of_accept,
+        .execute = execute_accept,
+    },
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_REJECT,
+        .needs = NEEDS_ADMINISTRATOR,
+        .validate = validate_reject,
+        .execute = execute_reject,
+    },
+    {0},
+};

@@ -4,7 +4,9 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "service/internal.h"
+#include "service/core/core.h"
+#include "service/core/counts.h"
+#include "service/core/operations.h"
 #include "service/core/response.h"
 
 const struct stage stage_routing = {.name = "routing", .nothing_begun = true};
@@ -111,6 +113,21 @@ void call_end(struct call *call) {
         operation_abandoned(service, operation, unknown);
 }
 
+/* Starts the calls that reply callbacks have submitted, unless a callback is still running. */
+static void resume_arrived(struct service *service) {
+    struct list *element;
+
+    if (service->replying > 0 || service->beginning)
+        return;
+    service->beginning = true;
+    while ((element = list_pop(&service->arrived))) {
+        struct call *call = container_of(element, struct call, link);
+
+        call->stage->resume(call);
+    }
+    service->beginning = false;
+}
+
 void call_answer(struct call *call, Raftkv__V1__Response *response) {
     struct service *service = call->service;
 
@@ -124,7 +141,7 @@ void call_answer(struct call *call, Raftkv__V1__Response *response) {
     if (call->operation)
         operation_end(service, TAKE(call->operation), response);
     call_release(call);
-    service_begin_arrived(service);
+    resume_arrived(service);
 }
 
 /* Whether the state machine has said what became of the write, earlier tries included. */

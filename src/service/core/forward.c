@@ -6,9 +6,11 @@
 #include "base/check.h"
 #include "base/defect.h"
 #include "base/memory.h"
-#include "service/internal.h"
+#include "service/core/core.h"
+#include "service/core/forward.h"
+#include "service/core/operations.h"
 #include "service/core/response.h"
-#include "service/auth/rights.h"
+#include "service/core/route.h"
 
 enum { PLACE_BITS = 20, PLACE_MASK = (1 << PLACE_BITS) - 1, NO_PLACE = PLACE_MASK };
 
@@ -236,7 +238,7 @@ void forward_call(struct call *call, uint64_t leader) {
                        "Too much waits to be sent to the leader; nothing happened.");
         return;
     }
-    if (rights_has_password(call->request)) {
+    if (call_has_password(call)) {
         call_fail_with(call, ERROR_BUSY,
                        "The state of member %s is behind, so it can't check passwords yet, and it "
                        "gives none away. Ask another one.",
@@ -332,8 +334,8 @@ void service_forward_response(struct service *service, uint64_t from,
         return;
     }
     forward_forget(service, message->forward_id);
-    collection_answered(call, seat,
-                        makes_sense(call, message->response) ? message->response : NULL);
+    call->stage->answered(call, seat,
+                          makes_sense(call, message->response) ? message->response : NULL);
 }
 
 /* The reply of a call that another member has forwarded. */
@@ -363,7 +365,7 @@ static struct asker read_asker(const Raftkv__V1__Asker *message) {
     return asker;
 }
 
-void service_forward_request(struct service *service, uint64_t from,
+struct call *forward_receive(struct service *service, uint64_t from,
                              Raftkv__V1__ForwardRequest *message) {
     Raftkv__V1__Request *request = TAKE(message->request);
     struct call *call;
@@ -381,5 +383,5 @@ void service_forward_request(struct service *service, uint64_t from,
     call->from_forward_id = message->forward_id;
     call->asker = read_asker(message->asker);
     call->new_password = TAKE(message->new_password);
-    service_start(call);
+    return call;
 }

@@ -10,7 +10,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/without_const.h"
-#include "service/internal.h"
+#include "service/core/core.h"
 #include "service/core/operations.h"
 #include "service/core/response.h"
 
@@ -69,25 +69,6 @@ static struct operation *take_place(struct service *service) {
     if (oldest)
         clear(oldest);
     return oldest;
-}
-
-static const char *subject_of(const Raftkv__V1__Request *request) {
-    switch (request->body_case) {
-    case RAFTKV__V1__REQUEST__BODY_ADD_VOTER:
-        return request->add_voter->name;
-    case RAFTKV__V1__REQUEST__BODY_ADD_NONVOTER:
-        return request->add_nonvoter->name;
-    case RAFTKV__V1__REQUEST__BODY_ACCEPT:
-        return request->accept->name;
-    case RAFTKV__V1__REQUEST__BODY_REMOVE_SERVER:
-        return request->remove_server->name;
-    case RAFTKV__V1__REQUEST__BODY_DEMOTE_VOTER:
-        return request->demote_voter->name;
-    case RAFTKV__V1__REQUEST__BODY_TRANSFER_LEADERSHIP:
-        return request->transfer_leadership->name;
-    default:
-        return "";
-    }
 }
 
 /* ---- what is said of one ---- */
@@ -165,7 +146,8 @@ struct operation *operation_new(struct call *call) {
     operation->kind = call->kind;
     operation->begun = call->begun;
     operation->running = true;
-    snprintf(operation->subject, sizeof operation->subject, "%s", subject_of(call->request));
+    snprintf(operation->subject, sizeof operation->subject, "%s",
+             call->handler->subject ? call->handler->subject(call->request) : "");
     snprintf(operation->asked_by, sizeof operation->asked_by, "%s",
              call->from ? configuration_name_of(member_configuration(service->member), call->from)
                         : call->asked_by);

@@ -2,7 +2,7 @@
  * (execute_operations.c). */
 #pragma once
 
-#include "service/internal.h"
+#include "service/core/call.h"
 
 struct operation {
     uint64_t token; /* 0: the place is free */
@@ -48,3 +48,22 @@ Raftkv__V1__Operation operation_describe(const struct service *service,
                                          struct operation *operation);
 /* Answers a call that asked for it. */
 void operation_answer(struct call *call, struct operation *operation);
+
+void operations_init(struct service *service);
+void operations_deinit(struct service *service);
+void operations_tick(struct service *service);
+uint64_t operations_deadline(const struct service *service);
+/* False: there are too many, which the call was answered. */
+bool operation_begin(struct call *call);
+/* Its call was answered with that. */
+void operation_end(struct service *service, struct operation *operation,
+                   const Raftkv__V1__Response *response);
+/* Its caller is gone, and the call has ended without an answer. */
+void operation_abandoned(struct service *service, struct operation *operation,
+                         bool outcome_unknown);
+/* The caller is gone: whether the call goes on without it. */
+bool operation_outlives(struct call *call);
+/* How far the call has come, if it is an operation. Without a total the unit (static) does not
+ * count. */
+void operation_report(struct call *call, const char *phase, uint64_t done, uint64_t total,
+                      const char *unit);

@@ -5,8 +5,7 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "service/internal.h"
-#include "service/auth/rights.h"
+#include "service/core/core.h"
 
 #define NO_USER "(none)" /* no user can have this name */
 
@@ -55,7 +54,7 @@ int quota_charge(struct service *service, const struct asker *asker, enum quota_
         *ret = (struct quota_charge){0};
         return 0;
     }
-    user = rights_find_user(service->access, asker);
+    user = service->authorizer->find_user(service->access, asker);
     quota = find_or_add(&service->quotas, user ? user->stored->user->name : NO_USER);
     used = &quota->used[kind];
     if (used->count >= limit->count || used->bytes + bytes > limit->bytes) {

@@ -11,7 +11,10 @@
  */
 #include "base/defect.h"
 #include "base/memory.h"
-#include "service/internal.h"
+#include "service/core/core.h"
+#include "service/core/read.h"
+#include "service/core/read_index.h"
+#include "service/core/route.h"
 
 struct read_index_round {
     struct proposal barrier;

@@ -6,14 +6,18 @@
  * index of all.
  * 2. The leader makes sure that it leads, and answers with what was committed by then
  * (read_index.c).
- * 3. When that is applied here, the reads are carried out here (execute_read.c).
+ * 3. When that is applied here, the reads are carried out here (read.c).
  *
  * A read that comes while a question is under way has to wait for the next one. Questions and
  * answers can get lost with a link: the same question is repeated until it is answered, or until
  * there is another leader; then the reads look for that one.
  */
 #include "base/memory.h"
-#include "service/internal.h"
+#include "service/core/core.h"
+#include "service/core/protocol.h"
+#include "service/core/read.h"
+#include "service/core/read_index.h"
+#include "service/core/route.h"
 
 enum {
     /* The leader answers a read for which this member would still have to apply more entries, or

@@ -3,7 +3,7 @@
 #include <assert.h>
 
 #include "base/check.h"
-#include "service/internal.h"
+#include "service/core/core.h"
 
 /* Every number of base/error.h is the schema's. */
 #define SAME_NUMBER(name) \

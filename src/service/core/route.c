@@ -1,7 +1,10 @@
 /* Where a call is carried out: here, at the leader, or not yet. */
 #include "base/memory.h"
-#include "service/auth/rights.h"
-#include "service/internal.h"
+#include "service/core/core.h"
+#include "service/core/forward.h"
+#include "service/core/operations.h"
+#include "service/core/read_index.h"
+#include "service/core/route.h"
 
 enum where {
     NOWHERE,   /* no leader is known, or it is out of reach */
@@ -56,23 +59,6 @@ static void refuse_forwarded(struct call *call) {
                    call->service->identity->name);
 }
 
-bool service_is_outside(struct service *service) {
-    struct member_view view;
-
-    member_get_view(service->member, &view);
-    return service->identity->cluster_id == 0 && !service->asks_to_join &&
-           view.role == MEMBER_NONE && view.leader == 0;
-}
-
-void service_explain_outside(struct service *service, struct failure *failure) {
-    const struct identity *identity = service->identity;
-
-    failure_set(failure, ERROR_NO_LEADER,
-                "%s is in no cluster. Bootstrap=yes in its configuration makes a new one; Join= "
-                "there asks the members of one; or add it on a member: raftkvctl add-voter %s %s",
-                identity->name, identity->name, identity->peer_address);
-}
-
 /* Nobody will lead it, however long the caller waits. */
 static void refuse_outside(struct call *call) {
     struct failure failure;
@@ -106,19 +92,21 @@ static void execute_or(struct call *call,
     struct failure failure;
 
     if ((!call->writes && call->handler->reads_state) ||
-        rights_check(call->service->access, &call->asker, call->request, &failure) == 0)
+        call->service->authorizer->allows(call->service->access, &call->asker, call->handler,
+                                          call->request, &failure) == 0)
         call->handler->execute(call);
     else
         refuse(call, &failure);
 }
 
 void call_execute(struct call *call) {
-    execute_or(call, request_needs_leader(call->request) ? doubt : refuse_call);
+    execute_or(call,
+               request_needs_leader(call->request) ? doubt : call->service->authorizer->refuse);
 }
 
 void call_execute_doubted(struct call *call) {
     call->doubted = false;
-    execute_or(call, refuse_call);
+    execute_or(call, call->service->authorizer->refuse);
 }
 
 static void go(struct call *call, enum where where, const struct member_view *view) {

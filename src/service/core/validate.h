@@ -1,12 +1,26 @@
-/* validate: whether a request keeps within the limits. The one place where they are checked. */
+/* Validates what all requests have in common, and the parts that several features share. */
 #pragma once
 
 #include "base/error.h"
-#include "proto/unpack.h"
+#include "service/core/feature.h"
 
 /*
  * Returns 0, or a positive code and the failure to answer with: ERROR_UNSUPPORTED for a request
- * without a body that this version knows, ERROR_TOO_LARGE for a key or value above its limit,
+ * without a handler (NULL), ERROR_TOO_LARGE for a key or value above its limit,
  * ERROR_INVALID_ARGUMENT for everything else.
  */
-int validate_request(const Raftkv__V1__Request *request, struct failure *failure);
+int validate_request(const struct request_handler *handler, const Raftkv__V1__Request *request,
+                     struct failure *failure);
+
+int validate_key(const ProtobufCBinaryData *key, struct failure *failure);
+int validate_range(const struct kv_range *range, struct failure *failure);
+int validate_key_range(const Raftkv__V1__KeyRange *said, struct failure *failure);
+
+enum { EXCERPT_MAX = 64 };
+
+/* The start of a text from outside, fit to be shown in a message. */
+struct excerpt {
+    char text[EXCERPT_MAX + 4];
+};
+
+struct excerpt excerpt_of(const char *text);

@@ -5,33 +5,14 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "service/core/core.h"
+#include "service/core/protocol.h"
+#include "service/core/read.h"
+#include "service/core/write.h"
 #include "service/keys/continuation.h"
-#include "service/internal.h"
+#include "service/keys/keys.h"
 
 enum { SENTENCE_MAX = 256 };
-
-static bool all_speak(const struct service *service, uint32_t protocol) {
-    return kv_protocol(service->state) >= protocol ||
-           service->node->common_protocol(service->node->data) >= protocol;
-}
-
-bool service_has_transactions(const struct service *service) {
-    return all_speak(service, PROTOCOL_OF_TRANSACTIONS);
-}
-
-bool members_understand(struct call *call, const char *what) {
-    return members_speak(call, PROTOCOL_OF_TRANSACTIONS, what);
-}
-
-bool members_speak(struct call *call, uint32_t protocol, const char *what) {
-    if (all_speak(call->service, protocol))
-        return true;
-    call_fail_with(call, ERROR_UNAVAILABLE,
-                   "Not all members are known to understand %s: one runs an older raftkv, or was "
-                   "not met since member %s started. Nothing happened.",
-                   what, call->service->identity->name);
-    return false;
-}
 
 /* ---- proposing ---- */
 
@@ -86,13 +67,6 @@ void transaction_propose(struct call *call) {
         propose(call, call->request->transaction);
         break;
     }
-}
-
-void execute_transaction(struct call *call) {
-    if (call->writes)
-        transaction_propose(call);
-    else
-        read_index_wait(call);
 }
 
 /* ---- answering ---- */
@@ -201,3 +175,38 @@ void answer_transacted(struct call *call, Raftkv__V1__TransactionResponse *trans
     }
     call_answer(call, &response);
 }
+
+/* ---- transactions that only read ---- */
+
+static int run_transaction(struct read *read, size_t *bytes) {
+    Raftkv__V1__TransactionResponse **response = read->data;
+    int r = kv_read_transaction(read->state, read->call->request->transaction, response);
+
+    if (r == 0)
+        *bytes += raftkv__v1__transaction_response__get_packed_size(*response);
+    return r;
+}
+
+static void answer_transaction(struct read *read) {
+    Raftkv__V1__TransactionResponse **response = read->data;
+
+    if (read->result == 0)
+        answer_transacted(read->call, *response);
+    else
+        call_fail_with(read->call, read->result,
+                       "The answer would have more than %d bytes or %d keys; ask for less at once.",
+                       TRANSACTION_ANSWER_MAX, LIST_ITEMS_MAX);
+}
+
+static void release_transaction(struct read *read) {
+    Raftkv__V1__TransactionResponse **response = read->data;
+
+    raftkv__v1__transaction_response__free_unpacked(*response, NULL);
+}
+
+const struct reader transaction_reader = {
+    .size = sizeof(Raftkv__V1__TransactionResponse *),
+    .run = run_transaction,
+    .answer = answer_transaction,
+    .release = release_transaction,
+};

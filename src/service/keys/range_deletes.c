@@ -3,7 +3,10 @@
 #include <errno.h>
 
 #include "base/memory.h"
-#include "service/internal.h"
+#include "service/core/core.h"
+#include "service/core/protocol.h"
+#include "service/core/write.h"
+#include "service/keys/keys.h"
 
 /* ---- calls ---- */
 
@@ -13,8 +16,8 @@ void range_delete_propose(struct call *call) {
 
     if (!members_understand(call, "deletes of ranges"))
         return;
-    kv_encode_delete_range(call->request->delete_->range, &call->service->delete_step, &data,
-                           &size);
+    kv_encode_delete_range(call->request->delete_->range, &call->service->range_deletes->step,
+                           &data, &size);
     write_propose(call, data, size);
 }
 
@@ -34,7 +37,7 @@ static void wait_for_end(struct call *call) {
     struct service *service = call->service;
 
     call->stage = &stage_counting;
-    list_append(&service->range_deletes.calls, &call->link);
+    list_append(&service->range_deletes->calls, &call->link);
     if (call->from == 0)
         return;
     deadlines_remove(&service->deadlines, &call->deadline);
@@ -43,7 +46,7 @@ static void wait_for_end(struct call *call) {
 }
 
 void range_delete_answer(struct call *call, const struct kv_result *result) {
-    const struct range_deletes *deletes = &call->service->range_deletes;
+    const struct range_deletes *deletes = call->service->range_deletes;
 
     if (!result->keys_left) {
         answer_deleted(call, result->revision, result->deleted, false);
@@ -65,7 +68,7 @@ void range_delete_answer(struct call *call, const struct kv_result *result) {
 void range_deletes_drain(struct service *service) {
     struct list *element;
 
-    while ((element = list_pop(&service->range_deletes.calls)))
+    while ((element = list_pop(&service->range_deletes->calls)))
         answer_so_far(container_of(element, struct call, link));
 }
 
@@ -74,7 +77,7 @@ static void tell_calls(struct service *service, const struct kv_result *result) 
     struct list calls, *element;
 
     list_init(&calls);
-    list_move(&calls, &service->range_deletes.calls);
+    list_move(&calls, &service->range_deletes->calls);
     while ((element = list_pop(&calls))) {
         struct call *call = container_of(element, struct call, link);
 
@@ -83,7 +86,7 @@ static void tell_calls(struct service *service, const struct kv_result *result) 
         if (call->range_delete == result->range_delete && !result->keys_left)
             answer_deleted(call, call->range_delete, call->deleted, false);
         else
-            list_append(&service->range_deletes.calls, &call->link);
+            list_append(&service->range_deletes->calls, &call->link);
     }
 }
 
@@ -107,7 +110,7 @@ static struct service *end_work(struct range_delete_work *work) {
 
     free(work);
     if (service)
-        service->range_deletes.work = NULL;
+        service->range_deletes->work = NULL;
     return service;
 }
 
@@ -131,8 +134,8 @@ static void look_done(struct job *job) {
         service->node->state_failed(service->node->data, result);
         return;
     }
-    service->range_deletes.known = true;
-    service->range_deletes.next = next;
+    service->range_deletes->known = true;
+    service->range_deletes->next = next;
     advance(service);
 }
 
@@ -150,13 +153,13 @@ static void step_done(struct proposal *proposal, const struct failure *failure,
 static void propose_step(struct service *service, struct range_delete_work *work) {
     work->proposal.type = ENTRY_COMMAND;
     work->proposal.done = step_done;
-    kv_encode_continue_delete(service->range_deletes.next, &service->delete_step,
+    kv_encode_continue_delete(service->range_deletes->next, &service->range_deletes->step,
                               &work->proposal.data, &work->proposal.size);
     member_propose(service->member, &work->proposal);
 }
 
 static void advance(struct service *service) {
-    struct range_deletes *deletes = &service->range_deletes;
+    struct range_deletes *deletes = service->range_deletes;
     struct range_delete_work *work;
 
     if (deletes->term == 0 || deletes->work || service->draining ||
@@ -174,7 +177,7 @@ static void advance(struct service *service) {
 }
 
 void range_deletes_applied(struct service *service, const struct service_batch *batch) {
-    struct range_deletes *deletes = &service->range_deletes;
+    struct range_deletes *deletes = service->range_deletes;
 
     for (size_t i = 0; i < batch->count; i++) {
         const struct kv_result *result = &batch->results[i];
@@ -194,7 +197,7 @@ void range_deletes_applied(struct service *service, const struct service_batch *
 }
 
 void range_deletes_follow(struct service *service) {
-    struct range_deletes *deletes = &service->range_deletes;
+    struct range_deletes *deletes = service->range_deletes;
     struct member_view view;
     uint64_t term;
 
@@ -208,10 +211,10 @@ void range_deletes_follow(struct service *service) {
 }
 
 void range_deletes_init(struct service *service) {
-    list_init(&service->range_deletes.calls);
+    list_init(&service->range_deletes->calls);
 }
 
 void range_deletes_deinit(struct service *service) {
-    if (service->range_deletes.work)
-        service->range_deletes.work->service = NULL;
+    if (service->range_deletes->work)
+        service->range_deletes->work->service = NULL;
 }

@@ -12,6 +12,7 @@
 
 #include "base/limits.h"
 #include "base/list.h"
+#include "kv/kv.h"
 
 struct service;
 struct service_batch;
@@ -20,6 +21,7 @@ struct kv_result;
 struct range_delete_work;
 
 struct range_deletes {
+    struct kv_step step;            /* how much of a range one entry removes */
     uint64_t term;                  /* in which this member serves; 0: it does not */
     bool known;                     /* the state was looked at in this term */
     uint64_t next;                  /* revision of the delete that needs an entry; 0: none does */

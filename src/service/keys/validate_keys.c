@@ -2,19 +2,8 @@
 
 #include "base/limits.h"
 #include "kv/kv.h"
+#include "service/core/validate.h"
 #include "service/keys/continuation.h"
-#include "service/watch/watcher.h"
-
-static int validate_key(const ProtobufCBinaryData *key, struct failure *failure) {
-    if (key->len == 0)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The key is empty; a key has 1 to %d bytes.", KEY_SIZE_MAX);
-    if (key->len > KEY_SIZE_MAX)
-        return failure_set(failure, ERROR_TOO_LARGE,
-                           "The key has %zu bytes; a key has 1 to %d bytes.", key->len,
-                           KEY_SIZE_MAX);
-    return 0;
-}
 
 static int validate_value(const ProtobufCBinaryData *value, struct failure *failure) {
     if (value->len > VALUE_SIZE_MAX)
@@ -94,39 +83,6 @@ int validate_get(const Raftkv__V1__GetRequest *get, struct failure *failure) {
 }
 
 /* ---- ranges ---- */
-
-static int validate_bound(const char *name, size_t size, struct failure *failure) {
-    if (size > KEY_SIZE_MAX)
-        return failure_set(failure, ERROR_TOO_LARGE,
-                           "The %s has %zu bytes; it has at most %d bytes.", name, size,
-                           KEY_SIZE_MAX);
-    return 0;
-}
-
-static int validate_range(const struct kv_range *range, struct failure *failure) {
-    int r = validate_bound("prefix", range->prefix.size, failure);
-
-    if (r == 0)
-        r = validate_bound("key to begin with", range->from.size, failure);
-    if (r == 0)
-        r = validate_bound("key to end before", range->to.size, failure);
-    if (r != 0 || range->to.size == 0)
-        return r;
-    if (bytes_compare(range->to, range->from) <= 0)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The range ends before it begins: its end (to) has to come after its "
-                           "first key (from), in byte order.");
-    if (bytes_compare(range->to, range->prefix) <= 0)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The range ends (to) before the first key with its prefix.");
-    return 0;
-}
-
-int validate_key_range(const Raftkv__V1__KeyRange *said, struct failure *failure) {
-    struct kv_range range = kv_range_of(said);
-
-    return validate_range(&range, failure);
-}
 
 int validate_delete(const Raftkv__V1__DeleteRequest *delete, struct failure *failure) {
     struct kv_range range;
@@ -278,51 +234,4 @@ int validate_transaction(const Raftkv__V1__TransactionRequest *transaction,
     if (r == 0)
         r = validate_size(raftkv__v1__transaction_request__get_packed_size(transaction), failure);
     return r;
-}
-
-/* ---- watches ---- */
-
-static struct kv_range watched(const Raftkv__V1__WatchRequest *watch, size_t i) {
-    return i < watch->n_keys ? (struct kv_range){.from = bytes_of(watch->keys[i])}
-                             : kv_range_of(watch->ranges[i - watch->n_keys]);
-}
-
-/* Whether the i-th and the j-th of its keys and then ranges hold the same key; i < j. */
-static bool overlap(const Raftkv__V1__WatchRequest *watch, size_t i, size_t j) {
-    struct kv_range a = watched(watch, i), b = watched(watch, j);
-
-    if (j < watch->n_keys)
-        return bytes_compare(a.from, b.from) == 0;
-    return i < watch->n_keys ? range_holds(&b, a.from) : !ranges_are_apart(&a, &b);
-}
-
-int validate_watch(const Raftkv__V1__WatchRequest *watch, struct failure *failure) {
-    size_t count = watch->n_keys + watch->n_ranges;
-    int r = 0;
-
-    if (count == 0)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The watch names neither keys nor ranges; an empty range is all keys.");
-    if (count > WATCH_KEYS_MAX)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The watch has %zu keys and ranges; it has at most %d.", count,
-                           WATCH_KEYS_MAX);
-    if (watch->without_puts && watch->without_deletes)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "A watch without puts and without deletes would never say anything.");
-    for (size_t j = 0; j < count; j++) {
-        struct kv_range range = watched(watch, j);
-
-        r = j < watch->n_keys ? validate_key(&watch->keys[j], failure)
-                              : validate_range(&range, failure);
-        if (r != 0)
-            return r;
-        for (size_t i = 0; i < j; i++)
-            if (overlap(watch, i, j))
-                return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                                   "Numbers %zu and %zu of the watch's keys and ranges hold the "
-                                   "same key; they must not overlap.",
-                                   i + 1, j + 1);
-    }
-    return 0;
 }

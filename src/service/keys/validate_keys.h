@@ -1,4 +1,4 @@
-/* What is allowed in requests about keys: for validate.c. 0, or a positive code with the failure.
+/* What is allowed in requests about keys. 0, or a positive code with the failure.
  */
 #pragma once
 
@@ -9,7 +9,5 @@ int validate_put(const Raftkv__V1__PutRequest *put, struct failure *failure);
 int validate_get(const Raftkv__V1__GetRequest *get, struct failure *failure);
 int validate_delete(const Raftkv__V1__DeleteRequest *delete, struct failure *failure);
 int validate_list(const Raftkv__V1__ListRequest *list, struct failure *failure);
-int validate_key_range(const Raftkv__V1__KeyRange *said, struct failure *failure);
-int validate_watch(const Raftkv__V1__WatchRequest *watch, struct failure *failure);
 int validate_transaction(const Raftkv__V1__TransactionRequest *transaction,
                          struct failure *failure);

@@ -2,12 +2,18 @@
  * the leader itself does about them is in leases.h. */
 #include "base/defect.h"
 #include "base/memory.h"
-#include "service/internal.h"
 #include "service/auth/rights.h"
+#include "service/core/core.h"
+#include "service/core/protocol.h"
+#include "service/core/read.h"
+#include "service/core/read_index.h"
+#include "service/core/write.h"
+#include "service/lease/lease.h"
+#include "service/lease/leases.h"
 
 /* ---- grant and revoke ---- */
 
-void execute_grant_lease(struct call *call) {
+static void execute_grant_lease(struct call *call) {
     uint8_t *data;
     size_t size;
 
@@ -17,17 +23,26 @@ void execute_grant_lease(struct call *call) {
     write_propose(call, data, size);
 }
 
-void answer_granted(struct call *call, const struct kv_result *result) {
+static void answer_granted(struct call *call, const struct kv_result *result) {
     Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
     Raftkv__V1__GrantLeaseResponse granted = RAFTKV__V1__GRANT_LEASE_RESPONSE__INIT;
 
+    if (result->code == ERROR_BUSY) {
+        call_fail_with(call, ERROR_BUSY, "There are %d leases already; nothing happened.",
+                       LEASES_MAX);
+        return;
+    }
+    if (result->code != ERROR_OK) {
+        write_fail(call, result);
+        return;
+    }
     granted.lease = result->revision;
     response.body_case = RAFTKV__V1__RESPONSE__BODY_GRANT_LEASE;
     response.grant_lease = &granted;
     call_answer(call, &response);
 }
 
-void execute_revoke_lease(struct call *call) {
+static void execute_revoke_lease(struct call *call) {
     uint8_t *data;
     size_t size;
 
@@ -37,10 +52,28 @@ void execute_revoke_lease(struct call *call) {
     write_propose(call, data, size);
 }
 
-void answer_revoked(struct call *call, const struct kv_result *result) {
+static void fail_revoke(struct call *call, const struct kv_result *result) {
+    unsigned long long lease = call->request->revoke_lease->lease;
+
+    if (result->code == ERROR_NOT_FOUND)
+        call_fail_with(call, ERROR_NOT_FOUND, "There is no lease %llu; nothing happened.", lease);
+    else if (result->code == ERROR_PERMISSION_DENIED)
+        call_fail_with(call, ERROR_PERMISSION_DENIED,
+                       "Lease %llu has a key that its owner may not write any more, so it can't be "
+                       "revoked by him. It ends when its time is over.",
+                       lease);
+    else
+        write_fail(call, result);
+}
+
+static void answer_revoked(struct call *call, const struct kv_result *result) {
     Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
     Raftkv__V1__RevokeLeaseResponse revoked = RAFTKV__V1__REVOKE_LEASE_RESPONSE__INIT;
 
+    if (result->code != ERROR_OK) {
+        fail_revoke(call, result);
+        return;
+    }
     revoked.revision = result->revision;
     revoked.deleted = result->deleted;
     response.body_case = RAFTKV__V1__RESPONSE__BODY_REVOKE_LEASE;
@@ -50,7 +83,7 @@ void answer_revoked(struct call *call, const struct kv_result *result) {
 
 /* ---- renewals ---- */
 
-void execute_renew_leases(struct call *call) {
+static void execute_renew_leases(struct call *call) {
     if (!members_understand(call, "leases") || !leases_ready(call))
         return;
     leases_renew(call);
@@ -74,7 +107,7 @@ static bool wait_for_end(struct call *call, size_t from) {
         call->awaited_lease = lease->id;
         call->awaited_place = i;
         call->stage = &stage_renewing;
-        list_append(&call->service->leases.renewing, &call->link);
+        list_append(&call->service->leases->renewing, &call->link);
         return true;
     }
     return false;
@@ -94,7 +127,7 @@ void answer_renewed(struct call *call) {
         return;
     call->stage = &stage_routing;
     /* Users and roles may have changed during the round; the leases have not ended for that. */
-    if (rights_check(service->access, &call->asker, call->request, &failure) != 0) {
+    if (rights_check(service->access, &call->asker, call->handler, call->request, &failure) != 0) {
         refuse_call(call, &failure);
         return;
     }
@@ -102,7 +135,7 @@ void answer_renewed(struct call *call) {
     for (size_t i = 0; i < renew->n_leases; i++)
         if (!leases_find_for(call, renew->leases[i]))
             ended[renewed.n_ended++] = renew->leases[i];
-    service->leases.renewed += renew->n_leases - renewed.n_ended;
+    service->leases->renewed += renew->n_leases - renewed.n_ended;
     renewed.ended = ended;
     response.body_case = RAFTKV__V1__RESPONSE__BODY_RENEW_LEASES;
     response.renew_leases = &renewed;
@@ -111,13 +144,22 @@ void answer_renewed(struct call *call) {
 
 /* ---- looking at them ---- */
 
-void execute_leases(struct call *call) {
+static void execute_leases(struct call *call) {
     if (members_understand(call, "leases") && leases_ready(call))
         read_index_wait(call);
 }
 
-int read_leases(struct state *state, const Raftkv__V1__LeasesRequest *request, uint64_t user,
-                struct leases_read *ret) {
+/* What the state says of leases. Zero-initialised is empty. */
+struct leases_read {
+    struct kv_lease *leases;
+    size_t count;
+    uint64_t next; /* the first one that does not fit; 0: there is none */
+    struct kv_list keys;
+};
+
+/* On the state lane. Returns 0, ERROR_NOT_FOUND or a negative errno. */
+static int read_leases(struct state *state, const Raftkv__V1__LeasesRequest *request, uint64_t user,
+                       struct leases_read *ret) {
     uint64_t from = request->lease > 0 ? request->lease : request->from;
     size_t count = request->limit > 0 ? request->limit : LEASES_LISTED_DEFAULT;
     int r;
@@ -139,12 +181,12 @@ int read_leases(struct state *state, const Raftkv__V1__LeasesRequest *request, u
     return kv_read_lease_keys(state, request->lease, LEASE_KEYS_LISTED, &ret->keys);
 }
 
-void leases_read_deinit(struct leases_read *read) {
+static void leases_read_deinit(struct leases_read *read) {
     free(TAKE(read->leases));
     kv_list_deinit(&read->keys);
 }
 
-void answer_leases(struct call *call, const struct leases_read *read) {
+static void answer_leases(struct call *call, const struct leases_read *read) {
     _cleanup_free_ Raftkv__V1__Lease *leases = NULL;
     _cleanup_free_ Raftkv__V1__Lease **pointers = NULL;
     _cleanup_free_ ProtobufCBinaryData *keys = NULL;
@@ -178,3 +220,115 @@ void answer_leases(struct call *call, const struct leases_read *read) {
     response.leases = &answer;
     call_answer(call, &response);
 }
+
+static int run_listing(struct read *read, size_t *bytes) {
+    struct leases_read *found = read->data;
+    uint64_t user = rights_lease_owner(read->access, &read->call->asker);
+    int r = read_leases(read->state, read->call->request->leases, user, found);
+
+    *bytes += found->count * sizeof *found->leases;
+    return r;
+}
+
+static void answer_listing(struct read *read) {
+    if (read->result == ERROR_NOT_FOUND)
+        call_fail_with(read->call, ERROR_NOT_FOUND, "There is no lease %llu.",
+                       (unsigned long long)read->call->request->leases->lease);
+    else
+        answer_leases(read->call, read->data);
+}
+
+static void release_listing(struct read *read) {
+    leases_read_deinit(read->data);
+}
+
+static const struct reader listing_reader = {
+    .size = sizeof(struct leases_read),
+    .run = run_listing,
+    .answer = answer_listing,
+    .release = release_listing,
+};
+
+/* ---- handlers ---- */
+
+static int validate_grant_lease(const Raftkv__V1__Request *request, struct failure *failure) {
+    const Raftkv__V1__GrantLeaseRequest *grant = request->grant_lease;
+
+    if (grant->ttl_ms < LEASE_TTL_MIN_MS || grant->ttl_ms > LEASE_TTL_MAX_MS)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The lease is to live for %llu ms; a lease lives for %d ms to %llu ms "
+                           "(30 days) without being renewed.",
+                           (unsigned long long)grant->ttl_ms, LEASE_TTL_MIN_MS, LEASE_TTL_MAX_MS);
+    return 0;
+}
+
+static int validate_renew_leases(const Raftkv__V1__Request *request, struct failure *failure) {
+    const Raftkv__V1__RenewLeasesRequest *renew = request->renew_leases;
+
+    if (renew->n_leases == 0 || renew->n_leases > LEASES_RENEWED_MAX)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "%zu leases are to be renewed; one request renews 1 to %d.",
+                           renew->n_leases, LEASES_RENEWED_MAX);
+    return 0;
+}
+
+static int validate_revoke_lease(const Raftkv__V1__Request *request, struct failure *failure) {
+    const Raftkv__V1__RevokeLeaseRequest *revoke = request->revoke_lease;
+
+    if (revoke->lease == 0)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The request names no lease to revoke; its id is a number above 0.");
+    return 0;
+}
+
+static int validate_leases(const Raftkv__V1__Request *request, struct failure *failure) {
+    const Raftkv__V1__LeasesRequest *leases = request->leases;
+
+    if (leases->lease > 0 && (leases->from > 0 || leases->limit > 0))
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "One lease was asked for, and a part of all leases (from, limit); "
+                           "a request has one of the two.");
+    if (leases->limit > LEASES_LISTED_MAX)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "%u leases were asked for; an answer has at most %d (0: %d).",
+                           leases->limit, LEASES_LISTED_MAX, LEASES_LISTED_DEFAULT);
+    return 0;
+}
+
+/* Users may look at a single lease of their own. */
+static enum request_needs needs_of_leases(const Raftkv__V1__Request *request) {
+    return request->leases->lease > 0 ? NEEDS_USER : NEEDS_ADMINISTRATOR;
+}
+
+const struct request_handler lease_handlers[] = {
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_GRANT_LEASE,
+        .needs = NEEDS_USER,
+        .validate = validate_grant_lease,
+        .execute = execute_grant_lease,
+        .applied = answer_granted,
+    },
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_RENEW_LEASES,
+        .needs = NEEDS_USER,
+        .validate = validate_renew_leases,
+        .execute = execute_renew_leases,
+        .confirmed = answer_renewed,
+    },
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE,
+        .needs = NEEDS_USER,
+        .validate = validate_revoke_lease,
+        .execute = execute_revoke_lease,
+        .applied = answer_revoked,
+    },
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_LEASES,
+        .needs = NEEDS_ADMINISTRATOR,
+        .needs_of = needs_of_leases,
+        .validate = validate_leases,
+        .execute = execute_leases,
+        .reader = &listing_reader,
+    },
+    {0},
+};

@@ -7,7 +7,9 @@
 #include "base/defect.h"
 #include "base/memory.h"
 #include "service/auth/rights.h"
-#include "service/internal.h"
+#include "service/core/core.h"
+#include "service/core/route.h"
+#include "service/lease/lease.h"
 
 enum {
     STEP_MS = 100,
@@ -21,7 +23,7 @@ enum {
 /* ---- the clock ---- */
 
 static void count_time(struct service *service) {
-    struct leases *leases = &service->leases;
+    struct leases *leases = service->leases;
     uint64_t now = service->host->now(service->host), passed = now - leases->seen_at;
 
     leases->seen_at = now;
@@ -31,7 +33,7 @@ static void count_time(struct service *service) {
 }
 
 uint64_t lease_remaining(const struct service *service, const struct lease *lease) {
-    return lease->ends > service->leases.time ? lease->ends - service->leases.time : 0;
+    return lease->ends > service->leases->time ? lease->ends - service->leases->time : 0;
 }
 
 /* ---- the leases ---- */
@@ -44,7 +46,7 @@ static int compare_ids(const void *a, const void *b) {
 
 struct lease *leases_find(const struct service *service, uint64_t id) {
     const struct lease like = {.id = id};
-    struct lease *const *found = tfind(&like, &service->leases.by_id, compare_ids);
+    struct lease *const *found = tfind(&like, &service->leases->by_id, compare_ids);
 
     return found ? *found : NULL;
 }
@@ -79,7 +81,7 @@ static struct lease *add(struct leases *leases, uint64_t id, uint64_t ttl_ms, ui
 }
 
 static void drop(struct service *service, uint64_t id) {
-    struct leases *leases = &service->leases;
+    struct leases *leases = service->leases;
     struct lease *lease = leases_find(service, id);
 
     if (!lease)
@@ -107,12 +109,12 @@ void leases_renew(const struct call *call) {
         struct lease *lease = leases_find_for(call, renew->leases[i]);
 
         if (lease && !lease->ending)
-            give_time(&call->service->leases, lease);
+            give_time(call->service->leases, lease);
     }
 }
 
 void leases_applied(struct service *service, const struct service_batch *batch) {
-    struct leases *leases = &service->leases;
+    struct leases *leases = service->leases;
 
     if (leases->term == 0)
         return;
@@ -207,7 +209,7 @@ static void route_all(struct list *calls) {
 }
 
 static void take_page(struct service *service, const struct leases_page *page) {
-    struct leases *leases = &service->leases;
+    struct leases *leases = service->leases;
     struct list calls;
 
     count_time(service);
@@ -234,11 +236,11 @@ static void page_done(struct job *job) {
     struct service *service = page->service;
 
     if (service) {
-        service->leases.page = NULL;
+        service->leases->page = NULL;
         if (page->result == 0)
             take_page(service, page);
         else if (page->result == -ENOSPC) /* it is read again with the next step */
-            service->leases.outdated = true;
+            service->leases->outdated = true;
         else
             service->node->state_failed(service->node->data, page->result);
     }
@@ -251,13 +253,13 @@ static void read_page(struct service *service) {
     page->job = (struct job){.run = run_page, .done = page_done};
     page->service = service;
     page->state = service->state;
-    page->from = service->leases.read_from;
-    service->leases.page = page;
+    page->from = service->leases->read_from;
+    service->leases->page = page;
     service->host->submit(service->host, LANE_STATE, &page->job);
 }
 
 void leases_check_owners(struct service *service) {
-    struct leases *leases = &service->leases;
+    struct leases *leases = service->leases;
 
     if (leases->term == 0)
         return;
@@ -272,7 +274,7 @@ void leases_check_owners(struct service *service) {
 static const struct stage stage_unready = {.name = "waiting for the leases to be read"};
 
 bool leases_ready(struct call *call) {
-    struct leases *leases = &call->service->leases;
+    struct leases *leases = call->service->leases;
     struct member_view view;
 
     member_get_view(call->service->member, &view);
@@ -296,14 +298,14 @@ static void answer_renewing(struct service *service, uint64_t lease) {
     struct list calls, *element;
 
     list_init(&calls);
-    list_move(&calls, &service->leases.renewing);
+    list_move(&calls, &service->leases->renewing);
     while ((element = list_pop(&calls))) {
         struct call *call = container_of(element, struct call, link);
 
         if (call->awaited_lease == lease)
             answer_renewed(call);
         else
-            list_append(&service->leases.renewing, &call->link);
+            list_append(&service->leases->renewing, &call->link);
     }
 }
 
@@ -311,7 +313,7 @@ static void answer_renewing(struct service *service, uint64_t lease) {
  * lease. */
 static void end_decided(struct service *service, const struct lease_end *end,
                         const struct failure *failure, const struct kv_result *result) {
-    struct leases *leases = &service->leases;
+    struct leases *leases = service->leases;
     struct lease *lease = leases_find(service, end->lease);
 
     if (end->term != leases->term ||
@@ -331,7 +333,7 @@ static void end_done(struct proposal *proposal, const struct failure *failure, c
 
     if (end->service) {
         list_remove(&end->link);
-        end->service->leases.end_count--;
+        end->service->leases->end_count--;
         end_decided(end->service, end, failure, result);
     }
     free(end);
@@ -345,17 +347,17 @@ static void propose_end(struct service *service, struct lease *lease) {
         .proposal = {.type = ENTRY_COMMAND, .done = end_done},
         .service = service,
         .lease = lease->id,
-        .term = service->leases.term,
+        .term = service->leases->term,
     };
     kv_encode_end_lease(lease->id, &end->proposal.data, &end->proposal.size);
     list_init(&end->link);
-    list_append(&service->leases.ends, &end->link);
-    service->leases.end_count++;
+    list_append(&service->leases->ends, &end->link);
+    service->leases->end_count++;
     member_propose(service->member, &end->proposal);
 }
 
 static void end_due(struct service *service) {
-    struct leases *leases = &service->leases;
+    struct leases *leases = service->leases;
     struct deadline *first;
 
     for (size_t looks = 0; looks < LOOKS_MAX && leases->end_count < ENDS_MAX; looks++) {
@@ -376,7 +378,7 @@ static void end_due(struct service *service) {
 }
 
 void leases_tick(struct service *service) {
-    struct leases *leases = &service->leases;
+    struct leases *leases = service->leases;
     uint64_t now = service->host->now(service->host);
 
     if (leases->term == 0 || now < leases->step_at)
@@ -391,7 +393,7 @@ void leases_tick(struct service *service) {
 }
 
 uint64_t leases_deadline(const struct service *service) {
-    const struct leases *leases = &service->leases;
+    const struct leases *leases = service->leases;
 
     if (leases->term == 0 || (leases->known && leases->count == 0))
         return UINT64_MAX;
@@ -417,7 +419,7 @@ static void forget_all(struct leases *leases) {
 }
 
 void leases_follow(struct service *service) {
-    struct leases *leases = &service->leases;
+    struct leases *leases = service->leases;
     struct member_view view;
     struct list calls;
     uint64_t term;
@@ -439,15 +441,15 @@ void leases_follow(struct service *service) {
 }
 
 void leases_init(struct service *service) {
-    list_init(&service->leases.unready);
-    list_init(&service->leases.renewing);
-    list_init(&service->leases.ends);
+    list_init(&service->leases->unready);
+    list_init(&service->leases->renewing);
+    list_init(&service->leases->ends);
 }
 
 void leases_deinit(struct service *service) {
     struct list *element;
 
-    while ((element = list_pop(&service->leases.ends)))
+    while ((element = list_pop(&service->leases->ends)))
         container_of(element, struct lease_end, link)->service = NULL;
-    forget_all(&service->leases);
+    forget_all(service->leases);
 }

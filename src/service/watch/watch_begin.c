@@ -1,13 +1,14 @@
 /* The requests of a watcher: to begin a watch, if it makes sense and there is room, and to end one.
  */
-#include "service/internal.h"
-
 #include <string.h>
 
 #include "base/memory.h"
 #include "service/auth/audit.h"
 #include "service/auth/rights.h"
-#include "service/keys/validate_keys.h"
+#include "service/core/core.h"
+#include "service/core/validate.h"
+#include "service/watch/watch.h"
+#include "service/watch/watches.h"
 
 static uint8_t *copy_bytes(uint8_t *to, const void *data, size_t size, struct bytes *ret) {
     if (size > 0)
@@ -76,7 +77,7 @@ static struct watch *new_watch(struct watcher *watcher, const Raftkv__V1__Reques
 /* Whether there is room for this one. */
 static int check_limits(const struct watcher *watcher, const Raftkv__V1__WatchRequest *request,
                         struct failure *failure) {
-    const struct watches *watches = &watcher->service->watches;
+    const struct watches *watches = watcher->service->watches;
 
     if (watcher->count >= WATCHES_OF_WATCHER_MAX)
         return failure_set(failure, ERROR_BUSY,
@@ -114,11 +115,57 @@ static int check_revision(struct service *service, uint64_t from_revision,
     return 0;
 }
 
+static struct kv_range watched(const Raftkv__V1__WatchRequest *watch, size_t i) {
+    return i < watch->n_keys ? (struct kv_range){.from = bytes_of(watch->keys[i])}
+                             : kv_range_of(watch->ranges[i - watch->n_keys]);
+}
+
+/* Whether the i-th and the j-th of its keys and then ranges hold the same key; i < j. */
+static bool overlap(const Raftkv__V1__WatchRequest *watch, size_t i, size_t j) {
+    struct kv_range a = watched(watch, i), b = watched(watch, j);
+
+    if (j < watch->n_keys)
+        return bytes_compare(a.from, b.from) == 0;
+    return i < watch->n_keys ? range_holds(&b, a.from) : !ranges_are_apart(&a, &b);
+}
+
+static int validate_watch(const Raftkv__V1__WatchRequest *watch, struct failure *failure) {
+    size_t count = watch->n_keys + watch->n_ranges;
+    int r = 0;
+
+    if (count == 0)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The watch names neither keys nor ranges; an empty range is all keys.");
+    if (count > WATCH_KEYS_MAX)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The watch has %zu keys and ranges; it has at most %d.", count,
+                           WATCH_KEYS_MAX);
+    if (watch->without_puts && watch->without_deletes)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "A watch without puts and without deletes would never say anything.");
+    for (size_t j = 0; j < count; j++) {
+        struct kv_range range = watched(watch, j);
+
+        r = j < watch->n_keys ? validate_key(&watch->keys[j], failure)
+                              : validate_range(&range, failure);
+        if (r != 0)
+            return r;
+        for (size_t i = 0; i < j; i++)
+            if (overlap(watch, i, j))
+                return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                                   "Numbers %zu and %zu of the watch's keys and ranges hold the "
+                                   "same key; they must not overlap.",
+                                   i + 1, j + 1);
+    }
+    return 0;
+}
+
 static int check_rights(struct watcher *watcher, const Raftkv__V1__Request *request,
                         struct failure *failure) {
     struct service *service = watcher->service;
     const struct asker *asker = &watcher->options.asker;
-    int r = rights_check(service->access, asker, request, failure);
+    int r = rights_check(service->access, asker, service->handlers[request->body_case], request,
+                         failure);
 
     if (r != 0)
         audit_refusal(service, asker, "watch", failure->code);
@@ -153,7 +200,7 @@ static int check_watch(struct watcher *watcher, const Raftkv__V1__Request *reque
 
 static void begin_watch(struct watcher *watcher, const Raftkv__V1__Request *request) {
     struct service *service = watcher->service;
-    struct watches *watches = &service->watches;
+    struct watches *watches = service->watches;
     uint64_t from = request->watch->from_revision;
     struct failure failure;
     struct quota_charge charge;
@@ -207,3 +254,36 @@ void watcher_handle(struct watcher *watcher, Raftkv__V1__Request *request) {
         handle_unwatch(watcher, request);
     raftkv__v1__request__free_unpacked(request, NULL);
 }
+
+static void look_at_watch(struct look *look, const Raftkv__V1__Request *request) {
+    const Raftkv__V1__WatchRequest *watch = request->watch;
+
+    for (size_t i = 0; i < watch->n_keys; i++)
+        look_at_key(look, KV_READ, watch->keys[i]);
+    for (size_t i = 0; i < watch->n_ranges; i++) {
+        struct kv_range range = kv_range_of(watch->ranges[i]);
+
+        look_at_range(look, KV_READ, &range);
+    }
+}
+
+/* Watches enter through watcher_handle(), so these requests are never executed as calls. */
+static int refuse_forwarded(const Raftkv__V1__Request *request, struct failure *failure) {
+    (void)request;
+    return failure_set(failure, ERROR_UNSUPPORTED, "A watch cannot be forwarded to another node.");
+}
+
+const struct request_handler watch_handlers[] = {
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_WATCH,
+        .needs = NEEDS_KEYS,
+        .keys = look_at_watch,
+        .validate = refuse_forwarded,
+    },
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_UNWATCH,
+        .needs = NEEDS_NOTHING,
+        .validate = refuse_forwarded,
+    },
+    {0},
+};

@@ -3,13 +3,13 @@
  * gets its answers. What one does not take is not kept: it falls behind, and reads it from the
  * history later.
  */
-#include "service/internal.h"
-
 #include <string.h>
 
 #include "base/check.h"
 #include "base/defect.h"
 #include "base/memory.h"
+#include "service/core/core.h"
+#include "service/watch/watches.h"
 
 enum {
     MATCHES_MAX = 256 * 1024, /* at a time */
@@ -56,7 +56,7 @@ static bool wants(const struct watch *watch, const struct watch_feed *feed,
 
 /* When there is no room for another match, the watch goes on from there later. */
 static bool make_room(struct matching *matching) {
-    struct watches *watches = &matching->service->watches;
+    struct watches *watches = matching->service->watches;
 
     if (matching->count < matching->capacity)
         return true;
@@ -69,17 +69,17 @@ static bool make_room(struct matching *matching) {
 
 /* It takes nothing more of this feed, from this change on. */
 static void stop(struct matching *matching, struct watch *watch, struct change_place place) {
-    watch->stopped_in = matching->service->watches.feeds;
+    watch->stopped_in = matching->service->watches->feeds;
     watch->next = place;
 }
 
 static bool has_stopped(const struct matching *matching, const struct watch *watch) {
-    return watch->stopped_in == matching->service->watches.feeds;
+    return watch->stopped_in == matching->service->watches->feeds;
 }
 
 static void match(void *data, struct watched_range *range) {
     struct matching *matching = data;
-    struct watches *watches = &matching->service->watches;
+    struct watches *watches = matching->service->watches;
     struct watch *watch = container_of(range, struct watch_range, range)->watch;
 
     if (has_stopped(matching, watch) || !wants(watch, matching->feed, &matching->change))
@@ -108,7 +108,7 @@ static void match_all(struct matching *matching) {
     while (rest.size > 0) {
         matching->at = (uint32_t)(feed->changes.size - rest.size);
         check(kv_next_change(&rest, &matching->change));
-        watch_index_find(&matching->service->watches.index, matching->change.key, match, matching);
+        watch_index_find(&matching->service->watches->index, matching->change.key, match, matching);
     }
 }
 
@@ -232,7 +232,7 @@ static bool keep_event(struct watch_answer *answer) {
 /* `next`: the first change that does not come with this answer; NULL: there is none. */
 static void send_answer(const struct matching *matching, struct watch *watch,
                         const struct change_place *next) {
-    struct watch_answer *answer = matching->service->watches.answer;
+    struct watch_answer *answer = matching->service->watches->answer;
     Raftkv__V1__WatchResponse response = RAFTKV__V1__WATCH_RESPONSE__INIT;
 
     if (answer->count == 0)
@@ -248,7 +248,7 @@ static void send_answer(const struct matching *matching, struct watch *watch,
  */
 static uint32_t answer_from(struct matching *matching, struct watch *watch, uint32_t at,
                             int *ret_result) {
-    struct watches *watches = &matching->service->watches;
+    struct watches *watches = matching->service->watches;
     struct watch_answer *answer = watches->answer;
     struct change_place next;
     struct kv_change change;
@@ -274,7 +274,7 @@ static uint32_t answer_from(struct matching *matching, struct watch *watch, uint
 }
 
 static void answer_watch(struct matching *matching, struct watch *watch) {
-    struct watches *watches = &matching->service->watches;
+    struct watches *watches = matching->service->watches;
     uint32_t at = watch->first_match;
     int r = 0;
 
@@ -295,7 +295,7 @@ static void answer_watch(struct matching *matching, struct watch *watch) {
 }
 
 void watch_feed_give(struct service *service, const struct watch_feed *feed) {
-    struct watches *watches = &service->watches;
+    struct watches *watches = service->watches;
     struct matching matching = {.service = service, .feed = feed};
     struct watch *watch, *next;
 

@@ -7,14 +7,14 @@
  * 4. Who has all that was applied by now is live, in the same turn of the loop: each later batch is
  * given to it when it is applied.
  */
-#include "service/internal.h"
-
 #include <errno.h>
 #include <string.h>
 
 #include "base/defect.h"
 #include "base/memory.h"
 #include "raft/recent.h"
+#include "service/core/core.h"
+#include "service/watch/watches.h"
 
 enum {
     PIECE_BYTES = 64 * 1024, /* of changes; one revision may have more */
@@ -36,7 +36,7 @@ struct history_job {
 
 int watch_history_entry(struct service *service, struct change_place of, uint64_t index,
                         bool previous, struct bytes *ret) {
-    struct watches *watches = &service->watches;
+    struct watches *watches = service->watches;
     const struct loaded_entries *loaded = &watches->loaded[previous];
     const struct log_entry *entry = member_find_entry(service->member, index);
     struct member_view view;
@@ -65,7 +65,7 @@ static void forget_loaded(struct loaded_entries *loaded) {
 
 /* Values are mostly wanted one after the other, previous ones are anywhere. */
 static void load_missing(struct service *service) {
-    struct watches *watches = &service->watches;
+    struct watches *watches = service->watches;
     bool previous = watches->missing.previous;
     struct loaded_entries *loaded = &watches->loaded[previous];
 
@@ -77,12 +77,12 @@ static void load_missing(struct service *service) {
 }
 
 void service_set_log(struct service *service, service_read_log read, void *data) {
-    service->watches.read_log = read;
-    service->watches.log_data = data;
+    service->watches->read_log = read;
+    service->watches->log_data = data;
 }
 
 void service_log_read(struct service *service, struct log_entry *entries, size_t count) {
-    struct watches *watches = &service->watches;
+    struct watches *watches = service->watches;
     struct loaded_entries *loaded = TAKE(watches->loading);
 
     loaded->entries = entries;
@@ -94,9 +94,9 @@ void service_log_read(struct service *service, struct log_entry *entries, size_t
 
 /* Their first answer says that the history reaches back to them. */
 static void begin_behind(struct service *service) {
-    struct list *element = service->watches.behind.next;
+    struct list *element = service->watches->behind.next;
 
-    while (element != &service->watches.behind) {
+    while (element != &service->watches->behind) {
         struct watch *watch = container_of(element, struct watch, link);
         Raftkv__V1__WatchResponse response = RAFTKV__V1__WATCH_RESPONSE__INIT;
 
@@ -110,7 +110,7 @@ static void begin_behind(struct service *service) {
 }
 
 static void give(struct service *service, const struct history_job *history) {
-    struct watches *watches = &service->watches;
+    struct watches *watches = service->watches;
     struct watch_feed feed = {
         .changes = {history->changes.data, history->changes.size},
         .from = history->from,
@@ -137,9 +137,9 @@ static void give(struct service *service, const struct history_job *history) {
 }
 
 static void end_lost(struct service *service, uint64_t first_revision) {
-    struct list *element = service->watches.behind.next;
+    struct list *element = service->watches->behind.next;
 
-    while (element != &service->watches.behind) {
+    while (element != &service->watches->behind) {
         struct watch *watch = container_of(element, struct watch, link);
 
         element = element->next;
@@ -155,8 +155,8 @@ static void end_unreadable(struct service *service, int error) {
                 "The history of member %s could not be read: %s. The watch can go on at another "
                 "one.",
                 service->identity->name, strerror(-error));
-    while (!list_empty(&service->watches.behind)) {
-        struct watch *watch = container_of(service->watches.behind.next, struct watch, link);
+    while (!list_empty(&service->watches->behind)) {
+        struct watch *watch = container_of(service->watches->behind.next, struct watch, link);
 
         watch_end(watch, &failure, watch->next.revision);
     }
@@ -176,14 +176,14 @@ static void history_done(struct job *job) {
     struct service *service = history->service;
 
     if (service) {
-        service->watches.history_job = NULL;
+        service->watches->history_job = NULL;
         if (history->result == 0)
             give(service, history);
         else if (history->result == ERROR_COMPACTED)
             end_lost(service, history->revision);
         else
             end_unreadable(service, history->result);
-        if (service->watches.missing.index)
+        if (service->watches->missing.index)
             load_missing(service);
         else
             watch_history_advance(service);
@@ -206,7 +206,7 @@ static struct change_place farthest_behind(const struct watches *watches) {
 }
 
 void watch_history_advance(struct service *service) {
-    struct watches *watches = &service->watches;
+    struct watches *watches = service->watches;
     struct history_job *history;
 
     if (watches->history_job || watches->loading)
@@ -226,7 +226,7 @@ void watch_history_advance(struct service *service) {
 }
 
 void watch_history_deinit(struct service *service) {
-    struct watches *watches = &service->watches;
+    struct watches *watches = service->watches;
 
     if (watches->history_job)
         watches->history_job->service = NULL;

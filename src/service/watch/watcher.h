@@ -51,20 +51,9 @@ struct watcher *watcher_free(struct watcher *watcher);
 typedef void (*service_read_log)(void *data, uint64_t first_index, size_t count, size_t max_bytes);
 void service_set_log(struct service *service, service_read_log read, void *data);
 
-/* Entries that were applied: for watches and leases. */
-struct service_batch {
-    uint64_t first_index;
-    const struct log_entry *entries;
-    const struct kv_result *results; /* of each */
-    size_t count;
-    const struct kv_changes *changes; /* NULL: nobody wanted them when applying began */
-};
 /* Whether service_applied() has a use for the changes, and for the values that were there before.
  */
 bool service_wants_changes(const struct service *service, bool *ret_with_previous);
-void service_applied(struct service *service, const struct service_batch *batch);
-/* The state is another one now, of this index, with these users and roles (taken over). */
-void service_state_replaced(struct service *service, uint64_t index, struct kv_access *access);
 /* What a service_read_log has begun has ended. The entries, one allocation, are the service's now;
  * without any the log no longer has the first one. */
 void service_log_read(struct service *service, struct log_entry *entries, size_t count);

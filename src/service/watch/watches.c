@@ -1,12 +1,12 @@
 /* Watchers and their watches, which move between the stages of watches.h. */
-#include "service/internal.h"
-
 #include <search.h>
 
 #include "base/check.h"
 #include "base/memory.h"
 #include "service/auth/rights.h"
+#include "service/core/core.h"
 #include "service/core/response.h"
+#include "service/watch/watches.h"
 
 /* ---- answers ---- */
 
@@ -17,14 +17,14 @@ void watch_send(struct watch *watch, Raftkv__V1__WatchResponse *watched) {
     response.id = watch->id;
     response.body_case = RAFTKV__V1__RESPONSE__BODY_WATCH;
     response.watch = watched;
-    service->watches.events += watched->n_events;
+    service->watches->events += watched->n_events;
     watch->sent = watched->revision;
     watch->sent_at = service->host->now(service->host);
     watch->watcher->options.send(watch->watcher->options.data, &response);
     if (watch->stage != WATCH_LIVE)
         return;
     list_remove(&watch->link);
-    list_append(&service->watches.live, &watch->link);
+    list_append(&service->watches->live, &watch->link);
 }
 
 void watcher_send_error(struct watcher *watcher, uint64_t id, const struct failure *failure,
@@ -53,7 +53,7 @@ static bool takes_more(const struct watch *watch) {
 /* ---- stages ---- */
 
 void watch_move_to(struct watch *watch, enum watch_stage stage) {
-    struct watches *watches = &watch->watcher->service->watches;
+    struct watches *watches = watch->watcher->service->watches;
     struct list *lists[] = {
         [WATCH_EARLY] = &watches->early,
         [WATCH_LIVE] = &watches->live,
@@ -72,7 +72,7 @@ void watch_fall_behind(struct watch *watch, struct change_place next) {
 }
 
 void watch_settle(struct watch *watch) {
-    struct watches *watches = &watch->watcher->service->watches;
+    struct watches *watches = watch->watcher->service->watches;
 
     if (watch->next.revision <= watches->newest) {
         watch_fall_behind(watch, watch->next);
@@ -102,7 +102,7 @@ struct watch *watcher_find(const struct watcher *watcher, uint64_t id) {
 
 void watch_add(struct watch *watch) {
     struct watcher *watcher = watch->watcher;
-    struct watches *watches = &watcher->service->watches;
+    struct watches *watches = watcher->service->watches;
 
     for (size_t i = 0; i < watch->range_count; i++)
         watch_index_add(&watches->index, &watch->ranges[i].range);
@@ -118,7 +118,7 @@ void watch_add(struct watch *watch) {
 
 void watch_remove(struct watch *watch) {
     struct watcher *watcher = watch->watcher;
-    struct watches *watches = &watcher->service->watches;
+    struct watches *watches = watcher->service->watches;
 
     for (size_t i = 0; i < watch->range_count; i++)
         watch_index_remove(&watches->index, &watch->ranges[i].range);
@@ -153,14 +153,14 @@ void watch_end_compacted(struct watch *watch) {
 
 /* The first revision of which it was not sent everything. */
 uint64_t watch_resume_revision(const struct watch *watch) {
-    uint64_t newest = watch->watcher->service->watches.newest;
+    uint64_t newest = watch->watcher->service->watches->newest;
 
     return watch->stage == WATCH_LIVE && watch->next.revision <= newest ? newest + 1
                                                                         : watch->next.revision;
 }
 
 static void end_all(struct service *service, const struct failure *failure) {
-    struct watches *watches = &service->watches;
+    struct watches *watches = service->watches;
     struct list *next;
 
     for (struct list *element = watches->watchers.next; element != &watches->watchers;
@@ -199,15 +199,11 @@ static void check_watches(struct watcher *watcher) {
     }
 }
 
-/* Takes over the users and roles that there are now. */
-static void change_access(struct service *service, struct kv_access *access) {
-    struct list *watchers = &service->watches.watchers;
+void watches_check_rights(struct service *service) {
+    struct list *watchers = &service->watches->watchers;
 
-    kv_access_unref(service->access);
-    service->access = access;
     for (struct list *element = watchers->next; element != watchers; element = element->next)
         check_watches(container_of(element, struct watcher, link));
-    leases_check_owners(service);
 }
 
 void watcher_set_asker(struct watcher *watcher, const struct asker *asker) {
@@ -233,7 +229,7 @@ struct watcher *watcher_new(struct service *service, const struct watcher_option
     watcher->options = *options;
     list_init(&watcher->watches);
     list_init(&watcher->held);
-    list_append(&service->watches.watchers, &watcher->link);
+    list_append(&service->watches->watchers, &watcher->link);
     return watcher;
 }
 
@@ -266,7 +262,7 @@ struct watcher *watcher_free(struct watcher *watcher) {
 /* ---- all of them ---- */
 
 void watches_init(struct service *service) {
-    struct watches *watches = &service->watches;
+    struct watches *watches = service->watches;
 
     list_init(&watches->watchers);
     list_init(&watches->early);
@@ -279,16 +275,16 @@ void watches_deinit(struct service *service) {
     struct list *element;
 
     watches_drain(service);
-    while ((element = list_pop(&service->watches.watchers)))
+    while ((element = list_pop(&service->watches->watchers)))
         container_of(element, struct watcher, link)->service = NULL;
     watch_history_deinit(service);
-    free(service->watches.matches);
-    free(service->watches.answer);
+    free(service->watches->matches);
+    free(service->watches->answer);
 }
 
 /* Those for which this node has now come far enough. */
 static void settle_early(struct service *service) {
-    struct watches *watches = &service->watches;
+    struct watches *watches = service->watches;
     struct list *element = watches->early.next;
 
     while (element != &watches->early) {
@@ -301,7 +297,7 @@ static void settle_early(struct service *service) {
 }
 
 static void expire_early(struct service *service, uint64_t now) {
-    struct watches *watches = &service->watches;
+    struct watches *watches = service->watches;
     struct list *element = watches->early.next;
     struct failure failure;
 
@@ -322,7 +318,7 @@ static void expire_early(struct service *service, uint64_t now) {
 
 /* Live watches that were sent nothing for a while. */
 void watches_tick(struct service *service) {
-    struct watches *watches = &service->watches;
+    struct watches *watches = service->watches;
     uint64_t now = service->host->now(service->host);
 
     while (!list_empty(&watches->live)) {
@@ -356,7 +352,7 @@ static size_t count_behind(struct watches *watches) {
 }
 
 void watches_add_statistics(struct service *service, struct statistics *statistics) {
-    struct watches *watches = &service->watches;
+    struct watches *watches = service->watches;
 
     statistics_add(statistics, STATISTIC_WATCHES_OPEN, NULL, watches->count);
     statistics_add(statistics, STATISTIC_WATCHES_BEHIND, NULL, count_behind(watches));
@@ -367,7 +363,7 @@ void watches_add_statistics(struct service *service, struct statistics *statisti
 /* Many that began together are told together, a little late. */
 uint64_t watches_deadline(const struct service *service) {
     enum { TOGETHER_MS = 250 };
-    const struct watches *watches = &service->watches;
+    const struct watches *watches = service->watches;
     uint64_t deadline = UINT64_MAX;
 
     if (!list_empty(&watches->live))
@@ -386,8 +382,8 @@ uint64_t watches_deadline(const struct service *service) {
 /* ---- what the node says ---- */
 
 bool service_wants_changes(const struct service *service, bool *ret_with_previous) {
-    *ret_with_previous = service->watches.with_previous > 0;
-    return service->watches.count > 0;
+    *ret_with_previous = service->watches->with_previous > 0;
+    return service->watches->count > 0;
 }
 
 /* What live watches wanted of the batch they have to read from the history. */
@@ -395,7 +391,7 @@ static void leave_behind(struct service *service, uint64_t first_index) {
     struct list live, *element;
 
     list_init(&live);
-    list_move(&live, &service->watches.live);
+    list_move(&live, &service->watches->live);
     while ((element = list_pop(&live))) {
         struct watch *watch = container_of(element, struct watch, link);
 
@@ -405,19 +401,8 @@ static void leave_behind(struct service *service, uint64_t first_index) {
     }
 }
 
-/* The last change of users or roles in the batch counts. */
-static void follow_access(struct service *service, const struct service_batch *batch) {
-    struct kv_access *access = NULL;
-
-    for (size_t i = 0; i < batch->count; i++)
-        if (batch->results[i].access)
-            access = batch->results[i].access;
-    if (access)
-        change_access(service, kv_access_ref(access));
-}
-
-void service_applied(struct service *service, const struct service_batch *batch) {
-    struct watches *watches = &service->watches;
+void watches_applied(struct service *service, const struct service_batch *batch) {
+    struct watches *watches = service->watches;
     uint64_t last_index = batch->first_index + batch->count - 1;
     struct watch_feed feed = {
         .from = {batch->first_index, 0},
@@ -428,9 +413,6 @@ void service_applied(struct service *service, const struct service_batch *batch)
         .entry_count = batch->count,
     };
 
-    follow_access(service, batch);
-    leases_applied(service, batch);
-    range_deletes_applied(service, batch);
     watches->newest = last_index;
     if (watches->count == 0)
         return;
@@ -445,7 +427,7 @@ void service_applied(struct service *service, const struct service_batch *batch)
     watch_history_advance(service);
 }
 
-void service_state_replaced(struct service *service, uint64_t index, struct kv_access *access) {
+void watches_state_replaced(struct service *service, uint64_t index) {
     struct failure failure;
 
     failure_set(&failure, ERROR_UNAVAILABLE,
@@ -454,6 +436,5 @@ void service_state_replaced(struct service *service, uint64_t index, struct kv_a
                 "be listed again.",
                 service->identity->name);
     end_all(service, &failure);
-    change_access(service, access);
-    service->watches.newest = index;
+    service->watches->newest = index;
 }

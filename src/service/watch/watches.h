@@ -130,6 +130,10 @@ void watches_init(struct service *service);
 void watches_deinit(struct service *service);
 /* The node stops. */
 void watches_drain(struct service *service);
+/* Ends the watches that their users are no longer allowed. */
+void watches_check_rights(struct service *service);
+void watches_applied(struct service *service, const struct service_batch *batch);
+void watches_state_replaced(struct service *service, uint64_t index);
 void watches_tick(struct service *service);
 void watches_add_statistics(struct service *service, struct statistics *statistics);
 uint64_t watches_deadline(const struct service *service);

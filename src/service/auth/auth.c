@@ -1,0 +1,31 @@
+#include "service/auth/auth.h"
+
+#include "base/memory.h"
+#include "service/auth/rights.h"
+#include "service/core/core.h"
+
+static const struct authorizer authorizer = {
+    .allows = rights_check,
+    .refuse = refuse_call,
+    .find_user = rights_find_user,
+    .lease_owner = rights_lease_owner,
+    .version = rights_version,
+};
+
+static void init(struct service *service, const struct service_options *options) {
+    (void)options;
+    service->auth = xcalloc(1, sizeof *service->auth);
+    service->authorizer = &authorizer;
+}
+
+static void deinit(struct service *service) {
+    free(TAKE(service->auth));
+}
+
+static const struct request_handler *const handlers[] = {access_handlers, NULL};
+
+const struct feature auth_feature = {
+    .handlers = handlers,
+    .init = init,
+    .deinit = deinit,
+};

@@ -1,0 +1,19 @@
+/*
+ * service/auth: users, roles and passwords, and the decision who may do what. It never logs or
+ * forwards a password. May use the core; other features use rights.h and audit.h.
+ */
+#pragma once
+
+#include "base/complaints.h"
+#include "service/core/feature.h"
+
+extern const struct feature auth_feature;
+
+/* ---- private to this folder ---- */
+
+extern const struct request_handler access_handlers[];
+
+struct auth {
+    struct complaints complaints;
+    size_t passwords_waiting; /* on their lane */
+};

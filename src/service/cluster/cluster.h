@@ -1,0 +1,52 @@
+/*
+ * service/cluster: administration: members, leadership, status, statistics, snapshots, backups and
+ * operations. It never reads or writes a key; the member and the node do the work. May use the core
+ * and auth.
+ */
+#pragma once
+
+#include "base/list.h"
+#include "service/core/feature.h"
+
+extern const struct feature cluster_feature;
+
+/* ---- private to this folder ---- */
+
+extern const struct request_handler backup_handlers[];
+extern const struct request_handler join_handlers[];
+extern const struct request_handler member_handlers[];
+extern const struct request_handler office_handlers[];
+extern const struct request_handler operation_handlers[];
+extern const struct request_handler snapshot_handlers[];
+extern const struct request_handler stats_handlers[];
+extern const struct request_handler status_handlers[];
+
+struct cluster {
+    struct joins *joins;
+    struct list compacting; /* calls that wait for service_compacted() */
+    struct list measuring;  /* calls that wait for service_measured() */
+    size_t collections;     /* calls that wait for the status of all members */
+    service_doors doors;
+    void *doors_data;
+    const char *alarm; /* NULL: none */
+    bool unprotected;
+};
+
+struct operation;
+
+/* execute_members.c */
+int validate_member_name(const char *name, struct failure *failure);
+/* Starts the change of membership or leadership that the call requests. */
+void execute_change(struct call *call);
+
+/* execute_backup.c: an end before the last chunk. The reader is told why. */
+void backup_cancel(struct service *service, struct operation *operation);
+
+/* joins.c */
+void joins_init(struct service *service);
+void joins_deinit(struct service *service);
+/* Forgets those that are members now, or have stopped asking. */
+void joins_forget_old(struct service *service);
+/* Where the node of this name that asks to join listens for peers; NULL: none asks. Valid until the
+ * next call. */
+const char *joins_address(struct service *service, const char *name);

@@ -1,0 +1,142 @@
+/* Where requests enter: validates them, applies the limits, and passes them on to routing. */
+#include "base/check.h"
+#include "base/journal.h"
+#include "service/core/core.h"
+#include "service/core/forward.h"
+#include "service/core/operations.h"
+#include "service/core/route.h"
+#include "service/core/validate.h"
+
+enum { COMPLAIN_MS = 60 * 1000 }; /* between two warnings about full queues */
+
+/* Whether there is room for this call, which is counted already. */
+static bool within_limits(struct service *service) {
+    uint64_t now;
+
+    if (service->count <= REQUESTS_WAITING_MAX && service->bytes <= REQUESTS_WAITING_BYTES_MAX)
+        return true;
+    now = service->host->now(service->host);
+    if (now >= service->complain_at) {
+        journal(LOG_WARNING,
+                "Requests are refused as Busy: %zu requests with %zu bytes are under way, and "
+                "%d with %d bytes are allowed.",
+                service->count, service->bytes, REQUESTS_WAITING_MAX, REQUESTS_WAITING_BYTES_MAX);
+        service->complain_at = now + COMPLAIN_MS;
+    }
+    return false;
+}
+
+/* A forwarded request that is refused here may find the next leader; whoever forwarded it looks for
+ * one when it is told NotLeader. */
+static void refuse_draining(struct call *call) {
+    bool other_may = call->from && call->kind && request_needs_leader(call->request);
+
+    call_fail_with(call, other_may ? ERROR_NOT_LEADER : ERROR_UNAVAILABLE,
+                   "This node is stopping; nothing happened.");
+}
+
+/* One that is refused anyway takes no place from others. Where users and roles are not up to date
+ * here it may be one that goes on without a place. */
+static bool begin_operation(struct call *call) {
+    struct failure failure;
+
+    return !(call->kind->flags & REQUEST_OPERATION) || call->handler->own_operation ||
+           call->service->authorizer->allows(call->service->access, &call->asker, call->handler,
+                                             call->request, &failure) != 0 ||
+           operation_begin(call);
+}
+
+static void begin(struct call *call) {
+    struct service *service = call->service;
+    struct failure failure;
+    uint64_t timeout;
+
+    call->stage = &stage_routing;
+    if ((unsigned)call->request->body_case < REQUEST_BODY_LIMIT)
+        call->handler = service->handlers[call->request->body_case];
+    if (validate_request(call->handler, call->request, &failure) != 0) {
+        call_fail(call, &failure);
+        return;
+    }
+    call->kind = request_kind(call->request->body_case);
+    check(call->kind);
+    if (call->asker.exposed && call_has_password(call)) {
+        call_fail_with(call, ERROR_PERMISSION_DENIED,
+                       "This connection is plain, and comes from another machine, so the password "
+                       "could be read on its way. PlainPasswords= in the configuration of member "
+                       "%s allows it.",
+                       service->identity->name);
+        return;
+    }
+    call->writes = request_writes(call->request);
+    call->grows = request_grows(call->request);
+    if (service->draining) {
+        refuse_draining(call);
+        return;
+    }
+    if (!within_limits(service)) {
+        call_fail_with(call, ERROR_BUSY,
+                       "Too many requests are under way on this node (at most %d with %d bytes); "
+                       "nothing happened.",
+                       REQUESTS_WAITING_MAX, REQUESTS_WAITING_BYTES_MAX);
+        return;
+    }
+    if (quota_charge(service, &call->asker, QUOTA_REQUESTS, call->bytes, &call->charge, &failure) !=
+        0) {
+        call_fail(call, &failure);
+        return;
+    }
+    timeout = call->request->timeout_ms ? call->request->timeout_ms : REQUEST_TIMEOUT_DEFAULT_MS;
+    call->deadline.time = call->begun + timeout;
+    deadlines_add(&service->deadlines, &call->deadline);
+    if (!begin_operation(call))
+        return;
+    if (call->handler->prepare)
+        call->handler->prepare(call);
+    else if (request_needs_leader(call->request))
+        route_call(call);
+    else
+        call_execute(call);
+}
+
+static const struct stage stage_arrived = {
+    .name = "arrived", .nothing_begun = true, .resume = begin};
+
+/* Returns NULL if the call was answered at once. */
+static struct call *start(struct call *call) {
+    bool ended;
+
+    /* A reply callback that hands in the next request, and is answered at once, and hands in the
+     * next one ... would eat up the stack. */
+    if (call->service->replying > 0) {
+        call->stage = &stage_arrived;
+        list_append(&call->service->arrived, &call->link);
+        return call;
+    }
+    call_hold(call);
+    begin(call);
+    ended = call->ended;
+    call_release(call);
+    return ended ? NULL : call;
+}
+
+struct call *service_handle_for(struct service *service, Raftkv__V1__Request *request,
+                                const struct service_caller *caller) {
+    struct call *call = call_new(service, request, caller->reply, caller->data);
+
+    call->asked_by = caller->door;
+    call->asker = caller->asker;
+    call->progress = caller->progress;
+    return start(call);
+}
+
+void service_cancel(struct service *service, struct call *call) {
+    check(call->service == service);
+    if (!call->ended && !operation_outlives(call))
+        call_end(call);
+}
+
+void service_forward_request(struct service *service, uint64_t from,
+                             Raftkv__V1__ForwardRequest *message) {
+    start(forward_receive(service, from, message));
+}

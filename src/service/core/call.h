@@ -1,0 +1,114 @@
+/*
+ * A call is one request on its way through the service. It is in one stage at a time, and in at
+ * most one list (`link`), that of its stage. It ends once, by an answer or by cancellation, and is
+ * freed when no proposal, job or function on the stack holds it any more.
+ */
+#pragma once
+
+#include "base/list.h"
+#include "proto/requests.h"
+#include "service/core/deadlines.h"
+#include "service/core/feature.h"
+#include "service/core/quotas.h"
+
+/* Who asks for what AllowJoin= lets the service do by itself. */
+#define DOOR_JOIN "join"
+
+/* What a call waits for: a constant in the file that lets it wait. Functions may be NULL. */
+struct stage {
+    const char *name;
+    bool nothing_begun;   /* the call can end as if it had never come */
+    bool may_take_effect; /* what the call writes may happen after the call has ended */
+    /* The call ends: releases what it has in this stage. What was begun goes on. */
+    void (*leave)(struct call *call);
+    /* The deadline has come: answers the call. NULL: with a Timeout. */
+    void (*expire)(struct call *call);
+    /* The call is an operation: gives operation_report() how far it has come. */
+    void (*report)(struct call *call);
+    /* The reply callbacks that held the call back have returned. */
+    void (*resume)(struct call *call);
+    /* A member has answered forward_send(). The response is NULL if it is invalid. */
+    void (*answered)(struct call *call, size_t seat, const Raftkv__V1__Response *response);
+};
+/* The call waits for nothing. */
+extern const struct stage stage_routing;
+
+struct call {
+    struct service *service; /* NULL once the service is gone */
+    Raftkv__V1__Request *request;
+    const struct request_kind *kind;
+    const struct request_handler *handler;
+    bool writes, grows; /* request_writes(), request_grows() */
+    service_reply reply;
+    service_reply progress; /* NULL: nobody wants to know */
+    void *data;
+    const char *asked_by;        /* static; NULL: a member */
+    struct operation *operation; /* NULL: it is none, or has ended */
+    bool orphaned;               /* the caller is gone, and it goes on as an operation */
+    struct asker asker;
+    Raftkv__V1__PasswordHash *new_password; /* in the place of that in set_user; NULL: none */
+    uint64_t from; /* member that forwarded it; 0: it came in through a door here */
+    uint64_t from_forward_id;
+    struct deadline deadline;
+    uint64_t begun; /* host time */
+    uint64_t begun_microseconds;
+    size_t bytes; /* counted against REQUESTS_WAITING_BYTES_MAX */
+    struct quota_charge charge;
+    const struct stage *stage;
+    bool ended;
+    unsigned holds;
+    struct list link; /* in the list of its stage */
+    struct list all;  /* in service->calls, or service->lingering once it has ended */
+
+    /* Of single stages: */
+    struct proposal proposal;
+    uint64_t forward_id;
+    uint64_t min_revision;     /* a read waits until this is applied */
+    uint64_t read_index;       /* of the leader, for a read on another member; 0: none */
+    uint64_t read_index_since; /* host time */
+    bool leader_reads; /* this member is too far behind for the read, or can't read its state */
+    bool tried;   /* a write of a session that a leader may have carried out without an answer */
+    bool doubted; /* it is refused, unless users and roles are others once all is applied */
+
+    /* Belongs to the handler; starts as zero. */
+    union {
+        struct {
+            uint64_t awaited_lease; /* a renewal waits for the outcome of its end, */
+            size_t awaited_place;   /* and it is at this place of the request */
+        };
+        struct {
+            uint64_t range_delete; /* revision of the delete whose end it awaits, */
+            uint64_t deleted;      /* and how many keys that has removed */
+        };
+        struct change_run *change;
+        struct collection *collection;
+    };
+};
+
+struct call *call_new(struct service *service, Raftkv__V1__Request *request, service_reply reply,
+                      void *data);
+void call_hold(struct call *call);
+/* The memory goes with the last hold of an ended call. */
+void call_release(struct call *call);
+/* Ends it without an answer. */
+void call_end(struct call *call);
+/* Ends it with this answer; the id is filled in. The call may be gone afterwards. */
+void call_answer(struct call *call, Raftkv__V1__Response *response);
+void call_fail(struct call *call, const struct failure *failure);
+void call_fail_with(struct call *call, enum error_code code, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Whether it may be sent to a leader again while it is not known what became of it. */
+bool call_is_repeatable(const struct call *call);
+/* A leader has not answered it, or only that the outcome is unknown: whether it is to be routed
+ * again. */
+bool call_tries_again(struct call *call, bool outcome_unknown);
+/* How long it had until its deadline, in milliseconds. */
+uint64_t call_time_allowed(const struct call *call);
+/* Its deadline has come. */
+void call_expire(struct call *call);
+/* The service goes down. */
+void call_abort(struct call *call);
+
+static inline bool call_has_password(const struct call *call) {
+    return call->handler->has_password && call->handler->has_password(call->request);
+}

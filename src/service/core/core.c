@@ -1,0 +1,34 @@
+#include "service/core/core.h"
+
+void service_set_observer(struct service *service, service_observer observer, void *data) {
+    service->observer = observer;
+    service->observer_data = data;
+}
+
+/* Notices go out from service_tick(), so that they come once a turn of the loop however much has
+ * changed; and indexes, which move all the time, are not worth a notice every turn. */
+void service_notice_at(struct service *service, uint64_t time) {
+    if (service->observer && time < service->observe_at)
+        service->observe_at = time;
+}
+
+void service_notice(struct service *service) {
+    service_notice_at(service, service->host->now(service->host));
+}
+
+bool service_is_outside(struct service *service) {
+    struct member_view view;
+
+    member_get_view(service->member, &view);
+    return service->identity->cluster_id == 0 && !service->asks_to_join &&
+           view.role == MEMBER_NONE && view.leader == 0;
+}
+
+void service_explain_outside(struct service *service, struct failure *failure) {
+    const struct identity *identity = service->identity;
+
+    failure_set(failure, ERROR_NO_LEADER,
+                "%s is in no cluster. Bootstrap=yes in its configuration makes a new one; Join= "
+                "there asks the members of one; or add it on a member: raftkvctl add-voter %s %s",
+                identity->name, identity->name, identity->peer_address);
+}

@@ -1,0 +1,71 @@
+/*
+ * service/core: the path that all requests share: admission, routing, forwarding, deadlines,
+ * reading and proposing. It never looks into the body of a request, and reaches features only
+ * through the tables of feature.h. May use base, proto, raft and kv.
+ */
+#pragma once
+
+#include "service/core/call.h"
+#include "service/core/forward.h"
+#include "service/core/read_index.h"
+
+struct service {
+    struct host *host;
+    struct member *member;
+    struct state *state;
+    struct kv_access *access; /* users and roles, as of what was applied here last */
+    struct quotas quotas;
+    const struct identity *identity;
+    const struct service_node *node;
+    bool asks_to_join;
+
+    service_observer observer;
+    void *observer_data;
+    uint64_t observe_at; /* UINT64_MAX: nothing to tell */
+    struct member_view seen;
+    uint64_t seen_configuration;
+
+    bool draining;
+    struct operations *operations;
+    struct request_counts *counts; /* by the number of the kind */
+    uint64_t forwarded_to_us;
+
+    unsigned replying;    /* reply callbacks on the stack */
+    bool beginning;       /* calls in `arrived` are being begun */
+    size_t count;         /* calls in memory */
+    size_t bytes;         /* of their requests */
+    size_t unanswered;    /* calls that have not ended */
+    uint64_t complain_at; /* not before that about full queues */
+    struct list calls;
+    struct list lingering;
+    struct list arrived;
+    struct deadlines deadlines;
+
+    struct list waiting;           /* came in through a door here */
+    struct list waiting_forwarded; /* came from another member */
+    uint64_t retry_at;             /* UINT64_MAX: nothing to look for */
+
+    struct forwards forwards;
+    struct list read_index_gathering;          /* reads for the next round */
+    struct index_questions index_questions;    /* for the next round, too */
+    struct read_index_round *read_index_round; /* under way; NULL: none */
+    struct index_asked index_asked;
+    struct list reads_ready;
+    struct list behind;
+    struct read_batch *read_batch; /* on the state lane; NULL: none */
+
+    const struct feature *const *features; /* ends with NULL */
+    const struct request_handler *handlers[REQUEST_BODY_LIMIT];
+    const struct authorizer *authorizer;
+
+    /* The state of the features. Each type is defined in its feature's folder. */
+    struct auth *auth;
+    struct cluster *cluster;
+    struct leases *leases;
+    struct range_deletes *range_deletes;
+    struct watches *watches;
+};
+
+/* Notifies the observer at the next tick, or by this host time. */
+void service_notice(struct service *service);
+void service_notice_at(struct service *service, uint64_t time);

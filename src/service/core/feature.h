@@ -1,0 +1,111 @@
+/*
+ * What a feature gives the core: a handler for each of its requests, and hooks for events in the
+ * life of the node. The core calls features only through these tables.
+ */
+#pragma once
+
+#include "kv/access.h"
+#include "kv/kv.h"
+#include "service/service.h"
+
+struct look;
+struct reader;
+
+/* What the caller must be, once roles exist. */
+enum request_needs {
+    NEEDS_UNSAID,        /* a mistake: a test fails, and only administrators are allowed */
+    NEEDS_NOTHING,       /* the answer is about nodes, and reveals no keys */
+    NEEDS_USER,          /* any user; leases must be their own */
+    NEEDS_KEYS,          /* a user whose roles cover the keys of the request */
+    NEEDS_ADMINISTRATOR, /* a user with a role that may administer */
+};
+
+/*
+ * How a node handles one kind of request (proto/requests.h). Only body, needs and execute are
+ * required. A hook that takes a call must answer it or move it to another stage.
+ */
+struct request_handler {
+    Raftkv__V1__Request__BodyCase body;
+
+    /* ---- admission, on each node that the request passes ---- */
+
+    /* Returns 0, or a positive error code with the failure. */
+    int (*validate)(const Raftkv__V1__Request *request, struct failure *failure);
+    /* A request with a password is refused on an exposed connection, and is never forwarded. */
+    bool (*has_password)(const Raftkv__V1__Request *request);
+    /* For an operation: the name of the member that it is about. */
+    const char *(*subject)(const Raftkv__V1__Request *request);
+    /* The operation spans several calls, so execute() creates it instead of the core. */
+    bool own_operation;
+    /* Does work that must precede routing, and then calls route_call(). */
+    void (*prepare)(struct call *call);
+
+    /* ---- authorization, on any thread ---- */
+
+    enum request_needs needs;
+    /* Overrides `needs` where that depends on the request's fields. */
+    enum request_needs (*needs_of)(const Raftkv__V1__Request *request);
+    /* For NEEDS_KEYS: passes all that is read or written to look_at_key() or look_at_range(). */
+    void (*keys)(struct look *look, const Raftkv__V1__Request *request);
+
+    /* ---- execution ---- */
+
+    /* Runs on the serving leader, or on the receiving node if no leader is needed. */
+    void (*execute)(struct call *call);
+    /* Unless it writes, followers execute it too, and it is authorized only by the state that
+     * `reader` reads. */
+    bool reads_state;
+    /* After read_index_wait(): confirmed() is called if it is set; otherwise `reader` runs. */
+    void (*confirmed)(struct call *call);
+    const struct reader *reader;
+    /* After write_propose(): the command was applied, successfully or not. */
+    void (*applied)(struct call *call, const struct kv_result *result);
+    /* True if the write involves no lease, so that its command need not name the user. */
+    bool (*without_lease)(const Raftkv__V1__Request *request);
+};
+
+/* All hooks are optional, and run on the loop thread. */
+struct feature {
+    /* Tables that each end with a zeroed handler. The list ends with NULL. */
+    const struct request_handler *const *handlers;
+
+    /* Allocates the feature's state. */
+    void (*init)(struct service *service, const struct service_options *options);
+    /* The node is stopping: ends what would otherwise keep it waiting. */
+    void (*drain)(struct service *service);
+    /* Frees the feature's state. All calls have ended, but jobs and proposals may be in flight. */
+    void (*deinit)(struct service *service);
+
+    /* The host time at which tick() is due, or UINT64_MAX. It may also be called earlier. */
+    uint64_t (*deadline)(const struct service *service);
+    void (*tick)(struct service *service);
+
+    /* The member's state, role, term, leader or configuration has changed. */
+    void (*view_changed)(struct service *service);
+    /* service->access has changed. Precedes applied() of the batch that changed it. */
+    void (*access_changed)(struct service *service);
+    void (*applied)(struct service *service, const struct service_batch *batch);
+    /* Another member's state, as of this index, has replaced ours. */
+    void (*state_replaced)(struct service *service, uint64_t index);
+
+    void (*add_statistics)(struct service *service, struct statistics *statistics);
+};
+
+/* Calls a hook of each feature that has it, with the service and any further arguments. */
+#define FEATURES_CALL(service, hook, ...)                                            \
+    do {                                                                             \
+        for (const struct feature *const *each = (service)->features; *each; each++) \
+            if ((*each)->hook)                                                       \
+                (*each)->hook(service, ##__VA_ARGS__);                               \
+    } while (0)
+
+/* The decisions that the core leaves to access control; auth/rights.h describes them. */
+struct authorizer {
+    int (*allows)(const struct kv_access *access, const struct asker *asker,
+                  const struct request_handler *handler, const Raftkv__V1__Request *request,
+                  struct failure *failure);
+    void (*refuse)(struct call *call, const struct failure *failure);
+    const struct kv_user *(*find_user)(const struct kv_access *access, const struct asker *asker);
+    uint64_t (*lease_owner)(const struct kv_access *access, const struct asker *asker);
+    uint64_t (*version)(const struct kv_access *access, const struct asker *asker);
+};

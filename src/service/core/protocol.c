@@ -1,0 +1,26 @@
+#include "service/core/protocol.h"
+
+#include "service/core/core.h"
+
+static bool all_speak(const struct service *service, uint32_t protocol) {
+    return kv_protocol(service->state) >= protocol ||
+           service->node->common_protocol(service->node->data) >= protocol;
+}
+
+bool service_has_transactions(const struct service *service) {
+    return all_speak(service, PROTOCOL_OF_TRANSACTIONS);
+}
+
+bool members_understand(struct call *call, const char *what) {
+    return members_speak(call, PROTOCOL_OF_TRANSACTIONS, what);
+}
+
+bool members_speak(struct call *call, uint32_t protocol, const char *what) {
+    if (all_speak(call->service, protocol))
+        return true;
+    call_fail_with(call, ERROR_UNAVAILABLE,
+                   "Not all members are known to understand %s: one runs an older raftkv, or was "
+                   "not met since member %s started. Nothing happened.",
+                   what, call->service->identity->name);
+    return false;
+}

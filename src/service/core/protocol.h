@@ -1,0 +1,11 @@
+/* Checks that all members understand a command before it is written to the log. */
+#pragma once
+
+#include "service/core/call.h"
+
+/* All members understand transactions (proto/command.proto), leases and sessions. */
+bool service_has_transactions(const struct service *service);
+/* False: they do not, which the call was answered; `what` of it the call needs. */
+bool members_understand(struct call *call, const char *what);
+/* The same for what came with this version of the peers' protocol. */
+bool members_speak(struct call *call, uint32_t protocol, const char *what);

@@ -1,0 +1,96 @@
+#include "service/core/write.h"
+
+#include "base/memory.h"
+#include "service/core/core.h"
+#include "service/core/protocol.h"
+#include "service/core/route.h"
+
+void write_fail(struct call *call, const struct kv_result *result) {
+    const Raftkv__V1__Request *request = call->request;
+
+    switch (result->code) {
+    case ERROR_BUSY:
+        call_fail_with(
+            call, ERROR_BUSY,
+            "The write has a number more than %d above those whose answers the client has; "
+            "nothing happened.",
+            SESSION_WRITES_MAX);
+        break;
+    case ERROR_SESSION_ENDED:
+        call_fail_with(
+            call, ERROR_SESSION_ENDED,
+            "Session %llu has ended. Nothing happened now; whether the write took effect "
+            "when it was sent before is unknown.",
+            (unsigned long long)request->session);
+        break;
+    case ERROR_INVALID_ARGUMENT:
+        call_fail_with(
+            call, ERROR_INVALID_ARGUMENT,
+            "Number %llu of session %llu belongs to another write, or to one whose answer "
+            "the client has; each write has a new number.",
+            (unsigned long long)request->number, (unsigned long long)request->session);
+        break;
+    default:
+        call_fail_with(call, result->code,
+                       "The state machine did not accept the command at revision %llu.",
+                       (unsigned long long)result->revision);
+        break;
+    }
+}
+
+static void written(struct proposal *proposal, const struct failure *failure, const void *result) {
+    struct call *call = container_of(proposal, struct call, proposal);
+
+    /* An ended call was only kept for the proposal's sake. */
+    if (!call->ended) {
+        call->stage = &stage_routing;
+        if (!failure && ((const struct kv_result *)result)->roles_changed) {
+            route_call(call);
+        } else if (!failure) {
+            call->handler->applied(call, result);
+        } else if (failure->code == ERROR_NOT_LEADER ||
+                   call_tries_again(call, failure->outcome_unknown)) {
+            route_call_again(call, call->service->identity->member_id);
+        } else {
+            call_fail(call, failure);
+        }
+    }
+    call_release(call);
+}
+
+/* The state machine needs the user only to check who owns a lease or a session. */
+static bool uses_leases(const struct call *call) {
+    return call->request->session > 0 || !call->handler->without_lease ||
+           !call->handler->without_lease(call->request);
+}
+
+static const struct stage stage_proposed = {.name = "proposed", .may_take_effect = true};
+
+void write_propose(struct call *call, uint8_t *data, size_t size) {
+    const struct kv_session_write write = {
+        .session = call->request->session,
+        .number = call->request->number,
+        .answered = call->request->answered,
+    };
+    uint64_t user = call->service->authorizer->lease_owner(call->service->access, &call->asker);
+    uint64_t access = call->service->authorizer->version(call->service->access, &call->asker);
+
+    if (write.session > 0 && !members_understand(call, "sessions")) {
+        free(data);
+        return;
+    }
+    if (write.session > 0)
+        kv_encode_session(&write, &data, &size);
+    if (access > 0)
+        kv_encode_asker(uses_leases(call) ? user : 0, access, &data, &size);
+    call->proposal = (struct proposal){
+        .data = data,
+        .size = size,
+        .type = ENTRY_COMMAND,
+        .grows = call->grows,
+        .done = written,
+    };
+    call->stage = &stage_proposed;
+    call_hold(call);
+    member_propose(call->service->member, &call->proposal);
+}

@@ -1,0 +1,30 @@
+#include "service/keys/keys.h"
+
+#include "base/memory.h"
+#include "service/core/core.h"
+#include "service/keys/range_deletes.h"
+
+static void init(struct service *service, const struct service_options *options) {
+    service->range_deletes = xcalloc(1, sizeof *service->range_deletes);
+    service->range_deletes->step = (struct kv_step){
+        options->delete_step_keys ? options->delete_step_keys : DELETE_STEP_KEYS,
+        DELETE_STEP_BYTES,
+    };
+    range_deletes_init(service);
+}
+
+static void deinit(struct service *service) {
+    range_deletes_deinit(service);
+    free(TAKE(service->range_deletes));
+}
+
+static const struct request_handler *const handlers[] = {read_handlers, write_handlers, NULL};
+
+const struct feature keys_feature = {
+    .handlers = handlers,
+    .init = init,
+    .drain = range_deletes_drain,
+    .deinit = deinit,
+    .view_changed = range_deletes_follow,
+    .applied = range_deletes_applied,
+};

@@ -1,0 +1,29 @@
+/*
+ * service/keys: put, get, delete, list and transactions. It never changes the state itself: it
+ * proposes commands, which the state machine applies. May use the core and auth.
+ */
+#pragma once
+
+#include "service/core/feature.h"
+
+extern const struct feature keys_feature;
+
+/* ---- private to this folder ---- */
+
+extern const struct request_handler read_handlers[];
+extern const struct request_handler write_handlers[];
+
+extern const struct reader transaction_reader;
+
+/* Which keys each request reads and writes. */
+void keys_of_put(struct look *look, const Raftkv__V1__Request *request);
+void keys_of_get(struct look *look, const Raftkv__V1__Request *request);
+void keys_of_delete(struct look *look, const Raftkv__V1__Request *request);
+void keys_of_transaction(struct look *look, const Raftkv__V1__Request *request);
+
+/* Answers a delete; at_least: there were more keys than are counted. */
+void answer_deleted(struct call *call, uint64_t revision, uint64_t deleted, bool at_least);
+/* Proposes a put or delete with more to it than a command of its own can say, or a transaction. */
+void transaction_propose(struct call *call);
+/* Answers with what that did; its continuations are completed in place. */
+void answer_transacted(struct call *call, Raftkv__V1__TransactionResponse *response);

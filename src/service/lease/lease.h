@@ -1,0 +1,16 @@
+/*
+ * service/lease: grants, renews, revokes and expires leases. It never deletes a key itself: it
+ * proposes the end of a lease, which the state machine applies. May use the core and auth.
+ */
+#pragma once
+
+#include "service/core/feature.h"
+
+extern const struct feature lease_feature;
+
+/* ---- private to this folder ---- */
+
+extern const struct request_handler lease_handlers[];
+
+/* A majority has confirmed that this member leads, or the end of a lease is decided. */
+void answer_renewed(struct call *call);
