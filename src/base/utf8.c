@@ -1,5 +1,7 @@
 #include "base/utf8.h"
 
+#include <string.h>
+
 size_t utf8_decode(const uint8_t *data, size_t size, uint32_t *ret_character) {
     static const uint32_t smallest[] = {[2] = 0x80, [3] = 0x800, [4] = 0x10000};
     uint32_t character = data[0];
@@ -34,4 +36,8 @@ bool utf8_is_text(const uint8_t *data, size_t size) {
         i += length;
     }
     return true;
+}
+
+const char *utf8_skip_bom(const char *text) {
+    return strncmp(text, UTF8_BOM, strlen(UTF8_BOM)) == 0 ? text + strlen(UTF8_BOM) : text;
 }

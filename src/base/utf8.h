@@ -13,3 +13,8 @@ size_t utf8_decode(const uint8_t *data, size_t size, uint32_t *ret_character);
 
 /* Whether the bytes are valid UTF-8 without NUL, and so can be used as a C string. */
 bool utf8_is_text(const uint8_t *data, size_t size);
+
+/* The byte order mark that some editors write at the start of a file. */
+#define UTF8_BOM "\xef\xbb\xbf"
+/* Returns the text after a leading byte order mark, or all of it. */
+const char *utf8_skip_bom(const char *text);

@@ -4,8 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/limits.h"
-#include "base/memory.h"
+#include "base/token.h"
 
 int login_new_client(const struct login *login, const char *endpoints, struct raftkv_client **ret,
                      struct failure *failure) {
@@ -18,59 +17,39 @@ int login_new_client(const struct login *login, const char *endpoints, struct ra
     return r;
 }
 
-static char *refuse(FILE *errors, const char *where, const char *wrong) {
-    fprintf(errors, "raftkvctl: %s: %s\n", where, wrong);
-    return NULL;
+static int refuse_secret(const char *problem, const char *option, FILE *errors) {
+    fprintf(errors,
+            "raftkvctl: %s, because other users can see a command line. Enter the password at "
+            "the prompt, or use %s=PATH.\n",
+            problem, option);
+    return -EINVAL;
 }
 
-static char *read_from_file(const char *path, FILE *errors) {
-    char line[PASSWORD_MAX + 2]; /* with the newline */
-    bool is_input = strcmp(path, "-") == 0;
-    FILE *file = is_input ? stdin : fopen(path, "re");
-    char *password = NULL;
-    size_t length;
+/* Whether the word is this option, or an abbreviation of at least `shortest` characters. */
+static bool is_option(const char *word, const char *option, size_t shortest) {
+    size_t length = strcspn(word, "=");
 
-    if (!file)
-        return refuse(errors, path, strerror(errno));
-    if (!fgets(line, sizeof line, file))
-        line[0] = 0;
-    length = strcspn(line, "\r\n");
-    line[length] = 0;
-    if (length == 0)
-        refuse(errors, path, "there is no password in its first line.");
-    else if (length > PASSWORD_MAX)
-        refuse(errors, path, "the password in its first line is too long.");
-    else
-        password = xstrdup(line);
-    explicit_bzero(line, sizeof line);
-    if (!is_input)
-        fclose(file);
-    return password;
+    return length >= shortest && strncmp(word, option, length) == 0;
 }
 
-/* getpass(3) is called obsolete as programs may want it otherwise; here it does what is wanted. */
-static char *read_from_terminal(const char *prompt, FILE *errors) {
-    char *typed, *password;
+int login_check_options(int argc, char *const *argv, FILE *errors) {
+    for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++) {
+        const char *equals = strchr(argv[i], '='), *value = equals ? equals + 1 : argv[i + 1];
 
-    if (isatty(STDERR_FILENO) != 1)
-        return refuse(errors, "the password",
-                      "there is no terminal to ask for it; say which file "
-                      "has it.");
-    typed = getpass(prompt);
-    if (!typed || !*typed)
-        return refuse(errors, "the password", "none was given.");
-    password = xstrdup(typed);
-    explicit_bzero(typed, strlen(typed));
-    return password;
+        if (is_option(argv[i], "--new-user-password", strlen("--new-user")))
+            return refuse_secret("--new-user-password is not supported", "--file", errors);
+        /* With the name of a file it is a valid abbreviation of --password-file. */
+        if (is_option(argv[i], "--password", strlen("--pa")) && value && strcmp(value, "-") != 0 &&
+            access(value, F_OK) != 0)
+            return refuse_secret("--password is not supported", "--password-file", errors);
+    }
+    return 0;
 }
 
-char *password_read(const char *path, const char *prompt, FILE *errors) {
-    return path ? read_from_file(path, errors) : read_from_terminal(prompt, errors);
-}
-
-char *password_free(char *password) {
-    if (password)
-        explicit_bzero(password, strlen(password));
-    free(password);
-    return NULL;
+int login_check_user_name(const char *name, const char *option, FILE *errors) {
+    if (strchr(name, ':'))
+        return refuse_secret("NAME:PASSWORD is not supported", option, errors);
+    if (is_token(name))
+        return refuse_secret("a token is not accepted as a user name", option, errors);
+    return 0;
 }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/error.h"
+#include "client/input/password.h"
 #include "library/raftkv.h"
 
 struct login {
@@ -17,10 +18,9 @@ int login_new_client(const struct login *login, const char *endpoints, struct ra
                      struct failure *failure);
 
 /*
- * The first line of the file ("-": of standard input); or, without a path, what the person at the
- * terminal types behind the prompt, which is not shown. malloc'd; NULL after saying on `errors`
- * what is wrong. Arguments hold no password, as everyone can see them.
+ * etcdctl accepts passwords as arguments. These two detect its forms before an error message, a
+ * prompt or a request can repeat the secret. They return 0, or -EINVAL after printing an error.
  */
-char *password_read(const char *path, const char *prompt, FILE *errors);
-/* Wipes it as well. Takes NULL; returns NULL. */
-char *password_free(char *password);
+int login_check_options(int argc, char *const *argv, FILE *errors);
+/* `option` is the one that names the password file. */
+int login_check_user_name(const char *name, const char *option, FILE *errors);

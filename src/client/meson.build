@@ -26,6 +26,7 @@ lib_client = static_library(
     'dbus/bus_replies.c',
     'follow.c',
     'input/json_read.c',
+    'input/password.c',
     'input/source.c',
     'input/transaction_json.c',
     'input/transaction_parts.c',

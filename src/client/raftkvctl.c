@@ -25,14 +25,16 @@ static bool asks_a_node(const struct command *command) {
     return command->run != run_check && command->run != run_certificate;
 }
 
+/* Returns an exit status. */
 static int read_password(struct arguments *arguments) {
-    _cleanup_free_ char *prompt = NULL;
+    struct login *login = &arguments->login;
 
-    if (!arguments->login.user || !asks_a_node(arguments->command))
+    if (!login->user || !asks_a_node(arguments->command))
         return 0;
-    prompt = xasprintf("Password of %s: ", arguments->login.user);
-    arguments->login.password = password_read(arguments->password_file, prompt, stderr);
-    return arguments->login.password ? 0 : -EINVAL;
+    if (login_check_user_name(login->user, "--password-file", stderr) < 0)
+        return EXIT_STATUS_USAGE;
+    login->password = password_read(arguments->password_file, login->user, stderr);
+    return login->password ? 0 : EXIT_STATUS_LOCAL;
 }
 
 static int run(const struct arguments *arguments) {
@@ -59,6 +61,8 @@ static int run(const struct arguments *arguments) {
 }
 
 static int dispatch(struct arguments *arguments) {
+    int status;
+
     if (arguments->version) {
         printf("raftkvctl %s\n", raftkv_version);
         return 0;
@@ -71,13 +75,16 @@ static int dispatch(struct arguments *arguments) {
         return run_help(arguments);
     if (option_rules_check(arguments, stderr) < 0)
         return EXIT_STATUS_USAGE;
-    return read_password(arguments) < 0 ? EXIT_STATUS_LOCAL : run(arguments);
+    status = read_password(arguments);
+    return status != 0 ? status : run(arguments);
 }
 
 int main(int argc, char **argv) {
     struct arguments arguments;
     int status = EXIT_STATUS_USAGE;
 
+    if (login_check_options(argc, argv, stderr) < 0)
+        return EXIT_STATUS_USAGE;
     if (arguments_parse(&arguments, argc, argv, commands) == 0)
         status = dispatch(&arguments);
     arguments_deinit(&arguments);

@@ -133,25 +133,6 @@ static int set_user(struct session *session, char **words, int count) {
     return change(session, RAFTKV__V1__REQUEST__BODY_SET_USER, &body);
 }
 
-/* What a person types blindly is asked for twice. */
-static char *read_new_password(struct session *session, const char *name) {
-    _cleanup_free_ char *prompt = xasprintf("Password of %s: ", name);
-    const char *path = session->arguments->file;
-    char *password = password_read(path, prompt, session->errors), *again;
-
-    if (!password || path)
-        return password;
-    again = password_read(NULL, "The same again: ", session->errors);
-    if (again && strcmp(password, again) != 0) {
-        refuse(session, "these were two different passwords; nothing happened.");
-        password = password_free(password);
-    } else if (!again) {
-        password = password_free(password);
-    }
-    password_free(again);
-    return password;
-}
-
 static int send_password(struct session *session, char *name, char *password,
                          uint64_t *ret_revision) {
     Request request = RAFTKV__V1__REQUEST__INIT;
@@ -175,7 +156,7 @@ static int send_password(struct session *session, char *name, char *password,
 }
 
 static int set_password(struct session *session, char **words, int count) {
-    char *password = read_new_password(session, words[0]);
+    char *password = password_read_new(session->arguments->file, words[0], session->errors);
     uint64_t revision = 0;
     int status;
 
@@ -274,6 +255,9 @@ int run_user(struct session *session, const struct arguments *arguments) {
         {.name = NULL},
     };
 
+    if (arguments->positional_count > 1 &&
+        login_check_user_name(arguments->positional[1], "--file", session->errors) < 0)
+        return EXIT_STATUS_USAGE;
     return run(session, arguments, actions,
                "user takes set NAME [ROLE...], password NAME, token NAME, remove NAME, or list.");
 }

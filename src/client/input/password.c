@@ -1,0 +1,211 @@
+#include "client/input/password.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/signalfd.h>
+#include <termios.h>
+#include <unistd.h>
+
+#include "base/limits.h"
+#include "base/memory.h"
+#include "base/token.h"
+#include "base/utf8.h"
+
+/* A line without its newline. One that fills the buffer is too long for a password. */
+struct line {
+    char text[PASSWORD_MAX + sizeof(UTF8_BOM "\r\n")];
+    size_t size;
+};
+
+static void line_wipe(struct line *line) {
+    explicit_bzero(line, sizeof *line);
+}
+
+/* Reads byte by byte, because the rest of standard input belongs to the command. Returns -EINTR
+ * when `interrupt` (-1: none) becomes readable. */
+static int read_line(int fd, int interrupt, struct line *line) {
+    struct pollfd polled[] = {{.fd = fd, .events = POLLIN}, {.fd = interrupt, .events = POLLIN}};
+
+    line_wipe(line);
+    while (line->size < sizeof line->text - 1) {
+        char byte;
+        ssize_t n;
+
+        if (poll(polled, 2, -1) < 0)
+            return -errno;
+        if (polled[1].revents)
+            return -EINTR;
+        n = read(fd, &byte, 1);
+        if (n < 0)
+            return -errno;
+        if (n == 0 || byte == '\n')
+            break;
+        line->text[line->size++] = byte;
+    }
+    return 0;
+}
+
+static char *refuse(FILE *errors, const char *source, const char *reason) {
+    fprintf(errors, "raftkvctl: %s: %s.\n", source, reason);
+    return NULL;
+}
+
+static bool is_valid(const char *password, const char *source, FILE *errors) {
+    size_t size = strlen(password);
+
+    if (size == 0)
+        refuse(errors, source, "the password is empty");
+    else if (size > PASSWORD_MAX)
+        fprintf(errors, "raftkvctl: %s: the password is too long; the limit is %d bytes.\n", source,
+                PASSWORD_MAX);
+    else if (!utf8_is_text((const uint8_t *)password, size))
+        refuse(errors, source, "the password is not valid UTF-8");
+    else
+        return true;
+    return false;
+}
+
+/* ---- files ---- */
+
+static bool has_utf16_bom(const struct line *line) {
+    return memcmp(line->text, "\xff\xfe", 2) == 0 || memcmp(line->text, "\xfe\xff", 2) == 0;
+}
+
+/*
+ * Earlier releases set passwords that included the file's byte order mark, or that ended at its
+ * first NUL or CR. Such files must still log in, so a login truncates with a warning, and leaves
+ * the mark to the library, which tries both forms.
+ */
+static char *parse_line(struct line *line, const char *source, bool is_new, FILE *errors) {
+    const char *password = utf8_skip_bom(line->text);
+    size_t end = strcspn(line->text, "\r");
+
+    if (has_utf16_bom(line))
+        return refuse(errors, source, "the file is encoded in UTF-16; save it as UTF-8");
+    if (end + strspn(line->text + end, "\r") < line->size) {
+        fprintf(errors, "raftkvctl: %s%s: the password contains a %s; %s.\n",
+                is_new ? "" : "warning: ", source, line->text[end] ? "carriage return" : "NUL byte",
+                is_new ? "it must be one line of UTF-8 text" : "the rest of the line is ignored");
+        if (is_new)
+            return NULL;
+    }
+    line->text[end] = 0;
+    if (!is_valid(password, source, errors))
+        return NULL;
+    if (is_new && (strchr(" \t", password[0]) || strchr(" \t", line->text[end - 1])))
+        fprintf(errors, "raftkvctl: warning: %s: the password starts or ends with white space.\n",
+                source);
+    return xstrdup(is_new ? password : line->text);
+}
+
+static char *read_from_file(const char *path, bool is_new, FILE *errors) {
+    _cleanup_(line_wipe) struct line line = {0};
+    bool is_input = strcmp(path, "-") == 0;
+    const char *source = is_input ? "standard input" : path;
+    int fd = is_input ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY);
+    int r = fd < 0 ? -errno : read_line(fd, -1, &line);
+
+    if (fd >= 0 && !is_input)
+        close(fd);
+    if (r < 0 && is_token(path))
+        return refuse(errors, "password file", "expected the path of a file, not the token itself");
+    if (r < 0)
+        return refuse(errors, source, strerror(-r));
+    return parse_line(&line, source, is_new, errors);
+}
+
+/* ---- the terminal ---- */
+
+/* Signals stay pending until echo is restored, and then have their usual effect. Returns -EINTR if
+ * the process survives one, as after Ctrl-Z. getpass(3) would make Ctrl-C part of the password. */
+static int prompt_once(int fd, const char *prompt, struct line *line) {
+    static const int numbers[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGTSTP};
+    struct termios saved, silent;
+    sigset_t signals, mask;
+    bool is_terminal;
+    int pending, r;
+
+    tcdrain(fd); /* a background job stops here, while it can still be killed */
+    is_terminal = tcgetattr(fd, &saved) == 0;
+    sigprocmask(SIG_BLOCK, NULL, &mask);
+    sigemptyset(&signals);
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+        if (!sigismember(&mask, numbers[i]))
+            sigaddset(&signals, numbers[i]);
+    pending = signalfd(-1, &signals, SFD_CLOEXEC);
+    if (pending < 0)
+        return -errno;
+    sigprocmask(SIG_BLOCK, &signals, NULL);
+    if (is_terminal) {
+        silent = saved;
+        silent.c_lflag &= ~(tcflag_t)(ECHO | ECHONL);
+        tcsetattr(fd, TCSAFLUSH, &silent);
+    }
+    fputs(prompt, stderr);
+    r = read_line(fd, pending, line);
+    if (is_terminal)
+        tcsetattr(fd, TCSAFLUSH, &saved);
+    fputc('\n', stderr);
+    close(pending);
+    sigprocmask(SIG_SETMASK, &mask, NULL);
+    return r;
+}
+
+/* `option` is the one that names a file instead. */
+static char *read_from_terminal(const char *prompt, const char *option, FILE *errors) {
+    _cleanup_(line_wipe) struct line line = {0};
+    int fd, r;
+
+    if (isatty(STDERR_FILENO) != 1) {
+        fprintf(errors,
+                "raftkvctl: there is no terminal to prompt for the password; use %s=PATH.\n",
+                option);
+        return NULL;
+    }
+    fd = open("/dev/tty", O_RDONLY | O_CLOEXEC);
+    do
+        r = prompt_once(fd >= 0 ? fd : STDIN_FILENO, prompt, &line);
+    while (r == -EINTR);
+    if (fd >= 0)
+        close(fd);
+    if (r < 0)
+        return refuse(errors, "terminal", strerror(-r));
+    if (strlen(line.text) < line.size)
+        return refuse(errors, "terminal", "the password contains a NUL byte");
+    return is_valid(line.text, "terminal", errors) ? xstrdup(line.text) : NULL;
+}
+
+static char *read_once(const char *path, const char *user, bool is_new, FILE *errors) {
+    _cleanup_free_ char *prompt = xasprintf("Password of %s: ", user);
+
+    return path ? read_from_file(path, is_new, errors)
+                : read_from_terminal(prompt, is_new ? "--file" : "--password-file", errors);
+}
+
+char *password_read(const char *path, const char *user, FILE *errors) {
+    return read_once(path, user, false, errors);
+}
+
+char *password_read_new(const char *path, const char *user, FILE *errors) {
+    char *password = read_once(path, user, true, errors), *again;
+
+    if (!password || path)
+        return password;
+    again = read_from_terminal("The same again: ", "--file", errors);
+    if (again && strcmp(password, again) != 0) {
+        fputs("raftkvctl: the passwords do not match; nothing was changed.\n", errors);
+        again = password_free(again);
+    }
+    password_free(password);
+    return again;
+}
+
+char *password_free(char *password) {
+    if (password)
+        explicit_bzero(password, strlen(password));
+    free(password);
+    return NULL;
+}

@@ -1,0 +1,18 @@
+/* Reads a password from a file or from the terminal. */
+#pragma once
+
+#include <stdio.h>
+
+/*
+ * Both return the first line of the file ("-": standard input), or prompt on the terminal if `path`
+ * is NULL. The caller frees the result with password_free(). They return NULL after printing an
+ * error.
+ */
+
+/* For logging in. */
+char *password_read(const char *path, const char *user, FILE *errors);
+/* For setting a password: prompts twice, and is stricter about the contents of a file. */
+char *password_read_new(const char *path, const char *user, FILE *errors);
+
+/* Wipes and frees the password. Takes NULL; returns NULL. */
+char *password_free(char *password);
