@@ -8,6 +8,7 @@
 #include "base/token.h"
 #include "base/without_const.h"
 #include "client/commands.h"
+#include "client/output/text.h"
 
 typedef Raftkv__V1__Request Request;
 typedef Raftkv__V1__Response Response;
@@ -65,6 +66,17 @@ static bool read_permission(const char *word, Raftkv__V1__Permission *permission
     return false;
 }
 
+static void warn_of_wildcard(struct session *session, const char *permission) {
+    _cleanup_free_ char *shown = text_escape((const uint8_t *)permission, strlen(permission));
+    const char *star = strchr(shown, '*');
+
+    if (star)
+        fprintf(session->errors,
+                "raftkvctl: warning: \"*\" in \"%s\" is not a wildcard. A permission covers all "
+                "keys that start with its prefix; did you mean \"%.*s\"?\n",
+                shown, (int)(star - shown), shown);
+}
+
 static int set_role(struct session *session, char **words, int count) {
     _cleanup_free_ Raftkv__V1__Permission *permissions =
         xcalloc((size_t)count, sizeof *permissions);
@@ -83,10 +95,11 @@ static int set_role(struct session *session, char **words, int count) {
         } else if (read_permission(words[i], &permissions[role.n_permissions])) {
             list[role.n_permissions] = &permissions[role.n_permissions];
             role.n_permissions++;
+            warn_of_wildcard(session, words[i]);
         } else {
             fprintf(session->errors,
-                    "raftkvctl: \"%s\" is no permission; there are read:PREFIX, write:PREFIX, "
-                    "read-write:PREFIX and administer.\n",
+                    "raftkvctl: invalid permission \"%s\"; expected read:PREFIX, write:PREFIX, "
+                    "read-write:PREFIX or administer.\n",
                     words[i]);
             status = EXIT_STATUS_USAGE;
         }
@@ -119,9 +132,37 @@ static int list_roles(struct session *session, char **words, int count) {
 
 /* ---- users ---- */
 
+static bool has_role(const Raftkv__V1__AccessResponse *access, const char *name) {
+    for (size_t i = 0; i < access->n_roles; i++)
+        if (strcmp(access->roles[i]->name, name) == 0)
+            return true;
+    return false;
+}
+
+/* Only a warning, because the first administrator has to be created before the role. The user is
+ * already changed, so a failure to list the roles is not reported. */
+static void warn_of_unknown_roles(struct session *session, const Raftkv__V1__User *user) {
+    Raftkv__V1__AccessRequest body = RAFTKV__V1__ACCESS_REQUEST__INIT;
+    Request request = RAFTKV__V1__REQUEST__INIT;
+    _cleanup_(response_free) Response *response = NULL;
+    struct failure failure = {0};
+
+    request.body_case = RAFTKV__V1__REQUEST__BODY_ACCESS;
+    request.access = &body;
+    if (transport_call(session->transport, &request, &response, &failure) != 0 || response->error)
+        return;
+    for (size_t i = 0; i < user->n_roles; i++)
+        if (!has_role(response->access, user->roles[i]))
+            fprintf(session->errors,
+                    "raftkvctl: warning: role %s does not exist, and grants nothing until it is "
+                    "created.\n",
+                    user->roles[i]);
+}
+
 static int set_user(struct session *session, char **words, int count) {
     Raftkv__V1__SetUserRequest body;
     Raftkv__V1__User user;
+    int status;
 
     raftkv__v1__set_user_request__init(&body);
     raftkv__v1__user__init(&user);
@@ -130,7 +171,10 @@ static int set_user(struct session *session, char **words, int count) {
     user.n_roles = (size_t)count - 1;
     user.account = session->arguments->account;
     body.user = &user;
-    return change(session, RAFTKV__V1__REQUEST__BODY_SET_USER, &body);
+    status = change(session, RAFTKV__V1__REQUEST__BODY_SET_USER, &body);
+    if (status == 0 && user.n_roles > 0)
+        warn_of_unknown_roles(session, &user);
+    return status;
 }
 
 static int send_password(struct session *session, char *name, char *password,
