@@ -40,7 +40,9 @@ int tls_credentials_of_user(struct tls_credentials **ret, struct failure *failur
     *ret = NULL;
     if (given && *given)
         return strcmp(given, TLS_OF_NOBODY) == 0 ? 0 : load(given, ret, failure);
-    if (own && has_authority(own))
+    /* A service that drops privileges often keeps a $HOME that it cannot enter. A directory that
+     * is known to exist but is unreadable remains an error. */
+    if (own && access(own, F_OK) == 0 && has_authority(own))
         return load(own, ret, failure);
     return has_authority(OF_MACHINE) ? load(OF_MACHINE, ret, failure) : 0;
 }
