@@ -226,7 +226,7 @@ Access control is off until the first role is created. After that, a request mus
 	Manages users. The actions are:
 
 	*set* _NAME_ [_ROLE_...]
-		Create a user, or replace the user's roles and account.
+		Create a user, or replace the user's roles and account. A role that does not exist causes a warning.
 
 	*password* _NAME_
 		Set the password. Connections that logged in with the old password are no longer authenticated.
@@ -248,7 +248,7 @@ Access control is off until the first role is created. After that, a request mus
 
 *role* _ACTION_ [_ARGUMENT_...]
 	Manages roles. A role is a set of permissions. *read:*_PREFIX_, *write:*_PREFIX_ and *read-write:*_PREFIX_ apply to the keys
-	that start with _PREFIX_, or to all keys if it is empty. *administer* gives full access to keys, members, users and roles.
+	that start with _PREFIX_, or to all keys if it is empty; there are no wildcards. *administer* gives full access to keys, members, users and roles.
 
 	A change that would leave no administrator fails with CompareFailed. So create the first administrator, with a password,
 	before you create that user's role. The actions are:
@@ -517,7 +517,7 @@ is an error. An option that would have no effect causes a warning, or an error i
 	Log in as this user, with a password. Default: $RAFTKV_USER. Over D-Bus, your Unix user ID identifies you instead.
 
 *--password-file*=_PATH_
-	Read the password from the first line of this file. Default: $RAFTKV_PASSWORD_FILE, or prompt on the terminal. Without TLS, a
+	Read the password from the first line of this UTF-8 file. Default: $RAFTKV_PASSWORD_FILE, or prompt on the terminal. Without TLS, a
 	node accepts passwords only from its own machine, unless _PlainPasswords_= is enabled in *raftkv.conf*(5).
 
 *--help*
@@ -731,6 +731,7 @@ Create an administrator, then turn on access control by creating the role:
 ```
 $ echo 'correct horse' > password
 $ raftkvctl user set alice admin
+raftkvctl: warning: role admin does not exist, and grants nothing until it is created.
 revision 28
 $ raftkvctl user password alice --file=password
 revision 29

@@ -78,8 +78,8 @@ void report_majority(FILE *file, const Raftkv__V1__StatusResponse *status) {
     }
     if (voters > 0 && answering <= voters / 2)
         fprintf(file,
-                "raftkvctl: %u of %u voters answer, which is no majority: nothing can be written, "
-                "and only stale reads are answered.\n",
+                "raftkvctl: %u of %u voters answer, so there is no majority: writes fail, and "
+                "only stale reads succeed.\n",
                 answering, voters);
     else if (voters > 0 && !led)
         fputs("raftkvctl: The cluster has no leader now.\n", file);
