@@ -64,7 +64,8 @@ raftkv_client_set_tls(client, "/etc/shop/ca.crt", "/etc/shop/tls.crt", "/etc/sho
 They are read for each connection. So a certificate that was renewed is used from the next connection on.
 
 Where the cluster has roles, the user is the one whom the certificate names. *raftkv_client_set_user*() logs in with a password or
-a token instead, on each connection.
+a token instead, on each connection. Without TLS the library first checks that the node accepts passwords on that connection.
+If it does not, requests fail and the password is not sent.
 
 # IN AN EVENT LOOP
 

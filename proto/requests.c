@@ -25,15 +25,16 @@ static const struct request_kind kinds[REQUEST_BODY_LIMIT] = {
                                REQUEST_WRITES | REQUEST_LEADER | REQUEST_SESSION},
     [REQUEST(LEASES)] = {"leases", 2, RESPONSE(LEASES), REQUEST_LEADER},
 
-    [REQUEST(STATUS)] = {"status", 1, RESPONSE(STATUS), 0},
-    [REQUEST(MEMBERS)] = {"members", 1, RESPONSE(MEMBERS), REQUEST_LEADER},
+    [REQUEST(STATUS)] = {"status", 1, RESPONSE(STATUS), REQUEST_PUBLIC},
+    [REQUEST(MEMBERS)] = {"members", 1, RESPONSE(MEMBERS), REQUEST_LEADER | REQUEST_PUBLIC},
     [REQUEST(SNAPSHOT)] = {"snapshot", 1, RESPONSE(SNAPSHOT), REQUEST_OPERATION | REQUEST_PINNED},
     [REQUEST(BACKUP)] = {"backup", 1, RESPONSE(BACKUP), REQUEST_OPERATION | REQUEST_PINNED},
-    [REQUEST(STATS)] = {"stats", 1, RESPONSE(STATS), REQUEST_PINNED},
+    [REQUEST(STATS)] = {"stats", 1, RESPONSE(STATS), REQUEST_PINNED | REQUEST_PUBLIC},
     [REQUEST(BARRIER)] = {"barrier", 1, RESPONSE(BARRIER), REQUEST_LEADER | REQUEST_PINNED},
     [REQUEST(VERIFY_LEADER)] = {"verify-leader", 1, RESPONSE(VERIFY_LEADER), REQUEST_LEADER},
     [REQUEST(OPERATION)] = {"operation", 1, RESPONSE(OPERATION), REQUEST_PINNED},
-    [REQUEST(OPERATIONS)] = {"operations", 1, RESPONSE(OPERATIONS), REQUEST_PINNED},
+    [REQUEST(OPERATIONS)] = {"operations", 1, RESPONSE(OPERATIONS),
+                             REQUEST_PINNED | REQUEST_PUBLIC},
     [REQUEST(ADD_VOTER)] = {"add-voter", 1, RESPONSE(CONFIGURATION),
                             REQUEST_WRITES | REQUEST_LEADER | REQUEST_OPERATION},
     [REQUEST(ADD_NONVOTER)] = {"add-nonvoter", 1, RESPONSE(CONFIGURATION),
@@ -44,7 +45,7 @@ static const struct request_kind kinds[REQUEST_BODY_LIMIT] = {
                                REQUEST_WRITES | REQUEST_LEADER | REQUEST_OPERATION},
     [REQUEST(TRANSFER_LEADERSHIP)] = {"transfer-leadership", 1, RESPONSE(TRANSFER_LEADERSHIP),
                                       REQUEST_WRITES | REQUEST_LEADER | REQUEST_OPERATION},
-    [REQUEST(PENDING)] = {"pending", 1, RESPONSE(PENDING), REQUEST_LEADER},
+    [REQUEST(PENDING)] = {"pending", 1, RESPONSE(PENDING), REQUEST_LEADER | REQUEST_PUBLIC},
     [REQUEST(ACCEPT)] = {"accept", 1, RESPONSE(CONFIGURATION),
                          REQUEST_WRITES | REQUEST_LEADER | REQUEST_OPERATION},
     [REQUEST(REJECT)] = {"reject", 1, RESPONSE(REJECT), REQUEST_LEADER | REQUEST_PINNED},
@@ -111,6 +112,15 @@ bool request_needs_leader(const Raftkv__V1__Request *request) {
 
 bool request_is_operation(Raftkv__V1__Request__BodyCase body) {
     return has_flag(body, REQUEST_OPERATION);
+}
+
+bool request_is_public(Raftkv__V1__Request__BodyCase body) {
+    return has_flag(body, REQUEST_PUBLIC);
+}
+
+bool request_has_password(const Raftkv__V1__Request *request) {
+    return request->body_case == REQUEST(AUTHENTICATE) ||
+           (request->body_case == REQUEST(SET_USER) && request->set_user->password[0]);
 }
 
 bool request_may_repeat(const Raftkv__V1__Request *request) {

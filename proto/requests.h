@@ -34,6 +34,8 @@ enum {
     REQUEST_REPEATABLE = 1 << 5,
     /* Stays with a slow node, because it is about that node or is expected to take long. */
     REQUEST_PINNED = 1 << 6,
+    /* Has the same answer for every caller, so it need not wait for a login. */
+    REQUEST_PUBLIC = 1 << 7,
 };
 
 /* Returns NULL for a body that this version does not know. */
@@ -48,6 +50,9 @@ bool request_grows(const Raftkv__V1__Request *request);
 /* REQUEST_LEADER, except for a stale read. */
 bool request_needs_leader(const Raftkv__V1__Request *request);
 bool request_is_operation(Raftkv__V1__Request__BodyCase body);
+bool request_is_public(Raftkv__V1__Request__BodyCase body);
+/* Whether it contains a password or a token. */
+bool request_has_password(const Raftkv__V1__Request *request);
 
 /* Whether a client may send it again, outside a session, when its outcome is unknown. */
 bool request_may_repeat(const Raftkv__V1__Request *request);

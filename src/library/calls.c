@@ -142,6 +142,7 @@ struct raftkv_pending *call_new(struct raftkv_client *client, const Raftkv__V1__
         .reads = request_may_repeat(message),
         .moves = request_may_move(message),
         .awaits = request_awaits(message),
+        .has_password = request_has_password(message),
         .receiver = receiver,
         .hooks = &no_hooks,
         .deadline = timeout_ms == CALL_WITHOUT_TIMEOUT ? LOOP_NEVER : loop_now() + timeout_ms,

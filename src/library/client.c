@@ -41,7 +41,7 @@ static void dispatch(struct raftkv_client *client) {
     if (client->current)
         connection_refresh(client->current);
     if (client->current) {
-        while (!client->current->logs_in && (call = TAILQ_FIRST(&client->waiting)))
+        while ((call = login_next_call(client->current)))
             connection_send(client->current, call);
     } else if (client->dial_at > loop_now()) {
         loop_wake(&client->loop, client->dial_at);

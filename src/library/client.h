@@ -95,6 +95,7 @@ struct raftkv_pending {
     bool reads;           /* sent twice it does no harm */
     bool moves;           /* it goes to another node when the first hangs */
     bool awaits;          /* its answer has that of another request */
+    bool has_password;    /* see login.c */
     bool patient;         /* it waits when no node can be reached */
     bool here;            /* it is about this connection, and of no use on another one */
     bool repeats;         /* a write that may be sent again when its outcome is unknown */
@@ -132,10 +133,13 @@ struct connection {
     uint64_t heard;   /* when something came last */
     uint64_t vouched; /* when the node showed last that it has a leader */
     uint64_t asked;   /* when it was asked for that; 0: there is no question under way */
-    bool logs_in;     /* requests wait until the node knows the user */
     bool useful;      /* it has brought an answer */
     bool doubted;     /* a request was not answered in time, and nothing else either */
     bool abandoned;   /* only writes wait there for their answers */
+
+    bool logs_in;           /* a login or its probe is in flight, ... */
+    uint64_t login_started; /* ... since this time */
+    bool accepts_passwords; /* it has TLS, or the probe succeeded */
 };
 
 struct raftkv_client {
@@ -233,8 +237,10 @@ void connection_check(struct connection *connection, uint64_t now);
 
 /* ---- login.c ---- */
 
-/* Sends the password on a new connection, if the client has one. */
+/* Starts the login on a new connection, if the client has a user. */
 void connection_log_in(struct connection *connection);
+/* The next waiting call that the state of the login allows to be sent, or NULL. */
+struct raftkv_pending *login_next_call(struct connection *connection);
 
 /* ---- leader.c ---- */
 

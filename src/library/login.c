@@ -1,9 +1,28 @@
-/* Logging in with a password: the first request on each connection, for which the others wait. */
+/*
+ * Logs in on each new connection, and keeps passwords off connections where the node refuses them.
+ *
+ * 1. Without TLS, a probe comes first: a login with an empty user name and a dummy token. A node
+ *    answers Unauthenticated if it accepts passwords on this connection, and PermissionDenied if
+ *    not. Nodes that do not recognize a probe answer in the same way.
+ * 2. The real login follows. Calls wait for it, except that public ones overtake a slow login: it
+ *    needs a leader, and `status` is most useful when there is none.
+ *
+ * A client without a user probes before the first call that contains a password.
+ */
 #include <string.h>
 
+#include "base/token.h"
+#include "base/utf8.h"
+#include "base/without_const.h"
 #include "library/client.h"
+#include "proto/requests.h"
 
-enum { LOGIN_PAUSE_MS = 100 }; /* after one that failed: each costs a node about as much */
+enum {
+    LOGIN_PAUSE_MS = 100, /* after one that failed: each costs a node about as much */
+    LOGIN_SLOW_MS = 1000,
+};
+
+/* ---- failures ---- */
 
 /* Whether every other node would answer the same. */
 static bool is_refusal(enum error_code code) {
@@ -11,49 +30,170 @@ static bool is_refusal(enum error_code code) {
            code == ERROR_INVALID_ARGUMENT || code == ERROR_TOO_LARGE || code == ERROR_UNSUPPORTED;
 }
 
-static void fail_waiting(struct raftkv_client *client, const struct failure *failure) {
-    struct raftkv_pending *call;
+/* Fails the calls that depend on a refused login. After another error from the node they keep
+ * waiting, and report that error if they time out. */
+static void tell_waiting(struct raftkv_client *client, const struct failure *failure) {
+    struct raftkv_pending *call, *next;
 
-    while ((call = TAILQ_FIRST(&client->waiting))) {
+    for (call = TAILQ_FIRST(&client->waiting); call; call = next) {
+        next = TAILQ_NEXT(call, entry);
+        if (!client->user && !call->has_password)
+            continue;
         call->asked = true;
-        call_fail(call, failure);
+        if (is_refusal(failure->code)) {
+            call_fail(call, failure);
+        } else {
+            free(call->reason);
+            call->reason = xmemdup(failure, sizeof *failure);
+        }
     }
 }
 
-static void take_answer(void *data, Raftkv__V1__Response **response,
-                        const struct failure *failure) {
-    struct connection *connection = data;
+/* `answered`: the failure is the node's answer, so the connection still works. It then stays open
+ * until the calls in flight are answered. */
+static void login_failed(struct connection *connection, const struct failure *failure,
+                         bool answered) {
     struct raftkv_client *client = connection->client;
+    bool is_current = client->current == connection;
 
-    (void)response;
-    connection->logs_in = false;
-    if (!failure)
-        return;
-    if (is_refusal(failure->code))
-        fail_waiting(client, failure);
-    if (client->current == connection)
+    if (answered || is_refusal(failure->code))
+        tell_waiting(client, failure);
+    if (is_current)
         client->dial_at = loop_now() + LOGIN_PAUSE_MS;
-    client_lost(connection, failure, true);
+    if (!answered) {
+        client_lost(connection, failure, false);
+    } else if (is_current) {
+        client->current = NULL;
+        endpoints_advance(client);
+    }
 }
 
-void connection_log_in(struct connection *connection) {
+/* ---- logging in ---- */
+
+/* Ends with the last waiting call, so that the node's error arrives in time to be reported. */
+static uint32_t login_timeout(const struct raftkv_client *client) {
+    uint64_t now = loop_now(), end = now + LOGIN_SLOW_MS;
+    const struct raftkv_pending *call;
+
+    if (TAILQ_EMPTY(&client->waiting))
+        return client->timeout_ms;
+    TAILQ_FOREACH(call, &client->waiting, entry) {
+        if (call->deadline > end)
+            end = call->deadline;
+    }
+    return end - now < client->timeout_ms ? (uint32_t)(end - now) : client->timeout_ms;
+}
+
+static void authenticate(struct connection *connection, const char *user, const char *password,
+                         call_taker take) {
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
-    struct raftkv_client *client = connection->client;
     Raftkv__V1__AuthenticateRequest body;
     struct raftkv_pending *call;
 
-    if (!client->user)
-        return;
     raftkv__v1__authenticate_request__init(&body);
-    body.user = client->user;
-    body.password = client->password;
+    body.user = without_const(user);
+    body.password = without_const(password);
     request.body_case = RAFTKV__V1__REQUEST__BODY_AUTHENTICATE;
     request.authenticate = &body;
-    call = call_new(client, &request, client->timeout_ms,
-                    (struct receiver){.take = take_answer, .data = connection});
+    call = call_new(connection->client, &request, login_timeout(connection->client),
+                    (struct receiver){.take = take, .data = connection});
     call->here = true;
     connection->logs_in = true;
+    connection->login_started = loop_now();
     connection_send(connection, call);
+}
+
+/* An error that closes the connection, as from a port that requires TLS, has no response. */
+static bool credentials_are_wrong(const Raftkv__V1__Response *response,
+                                  const struct failure *failure) {
+    return response && failure && failure->code == ERROR_UNAUTHENTICATED;
+}
+
+static void take_login(void *data, Raftkv__V1__Response **response, const struct failure *failure) {
+    struct connection *connection = data;
+
+    connection->logs_in = false;
+    if (failure)
+        login_failed(connection, failure, *response != NULL);
+}
+
+/* Earlier releases of raftkvctl made the byte order mark of a file part of a new password. */
+static void take_login_without_bom(void *data, Raftkv__V1__Response **response,
+                                   const struct failure *failure) {
+    struct connection *connection = data;
+    const struct raftkv_client *client = connection->client;
+
+    if (credentials_are_wrong(*response, failure) && client->user)
+        authenticate(connection, client->user, client->password, take_login);
+    else
+        take_login(data, response, failure);
+}
+
+static void send_login(struct connection *connection) {
+    const struct raftkv_client *client = connection->client;
+    const char *password = utf8_skip_bom(client->password);
+
+    authenticate(connection, client->user, password,
+                 password == client->password ? take_login : take_login_without_bom);
+}
+
+static void take_probe(void *data, Raftkv__V1__Response **response, const struct failure *failure) {
+    struct connection *connection = data;
+
+    connection->logs_in = false;
+    if (failure && !credentials_are_wrong(*response, failure)) {
+        login_failed(connection, failure, *response != NULL);
+        return;
+    }
+    connection->accepts_passwords = true;
+    if (connection->client->user)
+        send_login(connection);
+}
+
+/* A node that does not recognize the probe hashes it, which is cheap for a token. */
+static void send_probe(struct connection *connection) {
+    char dummy[TOKEN_LENGTH + 1] = TOKEN_PREFIX;
+
+    memset(dummy + TOKEN_PREFIX_LENGTH, '0', TOKEN_DIGITS);
+    authenticate(connection, "", dummy, take_probe);
+}
+
+void connection_log_in(struct connection *connection) {
+    connection->accepts_passwords = connection->tls != NULL;
+    if (!connection->client->user)
+        return;
+    if (connection->accepts_passwords)
+        send_login(connection);
+    else
+        send_probe(connection);
+}
+
+/* ---- waiting calls ---- */
+
+/* Public calls wait a little, so that they normally still report a wrong password. */
+static struct raftkv_pending *next_public_call(struct connection *connection) {
+    uint64_t started = connection->login_started;
+    struct raftkv_pending *call;
+
+    TAILQ_FOREACH(call, &connection->client->waiting, entry) {
+        uint64_t quarter = (call->deadline - started) / 4;
+        uint64_t due = started + (quarter < LOGIN_SLOW_MS ? quarter : LOGIN_SLOW_MS);
+
+        if (!request_is_public(call->kind))
+            continue;
+        if (due <= loop_now())
+            return call;
+        loop_wake(&connection->client->loop, due);
+    }
+    return NULL;
+}
+
+struct raftkv_pending *login_next_call(struct connection *connection) {
+    struct raftkv_pending *call = TAILQ_FIRST(&connection->client->waiting);
+
+    if (call && call->has_password && !connection->accepts_passwords && !connection->logs_in)
+        send_probe(connection);
+    return connection->logs_in ? next_public_call(connection) : call;
 }
 
 void raftkv_client_set_user(struct raftkv_client *client, const char *user, const char *password) {

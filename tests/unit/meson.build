@@ -550,7 +550,7 @@ test(
 )
 
 # what programs link to
-foreach name : ['library', 'library_mirror']
+foreach name : ['library', 'library_login', 'library_mirror']
   test(
     name,
     executable(
