@@ -27,7 +27,7 @@
 #include "api/native/client_door.h"
 #include "peer/links.h"
 #include "service/service.h"
-#include "store/log/log.h"
+#include "store/fs/sync.h"
 
 /* Descriptors kept for peers, files, the bus and the loop. */
 enum { DESCRIPTORS_KEPT = 512 };

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
+#include "store/fs/sync.h"
 
 /* Bytes that may still be written before the disk is full; -1: no limit. */
 static long long space = -1;

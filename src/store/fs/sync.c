@@ -16,7 +16,6 @@
 #include "base/memory.h"
 #include "store/fs/ballast.h"
 #include "store/fs/checksum.h"
-#include "store/log/log.h"
 
 static void print_and_exit(const char *reason) {
     fprintf(stderr, "%s\n", reason);

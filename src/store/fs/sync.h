@@ -17,6 +17,13 @@
  */
 void store_sync_init(void);
 
+/*
+ * Sets the function that ends the process after a failed sync. Berkeley DB would otherwise retry,
+ * and the retry can succeed although the kernel has dropped the pages. The default prints the
+ * reason and calls _exit(). Call it before any environment is opened.
+ */
+void store_set_sync_failed(void (*callback)(const char *reason));
+
 /* What this thread does when Berkeley DB pauses between two pages of a checkpoint, and holds
  * nothing that others wait for; NULL: nothing. */
 void store_set_pause(void (*work)(void *data), void *data);

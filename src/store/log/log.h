@@ -127,7 +127,7 @@ int log_store_remove_dropped(const struct log_store *log);
 /*
  * Makes everything put before durable. -ENOSPC: nothing is lost and nothing durable yet; what was
  * put stays in the buffer and must not be put again: call this again when there may be space. A
- * failed fsync does not return (see log_store_set_sync_failed).
+ * failed fsync does not return (see store_set_sync_failed).
  */
 int log_store_flush(struct log_store *log);
 
@@ -150,10 +150,3 @@ struct log_store_stats {
     uint64_t flushes; /* since open */
 };
 void log_store_get_stats(struct log_store *log, struct log_store_stats *ret);
-
-/*
- * Installs the process-wide hook behind Berkeley DB's fsync: a failed sync calls this and does not
- * return, because the library would sync again by itself and might get 0 although pages are gone.
- * The default prints and _exit()s. Called once by main before any environment is opened.
- */
-void store_set_sync_failed(void (*callback)(const char *reason));
