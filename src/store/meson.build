@@ -25,6 +25,7 @@ lib_store = static_library(
     'state/state.c',
     'state/state_current.c',
     'state/state_cursor.c',
+    'state/state_environment.c',
     'state/state_history.c',
     'state/state_merge.c',
     'state/state_read.c',

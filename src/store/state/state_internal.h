@@ -176,7 +176,7 @@ static inline void state_shrink(struct buffer *buffer) {
         buffer_deinit(buffer);
 }
 
-/* state.c */
+/* state.c, state_environment.c */
 
 /* The cache of an environment that is open, set before DB_ENV->open. */
 int state_set_cache(DB_ENV *environment, size_t size);
