@@ -41,12 +41,6 @@ struct snapshot_header {
 
 #define SNAPSHOT_HEADER_NULL ((struct snapshot_header){0})
 
-/* Appends the encoded SnapshotHeader. */
-void snapshot_header_encode(const struct snapshot_header *header, struct buffer *buffer);
-/* Decodes what another node wrote: -EBADMSG with the reason when it is not a valid header. The
- * configuration is not looked into. snapshot_header_deinit() frees *ret. */
-int snapshot_header_decode(struct snapshot_header *ret, const void *data, size_t size,
-                           struct failure *failure);
 void snapshot_header_deinit(struct snapshot_header *header);
 
 /* Reading chunks, in the order they were made: what a stage and a backup share. */

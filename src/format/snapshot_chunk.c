@@ -22,13 +22,6 @@ static const struct unpack_limits chunk_limits = {
     .depth = DEPTH_MAX,
 };
 
-static const struct unpack_limits header_limits = {
-    .size = SNAPSHOT_HEADER_SIZE_MAX,
-    .repeated = 0,
-    .fields = FIELDS_AROUND,
-    .depth = DEPTH_MAX,
-};
-
 static int bad(struct failure *failure, const char *reason) {
     failure_set(failure, ERROR_INVALID_ARGUMENT, "%s", reason);
     return -EBADMSG;
@@ -76,31 +69,6 @@ int snapshot_header_from_message(struct snapshot_header *ret,
         memcpy(ret->configuration, message->configuration.data, size);
     }
     return 0;
-}
-
-void snapshot_header_encode(const struct snapshot_header *header, struct buffer *buffer) {
-    Raftkv__V1__SnapshotHeader message;
-    _cleanup_free_ uint8_t *data = NULL;
-    size_t size;
-
-    snapshot_header_to_message(header, &message);
-    data = pack(&message.base, 0, &size);
-    buffer_append(buffer, data, size);
-}
-
-int snapshot_header_decode(struct snapshot_header *ret, const void *data, size_t size,
-                           struct failure *failure) {
-    ProtobufCMessage *message;
-    const char *reason;
-    int r;
-
-    r = unpack(&raftkv__v1__snapshot_header__descriptor, data, size, &header_limits, &message,
-               &reason);
-    if (r < 0)
-        return bad(failure, reason);
-    r = snapshot_header_from_message(ret, (const Raftkv__V1__SnapshotHeader *)message, failure);
-    protobuf_c_message_free_unpacked(message, NULL);
-    return r;
 }
 
 void snapshot_header_deinit(struct snapshot_header *header) {

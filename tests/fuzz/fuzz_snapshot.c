@@ -1,12 +1,13 @@
 /*
  * Snapshots as another node streams them: the header, then chunks.
  *
- * Input: 1 byte (0: the bytes of a header are the rest; else a header is made, and chunks), the
- * rest.
+ * Input: 1 byte (0: the bytes of a backup header are the rest; else a header is made, and chunks),
+ * the rest.
  */
 #include <errno.h>
 
 #include "chunks.h"
+#include "format/backup.h"
 
 enum { MEMORY_FACTOR = 128, MEMORY_AROUND = 8192 };
 
@@ -17,22 +18,23 @@ static void check_refusal(int r, const struct failure *failure) {
 /* What was decoded comes back from its own encoding. */
 static void take_header(struct input input) {
     struct buffer first = BUFFER_NULL, second = BUFFER_NULL;
-    struct snapshot_header header, again;
+    struct backup_header header, again;
     struct failure failure;
-    int r = snapshot_header_decode(&header, input.data, input.size, &failure);
+    int r = backup_header_decode(&header, input.data, input.size, &failure);
 
     if (r < 0) {
         check_refusal(r, &failure);
         return;
     }
-    check(header.index > 0 && header.term > 0 && header.configuration_index <= header.index);
-    check((header.configuration_index == 0) == (header.configuration_size == 0));
-    snapshot_header_encode(&header, &first);
-    check(snapshot_header_decode(&again, first.data, first.size, &failure) == 0);
-    snapshot_header_encode(&again, &second);
+    check(header.snapshot.index > 0 && header.snapshot.term > 0 &&
+          header.snapshot.configuration_index <= header.snapshot.index);
+    check((header.snapshot.configuration_index == 0) == (header.snapshot.configuration_size == 0));
+    backup_header_encode(&header, &first);
+    check(backup_header_decode(&again, first.data, first.size, &failure) == 0);
+    backup_header_encode(&again, &second);
     check(first.size == second.size && memcmp(first.data, second.data, first.size) == 0);
-    snapshot_header_deinit(&header);
-    snapshot_header_deinit(&again);
+    backup_header_deinit(&header);
+    backup_header_deinit(&again);
     buffer_deinit(&first);
     buffer_deinit(&second);
 }

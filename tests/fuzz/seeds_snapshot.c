@@ -119,13 +119,13 @@ void seeds_of_snapshots(void) {
     struct backup_header of_file = {.cluster_id = 7, .version = "0.1", .snapshot = some};
     struct buffer seed = BUFFER_NULL;
 
-    snapshot_header_encode(&some, &seed);
+    backup_header_encode(&of_file, &seed);
     write_with("snapshot", "", 1, seed.data, seed.size);
     some.configuration_index = 5;
     some.configuration = configuration;
     some.configuration_size = sizeof configuration;
     seed.size = 0;
-    snapshot_header_encode(&some, &seed);
+    backup_header_encode(&(struct backup_header){.snapshot = some}, &seed);
     write_with("snapshot", "", 1, seed.data, seed.size);
     write_with("snapshot", "\1\0", 2, built, sizeof built);
     write_chunks();

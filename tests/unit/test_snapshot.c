@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "format/snapshot_codec.h"
 #include "store/state/snapshot.h"
 
 static int setup(void **fixture) {
@@ -36,7 +37,7 @@ static void the_header_says_what_the_state_said(void **fixture) {
     struct state *state = open_state(*fixture, 0);
     const struct snapshot_header *header;
     struct snapshot_header decoded;
-    struct buffer bytes = BUFFER_NULL;
+    Raftkv__V1__SnapshotHeader message;
     struct snapshot *snapshot;
     struct failure failure;
 
@@ -50,15 +51,14 @@ static void the_header_says_what_the_state_said(void **fixture) {
     assert_int_equal(header->configuration_index, 200);
     assert_int_equal(header->configuration_size, sizeof(uint64_t));
     assert_memory_equal(header->configuration, &(uint64_t){200}, sizeof(uint64_t));
-    snapshot_header_encode(header, &bytes);
-    assert_int_equal(snapshot_header_decode(&decoded, bytes.data, bytes.size, &failure), 0);
+    snapshot_header_to_message(header, &message);
+    assert_int_equal(snapshot_header_from_message(&decoded, &message, &failure), 0);
     assert_int_equal(decoded.index, 200);
     assert_int_equal(decoded.term, 2);
     assert_int_equal(decoded.configuration_index, 200);
     assert_memory_equal(decoded.configuration, header->configuration, sizeof(uint64_t));
     assert_int_equal(decoded.records_estimate, header->records_estimate);
     snapshot_header_deinit(&decoded);
-    buffer_deinit(&bytes);
     snapshot_close(snapshot);
     state_close(state);
 }
@@ -106,17 +106,14 @@ static void a_header_that_cannot_be_is_refused(void **fixture) {
     (void)fixture;
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
         struct snapshot_header header = wrong[i];
-        struct buffer bytes = BUFFER_NULL;
+        Raftkv__V1__SnapshotHeader message;
 
         header.configuration = without_const(configuration);
-        snapshot_header_encode(&header, &bytes);
+        snapshot_header_to_message(&header, &message);
         failure = (struct failure){0};
-        assert_int_equal(snapshot_header_decode(&decoded, bytes.data, bytes.size, &failure),
-                         -EBADMSG);
+        assert_int_equal(snapshot_header_from_message(&decoded, &message, &failure), -EBADMSG);
         assert_true(failure.message[0]);
-        buffer_deinit(&bytes);
     }
-    assert_int_equal(snapshot_header_decode(&decoded, "\x0a", 1, &failure), -EBADMSG);
 }
 
 static void at_most_four_are_open_at_once(void **fixture) {
