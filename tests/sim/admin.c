@@ -60,6 +60,17 @@ static const struct configuration *committed_configuration(void) {
     return leader ? member_configuration(node_member(leader->node)) : NULL;
 }
 
+bool admin_addresses_are_current(void) {
+    const struct configuration *configuration = committed_configuration();
+
+    if (!configuration)
+        return false;
+    for (size_t i = 0; i < configuration->count; i++)
+        if (!machine_of_address(configuration->servers[i].peer_address))
+            return false;
+    return true;
+}
+
 static bool is_voter(const struct configuration *configuration, const struct machine *machine) {
     const struct server *server =
         configuration ? configuration_find_name(configuration, machine->name) : NULL;
@@ -293,6 +304,9 @@ bool admin_may_wipe(const struct machine *machine) {
         return false;
     /* A later leader may have changed the members: then this one does not know who is needed. */
     if (machine->wiping || oracle_is_deposed(leader))
+        return false;
+    /* Members that have moved find each other only through one that has not. */
+    if (!admin_addresses_are_current())
         return false;
     member = node_member(leader->node);
     if (member->change || member->raft.configuration_uncommitted_index != 0 ||

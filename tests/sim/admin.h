@@ -16,9 +16,11 @@ void admin_stop(void);
 bool admin_settled(void);
 /* The machine has died, and with it the answer to a request. */
 void admin_lose(struct machine *machine);
+/* Whether there is a leader whose configuration has the current address of every member. */
+bool admin_addresses_are_current(void);
 /*
  * Whether a disk may be wiped now: one at a time, of a cluster that keeps its majority with one
- * voter less, while no change is under way.
+ * voter less, while no change or move is in progress.
  */
 bool admin_may_wipe(const struct machine *machine);
 void admin_wiped(struct machine *machine);

@@ -215,20 +215,6 @@ static void slow_lane(void) {
            (unsigned long long)lane->latency_high);
 }
 
-/* Whether the configuration says of each member where it is. */
-static bool all_are_found(void) {
-    const struct machine *leader = oracle_leader();
-    const struct configuration *configuration;
-
-    if (!leader)
-        return false;
-    configuration = member_configuration(node_member(leader->node));
-    for (size_t i = 0; i < configuration->count; i++)
-        if (!machine_of_address(configuration->servers[i].peer_address))
-            return false;
-    return true;
-}
-
 /* Two at a time at most, and never all voters: who has moved is found by telling one who has not,
  * and who elects. */
 static void move(struct machine *machine) {
@@ -236,7 +222,7 @@ static void move(struct machine *machine) {
     size_t voters;
 
     /* A newcomer that knows nobody yet can't tell anybody, and is taken out after a minute. */
-    if (!admin_settled() || !oracle_agree() || !all_are_found() ||
+    if (!admin_settled() || !oracle_agree() || !admin_addresses_are_current() ||
         node_member(oracle_leader()->node)->change ||
         promotion_under_way(node_member(oracle_leader()->node)))
         return;
@@ -255,7 +241,7 @@ static void stop(struct machine *machine) {
 }
 
 static void wipe(struct machine *machine) {
-    if (!all_are_found() || !admin_may_wipe(machine))
+    if (!admin_may_wipe(machine))
         return;
     admin_wiped(machine);
     machine_wipe(machine);

@@ -54,7 +54,8 @@ static void run_until(bool (*condition)(void)) {
     }
 }
 
-static void begin(void) {
+static int begin(void **fixture) {
+    (void)fixture;
     world_init(1, false);
     oracle_init();
     machine_count = 3;
@@ -66,6 +67,21 @@ static void begin(void) {
         machine_start(&machines[i]);
     admin_start(3, false);
     run_until(formed);
+    return 0;
+}
+
+static void no_disk_is_lost_until_the_configuration_has_all_new_addresses(void **fixture) {
+    struct machine *leader = oracle_leader();
+    struct machine *mover = leader == &machines[1] ? &machines[2] : &machines[1];
+
+    (void)fixture;
+    assert_true(admin_may_wipe(leader));
+    machine_move(mover);
+    assert_false(admin_may_wipe(leader));
+    machine_start(mover);
+    run_until(admin_addresses_are_current);
+    run_until(formed);
+    assert_true(admin_may_wipe(leader));
 }
 
 /* It may not know that the others have removed a voter, and need all that are left. */
@@ -74,7 +90,6 @@ static void a_deposed_leader_does_not_know_whose_disk_may_be_wiped(void **fixtur
     const uint64_t pause = 20 * (uint64_t)SECOND;
 
     (void)fixture;
-    begin();
     paused = oracle_leader();
     assert_true(admin_may_wipe(paused));
 
@@ -89,6 +104,7 @@ static void a_deposed_leader_does_not_know_whose_disk_may_be_wiped(void **fixtur
 
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(no_disk_is_lost_until_the_configuration_has_all_new_addresses),
         cmocka_unit_test(a_deposed_leader_does_not_know_whose_disk_may_be_wiped),
     };
 
@@ -96,7 +112,7 @@ int main(void) {
 
     store_sync_init();
     db_env_set_func_yield(store_work_in_pause);
-    failed = cmocka_run_group_tests(tests, NULL, NULL);
+    failed = cmocka_run_group_tests(tests, begin, NULL);
     /* Nodes that crash leave the memory of Berkeley DB behind: nothing may look for leaks. */
     fflush(NULL);
     _exit(failed);
