@@ -9,10 +9,6 @@ struct progress progress_begin(const struct node *node, uint64_t total) {
     return (struct progress){.total = total, .begun = now, .said = now};
 }
 
-static uint64_t milliseconds(const struct node *node, const struct progress *progress) {
-    return node->host->now(node->host) - progress->begun;
-}
-
 /* The whole is an estimate: more than that may come. */
 static unsigned percent(const struct progress *progress) {
     if (progress->bytes >= progress->total)
@@ -20,8 +16,8 @@ static unsigned percent(const struct progress *progress) {
     return (unsigned)(progress->bytes * 100 / progress->total);
 }
 
-static uint64_t bytes_per_second(const struct node *node, const struct progress *progress) {
-    uint64_t time = milliseconds(node, progress);
+static uint64_t bytes_per_second(const struct progress *progress, uint64_t now) {
+    uint64_t time = now - progress->begun;
 
     return time > 0 ? progress->bytes * 1000 / time : 0;
 }
@@ -29,20 +25,21 @@ static uint64_t bytes_per_second(const struct node *node, const struct progress 
 Raftkv__V1__SnapshotProgress *
 progress_describe(const struct node *node, const struct progress *progress, const char *other) {
     Raftkv__V1__SnapshotProgress *message = xmalloc(sizeof *message);
+    uint64_t now = node->host->now(node->host);
 
     raftkv__v1__snapshot_progress__init(message);
     message->member = xstrdup(other);
     message->bytes = progress->bytes;
     message->total_bytes = progress->total;
-    message->milliseconds = milliseconds(node, progress);
+    message->milliseconds = now - progress->begun;
     message->percent = percent(progress);
-    message->bytes_per_second = bytes_per_second(node, progress);
+    message->bytes_per_second = bytes_per_second(progress, now);
     return message;
 }
 
 void progress_say(const struct node *node, struct progress *progress, const char *what,
                   uint64_t index, const char *other) {
-    uint64_t now = node->host->now(node->host), rate = bytes_per_second(node, progress);
+    uint64_t now = node->host->now(node->host), rate = bytes_per_second(progress, now);
     struct journal_event event = JOURNAL_EVENT(MESSAGE_STATE_PROGRESS);
 
     if (now - progress->said < SAY_MS)

@@ -468,6 +468,24 @@ static void a_leader_can_be_stopped_in_the_middle_of_it(void **state) {
     assert_true(world_run(world_agrees, 60000));
 }
 
+static uint64_t tick(struct host *host) {
+    return ++*(uint64_t *)host->data;
+}
+
+static void rate_and_duration_come_from_one_reading_of_the_clock(void **fixture) {
+    uint64_t time = 0;
+    struct host host = {.data = &time, .now = tick};
+    const struct node node = {.host = &host};
+    struct progress progress = progress_begin(&node, 2000);
+    Raftkv__V1__SnapshotProgress *shown;
+
+    (void)fixture;
+    progress.bytes = 1000;
+    shown = progress_describe(&node, &progress, "other");
+    assert_int_equal(shown->bytes_per_second, shown->bytes * 1000 / shown->milliseconds);
+    raftkv__v1__snapshot_progress__free_unpacked(shown, NULL);
+}
+
 #define WITH(test) cmocka_unit_test_setup_teardown(test, start_three, stop)
 
 int main(int argc, char **argv) {
@@ -475,6 +493,7 @@ int main(int argc, char **argv) {
         WITH(a_follower_behind_the_log_is_sent_the_state),
         WITH(both_sides_say_how_far_it_has_come),
         WITH(more_than_was_estimated_is_a_hundred_percent),
+        cmocka_unit_test(rate_and_duration_come_from_one_reading_of_the_clock),
         WITH(writes_go_on_meanwhile),
         WITH(what_the_follower_needs_afterwards_stays_in_the_log),
         WITH(a_broken_link_costs_no_new_stream),
