@@ -65,8 +65,9 @@
         @last: whether it is the last one
 
         Gives the whole state of this node at one index, chunk by chunk, while writes go on: the caller asks for the next
-        one when it has taken this one, and makes a file of them, as raftkvctl backup does. Never forwarded. On a follower
-        the state may lag behind; its index is in the header. A node has two backups open at a time. One ends with
+        one when it has taken this one, and makes a file of them, as raftkvctl backup does. Never forwarded. A follower may lag.
+        The backup holds all acknowledged writes if the index in its header is at least the revision that a call of ListBytes
+        returned just before; raftkvctl waits for that. A node has two backups open at a time. One ends with
         EndBackup, when its caller leaves the bus, or when the next chunk was not asked for in 30 s, or less than 64 KiB a
         second were taken since it began, but for the first minute (Timeout). For root and the user that the daemon runs
         as, and for whom polkit permits org.raftkv1.read-keys on the system bus.

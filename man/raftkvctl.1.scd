@@ -418,16 +418,22 @@ These commands require TCP, except for *elect --show*. _NAME_ must not contain "
 	Flushes the node's state to disk and discards the log entries that it covers, except for the trailing entries. Prints the index
 	of the snapshot and the time taken. Nodes also take snapshots automatically; see *raftkv.conf*(5).
 
-*backup* _FILE_
-	Writes a consistent copy of the node's state to _FILE_ ("-" for standard output) without blocking writes. The backup contains
-	everything up to the printed index; a follower may lag behind the leader.
+*backup* [*--require-leader* | *--stale*] _FILE_
+	Writes a consistent copy of all data to _FILE_, or to standard output for "-", while writes continue. The backup holds every
+	write that was acknowledged before the command started. If the node does not catch up with the leader within *--timeout*=,
+	the command fails with _Timeout_.
 
-	_FILE_ is replaced only when the backup is complete and on disk, and only its owner can read it. Symbolic links are followed.
-	The timeout applies to each response. To restore a backup, see *raftkvd*(8).
+	If no leader answers within 5 s, the backup holds what the node has, is marked as possibly stale, and a warning is printed.
+	With *--require-leader* the command waits up to *--timeout*= for a leader and then fails with _NoLeader_. With *--stale* it
+	neither waits nor warns.
+
+	_FILE_, or its target if it is a symbolic link, is replaced only by a complete, synced backup. Only its owner can read it.
+	*--timeout*= applies to each step, not to the whole backup. To restore it, see *raftkvd*(8).
 
 *check* _FILE_
-	Verifies the whole backup in _FILE_ ("-" for standard input) and prints a summary. Does not connect to a node. Fails with
-	InvalidArgument if the backup is damaged.
+	Verifies the backup in _FILE_, or on standard input for "-". Shows what it holds, when it was taken (in UTC) and whether it
+	is possibly stale; backups written by older versions record neither. Needs no node. A damaged backup fails with
+	_InvalidArgument_.
 
 ## Certificates
 

@@ -183,15 +183,15 @@ const struct command commands[] = {
      "snapshots automatically.",
      0, 0, 0, run_exchange},
     {"backup", "FILE", "Save a backup to a file",
-     "Writes a consistent copy of the node's state to FILE (\"-\" for standard output) without "
-     "blocking writes. The backup contains everything up to the printed index; a follower may lag "
-     "behind the leader. FILE is replaced only when the backup is complete and on disk, and only "
-     "its owner can read it. --timeout applies to each response. Use \"raftkvd --restore\" to "
-     "create a cluster from a backup.",
-     0, 1, 1, run_backup},
+     "Writes a consistent copy of all data to FILE, or to standard output for \"-\", while writes "
+     "continue. The backup holds every write that was acknowledged before the command started. "
+     "Without a leader it holds what the node has, and a warning is printed. FILE is replaced only "
+     "by a complete backup, and only its owner can read it. --timeout= applies to each step, not "
+     "to the whole backup. To restore it, use \"raftkvd --restore\".",
+     OPTION_BIT(OPTION_REQUIRE_LEADER) | OPTION_BIT(OPTION_STALE), 1, 1, run_backup},
     {"check", "FILE", "Verify a backup",
-     "Verifies the whole backup in FILE (\"-\" for standard input) and prints a summary. Does not "
-     "connect to a node. Fails with InvalidArgument if the backup is damaged.",
+     "Verifies the backup in FILE, or on standard input for \"-\", and shows what it holds and "
+     "when it was taken. Needs no node. A damaged backup fails with InvalidArgument.",
      0, 1, 1, run_check},
     {"certificate", "ACTION [ARGUMENT...]", "Manage TLS certificates",
      "Manages keys and certificates for mutual TLS. Does not connect to a node.\n\n"

@@ -8,6 +8,7 @@ lib_client = static_library(
     'commands.c',
     'commands/access.c',
     'commands/backup.c',
+    'commands/catch_up.c',
     'commands/exchanges.c',
     'commands/health.c',
     'commands/import.c',

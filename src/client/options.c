@@ -55,6 +55,7 @@ static const struct command_option descriptions[OPTION_COUNT] = {
     [OPTION_FORCE] = {"force", NULL, .help = "Override the safety check described above"},
     [OPTION_PENDING] = {"pending", NULL, .help = "List the nodes that are waiting to join"},
     [OPTION_NONVOTER] = {"nonvoter", NULL, .help = "Add the node as a non-voter"},
+    [OPTION_REQUIRE_LEADER] = {"require-leader", NULL, .help = "Fail if there is no leader"},
     [OPTION_IF_ABSENT] = {"if-absent", NULL, .help = "Only if the key does not exist"},
     [OPTION_IF_REVISION] = {"if-revision", "REVISION",
                             .help = "Only if the key was last modified at this revision"},
@@ -305,6 +306,9 @@ static int take_option(struct arguments *arguments, enum option_id id, const cha
         return 0;
     case OPTION_PENDING:
         arguments->pending = true;
+        return 0;
+    case OPTION_REQUIRE_LEADER:
+        arguments->require_leader = true;
         return 0;
     case OPTION_NONVOTER:
         arguments->nonvoter = true;

@@ -28,6 +28,7 @@ enum option_id {
     OPTION_FORCE,
     OPTION_PENDING,
     OPTION_NONVOTER,
+    OPTION_REQUIRE_LEADER,
     OPTION_IF_ABSENT,
     OPTION_IF_REVISION,
     OPTION_IF_VALUE,
@@ -86,7 +87,7 @@ struct arguments {
     uint32_t timeout_ms;
     bool timeout_given;
     const char *file;
-    bool raw, stale, keys_only, force, pending, nonvoter;
+    bool raw, stale, keys_only, force, pending, nonvoter, require_leader;
     const char *from, *to, *prefix;
     uint64_t limit;          /* of a list; 0: none */
     uint64_t expected_index; /* 0: any */

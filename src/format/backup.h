@@ -36,10 +36,14 @@ enum {
     BACKUP_VERSION_MAX = 63, /* characters of the software's version */
 };
 
+#define BACKUP_TAKEN_MAX UINT64_C(253402300799) /* the end of the year 9999 */
+
 struct backup_header {
     uint64_t cluster_id;
     char version[BACKUP_VERSION_MAX + 1]; /* of the raftkv that wrote it */
     struct snapshot_header snapshot;
+    uint64_t taken; /* seconds since 1970, at most BACKUP_TAKEN_MAX; 0: unknown */
+    bool stale;     /* no leader confirmed that it holds all acknowledged writes */
 };
 
 void backup_header_encode(const struct backup_header *header, struct buffer *buffer);

@@ -120,10 +120,14 @@ int backup_header_decode(struct backup_header *ret, const void *data, size_t siz
         r = bad_header(failure, "it does not say what it is a backup of.");
     else if (strlen(message->version) > BACKUP_VERSION_MAX)
         r = bad_header(failure, "the version in it is too long.");
+    else if (message->taken > BACKUP_TAKEN_MAX)
+        r = bad_header(failure, "the time in the header is after the year 9999.");
     else
         r = snapshot_header_from_message(&header.snapshot, message->snapshot, failure);
     if (r == 0) {
         header.cluster_id = message->cluster_id;
+        header.taken = message->taken;
+        header.stale = message->stale;
         snprintf(header.version, sizeof header.version, "%s", message->version);
         *ret = header;
     }

@@ -36,6 +36,8 @@ void backup_header_encode(const struct backup_header *header, struct buffer *buf
     message.cluster_id = header->cluster_id;
     message.version = without_const(header->version);
     message.snapshot = &snapshot;
+    message.taken = header->taken;
+    message.stale = header->stale;
     data = pack(&message.base, 0, &size);
     buffer_append(buffer, data, size);
 }

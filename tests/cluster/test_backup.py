@@ -4,17 +4,21 @@ import json
 import os
 import stat
 import subprocess
+import time
+from contextlib import closing
+from datetime import datetime
 
 import pytest
-from backup_file import read_backup
+from backup_file import make_backup, read_backup
 from client import Refused
 from cluster import RAFTKVCTL, RAFTKVD, environment, run
+from fake_node import FakeNode
 from waiting import LIMIT, wait_until
 from writers import Writers
 
 MIB = 1 << 20
 BACKUPS_MAX = 2  # src/base/limits.h
-LOCAL, USAGE, INVALID_ARGUMENT, NOT_FOUND, BUSY = 1, 2, 11, 12, 19
+LOCAL, USAGE, INVALID_ARGUMENT, NOT_FOUND, NO_LEADER, TIMEOUT, BUSY = 1, 2, 11, 12, 15, 17, 19
 
 
 def raftkvctl(node, *arguments, **options):
@@ -329,3 +333,63 @@ def test_a_node_without_a_state_has_nothing_to_back_up(make_cluster):
     result = raftkvctl(node, "backup", file)
     assert result.returncode == 22 and "raftkvctl: Unavailable: " in result.stderr
     assert not file.exists()
+
+
+def test_check_shows_when_a_backup_was_taken(cluster, saved):
+    file = saved / "backup"
+    before = int(time.time())
+    result = raftkvctl(cluster.followers()[0], "backup", "--require-leader", file)
+    assert (result.returncode, result.stderr) == (0, "")
+    shown = json.loads(run(RAFTKVCTL, "--output=json", "check", file).stdout)
+    assert before - 1 <= datetime.fromisoformat(shown["taken"]).timestamp() <= time.time() and not shown["stale"]
+    assert run(RAFTKVCTL, "check", file).stdout.endswith(f", taken {shown['taken']}\n")
+    file.write_bytes(make_backup([], 5, 1))  # like those of older versions, it has no time
+    assert run(RAFTKVCTL, "check", file).stdout.endswith("written by raftkv made by a test\n")
+
+
+def test_a_backup_without_a_leader_warns_or_fails(make_cluster):
+    cluster = make_cluster(2)
+    cluster.wait_until_all_are_equal()
+    leader, (node,) = cluster.leader(), cluster.followers()
+    leader.kill()
+    file = cluster.directory / "backup"
+    for way in ([f"--endpoints={node.client_address}"], [f"--bus={cluster.bus.address}", f"--node={node.name}"]):
+        file.write_bytes(b"newer")
+        result = run(RAFTKVCTL, *way, "--timeout=200ms", "backup", "--require-leader", file)
+        assert result.returncode == NO_LEADER and file.read_bytes() == b"newer"
+        result = run(RAFTKVCTL, *way, "backup", file)
+        assert result.returncode == 0 and "warning: no leader" in result.stderr
+        assert run(RAFTKVCTL, "check", file).stdout.endswith(", possibly stale\n")
+        result = run(RAFTKVCTL, *way, "backup", "--stale", file)
+        assert result.stdout.endswith(", possibly stale\n") and result.stderr == ""
+    assert raftkvctl(node, "backup", "--stale", "--require-leader", file).returncode == USAGE
+
+
+class LaggingNode(FakeNode):
+    """Relays requests to a real node, but reports that the leader has already reached `revision`."""
+
+    def __init__(self, node, revision):
+        self.node, self.revision = node, revision
+        super().__init__("lagging")
+
+    def _answer(self, request):
+        with self.node.client() as client:
+            client.send_frame(request.SerializeToString())
+            response = client.receive()
+        if request.HasField("list") and not request.list.stale:
+            response.list.revision = self.revision
+        return response
+
+
+def test_a_backup_waits_for_a_node_that_lags_behind_the_leader(cluster, saved):
+    node, file = cluster.leader(), saved / "backup"
+    with node.client() as client, closing(LaggingNode(node, client.put(b"early", b"").revision + 50)) as lagging:
+        command = [RAFTKVCTL, f"--endpoints={lagging.address}", "backup", file]
+        result = run(*command, "--require-leader", "--timeout=1")
+        assert result.returncode in (TIMEOUT, NO_LEADER) and files(saved) == []  # the latter on a slow machine
+        lagging.requests.clear()
+        with subprocess.Popen([*command, "--require-leader", f"--timeout={LIMIT}"], env=environment()) as process:
+            wait_until("it waits", lambda: sum(request.list.stale for request in lagging.requests) > 1)
+            write(node, 50, 1, prefix=b"late/")
+        assert process.returncode == 0
+        assert read_backup(file.read_bytes())[0].snapshot.index >= lagging.revision

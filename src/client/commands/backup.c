@@ -1,16 +1,19 @@
 /* backup and check: a backup file is made of what a node sends, or read to its end. */
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <libgen.h>
 #include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/memory.h"
 #include "client/commands.h"
+#include "client/commands/catch_up.h"
 #include "format/backup.h"
 
 typedef Raftkv__V1__Request Request;
@@ -163,10 +166,14 @@ static void target_close(struct target *target) {
 
 /* ---- backup ---- */
 
+/* Long enough for an election, short enough for a backup during an outage. */
+enum { LEADER_WAIT_MS = 5000 };
+
 struct transfer {
     struct session *session;
     uint32_t timeout_ms;
     uint64_t token, sequence;
+    uint64_t confirmed; /* revision that the backup must include; 0: no leader confirmed one */
     struct target target;
     struct backup_header header;
     struct backup_writer writer;
@@ -206,17 +213,58 @@ static int say_local(struct session *session, const char *path, int error) {
     return EXIT_STATUS_LOCAL;
 }
 
+/* Waits until the node has all acknowledged writes, if a leader can tell which those are. Returns
+ * an exit status. */
+static int catch_up(struct transfer *transfer, bool require_leader) {
+    struct transport *transport = transfer->session->transport;
+    uint32_t leader_wait_ms = transfer->timeout_ms;
+    struct failure failure = {0};
+    int r;
+
+    if (!require_leader && leader_wait_ms > LEADER_WAIT_MS)
+        leader_wait_ms = LEADER_WAIT_MS;
+    r = catch_up_target(transport, leader_wait_ms, &transfer->confirmed, &failure);
+    if (r == 0) {
+        catch_up_wait(transport, transfer->timeout_ms, transfer->confirmed);
+        return 0;
+    }
+    if (require_leader || r < 0 || r == ERROR_UNAUTHENTICATED)
+        return report_call(transfer->session, r, NULL, &failure);
+    return 0;
+}
+
+/* Starts the file. Returns an exit status. */
+static int take_header(struct transfer *transfer, const BackupResponse *answer) {
+    struct backup_header *header = &transfer->header;
+    uint64_t now = (uint64_t)time(NULL);
+    struct failure failure;
+
+    transfer->token = answer->token;
+    if (backup_header_decode(header, answer->header.data, answer->header.len, &failure) < 0)
+        return say_bad_answer(transfer, &failure);
+    if (header->snapshot.index < transfer->confirmed) {
+        failure_set(&failure, ERROR_TIMEOUT,
+                    "The node did not catch up in time: it is at revision %" PRIu64
+                    ", the cluster at %" PRIu64 ". Back up another node, or use --stale.",
+                    header->snapshot.index, transfer->confirmed);
+        return report_failure(transfer->session->errors, &failure);
+    }
+    header->taken = now <= BACKUP_TAKEN_MAX ? now : 0;
+    header->stale = transfer->confirmed == 0;
+    backup_writer_begin(&transfer->writer, header, &transfer->buffer);
+    return 0;
+}
+
 /* Checks what has arrived, and writes it. Returns an exit status. */
 static int take(struct transfer *transfer, const BackupResponse *answer) {
     struct failure failure;
     int r = 0;
 
     if (transfer->sequence == 0) {
-        if (backup_header_decode(&transfer->header, answer->header.data, answer->header.len,
-                                 &failure) < 0)
-            return say_bad_answer(transfer, &failure);
-        transfer->token = answer->token;
-        backup_writer_begin(&transfer->writer, &transfer->header, &transfer->buffer);
+        int status = take_header(transfer, answer);
+
+        if (status != 0)
+            return status;
     }
     r = backup_writer_chunk(&transfer->writer, answer->chunk.data, answer->chunk.len,
                             &transfer->buffer, &failure);
@@ -288,13 +336,19 @@ int run_backup(struct session *session, const struct arguments *arguments) {
         free(transfer.target.final);
         return say_local(session, transfer.target.path, r);
     }
-    status = receive_all(&transfer);
+    status = arguments->stale ? 0 : catch_up(&transfer, arguments->require_leader);
+    if (status == 0)
+        status = receive_all(&transfer);
     progress_line_clear(&session->progress);
     let_go(&transfer);
     if (status == 0) {
         r = target_finish(&transfer.target);
         status = r < 0 ? say_local(session, path, r) : 0;
     }
+    if (status == 0 && transfer.header.stale && !arguments->stale)
+        fputs("raftkvctl: warning: no leader confirmed this backup, so it may lack acknowledged "
+              "writes. Use --require-leader to make this an error.\n",
+              session->errors);
     if (status == 0)
         show(session, &transfer);
     target_close(&transfer.target);

@@ -25,6 +25,7 @@ _raftkvctl() {
         [accept]='--nonvoter --expected-index='
         [add-nonvoter]='--expected-index='
         [add-voter]='--expected-index='
+        [backup]='--require-leader --stale'
         [certificate]='--address= --authority= --days= --directory= --force'
         [delete]='--if-revision= --previous --prefix= --from= --to='
         [demote-voter]='--expected-index= --force'

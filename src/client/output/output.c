@@ -4,6 +4,7 @@
 #include <json-c/json.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/memory.h"
@@ -323,7 +324,11 @@ void output_backup(const struct output *output, const struct backup_summary *sum
     const struct backup_header *header = &summary->header;
     _cleanup_free_ char *version =
         text_escape((const uint8_t *)header->version, strlen(header->version));
+    char taken[sizeof "9999-12-31T23:59:59Z"] = "";
+    struct tm utc;
 
+    if (header->taken > 0 && gmtime_r(&(time_t){(time_t)header->taken}, &utc))
+        strftime(taken, sizeof taken, "%Y-%m-%dT%H:%M:%SZ", &utc);
     if (output->json) {
         struct json_object *object = json_object_new_object();
 
@@ -334,13 +339,18 @@ void output_backup(const struct output *output, const struct backup_summary *sum
         json_add_number(object, "size", summary->size);
         json_add_id(object, "cluster_id", header->cluster_id);
         json_add_string(object, "version", header->version);
+        if (taken[0]) {
+            json_add_string(object, "taken", taken);
+            json_add_boolean(object, "stale", header->stale);
+        }
         json_print(output, object);
         return;
     }
     fprintf(output->file,
             "index %" PRIu64 ", %" PRIu64 " keys with %" PRIu64 " bytes, of cluster %016" PRIx64
-            ", written by raftkv %s\n",
-            header->snapshot.index, summary->records, summary->bytes, header->cluster_id, version);
+            ", written by raftkv %s%s%s%s\n",
+            header->snapshot.index, summary->records, summary->bytes, header->cluster_id, version,
+            taken[0] ? ", taken " : "", taken, header->stale ? ", possibly stale" : "");
 }
 
 /* ---- nodes that ask to join ---- */

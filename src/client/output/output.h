@@ -67,7 +67,8 @@
  *             "addresses": [string], "issuer", "from", "until" (as 2027-01-31T12:00:00Z),
  *             "ends_soon"}]}
  *   backup, check                            {"index", "term", "records", "bytes" (of keys and
- *             values), "size" (of the file), "cluster_id", "version"}; of a backup to standard
+ *             values), "size" (of the file), "cluster_id", "version", and if the file records
+ *             them "taken" (RFC 3339) and "stale"}; of a backup to standard
  *             output this goes to standard error
  */
 #pragma once
