@@ -10,9 +10,9 @@ raftkvd - a node of a replicated key-value store
 
 *raftkvd* *--verify* _NAME_
 
-*raftkvd* *--restore*=_FILE_ _NAME_
+*raftkvd* *--restore*=_FILE_ [*--min-revision*=_N_] _NAME_
 
-*raftkvd* *--recover* [*--yes*] _NAME_
+*raftkvd* *--recover* [*--yes*] [*--min-revision*=_N_] _NAME_
 
 # DESCRIPTION
 
@@ -63,6 +63,14 @@ in, before it writes anything. So *raftkvd* _NAME_ in a terminal and the unit ca
 	Make the stopped node, with its data, the only member of a new cluster, and exit. For when a majority of the old one is gone
 	for good: what was acknowledged only by members that are gone is lost. Asks first; without a terminal it wants *--yes*. The
 	members that are lost can't come back with their old data.
+
+*--min-revision*=_N_
+	With *--restore*= or *--recover*, make all new revisions, fencing tokens and lease ids higher than _N_ (at most 2^52).
+
+	This is needed only if the system clock is wrong, or was wrong during an earlier restore or recovery. The new cluster
+	normally starts at the number of microseconds since 2025, which is above any revision of the old one. If the clock is
+	evidently wrong, *raftkvd* skips at least 2^40 revisions and prints a warning. Give a number above the highest revision
+	that any client has seen.
 
 *--yes*
 	Don't ask.

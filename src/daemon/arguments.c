@@ -12,6 +12,7 @@
 #include "base/address.h"
 #include "base/version.h"
 #include "daemon/options.h"
+#include "offline/revision.h"
 
 static int help(void) {
     fputs("Usage: raftkvd [OPTION...] NAME\n"
@@ -30,6 +31,7 @@ static int help(void) {
           "  --recover        make the stopped node, with its data, the only member of a new\n"
           "                   cluster, when a majority of the old one is gone for good, and exit;\n"
           "                   asks first\n"
+          "  --min-revision=N with --restore= or --recover: make all new revisions higher than N\n"
           "  --yes            don't ask\n"
           "  --version        show the versions of raftkvd and its libraries\n"
           "  --help           show this\n"
@@ -117,15 +119,29 @@ static int backup_parse(struct arguments *arguments, const char *file) {
     return *file ? work_parse(arguments, WORK_RESTORE) : wrong("--restore= needs a file", NULL);
 }
 
+static int min_revision_parse(struct arguments *arguments, const char *text) {
+    uint64_t number = strtoull(text, NULL, 10);
+
+    if (text[strspn(text, "0123456789")] || number == 0 || number > REVISION_MINIMUM_MAX)
+        return wrong("--min-revision= takes a number from 1 to 2^52, not", text);
+    if (arguments->min_revision > 0)
+        return wrong("--min-revision= is given twice", NULL);
+    arguments->min_revision = number;
+    return -1;
+}
+
 /* What only all options together tell. */
 static int check(const struct arguments *arguments) {
+    if (arguments->min_revision > 0 && arguments->work != WORK_RESTORE &&
+        arguments->work != WORK_RECOVER)
+        return wrong("--min-revision= requires --restore= or --recover", NULL);
     if (arguments->yes && arguments->work != WORK_RECOVER)
         return wrong("--yes goes with --recover only", NULL);
     return -1;
 }
 
 int arguments_parse(struct arguments *ret, int argc, char **argv) {
-    enum { CONFIG = 256, BUS, CHECK_CONFIG, VERIFY, RESTORE, RECOVER, YES, VERSION, HELP };
+    enum { CONFIG = 256, BUS, CHECK_CONFIG, VERIFY, RESTORE, RECOVER, MINIMUM, YES, VERSION, HELP };
     static const struct option options[] = {
         {"config", required_argument, NULL, CONFIG},
         {"bus", required_argument, NULL, BUS},
@@ -133,6 +149,7 @@ int arguments_parse(struct arguments *ret, int argc, char **argv) {
         {"verify", no_argument, NULL, VERIFY},
         {"restore", required_argument, NULL, RESTORE},
         {"recover", no_argument, NULL, RECOVER},
+        {"min-revision", required_argument, NULL, MINIMUM},
         {"yes", no_argument, NULL, YES},
         {"version", no_argument, NULL, VERSION},
         {"help", no_argument, NULL, HELP},
@@ -161,6 +178,9 @@ int arguments_parse(struct arguments *ret, int argc, char **argv) {
             break;
         case RECOVER:
             status = work_parse(ret, WORK_RECOVER);
+            break;
+        case MINIMUM:
+            status = min_revision_parse(ret, optarg);
             break;
         case YES:
             ret->yes = true;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stdint.h>
 
 enum { EXIT_WRONG_USAGE = 2 }; /* EXIT_INVALIDARGUMENT of systemd */
 
@@ -13,8 +14,9 @@ struct arguments {
     const char *bus;    /* "system", "session" or an address; NULL: no bus */
     bool bus_required;  /* asked for with --bus= */
     enum work work;
-    const char *backup; /* WORK_RESTORE: from this file */
-    bool yes;           /* WORK_RECOVER: don't ask */
+    const char *backup;    /* WORK_RESTORE: from this file */
+    bool yes;              /* WORK_RECOVER: don't ask */
+    uint64_t min_revision; /* WORK_RESTORE, WORK_RECOVER; 0: not given */
 };
 
 /*

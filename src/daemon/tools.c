@@ -88,6 +88,31 @@ static struct identity new_identity(const struct options *options) {
     return identity;
 }
 
+static struct revision_options revision_options_now(const struct arguments *arguments) {
+    struct timespec now;
+
+    clock_gettime(CLOCK_REALTIME, &now);
+    return (struct revision_options){
+        .now_us = (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000,
+        .minimum = arguments->min_revision,
+    };
+}
+
+static void report_start(const struct revision_choice *start, const struct arguments *arguments) {
+    static const char *const reasons[] = {
+        [REVISION_CLOCK_OUT_OF_RANGE] = "the system clock is not within the years 2025 to 2095",
+        [REVISION_CLOCK_BEFORE_BACKUP] = "the system clock is earlier than the time of the backup",
+        [REVISION_DATA_AHEAD_OF_CLOCK] = "the revisions of this data are ahead of the system clock",
+    };
+
+    printf("New revisions continue after %" PRIu64 ".\n", start->revision);
+    if (start->doubt != REVISION_NO_DOUBT && arguments->min_revision == 0)
+        fprintf(stderr,
+                "raftkvd: warning: %s. Revisions and fencing tokens may overlap with those of "
+                "another restore or recovery of this cluster. See --min-revision= in raftkvd(8).\n",
+                reasons[start->doubt]);
+}
+
 static void say_what_next(const struct options *options, const struct identity *identity) {
     printf("%s is the only member of the new cluster %016" PRIx64 ".\n"
            "Start it, then add the others, each with an empty data directory:\n"
@@ -110,24 +135,27 @@ static int verify(const struct options *options) {
 
 /* ---- --restore= ---- */
 
-static int restore(const struct options *options, const char *file, int backup) {
+static int restore(const struct options *options, const struct arguments *arguments, int backup) {
+    const struct revision_options revision = revision_options_now(arguments);
     struct identity identity = new_identity(options);
-    struct backup_summary summary;
+    struct restored restored;
     struct progress progress = progress_begin();
     struct failure failure = {0};
-    int r = offline_restore(backup, options->data_directory, &identity, progress_show, &progress,
-                            &summary, &failure);
+    int r = offline_restore(backup, options->data_directory, &identity, &revision, progress_show,
+                            &progress, &restored, &failure);
 
     progress_end(&progress);
     if (r != 0) {
-        fprintf(stderr, "raftkvd: %s can't be restored to %s.\n", file, options->data_directory);
+        fprintf(stderr, "raftkvd: %s can't be restored to %s.\n", arguments->backup,
+                options->data_directory);
         return refuse(r, &failure);
     }
     printf("Restored %" PRIu64 " keys, %" PRIu64 " bytes of keys and values, of revision %" PRIu64
            " of cluster %016" PRIx64 ".\n",
-           summary.records, summary.bytes, summary.header.snapshot.index,
-           summary.header.cluster_id);
-    backup_summary_deinit(&summary);
+           restored.backup.records, restored.backup.bytes, restored.backup.header.snapshot.index,
+           restored.backup.header.cluster_id);
+    backup_summary_deinit(&restored.backup);
+    report_start(&restored.start, arguments);
     say_what_next(options, &identity);
     return EXIT_SUCCESS;
 }
@@ -158,29 +186,34 @@ static bool is_confirmed(void) {
     return fgets(answer, sizeof answer, stdin) && strcmp(answer, "yes\n") == 0;
 }
 
-static int recover_opened(const struct options *options, struct offline *offline, bool yes) {
+static int recover_opened(const struct options *options, struct offline *offline,
+                          const struct arguments *arguments) {
+    struct revision_options revision;
+    struct revision_choice start;
     struct identity identity = new_identity(options);
     struct failure failure = {0};
     int r;
 
     say_what_recovery_does(offline);
-    if (!yes && !isatty(STDIN_FILENO)) {
+    if (!arguments->yes && !isatty(STDIN_FILENO)) {
         fputs("raftkvd: Nothing was changed: there is no terminal to ask on, and no --yes.\n",
               stderr);
         return EXIT_FAILURE;
     }
-    if (!yes && !is_confirmed()) {
+    if (!arguments->yes && !is_confirmed()) {
         fputs("raftkvd: Nothing was changed.\n", stderr);
         return EXIT_FAILURE;
     }
-    r = offline_recover(offline, &identity, &failure);
+    revision = revision_options_now(arguments);
+    r = offline_recover(offline, &identity, &revision, &start, &failure);
     if (r != 0)
         return refuse(r, &failure);
+    report_start(&start, arguments);
     say_what_next(options, &identity);
     return EXIT_SUCCESS;
 }
 
-static int recover(const struct options *options, bool yes) {
+static int recover(const struct options *options, const struct arguments *arguments) {
     struct offline offline;
     struct progress progress = progress_begin();
     int r = offline_open(&offline, options->data_directory, options->name, say, progress_show,
@@ -191,7 +224,7 @@ static int recover(const struct options *options, bool yes) {
         fputs("raftkvd: Nothing was changed.\n", stderr);
         return EXIT_FAILURE;
     }
-    r = recover_opened(options, &offline, yes);
+    r = recover_opened(options, &offline, arguments);
     offline_close(&offline);
     return r;
 }
@@ -218,8 +251,8 @@ int tools_run(const struct options *options, const struct arguments *arguments) 
     case WORK_VERIFY:
         return verify(options);
     case WORK_RESTORE:
-        return restore(options, arguments->backup, backup);
+        return restore(options, arguments, backup);
     default:
-        return recover(options, arguments->yes);
+        return recover(options, arguments);
     }
 }

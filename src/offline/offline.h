@@ -11,6 +11,7 @@
 
 #include "base/error.h"
 #include "base/host.h"
+#include "offline/revision.h"
 #include "raft/member.h"
 #include "store/state/backup.h"
 #include "store/fs/directory.h"
@@ -55,16 +56,22 @@ int offline_verify(const char *path, const char *name, offline_say say, offline_
  * ERROR_INVALID_ARGUMENT: the directory holds nothing of a cluster. ERROR_NO_SPACE; ERROR_INTERNAL.
  */
 int offline_recover(struct offline *offline, const struct identity *identity,
+                    const struct revision_options *options, struct revision_choice *ret,
                     struct failure *failure);
+
+struct restored {
+    struct backup_summary backup; /* free with backup_summary_deinit() */
+    struct revision_choice start;
+};
 
 /*
  * Makes a data directory at the path, where nothing or an empty directory is, from a backup: that
  * of the node `identity`, whose member id and cluster id are new, as sole voter. The whole backup
  * is checked before anything is written; a failure leaves nothing behind. When the process ends in
  * the middle, a start refuses the directory, and the next restore takes its place. Errors as
- * backup_check() and directory_begin_restore(); *ret as from backup_check(). progress may be NULL;
+ * backup_check() and directory_begin_restore(). progress may be NULL;
  * its total is twice the size of the backup, which is read twice.
  */
 int offline_restore(int backup, const char *path, const struct identity *identity,
-                    offline_progress progress, void *data, struct backup_summary *ret,
-                    struct failure *failure);
+                    const struct revision_options *options, offline_progress progress, void *data,
+                    struct restored *ret, struct failure *failure);

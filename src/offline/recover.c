@@ -60,7 +60,8 @@ static int apply_rest(struct state *state, struct log_store *log) {
 }
 
 /* *ret_term: the highest that the node knew. */
-static int apply_log(struct directory *directory, uint64_t *ret_term, struct failure *failure) {
+static int apply_log(struct directory *directory, uint64_t *ret_index, uint64_t *ret_term,
+                     struct failure *failure) {
     _cleanup_(close_state) struct state *state = NULL;
     _cleanup_(close_log) struct log_store *log = NULL;
     struct state_options options = {.directory = directory->state_path};
@@ -76,15 +77,18 @@ static int apply_log(struct directory *directory, uint64_t *ret_term, struct fai
     if (r == 0)
         r = state_checkpoint(state, &durable);
     state_applied(state, &index, &term);
+    *ret_index = index;
     *ret_term = recovery.term > term ? recovery.term : term;
     log_recovery_deinit(&recovery);
     return r != 0 ? offline_unwritten(directory->state_path, r, failure) : 0;
 }
 
 int offline_recover(struct offline *offline, const struct identity *identity,
+                    const struct revision_options *options, struct revision_choice *ret,
                     struct failure *failure) {
     struct directory *directory = &offline->directory;
-    uint64_t term = 0;
+    struct revision_choice start;
+    uint64_t index = 0, term = 0;
     int r;
 
     if (offline->configuration.count == 0)
@@ -97,11 +101,16 @@ int offline_recover(struct offline *offline, const struct identity *identity,
     r = directory_begin_recovery(directory, identity->cluster_id);
     if (r < 0)
         return offline_unwritten(directory->path, r, failure);
-    r = apply_log(directory, &term, failure);
-    if (r == 0)
-        r = offline_make_sole_voter(directory, identity, term + 1, failure);
+    r = apply_log(directory, &index, &term, failure);
+    if (r != 0)
+        return r;
+    start = revision_choose(options, index, 0);
+    r = offline_make_sole_voter(directory, identity, start.revision, term + 1, failure);
     if (r != 0)
         return r;
     r = directory_finish(directory);
-    return r < 0 ? offline_unwritten(directory->path, r, failure) : 0;
+    if (r < 0)
+        return offline_unwritten(directory->path, r, failure);
+    *ret = start;
+    return 0;
 }

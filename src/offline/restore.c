@@ -61,8 +61,9 @@ static int check_backup(int backup, struct reading *reading, struct failure *fai
 }
 
 static int fill(int backup, struct reading *reading, struct directory *directory,
-                const struct identity *identity, struct backup_summary *ret,
-                struct failure *failure) {
+                const struct identity *identity, const struct revision_options *options,
+                struct restored *ret, struct failure *failure) {
+    struct revision_choice start;
     struct backup_summary summary;
     int r = rewind_backup(backup, failure);
 
@@ -70,21 +71,23 @@ static int fill(int backup, struct reading *reading, struct directory *directory
         r = backup_restore(backup, directory->state_path, tell, reading, &summary, failure);
     if (r != 0)
         return r;
-    r = offline_make_sole_voter(directory, identity, summary.header.snapshot.term + 1, failure);
+    start = revision_choose(options, summary.header.snapshot.index, summary.header.taken);
+    r = offline_make_sole_voter(directory, identity, start.revision,
+                                summary.header.snapshot.term + 1, failure);
     if (r == 0)
         r = directory_finish(directory);
     if (r < 0)
         r = offline_unwritten(directory->path, r, failure);
     if (r == 0)
-        *ret = summary;
+        *ret = (struct restored){summary, start};
     else
         backup_summary_deinit(&summary);
     return r;
 }
 
 int offline_restore(int backup, const char *path, const struct identity *identity,
-                    offline_progress progress, void *data, struct backup_summary *ret,
-                    struct failure *failure) {
+                    const struct revision_options *options, offline_progress progress, void *data,
+                    struct restored *ret, struct failure *failure) {
     struct reading reading = reading_begin(backup, progress, data);
     struct directory directory;
     int r = directory_check_restorable(path, failure);
@@ -96,7 +99,7 @@ int offline_restore(int backup, const char *path, const struct identity *identit
                                     identity->cluster_id, failure);
     if (r != 0)
         return r;
-    r = fill(backup, &reading, &directory, identity, ret, failure);
+    r = fill(backup, &reading, &directory, identity, options, ret, failure);
     if (r != 0)
         (void)directory_undo_restore(&directory);
     directory_deinit(&directory);

@@ -54,14 +54,12 @@ static void encode_sole_voter(const struct directory *directory, const struct id
 }
 
 static int write_state(struct state *state, const struct directory *directory,
-                       const struct identity *identity, uint64_t term) {
-    uint64_t index, old_term, durable;
+                       const struct identity *identity, uint64_t index, uint64_t term) {
+    uint64_t durable;
     uint8_t *data;
     size_t size;
     int r;
 
-    state_applied(state, &index, &old_term);
-    index++;
     r = state_begin(state);
     if (r != 0)
         return r;
@@ -94,14 +92,14 @@ static int begin_log(struct directory *directory, struct state *state, uint64_t 
 }
 
 int offline_make_sole_voter(struct directory *directory, const struct identity *identity,
-                            uint64_t term, struct failure *failure) {
+                            uint64_t index, uint64_t term, struct failure *failure) {
     _cleanup_(close_state) struct state *state = NULL;
     struct state_options options = {.directory = directory->state_path};
     int r = state_open(&state, &options, failure);
 
     if (r != 0)
         return r;
-    r = write_state(state, directory, identity, term);
+    r = write_state(state, directory, identity, index, term);
     if (r != 0)
         return offline_unwritten(directory->state_path, r, failure);
     return begin_log(directory, state, term, failure);

@@ -11,8 +11,9 @@ int offline_open_log(struct directory *directory, struct state *state, struct lo
 int offline_unwritten(const char *path, int error, struct failure *failure);
 
 /*
- * As if the entry after the last applied one, of this term, had made the node the only member of
- * its cluster. The log goes on behind it; what it held is dropped, so all of it must be applied.
+ * Makes the node the only member of its cluster, as if by an entry with this index and term. The
+ * index is above the applied one. The log and the history of watches start after it, so the whole
+ * log must have been applied.
  */
 int offline_make_sole_voter(struct directory *directory, const struct identity *identity,
-                            uint64_t term, struct failure *failure);
+                            uint64_t index, uint64_t term, struct failure *failure);

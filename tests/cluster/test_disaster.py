@@ -14,6 +14,7 @@ from client import Refused
 from cluster import RAFTKVCTL, RAFTKVD, environment, run
 from documented import Operator, raftkvd
 from waiting import LIMIT, PATIENT, wait_until
+from watching import Ended, Watch, described
 from writers import Writers
 
 NOBODY = 65534
@@ -362,9 +363,76 @@ def test_what_can_t_be_restored_says_why(make_node, directory):
     node = make_node()
     missing = raftkvd(node, f"--restore={directory / 'missing'}", status=1)
     assert "No such file" in missing
-    for options in (["--restore="], ["--yes"], ["--verify", "--recover"]):
+    for options in (["--restore="], ["--yes"], ["--verify", "--recover"], ["--min-revision=5"]):
         raftkvd(node, *options, status=2)
+    for number in ("", "0", "-1", "5x", 2**52 + 1, 2**64):
+        raftkvd(node, "--recover", f"--min-revision={number}", status=2)
     assert not node.data.exists()
+
+
+def issue_numbers(node):
+    """A new revision, lease id and fencing token."""
+    with node.client() as client:
+        numbers = [client.put(b"key", b"value").revision, client.call("grant_lease", ttl_ms=60000).lease]
+    result = run(RAFTKVCTL, f"--endpoints={node.client_address}", "lock", "job", "--", "printenv", "RAFTKV_LOCK_TOKEN")
+    return [*numbers, int(result.stdout)]
+
+
+def assert_compacted(node, revision):
+    with node.client() as client, pytest.raises(Ended) as ended:
+        Watch(client, [b"key"], from_revision=revision)
+    assert ended.value.code == "COMPACTED"
+
+
+def test_no_number_is_issued_twice_and_old_watches_end(make_node, directory):
+    node = make_node(bootstrap=True)
+    node.start()
+    issue_numbers(node)
+    first, latest = directory / "first", directory / "latest"
+    take_backup(node, first)
+    for backup in (first, first, latest, None, first):
+        take_backup(node, latest)
+        before = issue_numbers(node)
+        node.kill()
+        if backup:
+            node.wipe()
+        said = raftkvd(node, f"--restore={backup}") if backup else raftkvd(node, "--recover", "--yes")
+        assert "warning" not in said
+        node.start()
+        assert all(max(before) + 10000 < number < 2**51 for number in issue_numbers(node))
+        assert_compacted(node, max(before) + 1)
+
+
+def test_a_cluster_works_with_revisions_that_cross_a_multiple_of_2_to_the_32(make_cluster):
+    cluster = make_cluster(1, settings=[*PATIENT, "SnapshotEntries=40", "TrailingEntries=10"])
+    (first,) = cluster.nodes
+    first.stop()
+    raftkvd(first, "--recover", "--yes", f"--min-revision={2**52 - 30}")
+    first.start()
+    second = cluster.make_node()
+    second.start()
+    cluster.add(second)
+    cluster.wait_until_all_are_equal()
+    assert_compacted(second, 3)
+    write(cluster, 60)
+    cluster.change("transfer_leadership", name=second.name)
+    cluster.change("demote_voter", name=first.name)
+    first.kill()
+    first.start()
+    cluster.wait_until_all_have_met()
+    cluster.wait_until_all_are_equal()
+    revision, *_ = issue_numbers(first)
+    assert revision > 2**52
+    with Watch(first.client(), [b"key"], from_revision=revision) as watch:
+        assert described(watch.until(revision)) == [(revision, b"key", b"value")]
+    cluster.wait_until_all_are_equal()
+
+
+def test_a_backup_that_is_ahead_of_the_clock_is_restored_with_a_warning(make_node, directory):
+    (directory / "backup").write_bytes(make_backup([], 2**51, 1))
+    said = raftkvd(make_node(), f"--restore={directory / 'backup'}")
+    assert "ahead of the system clock" in said
+    assert int(re.search(r"continue after (\d+)", said)[1]) >= 2**51 + 2**40
 
 
 def owners(directory):

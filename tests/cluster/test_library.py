@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 from cluster import BUILD, RAFTKVCTL, Cluster, Node, environment, free_port, run
+from documented import raftkvd
 from fake_node import FakeNode
 from protocol import raftkv
 from waiting import SANITIZED, wait_until
@@ -208,6 +209,24 @@ def test_a_mirror_is_exact_while_others_write_and_nodes_fail(make_cluster: Calla
             for key, (value, revision) in sorted(cluster.nodes[0].contents(b"mirror/").items())
         ]
         assert [mirroring.line() for _ in expected] == [line.strip() for line in expected]
+
+
+def test_a_mirror_reloads_after_a_restore(make_cluster: Callable[[int], Cluster]) -> None:
+    cluster = make_cluster(1)
+    (node,) = cluster.nodes
+    backup = cluster.directory / "backup"
+    cluster.put(node, b"mirror/a", b"saved")
+    assert run(RAFTKVCTL, f"--endpoints={node.client_address}", "backup", backup).returncode == 0
+    cluster.put(node, b"mirror/a", b"lost")
+    cluster.put(node, b"mirror/b", b"lost")
+    with Watching(node.client_address, "mirror", "mirror/", "mirror/end") as mirroring:
+        assert mirroring.line().startswith("exact ")
+        node.kill()
+        node.wipe()
+        raftkvd(node, f"--restore={backup}")
+        node.start()
+        cluster.put(node, b"mirror/end", b"new")
+        assert [mirroring.line().split()[:2] for _ in range(2)] == [["mirror/a", "saved"], ["mirror/end", "new"]]
 
 
 # ---- leases and sessions ----

@@ -482,7 +482,7 @@ offline_world = static_library(
   dependencies: [dep_proto, libraft, cmocka],
   include_directories: includes,
 )
-foreach name : ['offline_disaster', 'offline_interrupted', 'offline_verify']
+foreach name : ['offline_disaster', 'offline_interrupted', 'offline_revision', 'offline_verify']
   test(
     name,
     executable(

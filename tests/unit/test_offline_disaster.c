@@ -20,13 +20,14 @@ enum { NEW_MEMBER = 99, NEW_CLUSTER = 5678 };
 
 static int restore(struct world *world, int backup, struct failure *failure) {
     struct identity identity = world_identity(NEW_MEMBER, NEW_CLUSTER);
-    struct backup_summary summary;
+    struct restored restored;
     int r;
 
     *failure = (struct failure){0};
-    r = offline_restore(backup, world->path, &identity, NULL, NULL, &summary, failure);
+    r = offline_restore(backup, world->path, &identity, &world_clock, NULL, NULL, &restored,
+                        failure);
     if (r == 0)
-        backup_summary_deinit(&summary);
+        backup_summary_deinit(&restored.backup);
     return r;
 }
 
@@ -230,8 +231,8 @@ static void a_change_at_the_end_of_the_log_is_recovered(void **state) {
     assert_int_equal(world_recover(world, NEW_CLUSTER, &failure), 0);
     assert_int_equal(offline_open(&offline, world->path, "nodeA", ignore, NULL, NULL), 0);
     assert_int_equal(offline.configuration.count, 1);
-    assert_int_equal(offline.configuration.index, 2);
-    assert_int_equal(offline.state.applied_index, 2);
+    assert_int_equal(offline.configuration.index, WORLD_REVISION);
+    assert_int_equal(offline.state.applied_index, WORLD_REVISION);
     offline_close(&offline);
 }
 

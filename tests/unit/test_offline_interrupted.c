@@ -102,12 +102,13 @@ int fdatasync(int fd) {
 
 static int restore(struct world *world, int backup) {
     struct identity identity = world_identity(NEW_MEMBER, NEW_CLUSTER);
-    struct backup_summary summary;
+    struct restored restored;
     struct failure failure = {0};
-    int r = offline_restore(backup, world->path, &identity, NULL, NULL, &summary, &failure);
+    int r = offline_restore(backup, world->path, &identity, &world_clock, NULL, NULL, &restored,
+                            &failure);
 
     if (r == 0)
-        backup_summary_deinit(&summary);
+        backup_summary_deinit(&restored.backup);
     return r;
 }
 

@@ -12,6 +12,8 @@
 #include "raft/configuration.h"
 #include "test_backup_fixture.h"
 
+const struct revision_options world_clock = {.now_us = 1735689600000000 + WORLD_REVISION};
+
 int world_setup(void **state) {
     struct world *world = xcalloc(1, sizeof *world);
 
@@ -177,7 +179,7 @@ void world_check_sole_voter(struct world *world, uint64_t entries, uint64_t memb
     assert_string_equal(self->name, "nodeA");
     assert_string_equal(self->peer_address, "127.0.0.1:7100");
     assert_string_equal(self->client_address, "127.0.0.1:8100");
-    assert_true(offline.state.applied_index > entries);
+    assert_true(offline.state.applied_index >= WORLD_REVISION);
     assert_true(offline.state.installed_index == offline.state.applied_index);
     assert_true(offline.log.recovery.mark.index == offline.state.applied_index);
     assert_true(offline.log.recovery.first_index == offline.state.applied_index + 1);
@@ -196,7 +198,7 @@ int world_recover(struct world *world, uint64_t cluster_id, struct failure *fail
 
     if (r != 0)
         return r;
-    r = offline_recover(&offline, &identity, failure);
+    r = offline_recover(&offline, &identity, &world_clock, &(struct revision_choice){0}, failure);
     offline_close(&offline);
     return r;
 }

@@ -42,3 +42,7 @@ void world_check_sole_voter(struct world *world, uint64_t entries, uint64_t memb
                             uint64_t cluster_id);
 
 int world_recover(struct world *world, uint64_t cluster_id, struct failure *failure);
+
+/* The time of every restore and recovery, and the revision that belongs to it. */
+extern const struct revision_options world_clock;
+#define WORLD_REVISION UINT64_C(60000000000000)

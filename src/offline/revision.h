@@ -1,0 +1,37 @@
+/*
+ * The revision at which a restored or recovered cluster starts. Fencing tokens and lease ids are
+ * revisions, so it must exceed every revision that the old cluster issued, including the lost ones
+ * and those of earlier restores of the same backup. Only the clock links these clusters: the new
+ * one starts at the number of microseconds since 2025. A cluster that averages less than a million
+ * writes a second never overtakes that number.
+ */
+#pragma once
+
+#include <stdint.h>
+
+/* Leaves half of the integers that a JSON number can hold exactly. */
+#define REVISION_MINIMUM_MAX (UINT64_C(1) << 52)
+
+struct revision_options {
+    uint64_t now_us;  /* since 1970 */
+    uint64_t minimum; /* from the administrator, at most REVISION_MINIMUM_MAX; 0: none */
+};
+
+/* Why the clock could not be relied on. */
+enum revision_doubt {
+    REVISION_NO_DOUBT,
+    REVISION_CLOCK_OUT_OF_RANGE, /* before 2025 or after 2095 */
+    REVISION_CLOCK_BEFORE_BACKUP,
+    REVISION_DATA_AHEAD_OF_CLOCK,
+};
+
+struct revision_choice {
+    uint64_t revision;
+    /* With a doubt, the revision is at least 2^40 above the data, but not necessarily above those
+     * of other restores. */
+    enum revision_doubt doubt;
+};
+
+/* `last`: the revision of the data. `taken`: as in struct backup_header; 0 without a backup. */
+struct revision_choice revision_choose(const struct revision_options *options, uint64_t last,
+                                       uint64_t taken);

@@ -1,0 +1,100 @@
+/* The revision at which a restored or recovered cluster starts. Times are in seconds. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "offline/revision.h"
+
+#define NOW UINT64_C(1800000000) /* January 2027 */
+#define DAY UINT64_C(86400)
+#define YEAR (365 * DAY)
+#define RATE UINT64_C(900000) /* writes a second of the old cluster */
+#define LIMIT (UINT64_C(1) << 53)
+
+static uint64_t start(uint64_t now, uint64_t last, uint64_t taken, enum revision_doubt expected) {
+    const struct revision_options options = {.now_us = now * 1000000};
+    struct revision_choice choice = revision_choose(&options, last, taken);
+
+    assert_int_equal(choice.doubt, expected);
+    assert_true(choice.revision > last);
+    return choice.revision;
+}
+
+static void a_later_restore_of_any_backup_starts_above_all_earlier_clusters(void **fixture) {
+    uint64_t first = start(NOW, 1000, NOW - DAY, REVISION_NO_DOUBT);
+    uint64_t same = start(NOW + 1, 1000, NOW - DAY, REVISION_NO_DOUBT);
+    uint64_t chained = start(NOW + 2, same + 50, NOW + 1, REVISION_NO_DOUBT);
+    uint64_t older = start(NOW + 3, 10, 0, REVISION_NO_DOUBT);
+
+    (void)fixture;
+    assert_in_range(first, 1000 + DAY * RATE, LIMIT / 100);
+    assert_true(same > first + RATE);
+    assert_true(chained > same + RATE);
+    assert_true(older > chained + RATE);
+}
+
+static void a_wrong_clock_is_reported_and_revisions_still_rise(void **fixture) {
+    const struct {
+        uint64_t now, taken;
+        enum revision_doubt doubt;
+    } cases[] = {
+        {0, NOW, REVISION_CLOCK_OUT_OF_RANGE},
+        {NOW + 300 * YEAR, NOW, REVISION_CLOCK_OUT_OF_RANGE},
+        {NOW - DAY, NOW, REVISION_CLOCK_BEFORE_BACKUP},
+        {NOW - DAY, 0, REVISION_DATA_AHEAD_OF_CLOCK},
+    };
+    uint64_t last = start(NOW, 1000, 0, REVISION_NO_DOUBT);
+
+    (void)fixture;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        uint64_t first = start(cases[i].now, last, cases[i].taken, cases[i].doubt);
+
+        assert_in_range(first, last + DAY * RATE, LIMIT / 100);
+        assert_true(start(cases[i].now + 1, last, cases[i].taken, cases[i].doubt) > first + RATE);
+    }
+}
+
+static void data_that_is_ahead_of_the_clock_keeps_its_lead(void **fixture) {
+    uint64_t last = start(NOW + YEAR, 1000, 0, REVISION_NO_DOUBT), before = last;
+
+    (void)fixture;
+    for (uint64_t now = NOW; now < NOW + 2 * YEAR; now += DAY) {
+        uint64_t next = start(now, last, NOW, REVISION_DATA_AHEAD_OF_CLOCK);
+
+        assert_true(next > before + DAY * RATE);
+        before = next;
+    }
+}
+
+static void a_thousand_restores_without_a_clock_stay_within_the_limit(void **fixture) {
+    uint64_t last = 1;
+
+    (void)fixture;
+    for (uint64_t i = 0; i < 1000; i++)
+        last = start(i * DAY, last, 0, REVISION_CLOCK_OUT_OF_RANGE);
+    assert_true(last < LIMIT / 4);
+}
+
+static void a_minimum_never_lowers_the_revision(void **fixture) {
+    struct revision_options options = {.now_us = NOW * 1000000, .minimum = 5};
+
+    (void)fixture;
+    assert_int_equal(revision_choose(&options, 9, 0).revision, start(NOW, 9, 0, REVISION_NO_DOUBT));
+    options.minimum = REVISION_MINIMUM_MAX;
+    assert_int_equal(revision_choose(&options, 9, 0).revision, REVISION_MINIMUM_MAX);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_later_restore_of_any_backup_starts_above_all_earlier_clusters),
+        cmocka_unit_test(a_wrong_clock_is_reported_and_revisions_still_rise),
+        cmocka_unit_test(data_that_is_ahead_of_the_clock_keeps_its_lead),
+        cmocka_unit_test(a_thousand_restores_without_a_clock_stay_within_the_limit),
+        cmocka_unit_test(a_minimum_never_lowers_the_revision),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
