@@ -44,9 +44,12 @@ static void take_item(struct raftkv_mirror *mirror, const Raftkv__V1__KeyValue *
     struct ordered_entry *entry = ordered_put(&mirror->items, item.key);
     struct raftkv_item before = entry->item;
     bool was_deleted = entry->deleted;
+    /* A reload finds older values if the cluster was restored from a backup. */
+    bool rolled_back =
+        entry->round != mirror->round && item.modify_revision < before.modify_revision;
 
     entry->round = mirror->round;
-    if (item.modify_revision > before.modify_revision) {
+    if (item.modify_revision > before.modify_revision || rolled_back) {
         entry->item = item_copy(&item);
         entry->deleted = deleted;
         if (!was_deleted || !deleted)
