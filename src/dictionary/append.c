@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "dictionary/dictionary.h"
 #include "dictionary/fields.h"
+#include "proto/requests.h"
 
 /* What is left out of dictionaries. */
 enum omitted {
@@ -224,6 +225,11 @@ int dictionary_append_response(sd_bus_message *message, const Raftkv__V1__Respon
                              OMIT_ABSENT);
 }
 
+int dictionary_append_argument(sd_bus_message *message, const ProtobufCMessage *body,
+                               const char *field) {
+    return append_field(message, field_find(body->descriptor, field, NULL), body, OMIT_EMPTY);
+}
+
 int dictionary_append_request(sd_bus_message *message, const struct dictionary_method *method,
                               const Raftkv__V1__Request *request) {
     const ProtobufCMessage *body = body_of(&request->base, method->body);
@@ -239,7 +245,7 @@ int dictionary_append_request(sd_bus_message *message, const struct dictionary_m
         r = sd_bus_message_open_container(message, SD_BUS_TYPE_ARRAY, "{sv}");
     if (r >= 0)
         r = append_entries(message, body, method->options, OMIT_EMPTY);
-    if (r >= 0 && method->writes)
+    if (r >= 0 && (request_kind(method->body)->flags & REQUEST_SESSION))
         r = append_entries(message, &request->base, session_options, OMIT_EMPTY);
     return r < 0 ? r : sd_bus_message_close_container(message);
 }

@@ -16,20 +16,32 @@
 #include "base/error.h"
 #include "proto/unpack.h"
 
-/* A method whose last argument is an a{sv} of options. Its one result is an a{sv}, but for Watch.
- */
+/* The polkit action that a caller other than root needs (dbus/org.raftkv1.policy). */
+enum bus_permission {
+    BUS_PERMISSION_MANAGE,
+    BUS_PERMISSION_WRITE,
+    BUS_PERMISSION_READ,
+    BUS_PERMISSION_NONE,
+};
+
+/* A method whose last argument is an a{sv} of options, including session_options if the request can
+ * be part of a session. Its one result is an a{sv}, except for Watch. */
 struct dictionary_method {
     const char *interface, *name;
     /* Fields of the request's body: arguments of their own, in this order, and options. A field of
      * bytes that is an argument is a variant, as it may be "s" or "ay". Both end with NULL. */
     const char *const *arguments, *const *options;
     Raftkv__V1__Request__BodyCase body; /* the response has the same number */
-    bool writes;                        /* its options are those of session_options, too */
+    enum bus_permission permission;
 };
 
 /* All of them; ends with a NULL name. */
 extern const struct dictionary_method dictionary_methods[];
 const struct dictionary_method *dictionary_method_find(const char *name);
+/* The first method that makes this request, or NULL. */
+const struct dictionary_method *dictionary_method_for(Raftkv__V1__Request__BodyCase body);
+/* The D-Bus signature of the arguments. The caller frees it. */
+char *dictionary_method_signature(const struct dictionary_method *method);
 
 /*
  * For the node: reads the arguments of the method and sets the request's body, malloc'd as unpack()
@@ -45,6 +57,9 @@ int dictionary_append_response(sd_bus_message *message, const Raftkv__V1__Respon
  * errno. */
 int dictionary_append_request(sd_bus_message *message, const struct dictionary_method *method,
                               const Raftkv__V1__Request *request);
+/* For methods without options: appends one field of a body as an argument. Negative errno. */
+int dictionary_append_argument(sd_bus_message *message, const ProtobufCMessage *body,
+                               const char *field);
 /* Reads the answer and sets the response's body, malloc'd, also when it fails. What newer nodes add
  * is passed over. Negative errno. */
 int dictionary_read_response(sd_bus_message *message, const struct dictionary_method *method,

@@ -1,5 +1,4 @@
-/* The fields of messages, by their descriptors, and what they are on D-Bus: for the files of this
- * folder. */
+/* The fields of messages, by their descriptors, and what they are on D-Bus. */
 #pragma once
 
 #include <protobuf-c/protobuf-c.h>

@@ -1,6 +1,7 @@
 lib_dictionary = static_library(
   'dictionary',
   ['append.c', 'fields.c', 'methods.c', 'read.c'],
+  link_with: lib_proto,
   dependencies: [dep_proto, libsystemd],
   include_directories: includes,
 )

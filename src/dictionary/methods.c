@@ -1,6 +1,8 @@
 #include <string.h>
 
+#include "base/memory.h"
 #include "dictionary/dictionary.h"
+#include "dictionary/fields.h"
 
 #define NAMES(...) ((const char *const[]){__VA_ARGS__, NULL})
 #define NONE ((const char *const[]){NULL})
@@ -9,34 +11,41 @@
 
 const struct dictionary_method dictionary_methods[] = {
     {KV, "PutWithOptions", NAMES("key", "value"), NAMES("only_if", "previous", "lease"),
-     RAFTKV__V1__REQUEST__BODY_PUT, true},
+     RAFTKV__V1__REQUEST__BODY_PUT, BUS_PERMISSION_WRITE},
     {KV, "GetWithOptions", NAMES("key"), NAMES("stale", "min_revision"),
-     RAFTKV__V1__REQUEST__BODY_GET, false},
+     RAFTKV__V1__REQUEST__BODY_GET, BUS_PERMISSION_READ},
     {KV, "DeleteWithOptions", NAMES("key"), NAMES("only_if", "previous"),
-     RAFTKV__V1__REQUEST__BODY_DELETE, true},
-    {KV, "DeleteRange", NAMES("range"), NAMES("previous"), RAFTKV__V1__REQUEST__BODY_DELETE, true},
+     RAFTKV__V1__REQUEST__BODY_DELETE, BUS_PERMISSION_WRITE},
+    {KV, "DeleteRange", NAMES("range"), NAMES("previous"), RAFTKV__V1__REQUEST__BODY_DELETE,
+     BUS_PERMISSION_WRITE},
     {KV, "ListWithOptions", NONE,
      NAMES("prefix", "from", "to", "reverse", "limit", "max_bytes", "keys_only", "count_only",
            "continuation", "stale", "min_revision"),
-     RAFTKV__V1__REQUEST__BODY_LIST, false},
+     RAFTKV__V1__REQUEST__BODY_LIST, BUS_PERMISSION_READ},
     {KV, "Transact", NAMES("compares", "operations"), NAMES("otherwise"),
-     RAFTKV__V1__REQUEST__BODY_TRANSACTION, true},
+     RAFTKV__V1__REQUEST__BODY_TRANSACTION, BUS_PERMISSION_WRITE},
     {KV, "Watch", NONE,
      NAMES("keys", "ranges", "from_revision", "keys_only", "previous", "without_puts",
            "without_deletes"),
-     RAFTKV__V1__REQUEST__BODY_WATCH, false},
-    {KV, "GrantLease", NAMES("ttl_ms"), NONE, RAFTKV__V1__REQUEST__BODY_GRANT_LEASE, true},
-    {KV, "RenewLeases", NAMES("leases"), NONE, RAFTKV__V1__REQUEST__BODY_RENEW_LEASES, false},
-    {KV, "RevokeLease", NAMES("lease"), NONE, RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE, true},
+     RAFTKV__V1__REQUEST__BODY_WATCH, BUS_PERMISSION_READ},
+    {KV, "GrantLease", NAMES("ttl_ms"), NONE, RAFTKV__V1__REQUEST__BODY_GRANT_LEASE,
+     BUS_PERMISSION_WRITE},
+    {KV, "RenewLeases", NAMES("leases"), NONE, RAFTKV__V1__REQUEST__BODY_RENEW_LEASES,
+     BUS_PERMISSION_WRITE},
+    {KV, "RevokeLease", NAMES("lease"), NONE, RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE,
+     BUS_PERMISSION_WRITE},
     {KV, "ListLeases", NONE, NAMES("lease", "from", "limit"), RAFTKV__V1__REQUEST__BODY_LEASES,
-     false},
-    {ACCESS, "SetRole", NAMES("role"), NONE, RAFTKV__V1__REQUEST__BODY_SET_ROLE, false},
-    {ACCESS, "RemoveRole", NAMES("name"), NONE, RAFTKV__V1__REQUEST__BODY_REMOVE_ROLE, false},
+     BUS_PERMISSION_READ},
+    {ACCESS, "SetRole", NAMES("role"), NONE, RAFTKV__V1__REQUEST__BODY_SET_ROLE,
+     BUS_PERMISSION_MANAGE},
+    {ACCESS, "RemoveRole", NAMES("name"), NONE, RAFTKV__V1__REQUEST__BODY_REMOVE_ROLE,
+     BUS_PERMISSION_MANAGE},
     {ACCESS, "SetUser", NAMES("user"), NAMES("password", "remove_password", "only_password"),
-     RAFTKV__V1__REQUEST__BODY_SET_USER, false},
-    {ACCESS, "RemoveUser", NAMES("name"), NONE, RAFTKV__V1__REQUEST__BODY_REMOVE_USER, false},
-    {ACCESS, "GetAccess", NONE, NONE, RAFTKV__V1__REQUEST__BODY_ACCESS, false},
-    {ACCESS, "WhoAmI", NONE, NONE, RAFTKV__V1__REQUEST__BODY_WHO_AM_I, false},
+     RAFTKV__V1__REQUEST__BODY_SET_USER, BUS_PERMISSION_MANAGE},
+    {ACCESS, "RemoveUser", NAMES("name"), NONE, RAFTKV__V1__REQUEST__BODY_REMOVE_USER,
+     BUS_PERMISSION_MANAGE},
+    {ACCESS, "GetAccess", NONE, NONE, RAFTKV__V1__REQUEST__BODY_ACCESS, BUS_PERMISSION_MANAGE},
+    {ACCESS, "WhoAmI", NONE, NONE, RAFTKV__V1__REQUEST__BODY_WHO_AM_I, BUS_PERMISSION_NONE},
     {.name = NULL},
 };
 
@@ -46,4 +55,33 @@ const struct dictionary_method *dictionary_method_find(const char *name) {
     while (method->name && strcmp(method->name, name) != 0)
         method++;
     return method->name ? method : NULL;
+}
+
+const struct dictionary_method *dictionary_method_for(Raftkv__V1__Request__BodyCase body) {
+    const struct dictionary_method *method = dictionary_methods;
+
+    while (method->name && method->body != body)
+        method++;
+    return method->name ? method : NULL;
+}
+
+char *dictionary_method_signature(const struct dictionary_method *method) {
+    const ProtobufCMessageDescriptor *body =
+        protobuf_c_message_descriptor_get_field(&raftkv__v1__request__descriptor, method->body)
+            ->descriptor;
+    struct buffer signature = BUFFER_NULL;
+
+    for (const char *const *name = method->arguments; *name; name++) {
+        const ProtobufCFieldDescriptor *field = field_find(body, *name, NULL);
+
+        if (field->type == PROTOBUF_C_TYPE_BYTES) {
+            buffer_append(&signature, "v", 1);
+            continue;
+        }
+        if (field_is_repeated(field))
+            buffer_append(&signature, "a", 1);
+        buffer_append(&signature, field_type(field), strlen(field_type(field)));
+    }
+    buffer_append(&signature, "a{sv}", sizeof "a{sv}");
+    return (char *)signature.data;
 }

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "dictionary/dictionary.h"
 #include "dictionary/fields.h"
+#include "proto/requests.h"
 
 /* What the entries of a dictionary are read into. */
 struct target {
@@ -367,7 +368,7 @@ int dictionary_read_request(sd_bus_message *message, const struct dictionary_met
     struct target session = {.message = &request->base, .allowed = session_options};
     struct target options = {.message = body, .allowed = method->options};
 
-    if (method->writes)
+    if (request_kind(method->body)->flags & REQUEST_SESSION)
         options.next = &session;
     for (const char *const *name = method->arguments; *name; name++) {
         int r =

@@ -6,6 +6,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "dictionary/dictionary.h"
+#include "proto/requests.h"
 
 #define BYTES(text) ((ProtobufCBinaryData){.data = (uint8_t *)(text), .len = sizeof(text) - 1})
 #define INVALID "org.raftkv1.Error.InvalidArgument"
@@ -329,7 +330,7 @@ static void all_that_tcp_asks_can_be_asked(void **state) {
         struct failure failure;
 
         keep_only_those_of(m, request);
-        if (m->writes) {
+        if (request_kind(m->body)->flags & REQUEST_SESSION) {
             request->session = 7;
             request->number = 3;
             request->answered = 2;

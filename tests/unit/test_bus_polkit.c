@@ -8,9 +8,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "api/dbus/connection.h"
 #include "base/journal.h"
 #include "base/memory.h"
-#include "api/dbus/connection.h"
+#include "dictionary/dictionary.h"
 
 #define DENIED "org.raftkv1.Error.PermissionDenied"
 #define PROPERTIES "org.freedesktop.DBus.Properties"
@@ -356,6 +357,21 @@ static void try_methods(struct fixture *f, sd_bus *nobody, const char *path, con
     }
 }
 
+static void try_dictionary_methods(struct fixture *f, sd_bus *client) {
+    for (const struct dictionary_method *m = dictionary_methods; m->name; m++) {
+        char *signature = dictionary_method_signature(m);
+        const sd_bus_vtable vtable[] = {
+            SD_BUS_VTABLE_START(0),
+            SD_BUS_METHOD(m->name, signature, "a{sv}", NULL, 0),
+            SD_BUS_VTABLE_END,
+        };
+
+        if (m->body != RAFTKV__V1__REQUEST__BODY_WATCH) /* which kv_vtable has */
+            try_methods(f, client, OBJECT, m->interface, vtable);
+        free(signature);
+    }
+}
+
 static bool was_found(const char *row) {
     for (size_t i = 0; i < found.count; i++)
         if (strcmp(found.rows[i], row) == 0)
@@ -400,7 +416,7 @@ static void each_method_takes_the_permission_that_is_documented(void **state) {
     polkit_start(f);
     try_methods(f, nobody, OBJECT, KV, kv_vtable);
     try_methods(f, nobody, OBJECT, CLUSTER, cluster_vtable);
-    try_methods(f, nobody, OBJECT, ACCESS_INTERFACE, access_vtable);
+    try_dictionary_methods(f, nobody);
     try_methods(f, nobody, OBJECT, node_object.interface, node_object.vtable);
     try_methods(f, nobody, OBJECT "/operation/7", operation_objects.interface,
                 operation_objects.vtable);

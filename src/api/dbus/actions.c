@@ -2,6 +2,9 @@
 
 #include <stdbool.h>
 
+#include "dictionary/dictionary.h"
+#include "proto/requests.h"
+
 #define READ_KEYS "org.raftkv1.read-keys"
 #define WRITE_KEYS "org.raftkv1.write-keys"
 
@@ -14,11 +17,6 @@ static struct actions actions_of_write(bool reads) {
     return (struct actions){{WRITE_KEYS, reads ? READ_KEYS : NULL}};
 }
 
-static bool operation_writes(const Raftkv__V1__TransactionOperation *operation) {
-    return operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT ||
-           operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE;
-}
-
 static bool operation_reads(const Raftkv__V1__TransactionOperation *operation) {
     if (operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT)
         return operation->put->previous;
@@ -29,7 +27,7 @@ static bool operation_reads(const Raftkv__V1__TransactionOperation *operation) {
 
 static struct actions actions_of_transaction(const Raftkv__V1__TransactionRequest *transaction,
                                              bool in_session) {
-    bool reads = in_session, writes = false;
+    bool reads = in_session, writes = !transaction_only_reads(transaction);
 
     for (size_t i = 0; i < transaction->n_compares; i++)
         reads |= compares_a_value(transaction->compares[i]);
@@ -39,9 +37,16 @@ static struct actions actions_of_transaction(const Raftkv__V1__TransactionReques
                                           : transaction->otherwise[i - transaction->n_operations];
 
         reads |= operation_reads(operation);
-        writes |= operation_writes(operation);
     }
     return reads && !writes ? (struct actions){{READ_KEYS}} : actions_of_write(reads);
+}
+
+static struct actions actions_of_method(const struct dictionary_method *method, bool in_session) {
+    if (method && method->permission == BUS_PERMISSION_WRITE)
+        return actions_of_write(in_session);
+    if (method && method->permission == BUS_PERMISSION_READ)
+        return (struct actions){{READ_KEYS}};
+    return (struct actions){{"org.raftkv1.manage-cluster"}};
 }
 
 struct actions actions_of(const Raftkv__V1__Request *request) {
@@ -55,20 +60,12 @@ struct actions actions_of(const Raftkv__V1__Request *request) {
     case RAFTKV__V1__REQUEST__BODY_DELETE:
         return actions_of_write(in_session || request->delete_->previous ||
                                 compares_a_value(request->delete_->only_if));
-    case RAFTKV__V1__REQUEST__BODY_GRANT_LEASE:
-    case RAFTKV__V1__REQUEST__BODY_RENEW_LEASES:
-    case RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE:
-        return actions_of_write(in_session);
     case RAFTKV__V1__REQUEST__BODY_TRANSACTION:
         return actions_of_transaction(request->transaction, in_session);
-    case RAFTKV__V1__REQUEST__BODY_GET:
-    case RAFTKV__V1__REQUEST__BODY_LIST:
-    case RAFTKV__V1__REQUEST__BODY_WATCH:
-    case RAFTKV__V1__REQUEST__BODY_LEASES:
     case RAFTKV__V1__REQUEST__BODY_BACKUP:
     case RAFTKV__V1__REQUEST__BODY_MEMBERS:
         return (struct actions){{READ_KEYS}};
     default:
-        return (struct actions){{"org.raftkv1.manage-cluster"}};
+        return actions_of_method(dictionary_method_for(request->body_case), in_session);
     }
 }

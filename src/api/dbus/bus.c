@@ -4,14 +4,15 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/memory.h"
 #include "api/dbus/authorize.h"
 #include "api/dbus/call.h"
 #include "api/dbus/connection.h"
+#include "api/dbus/dictionary_methods.h"
 #include "api/dbus/flush.h"
 #include "api/dbus/log_control.h"
 #include "api/dbus/objects.h"
 #include "api/dbus/watch_objects.h"
+#include "base/memory.h"
 
 enum {
     PROCESS_MAX = 64,        /* messages in one bus_process(), so that the loop gets its turn */
@@ -123,7 +124,6 @@ static int export_objects(struct bus *bus) {
     } interfaces[] = {
         {KV_INTERFACE, kv_vtable},
         {CLUSTER_INTERFACE, cluster_vtable},
-        {ACCESS_INTERFACE, access_vtable},
     };
 
     int r = sd_bus_add_filter(bus->connection, NULL, on_message, bus);
@@ -137,7 +137,9 @@ static int export_objects(struct bus *bus) {
         if (r < 0)
             return r;
     }
-    r = objects_export(bus);
+    r = dictionary_methods_export(bus);
+    if (r >= 0)
+        r = objects_export(bus);
     if (r >= 0)
         r = log_control_export(bus);
     if (r >= 0)
@@ -267,6 +269,7 @@ struct bus *bus_close(struct bus *bus) {
         sd_bus_close(bus->connection);
         sd_bus_unref(bus->connection);
     }
+    dictionary_methods_free(bus);
     objects_deinit(&bus->objects);
     free(bus->option);
     free(bus->name);

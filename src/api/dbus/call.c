@@ -4,13 +4,14 @@
 #include <stdarg.h>
 #include <string.h>
 
-#include "base/check.h"
-#include "base/journal.h"
-#include "base/memory.h"
 #include "api/dbus/authorize.h"
 #include "api/dbus/connection.h"
 #include "api/dbus/errors.h"
+#include "base/check.h"
+#include "base/journal.h"
+#include "base/memory.h"
 #include "dictionary/dictionary.h"
+#include "proto/requests.h"
 
 #define _cleanup_message_ _cleanup_(sd_bus_message_unrefp)
 
@@ -54,12 +55,6 @@ static void refuse(struct sender *sender, sd_bus_message *message, const struct 
         send_answer(sender, answer, HEADER_SIZE);
 }
 
-static bool writes(const struct method *method) {
-    return method->body == RAFTKV__V1__RESPONSE__BODY_PUT ||
-           method->body == RAFTKV__V1__RESPONSE__BODY_DELETE ||
-           method->body == RAFTKV__V1__RESPONSE__BODY_TRANSACTION;
-}
-
 /* A write is not executed twice: its caller learns only that it took effect. */
 static void wait_without_results(struct method_call *call) {
     struct failure failure;
@@ -86,7 +81,7 @@ static void wait_until_read(struct method_call *call, sd_bus_message *answer, si
     if (share_take(&call->bus->shares, call->share, &amounts, &failure) == 0) {
         call->answer = sd_bus_message_ref(answer);
         call->held = amounts.of[TAKEN_HELD];
-    } else if (writes(call->method)) {
+    } else if (call->writes) {
         wait_without_results(call);
     }
 }
@@ -244,14 +239,6 @@ static int read_arguments(sd_bus_message *message, const struct method *method,
     return dictionary ? r : 0;
 }
 
-int method_write_dictionary(sd_bus_message *reply, const Raftkv__V1__Response *response,
-                            struct failure *failure) {
-    int r = dictionary_append_response(reply, response);
-
-    (void)failure;
-    return r < 0 ? r : 0;
-}
-
 static void act(struct method_call *call) {
     _cleanup_message_ sd_bus_message *answer = NULL;
     int r = call->method->act(call, &answer);
@@ -374,6 +361,7 @@ int method_call_arrived(struct bus *bus, sd_bus_message *message, const struct m
                                  .message = sd_bus_message_ref(message),
                                  .method = method,
                                  .kind = method->kind,
+                                 .writes = request_writes(request),
                                  .decided = decided,
                                  .bytes = protobuf_c_message_get_packed_size(&request->base)};
     call->request = TAKE(request);

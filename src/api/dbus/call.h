@@ -37,9 +37,6 @@ struct method {
  * handlers in the vtables. The reply comes later. Returns what a handler returns.
  */
 int method_call_arrived(struct bus *bus, sd_bus_message *message, const struct method *methods);
-/* To write the results of a method of src/dictionary. */
-int method_write_dictionary(sd_bus_message *reply, const Raftkv__V1__Response *response,
-                            struct failure *failure);
 /* As sd_bus_message_append(), but returns 0, never a positive number, on success. */
 int results_append(sd_bus_message *reply, const char *types, ...);
 /* Goes on with the calls that wait for their callers to read other answers, where they have. */

@@ -11,7 +11,6 @@
 
 #define KV_INTERFACE "org.raftkv1.KV"
 #define CLUSTER_INTERFACE "org.raftkv1.Cluster"
-#define ACCESS_INTERFACE "org.raftkv1.Access"
 
 struct bus {
     sd_bus *connection;
@@ -29,10 +28,10 @@ struct bus {
     uint64_t calls_ever, watches_ever;
     uint64_t received, sent; /* bytes of their arguments and results, as the service has them */
     struct objects objects;
+    struct exported_method *exported; /* a list; see dictionary_methods.h */
 };
 
 /* What is served; the user data of each is the struct bus. */
 extern const sd_bus_vtable kv_vtable[];
 extern const sd_bus_vtable cluster_vtable[];
-extern const sd_bus_vtable access_vtable[];
 extern const sd_bus_vtable watch_vtable[];

@@ -1,13 +1,13 @@
 lib_bus = static_library(
   'bus',
   [
-    'access_interface.c',
     'actions.c',
     'authorize.c',
     'backups.c',
     'bus.c',
     'call.c',
     'cluster_interface.c',
+    'dictionary_methods.c',
     'errors.c',
     'flush.c',
     'kv_interface.c',

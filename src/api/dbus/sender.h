@@ -33,6 +33,7 @@ struct method_call {
     sd_bus_message *message;
     const struct method *method;
     enum method_kind kind;
+    bool writes;
     Raftkv__V1__Request *request; /* until it is handed to the service */
     struct call *handle;          /* of the service, from then on */
     size_t bytes;                 /* of the request */

@@ -6,146 +6,70 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "dictionary/fields.h"
 
 typedef Raftkv__V1__Request Request;
-typedef Raftkv__V1__Response Response;
 
-static int append_bytes(sd_bus_message *m, const ProtobufCBinaryData *bytes) {
-    return sd_bus_message_append_array(m, 'y', bytes->data, bytes->len);
-}
+#define BODY(name) RAFTKV__V1__REQUEST__BODY_##name
+#define KV "org.raftkv1.KV"
+#define NODE "org.raftkv1.Node"
+#define CLUSTER "org.raftkv1.Cluster"
+#define OPERATION "org.raftkv1.Operation"
+#define INDEX "expected_configuration_index"
+#define PAGE "prefix", "from", "limit", "max_bytes", "continuation"
 
-static int append_list(sd_bus_message *m, const Raftkv__V1__ListRequest *list) {
-    int r = append_bytes(m, &list->prefix);
-
-    if (r >= 0)
-        r = append_bytes(m, &list->from);
-    if (r >= 0)
-        r = sd_bus_message_append(m, "ut", list->limit, list->max_bytes);
-    if (r >= 0)
-        r = append_bytes(m, &list->continuation);
-    return r;
-}
-
-static int append_arguments(sd_bus_message *m, const Request *request) {
-    int r;
-
-    switch (request->body_case) {
-    case RAFTKV__V1__REQUEST__BODY_PUT:
-        r = append_bytes(m, &request->put->key);
-        return r < 0 ? r : append_bytes(m, &request->put->value);
-    case RAFTKV__V1__REQUEST__BODY_GET:
-        return append_bytes(m, &request->get->key);
-    case RAFTKV__V1__REQUEST__BODY_DELETE:
-        return append_bytes(m, &request->delete_->key);
-    case RAFTKV__V1__REQUEST__BODY_LIST:
-        return append_list(m, request->list);
-    case RAFTKV__V1__REQUEST__BODY_ADD_VOTER:
-        return sd_bus_message_append(m, "sst", request->add_voter->name,
-                                     request->add_voter->peer_address,
-                                     request->add_voter->expected_configuration_index);
-    case RAFTKV__V1__REQUEST__BODY_ADD_NONVOTER:
-        return sd_bus_message_append(m, "sst", request->add_nonvoter->name,
-                                     request->add_nonvoter->peer_address,
-                                     request->add_nonvoter->expected_configuration_index);
-    case RAFTKV__V1__REQUEST__BODY_ACCEPT:
-        return sd_bus_message_append(m, "st", request->accept->name,
-                                     request->accept->expected_configuration_index);
-    case RAFTKV__V1__REQUEST__BODY_REJECT:
-        return sd_bus_message_append(m, "s", request->reject->name);
-    case RAFTKV__V1__REQUEST__BODY_REMOVE_SERVER:
-        return sd_bus_message_append(m, "st", request->remove_server->name,
-                                     request->remove_server->expected_configuration_index);
-    case RAFTKV__V1__REQUEST__BODY_DEMOTE_VOTER:
-        return sd_bus_message_append(m, "st", request->demote_voter->name,
-                                     request->demote_voter->expected_configuration_index);
-    case RAFTKV__V1__REQUEST__BODY_TRANSFER_LEADERSHIP:
-        return sd_bus_message_append(m, "s", request->transfer_leadership->name);
-    case RAFTKV__V1__REQUEST__BODY_OPERATION:
-        return request->operation->action == RAFTKV__V1__OPERATION_ACTION__OPERATION_ACTION_SHOW
-                   ? sd_bus_message_append(m, "s", "org.raftkv1.Operation")
-                   : 0;
-    case RAFTKV__V1__REQUEST__BODY_BACKUP:
-        r = sd_bus_message_append(m, "t", request->backup->token);
-        return r < 0 || request->backup->end
-                   ? r
-                   : sd_bus_message_append(m, "t", request->backup->sequence);
-    default:
-        return 0;
-    }
-}
-
-struct method {
+/* The methods without options. The first row that matches a request is used. New requests belong in
+ * src/dictionary/methods.c instead. */
+static const struct plain_method {
+    Raftkv__V1__Request__BodyCase body;
+    const char *flag; /* a boolean field that must be true, or NULL */
     const char *interface, *name;
+    const char *arguments[6]; /* fields; ends with NULL */
+} plain_methods[] = {
+    {BODY(PUT), NULL, KV, "PutBytes", {"key", "value"}},
+    {BODY(GET), "stale", KV, "GetStaleBytes", {"key"}},
+    {BODY(GET), NULL, KV, "GetBytes", {"key"}},
+    {BODY(DELETE), NULL, KV, "DeleteBytes", {"key"}},
+    {BODY(LIST), "stale", KV, "ListStaleBytes", {PAGE}},
+    {BODY(LIST), NULL, KV, "ListBytes", {PAGE}},
+    {BODY(STATUS), NULL, NODE, "GetStatus", {NULL}},
+    {BODY(SNAPSHOT), NULL, NODE, "Snapshot", {NULL}},
+    {BODY(BACKUP), "end", NODE, "EndBackup", {"token"}},
+    {BODY(BACKUP), NULL, NODE, "ReadBackup", {"token", "sequence"}},
+    {BODY(STATS), NULL, NODE, "Stats", {NULL}},
+    {BODY(BARRIER), NULL, NODE, "Barrier", {NULL}},
+    {BODY(VERIFY_LEADER), NULL, NODE, "VerifyLeader", {NULL}},
+    {BODY(MEMBERS), "stale", CLUSTER, "GetConfigurationStale", {NULL}},
+    {BODY(MEMBERS), NULL, CLUSTER, "GetConfiguration", {NULL}},
+    {BODY(ADD_VOTER), NULL, CLUSTER, "AddVoter", {"name", "peer_address", INDEX}},
+    {BODY(ADD_NONVOTER), NULL, CLUSTER, "AddNonvoter", {"name", "peer_address", INDEX}},
+    {BODY(PENDING), NULL, CLUSTER, "GetPending", {NULL}},
+    {BODY(ACCEPT), "nonvoter", CLUSTER, "AcceptNonvoter", {"name", INDEX}},
+    {BODY(ACCEPT), NULL, CLUSTER, "Accept", {"name", INDEX}},
+    {BODY(REJECT), NULL, CLUSTER, "Reject", {"name"}},
+    {BODY(REMOVE_SERVER), "force", CLUSTER, "ForceRemoveServer", {"name", INDEX}},
+    {BODY(REMOVE_SERVER), NULL, CLUSTER, "RemoveServer", {"name", INDEX}},
+    {BODY(DEMOTE_VOTER), "force", CLUSTER, "ForceDemoteVoter", {"name", INDEX}},
+    {BODY(DEMOTE_VOTER), NULL, CLUSTER, "DemoteVoter", {"name", INDEX}},
+    {BODY(TRANSFER_LEADERSHIP), NULL, CLUSTER, "TransferLeadership", {"name"}},
+    {BODY(OPERATIONS), NULL, "org.freedesktop.DBus.ObjectManager", "GetManagedObjects", {NULL}},
 };
 
-static struct method method_of_operation(Raftkv__V1__OperationAction action) {
-    switch (action) {
-    case RAFTKV__V1__OPERATION_ACTION__OPERATION_ACTION_AWAIT:
-        return (struct method){"org.raftkv1.Operation", "Await"};
-    case RAFTKV__V1__OPERATION_ACTION__OPERATION_ACTION_CANCEL:
-        return (struct method){"org.raftkv1.Operation", "Cancel"};
-    default:
-        return (struct method){"org.freedesktop.DBus.Properties", "GetAll"};
-    }
+static bool is_true(const ProtobufCMessage *body, const char *flag) {
+    return *(protobuf_c_boolean *)field_value(field_find(body->descriptor, flag, NULL), body);
 }
 
-static struct method method_of(const Request *request) {
-    switch (request->body_case) {
-    case RAFTKV__V1__REQUEST__BODY_PUT:
-        return (struct method){"org.raftkv1.KV", "PutBytes"};
-    case RAFTKV__V1__REQUEST__BODY_GET:
-        return (struct method){"org.raftkv1.KV",
-                               request->get->stale ? "GetStaleBytes" : "GetBytes"};
-    case RAFTKV__V1__REQUEST__BODY_DELETE:
-        return (struct method){"org.raftkv1.KV", "DeleteBytes"};
-    case RAFTKV__V1__REQUEST__BODY_LIST:
-        return (struct method){"org.raftkv1.KV",
-                               request->list->stale ? "ListStaleBytes" : "ListBytes"};
-    case RAFTKV__V1__REQUEST__BODY_STATUS:
-        return (struct method){"org.raftkv1.Node", "GetStatus"};
-    case RAFTKV__V1__REQUEST__BODY_MEMBERS:
-        return (struct method){"org.raftkv1.Cluster", request->members->stale
-                                                          ? "GetConfigurationStale"
-                                                          : "GetConfiguration"};
-    case RAFTKV__V1__REQUEST__BODY_SNAPSHOT:
-        return (struct method){"org.raftkv1.Node", "Snapshot"};
-    case RAFTKV__V1__REQUEST__BODY_BACKUP:
-        return (struct method){"org.raftkv1.Node",
-                               request->backup->end ? "EndBackup" : "ReadBackup"};
-    case RAFTKV__V1__REQUEST__BODY_STATS:
-        return (struct method){"org.raftkv1.Node", "Stats"};
-    case RAFTKV__V1__REQUEST__BODY_BARRIER:
-        return (struct method){"org.raftkv1.Node", "Barrier"};
-    case RAFTKV__V1__REQUEST__BODY_VERIFY_LEADER:
-        return (struct method){"org.raftkv1.Node", "VerifyLeader"};
-    case RAFTKV__V1__REQUEST__BODY_ADD_VOTER:
-        return (struct method){"org.raftkv1.Cluster", "AddVoter"};
-    case RAFTKV__V1__REQUEST__BODY_ADD_NONVOTER:
-        return (struct method){"org.raftkv1.Cluster", "AddNonvoter"};
-    case RAFTKV__V1__REQUEST__BODY_PENDING:
-        return (struct method){"org.raftkv1.Cluster", "GetPending"};
-    case RAFTKV__V1__REQUEST__BODY_ACCEPT:
-        return (struct method){"org.raftkv1.Cluster",
-                               request->accept->nonvoter ? "AcceptNonvoter" : "Accept"};
-    case RAFTKV__V1__REQUEST__BODY_REJECT:
-        return (struct method){"org.raftkv1.Cluster", "Reject"};
-    case RAFTKV__V1__REQUEST__BODY_REMOVE_SERVER:
-        return (struct method){"org.raftkv1.Cluster", request->remove_server->force
-                                                          ? "ForceRemoveServer"
-                                                          : "RemoveServer"};
-    case RAFTKV__V1__REQUEST__BODY_DEMOTE_VOTER:
-        return (struct method){"org.raftkv1.Cluster",
-                               request->demote_voter->force ? "ForceDemoteVoter" : "DemoteVoter"};
-    case RAFTKV__V1__REQUEST__BODY_TRANSFER_LEADERSHIP:
-        return (struct method){"org.raftkv1.Cluster", "TransferLeadership"};
-    case RAFTKV__V1__REQUEST__BODY_OPERATION:
-        return method_of_operation(request->operation->action);
-    case RAFTKV__V1__REQUEST__BODY_OPERATIONS:
-        return (struct method){"org.freedesktop.DBus.ObjectManager", "GetManagedObjects"};
-    default:
-        check(!"each request of a command has a method");
-        return (struct method){0};
+static const struct plain_method *plain_method_of(const Request *request) {
+    for (size_t i = 0; i < sizeof plain_methods / sizeof plain_methods[0]; i++) {
+        const struct plain_method *method = &plain_methods[i];
+
+        /* The pointers to all bodies share a union. */
+        if (method->body == request->body_case &&
+            (!method->flag || is_true(&request->put->base, method->flag)))
+            return method;
     }
+    check(!"each request of a command has a method");
+    return NULL;
 }
 
 bool bus_needs_no_options(const Request *request) {
@@ -163,90 +87,69 @@ bool bus_needs_no_options(const Request *request) {
 
 /* Writes without options take the methods without them, which every node has. */
 const struct dictionary_method *bus_dictionary_method_of(const Request *request) {
-    const char *name = NULL;
+    const Raftkv__V1__PutRequest *put = request->put;
+    const Raftkv__V1__DeleteRequest *delete = request->delete_;
 
-    switch (request->body_case) {
-    case RAFTKV__V1__REQUEST__BODY_PUT:
-        if (request->put->only_if || request->put->previous || request->put->lease > 0)
-            name = "PutWithOptions";
-        break;
-    case RAFTKV__V1__REQUEST__BODY_GET:
-        name = "GetWithOptions";
-        break;
-    case RAFTKV__V1__REQUEST__BODY_LIST:
-        name = "ListWithOptions";
-        break;
-    case RAFTKV__V1__REQUEST__BODY_DELETE:
-        if (request->delete_->range)
-            name = "DeleteRange";
-        else if (request->delete_->only_if || request->delete_->previous)
-            name = "DeleteWithOptions";
-        break;
-    case RAFTKV__V1__REQUEST__BODY_TRANSACTION:
-        name = "Transact";
-        break;
-    case RAFTKV__V1__REQUEST__BODY_WATCH:
-        name = "Watch";
-        break;
-    case RAFTKV__V1__REQUEST__BODY_GRANT_LEASE:
-        name = "GrantLease";
-        break;
-    case RAFTKV__V1__REQUEST__BODY_RENEW_LEASES:
-        name = "RenewLeases";
-        break;
-    case RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE:
-        name = "RevokeLease";
-        break;
-    case RAFTKV__V1__REQUEST__BODY_LEASES:
-        name = "ListLeases";
-        break;
-    case RAFTKV__V1__REQUEST__BODY_SET_ROLE:
-        name = "SetRole";
-        break;
-    case RAFTKV__V1__REQUEST__BODY_REMOVE_ROLE:
-        name = "RemoveRole";
-        break;
-    case RAFTKV__V1__REQUEST__BODY_SET_USER:
-        name = "SetUser";
-        break;
-    case RAFTKV__V1__REQUEST__BODY_REMOVE_USER:
-        name = "RemoveUser";
-        break;
-    case RAFTKV__V1__REQUEST__BODY_ACCESS:
-        name = "GetAccess";
-        break;
-    case RAFTKV__V1__REQUEST__BODY_WHO_AM_I:
-        name = "WhoAmI";
-        break;
-    default:
-        break;
-    }
-    return name ? dictionary_method_find(name) : NULL;
+    if (request->body_case == BODY(PUT) && !put->only_if && !put->previous && put->lease == 0)
+        return NULL;
+    if (request->body_case == BODY(DELETE) && delete->range)
+        return dictionary_method_find("DeleteRange");
+    if (request->body_case == BODY(DELETE) && !delete->only_if && !delete->previous)
+        return NULL;
+    return dictionary_method_for(request->body_case);
 }
 
-static char *path_of(const Request *request) {
-    if (request->body_case == RAFTKV__V1__REQUEST__BODY_OPERATION)
-        return bus_operation_path(request->operation->token);
-    return xstrdup(BUS_PATH);
+/* The caller of these three frees *m even if they fail. */
+
+static int new_dictionary_call(sd_bus *bus, const char *destination, const Request *request,
+                               const struct dictionary_method *method, sd_bus_message **m) {
+    int r = sd_bus_message_new_method_call(bus, m, destination, BUS_PATH, method->interface,
+                                           method->name);
+
+    return r < 0 ? r : dictionary_append_request(*m, method, request);
+}
+
+static int new_plain_call(sd_bus *bus, const char *destination, const Request *request,
+                          sd_bus_message **m) {
+    const struct plain_method *method = plain_method_of(request);
+    int r = sd_bus_message_new_method_call(bus, m, destination, BUS_PATH, method->interface,
+                                           method->name);
+
+    for (const char *const *field = method->arguments; r >= 0 && *field; field++)
+        r = dictionary_append_argument(*m, &request->put->base, *field);
+    return r;
+}
+
+static int new_operation_call(sd_bus *bus, const char *destination,
+                              const Raftkv__V1__OperationRequest *request, sd_bus_message **m) {
+    _cleanup_free_ char *path = bus_operation_path(request->token);
+    int r;
+
+    if (request->action == RAFTKV__V1__OPERATION_ACTION__OPERATION_ACTION_AWAIT)
+        return sd_bus_message_new_method_call(bus, m, destination, path, OPERATION, "Await");
+    if (request->action == RAFTKV__V1__OPERATION_ACTION__OPERATION_ACTION_CANCEL)
+        return sd_bus_message_new_method_call(bus, m, destination, path, OPERATION, "Cancel");
+    r = sd_bus_message_new_method_call(bus, m, destination, path, "org.freedesktop.DBus.Properties",
+                                       "GetAll");
+    return r < 0 ? r : sd_bus_message_append(*m, "s", OPERATION);
 }
 
 int bus_call_new(sd_bus *bus, const char *destination, const Request *request, bool without_options,
                  sd_bus_message **ret, struct failure *failure) {
     const struct dictionary_method *dictionary =
         without_options && bus_needs_no_options(request) ? NULL : bus_dictionary_method_of(request);
-    struct method method =
-        dictionary ? (struct method){dictionary->interface, dictionary->name} : method_of(request);
-    _cleanup_free_ char *path = path_of(request);
     sd_bus_message *m = NULL;
     int r;
 
-    r = sd_bus_message_new_method_call(bus, &m, destination, path, method.interface, method.name);
+    if (dictionary)
+        r = new_dictionary_call(bus, destination, request, dictionary, &m);
+    else if (request->body_case == BODY(OPERATION))
+        r = new_operation_call(bus, destination, request->operation, &m);
+    else
+        r = new_plain_call(bus, destination, request, &m);
     /* Where polkit decides, a person may be asked to authenticate. */
     if (r >= 0)
         r = sd_bus_message_set_allow_interactive_authorization(m, true);
-    if (r >= 0)
-        r = dictionary ? dictionary_append_request(m, dictionary, request)
-                       : append_arguments(m, request);
     if (r < 0) {
         failure_set(failure, ERROR_UNAVAILABLE, "can't make the call: %s.", strerror(-r));
         sd_bus_message_unref(m);
