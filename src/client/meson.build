@@ -48,6 +48,7 @@ lib_client = static_library(
     'output/output_operations.c',
     'output/output_stats.c',
     'output/progress.c',
+    'output/safe_stream.c',
     'output/table.c',
     'output/text.c',
     'session.c',

@@ -7,6 +7,10 @@
 #include "base/version.h"
 #include "client/commands.h"
 #include "client/option_rules.h"
+#include "client/output/safe_stream.h"
+
+/* Standard error without escaping, for the progress line. */
+static FILE *raw_stderr;
 
 static int run_help(const struct arguments *arguments) {
     const char *name = arguments->positional_count > 0 ? arguments->positional[0] : NULL;
@@ -51,7 +55,7 @@ static int run(const struct arguments *arguments) {
                                               arguments->endpoints_count, deadline);
     session.transport->login = &arguments->login;
     if (isatty(STDERR_FILENO) == 1) {
-        session.progress.file = stderr;
+        session.progress.file = raw_stderr;
         session.transport->progress = progress_line_show;
         session.transport->progress_data = &session.progress;
     }
@@ -83,6 +87,8 @@ int main(int argc, char **argv) {
     struct arguments arguments;
     int status = EXIT_STATUS_USAGE;
 
+    raw_stderr = stderr;
+    stderr = safe_stream_open(raw_stderr); /* glibc allows this assignment */
     if (login_check_options(argc, argv, stderr) < 0)
         return EXIT_STATUS_USAGE;
     if (arguments_parse(&arguments, argc, argv, commands) == 0)

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "base/escape.h"
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "client/output/text.h"
@@ -53,10 +54,30 @@ struct json_object *json_item(const Raftkv__V1__KeyValue *item, bool with_value)
     return object;
 }
 
+/* json-c escapes only C0. Other control characters and invalid UTF-8 can occur only in strings. */
+static void print_escaped(FILE *file, const char *json) {
+    const uint8_t *start = (const uint8_t *)json, *at = start, *end = start + strlen(json);
+
+    while (at < end) {
+        uint32_t character = *at;
+        size_t length = *at < 0x80 ? 1 : utf8_decode(at, (size_t)(end - at), &character);
+
+        if (length > 0 && (character < 0x7f || !escape_is_control(character))) {
+            at += length;
+            continue;
+        }
+        fwrite(start, 1, (size_t)(at - start), file);
+        fprintf(file, "\\u%04" PRIx32, length > 0 ? character : 0xfffd);
+        at += length > 0 ? length : 1;
+        start = at;
+    }
+    fwrite(start, 1, (size_t)(end - start), file);
+}
+
 void json_print_part(const struct output *output, struct json_object *object) {
-    fputs(json_object_to_json_string_ext(object,
-                                         JSON_C_TO_STRING_SPACED | JSON_C_TO_STRING_NOSLASHESCAPE),
-          output->file);
+    int flags = JSON_C_TO_STRING_SPACED | JSON_C_TO_STRING_NOSLASHESCAPE;
+
+    print_escaped(output->file, json_object_to_json_string_ext(object, flags));
     json_object_put(object);
 }
 

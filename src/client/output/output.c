@@ -117,11 +117,9 @@ static void add_status_row(struct table *table, const Raftkv__V1__MemberStatus *
     table_add(table, number_cell(answers, member->applied_index));
     table_add(table, number_cell(answers, member->lag));
     table_add(table, text_cell(member->client_address));
-    if (answers && *member->alarm) {
-        _cleanup_free_ char *alarm = text_cell(member->alarm);
-
-        table_add_format(table, "yes: %s", alarm);
-    } else if (answers || !*member->error)
+    if (answers && *member->alarm)
+        table_add_format(table, "yes: %s", member->alarm);
+    else if (answers || !*member->error)
         table_add_format(table, "%s", answers ? "yes" : "no");
     else
         table_add_format(table, "no: %s", member->error);
@@ -194,11 +192,15 @@ void output_status(const struct output *output, const Raftkv__V1__StatusResponse
     output_progress(output, members, count);
     /* Over D-Bus no more than its name is known here. */
     if (response->self->peer_address[0] && response->self->cluster_id == 0 &&
-        response->self->role == RAFTKV__V1__ROLE__ROLE_NONE)
+        response->self->role == RAFTKV__V1__ROLE__ROLE_NONE) {
+        _cleanup_free_ char *name = text_cell(response->self->name);
+        _cleanup_free_ char *address = text_cell(response->self->peer_address);
+
         fprintf(output->file,
                 "\n%s is in no cluster: set Bootstrap=yes (a new one) or Join= in its "
                 "configuration, or add it on a member: raftkvctl add-voter %s %s\n",
-                response->self->name, response->self->name, response->self->peer_address);
+                name, name, address);
+    }
 }
 
 static struct json_object *json_member(const Raftkv__V1__Member *member) {

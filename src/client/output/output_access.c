@@ -49,8 +49,11 @@ static void add_word(struct buffer *line, const char *word) {
 static char *join_names(char *const *names, size_t count) {
     struct buffer line = BUFFER_NULL;
 
-    for (size_t i = 0; i < count; i++)
-        add_word(&line, names[i]);
+    for (size_t i = 0; i < count; i++) {
+        _cleanup_free_ char *name = text_cell(names[i]);
+
+        add_word(&line, name);
+    }
     if (count == 0)
         add_word(&line, "-");
     buffer_append(&line, "", 1);

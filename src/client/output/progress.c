@@ -33,7 +33,7 @@ void progress_line_show(void *data, const Raftkv__V1__Operation *operation) {
     fputs("\r\033[K", line->file);
     if (operation->total > 0)
         print_bar(line->file, operation);
-    fprintf(line->file, "%s", *phase ? phase : "begun");
+    fprintf(line->file, "%s", *phase ? phase : "started");
     fflush(line->file);
     line->shown = true;
 }

@@ -4,7 +4,7 @@
 #include <stdbool.h>
 #include <stdio.h>
 
-#include "client/transport.h"
+#include "proto/unpack.h"
 
 struct progress_line {
     FILE *file; /* NULL: nobody watches */

@@ -43,14 +43,14 @@ void table_add(struct table *table, char *cell) {
 
 void table_add_format(struct table *table, const char *format, ...) {
     va_list arguments;
-    char *cell = NULL;
+    _cleanup_free_ char *cell = NULL;
     int n;
 
     va_start(arguments, format);
     n = vasprintf(&cell, format, arguments);
     va_end(arguments);
     check(n >= 0);
-    table_add(table, cell);
+    table_add(table, text_escape((const uint8_t *)cell, (size_t)n));
 }
 
 /* Nothing is padded behind the last column, so that lines don't end with spaces. */

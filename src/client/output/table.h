@@ -8,8 +8,9 @@ struct table;
 
 /* Columns are named by a list that ends with NULL and must outlive the table. */
 struct table *table_new(const char *const *headers);
-/* Adds the next cell, row by row. The string is malloc'd and taken over. */
+/* Adds the next cell, row by row. The string is malloc'd, already escaped, and taken over. */
 void table_add(struct table *table, char *cell);
+/* Formats the next cell and escapes it. */
 void table_add_format(struct table *table, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 /* Prints the rows, with the headers the first time, and drops the rows. Column widths only grow

@@ -3,15 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/escape.h"
 #include "base/memory.h"
 #include "base/utf8.h"
-
-/* C0, DEL and C1, and the marks that change the direction of what follows. */
-static bool is_control(uint32_t character) {
-    return character < 0x20 || (character >= 0x7f && character <= 0x9f) ||
-           (character >= 0x202a && character <= 0x202e) ||
-           (character >= 0x2066 && character <= 0x2069);
-}
 
 bool text_is_printable(const uint8_t *data, size_t size, bool lines) {
     for (size_t i = 0; i < size;) {
@@ -19,7 +13,7 @@ bool text_is_printable(const uint8_t *data, size_t size, bool lines) {
         size_t length = utf8_decode(data + i, size - i, &character);
         bool allowed = lines && length == 1 && (data[i] == '\n' || data[i] == '\t');
 
-        if (length == 0 || (is_control(character) && !allowed))
+        if (length == 0 || (escape_is_control(character) && !allowed))
             return false;
         i += length;
     }
@@ -52,7 +46,7 @@ char *text_escape(const uint8_t *data, size_t size) {
         if (short_escape(data[i])) {
             *end++ = '\\';
             *end++ = short_escape(data[i++]);
-        } else if (length > 0 && !is_control(character)) {
+        } else if (length > 0 && !escape_is_control(character)) {
             end = mempcpy(end, data + i, length);
             i += length;
         } else {
