@@ -426,7 +426,7 @@ def test_the_help_names_every_command_and_each_has_its_own():
 
 
 def test_a_wrong_option_is_refused_with_where_the_right_ones_are():
-    wrong = [(["list", "--prefix=a"], "help list"), (["get", "a", "-o"], "help get"), (["--stale", "get", "a"], "help")]
+    wrong = [(["list", "--prefix=a"], "list --help"), (["get", "-o"], "=FORMAT"), (["--stale", "get"], "ctl --help")]
     for words, shown in wrong:
         result = raftkvctl(*words)
         assert result.returncode == 2 and shown in result.stderr

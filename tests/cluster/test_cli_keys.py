@@ -168,20 +168,21 @@ def test_a_transaction_comes_from_a_file_and_as_json(ctl, tmp_path):
     [("put k", (1, 6), "put KEY VALUE"), ("get k\n  put k v w", (2, 11), "put KEY VALUE"),
      ("frob k", (1, 1), "put, get, delete and list"),
      ("put k v\nif k exists", (2, 1), "before all operations"),
-     ("if k value >= 3", (1, 12), "=|!=|<|>"), ("if k version = x", (1, 16), "whole number"),
+     ("if k value >= 3", (1, 12), "=|!=|<|>"), ("if k version = x", (1, 16), "integer"),
      ("get ü k", (1, 7), "get KEY"), ("get \"a b", (1, 5), "\\n"),
      ('get "a"b', (1, 8), "space"), ("get \\q", (1, 5), "hexadecimal"),
      ("delete", (1, 1), "prefix"),
-     ("delete --prefix=", (1, 1), "at least one byte"), ("delete --from=a", (1, 1), "from with to"),
-     ("put k v --raw", (1, 9), "value, previous and lease"), ("list --limit=x", (1, 6), "whole number"),
-     ("otherwise\notherwise", (2, 1), "one otherwise"),
+     ("delete --prefix=", (1, 1), "empty prefix"), ("delete --from=a", (1, 1), "from with to"),
+     ("put k v --raw", (1, 9), "value, previous and lease"), ("list --limit=x", (1, 6), "integer"),
+     ("otherwise\notherwise", (2, 1), "Only one"), ("put k v --lease=1 --lease=2", (1, 19), "only once"),
+     ('value("k") = "1"', (1, 1), "if KEY value"),
      ('{"operations": [\n{"put": {"key": "k", "name": 1}}]}', (2, 1), "value, previous and lease"),
-     ('{"operations": [{"put": {"key": "k"}}]}', (1, 17), "no value"),
+     ('{"operations": [{"put": {"key": "k"}}]}', (1, 17), "value is missing"),
      ('{"gets": []} x', (1, 14), "ended"),
      ('{"operations": [{"get": {"key": 1}}]}', (1, 17), "_base64"),
      ('{"operations": [{"get": {"key": "k"}}', (1, 38), '"]"'),
      ('{"operations": [{"get" {"key": "k"}}]}', (1, 24), "JSON"), ('{"operations": 1}', (1, 16), "array"),
-     ('{"compares": [{"key": "k", "exists": true, "version": 1}]}', (1, 15), "one thing")],
+     ('{"compares": [{"key": "k", "exists": true, "version": 1}]}', (1, 15), "one field")],
 )  # fmt: skip
 def test_a_wrong_transaction_is_refused_with_its_place_and_what_is_allowed(text, place, said):
     result = run(RAFTKVCTL, "txn", input=text)
@@ -197,7 +198,7 @@ def test_input_is_utf_8_with_or_without_a_byte_order_mark(ctl, tmp_path):
         done(ctl(command, *arguments))
         file.write_text(text, encoding="utf-16")
         result = ctl(command, *arguments)
-        assert result.returncode == 11 and "Line 1, column 1: This is written in UTF-16" in result.stderr
+        assert result.returncode == 11 and "Line 1, column 1: The input is UTF-16" in result.stderr
 
 
 # Imports
@@ -223,7 +224,7 @@ def test_bytes_of_any_kind_are_imported_as_they_were_listed(cluster, ctl, tmp_pa
 def test_a_file_with_a_mistake_is_refused_before_anything_is_written(ctl, tmp_path):
     mistakes = [
         ({"key": "k"}, "no value"), ({"value": "v"}, "no key"),
-        ({"key": 1, "value": "v"}, "no string"), ({"key": "k", "value": "v", "lease": "7"}, "no whole"),
+        ({"key": 1, "value": "v"}, "a string"), ({"key": "k", "value": "v", "lease": "7"}, "integer"),
         ({"key": "k", "value_base64": "%"}, "base64"), ([], "an object"),
     ]  # fmt: skip
     for wrong, said in mistakes:

@@ -1,18 +1,18 @@
 /*
- * import: writes what list --output=json has printed, in transactions of many puts. Keys that have
- * a lease are left out: the lease ends with its owner, and without it they would stay for good,
- * such as those of locks.
+ * import: writes the keys of an export (input/export.h) in transactions of many puts. Keys that
+ * have a lease are left out: the lease ends with its owner, and without it they would stay for
+ * good, such as those of locks.
  */
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/limits.h"
-#include "client/input/json_read.h"
+#include "client/commands/import_report.h"
 #include "client/commands/writes.h"
+#include "client/input/export.h"
 
 /* A batch is sent when it has so many bytes of keys and values, or as many puts as a transaction
  * may. */
@@ -31,7 +31,7 @@ struct import {
     uint64_t size;     /* of the file; 0: not known */
     bool only_checks;  /* nothing is written yet */
     uint64_t skip;     /* keys to leave out, from the beginning */
-    uint64_t read;     /* keys */
+    bool has_values;   /* the input is known not to be a list of keys only */
     uint64_t written;  /* keys, those that were left out included */
     uint64_t leased;   /* keys that were left out because they have a lease */
     uint64_t revision; /* of the last transaction */
@@ -92,123 +92,69 @@ static int batch_send(struct import *import) {
     transaction.n_operations = batch->count;
     request.body_case = RAFTKV__V1__REQUEST__BODY_TRANSACTION;
     request.transaction = &transaction;
+    import_report_update(import->written, batch->items);
     status = writes_call(&import->writes, &request, &response);
+    if (status == EXIT_STATUS_LOCAL ||
+        (response && response->error && !response->error->outcome_unknown))
+        import_report_update(import->written, 0);
     if (status == 0)
         import->revision = response->transaction->revision;
     return status;
 }
 
-static int batch_write(struct import *import) {
+/* -ECANCELED: the request failed, which has been reported. */
+static int batch_write(struct import *import, struct failure *failure) {
     struct batch *batch = &import->batch;
-    int status = batch->count > 0 ? batch_send(import) : 0;
 
-    if (status != 0)
-        return status;
+    if (batch->count > 0 && !import->has_values)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "This etcd export has no values, as if made with --keys-only. If the "
+                           "values really are empty, add \"value\":\"\" to the first key.");
+    import->status = batch->count > 0 ? batch_send(import) : 0;
+    if (import->status != 0)
+        return -ECANCELED;
     import->written += batch->items;
+    import_report_update(import->written, 0);
     batch_clear(batch);
     if (import->size > 0)
-        progress_line_show_bytes(&import->session->progress, "being written", import->source.offset,
+        progress_line_show_bytes(&import->session->progress, "importing", import->source.offset,
                                  import->size);
     return 0;
 }
 
-/* ---- items ---- */
+/* ---- input ---- */
 
-static int take_bytes(struct place place, const char *name, struct json_object *value,
-                      size_t size_max, ProtobufCBinaryData *bytes, struct failure *failure) {
-    if (bytes->data)
-        return fail_at(failure, place, "%s stands there twice.", name);
-    bytes->data = json_bytes(name, value, &bytes->len);
-    if (!bytes->data)
-        return fail_at(failure, place, "%s is no string%s.", name,
-                       name[json_name_length(name)] ? " of base64" : " without \\u0000");
-    if (bytes->len > size_max)
-        return fail_at(failure, place, "%s has %zu bytes; it has at most %zu.", name, bytes->len,
-                       size_max);
-    return 0;
-}
-
-static int take_lease(struct place place, struct json_object *value, uint64_t *ret,
-                      struct failure *failure) {
-    if (!json_object_is_type(value, json_type_int) || json_object_get_int64(value) < 1)
-        return fail_at(failure, place, "lease is no whole number from 1.");
-    *ret = json_object_get_uint64(value);
-    return 0;
-}
-
-/* What it has taken is in `put` even when it fails. */
-static int take_put(struct place place, struct json_object *item, Raftkv__V1__PutRequest *put,
-                    struct failure *failure) {
-    int r = 0;
-
-    if (!json_object_is_type(item, json_type_object))
-        return fail_at(failure, place, "An item is an object with key and value.");
-    json_object_object_foreach(item, name, value) {
-        size_t length = json_name_length(name);
-
-        if (length == 3 && strncmp(name, "key", 3) == 0)
-            r = take_bytes(place, name, value, KEY_SIZE_MAX, &put->key, failure);
-        else if (length == 5 && strncmp(name, "value", 5) == 0)
-            r = take_bytes(place, name, value, VALUE_SIZE_MAX, &put->value, failure);
-        else if (strcmp(name, "lease") == 0)
-            r = take_lease(place, value, &put->lease, failure);
-        if (r != 0)
-            return r;
-    }
-    if (put->key.len == 0)
-        return fail_at(failure, place, "This item has no key.");
-    if (!put->value.data)
-        return fail_at(failure, place,
-                       "This item has no value; list prints it without --keys-only.");
-    return 0;
-}
-
-/* For json_read(). -ECANCELED: a request has failed. */
-static int take_member(void *data, struct place place, const char *member, bool is_element,
-                       struct json_object *value, struct failure *failure) {
+static int take_item(void *data, struct export_item *item, struct failure *failure) {
     struct import *import = data;
     Raftkv__V1__PutRequest put = RAFTKV__V1__PUT_REQUEST__INIT;
     int r;
 
-    if (strcmp(member, "items") != 0)
+    import->has_values |= !item->maybe_keys_only;
+    if (import->only_checks)
         return 0;
-    if (!is_element)
-        return fail_at(failure, place, "items is no array.");
-    if (++import->read <= import->skip)
-        return 0;
-    r = take_put(place, value, &put, failure);
-    if (r == 0 && put.lease > 0) {
-        import->leased += !import->only_checks;
-        import->batch.items += !import->only_checks;
-        put_deinit(&put);
+    if (item->leased) {
+        import->leased++;
+        import->batch.items++;
         return 0;
     }
-    if (r == 0 && !import->only_checks && !batch_has_room(&import->batch, &put)) {
-        import->status = batch_write(import);
-        r = import->status != 0 ? -ECANCELED : 0;
-    }
-    if (r == 0 && !import->only_checks)
-        batch_add(&import->batch, &put);
-    else
-        put_deinit(&put);
-    return r;
+    put.key = item->key;
+    put.value = item->value;
+    r = batch_has_room(&import->batch, &put) ? 0 : batch_write(import, failure);
+    if (r != 0)
+        return r;
+    batch_add(&import->batch, &put);
+    item->key.data = item->value.data = NULL;
+    return 0;
 }
 
-/* ---- files ---- */
-
-/* One list after the other. */
 static int read_all(struct import *import, int fd, struct failure *failure) {
+    bool is_second_pass = import->size > 0 && !import->only_checks;
     int r;
 
-    source_init(&import->source, fd);
-    import->read = 0;
-    r = source_begin(&import->source, failure);
-    if (r == 0)
-        do
-            r = json_read(&import->source, "items", take_member, import, failure);
-        while (r == 0 && source_skip_blanks(&import->source, true) >= 0);
+    source_init(&import->source, fd, is_second_pass ? NULL : import->session->errors);
+    r = export_read(&import->source, import->skip, take_item, import, failure);
     if (r == 0 && !import->only_checks)
-        import->status = batch_write(import);
+        r = batch_write(import, failure);
     source_deinit(&import->source);
     return r;
 }
@@ -224,13 +170,7 @@ static int report(struct import *import, const char *path, int r, const struct f
         fprintf(errors, "raftkvctl: %s: %s\n", path, strerror(-r));
         status = EXIT_STATUS_LOCAL;
     }
-    if (import->written > import->skip)
-        fprintf(errors,
-                "raftkvctl: The first %" PRIu64 " keys are written; --skip=%" PRIu64
-                " goes on behind them.\n",
-                import->written, import->written);
-    else
-        fputs("raftkvctl: No key was written before.\n", errors);
+    fputs(import_report_text(), errors);
     return status;
 }
 
@@ -252,7 +192,7 @@ static int import_from(struct import *import, const char *path, int fd) {
     }
     if (r == 0)
         r = read_all(import, fd, &failure);
-    if (r != 0 || import->status != 0)
+    if (r != 0)
         return report(import, path, r, &failure);
     progress_line_clear(&import->session->progress);
     output_import(&import->session->output, import->written - import->skip - import->leased,
@@ -275,6 +215,8 @@ int run_import(struct session *session, const struct arguments *arguments) {
     /* The same values again. */
     import->writes = (struct writes){.session = session, .repeatable = true};
     import->skip = import->written = arguments->skip;
+    import_report_update(import->written, 0);
+    import_report_on_signals();
     status = import_from(import, is_standard ? "standard input" : path, fd);
     writes_end(&import->writes);
     batch_clear(&import->batch);

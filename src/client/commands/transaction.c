@@ -14,10 +14,10 @@ static void free_transaction(Transaction **transaction) {
         raftkv__v1__transaction_request__free_unpacked(*transaction, NULL);
 }
 
-static int read_from(int fd, Transaction **ret, struct failure *failure) {
+static int read_from(int fd, FILE *warnings, Transaction **ret, struct failure *failure) {
     _cleanup_(source_deinit) struct source source;
 
-    source_init(&source, fd);
+    source_init(&source, fd, warnings);
     return transaction_read(&source, ret, failure);
 }
 
@@ -48,8 +48,8 @@ static int carry_out(struct session *session, Transaction *transaction) {
     if (status != 0)
         return status;
     if (!fits(transaction, response->transaction)) {
-        fputs("raftkvctl: The node's answer does not belong to this transaction, which may have "
-              "taken effect.\n",
+        fputs("raftkvctl: The node's response does not match the transaction. The transaction may "
+              "have taken effect.\n",
               session->errors);
         return EXIT_STATUS_LOCAL;
     }
@@ -65,9 +65,9 @@ int run_transaction(struct session *session, const struct arguments *arguments) 
     int r = fd < 0 ? -errno : 0;
 
     if (isatty(fd))
-        fputs("The lines of a transaction, and Ctrl-D:\n", session->errors);
+        fputs("Enter the transaction, then press Ctrl-D:\n", session->errors);
     if (r == 0)
-        r = read_from(fd, &transaction, &failure);
+        r = read_from(fd, session->errors, &transaction, &failure);
     if (fd > STDIN_FILENO)
         close(fd);
     if (r < 0) {

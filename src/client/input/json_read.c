@@ -7,7 +7,6 @@
 
 #include "base/limits.h"
 #include "base/utf8.h"
-#include "client/output/text.h"
 
 /* One value may be a key and a value, each byte of which takes up to six characters ("\u001f"). */
 #define VALUE_TEXT_MAX (6 * (size_t)(VALUE_SIZE_MAX + KEY_SIZE_MAX) + 4096)
@@ -38,7 +37,7 @@ static int read_value(struct source *source, struct json_object **ret, struct fa
         if (byte == SOURCE_BROKEN)
             return -source->error;
         if (byte == SOURCE_END)
-            return fail_at(failure, place, "The JSON ends within this value.");
+            return fail_at(failure, place, "The input ends in the middle of this JSON value.");
         value = json_tokener_parse_ex(tokener, (const char *)source->buffer.data + source->at,
                                       (int)(source->buffer.size - source->at));
         error = json_tokener_get_error(tokener);
@@ -50,10 +49,10 @@ static int read_value(struct source *source, struct json_object **ret, struct fa
             return 0;
         }
         if (error != json_tokener_continue)
-            return fail_at(failure, source->place, "This is no JSON: %s.",
+            return fail_at(failure, source->place, "Invalid JSON: %s.",
                            json_tokener_error_desc(error));
     }
-    return fail_at(failure, place, "This value is longer than any key with its value.");
+    return fail_at(failure, place, "This JSON value is too large for a key and its value.");
 }
 
 /* Passes over this character. */
@@ -63,9 +62,9 @@ static int expect(struct source *source, char wanted, struct failure *failure) {
     if (byte == SOURCE_BROKEN)
         return -source->error;
     if (byte == SOURCE_END)
-        return fail_at(failure, source->place, "The JSON ends before its \"%c\".", wanted);
+        return fail_at(failure, source->place, "Expected \"%c\", but the input ends.", wanted);
     if (byte != wanted)
-        return fail_at(failure, source->place, "Here \"%c\" has to stand.", wanted);
+        return fail_at(failure, source->place, "Expected \"%c\".", wanted);
     source_skip(source, 1);
     return 0;
 }
@@ -82,7 +81,7 @@ static int more(struct source *source, bool first, char end, bool *ret, struct f
     if (first)
         return 0;
     if (byte >= 0 && byte != ',')
-        return fail_at(failure, source->place, "Here \",\" or \"%c\" has to stand.", end);
+        return fail_at(failure, source->place, "Expected \",\" or \"%c\".", end);
     return expect(source, byte < 0 ? end : ',', failure);
 }
 
@@ -98,50 +97,51 @@ static int take_value(struct source *source, json_taker *take, void *data, const
     return r != 0 ? r : take(data, place, member, is_element, value, failure);
 }
 
+int json_read_array(struct source *source, const char *member, json_taker *take, void *data,
+                    struct failure *failure) {
+    bool is_more;
+    int r = expect(source, '[', failure);
+
+    for (bool first = true; r == 0; first = false) {
+        r = more(source, first, ']', &is_more, failure);
+        if (r != 0 || !is_more)
+            return r;
+        r = take_value(source, take, data, member, true, failure);
+    }
+    return r;
+}
+
 static int take_member(struct source *source, const char *wanted, bool *found, json_taker *take,
                        void *data, struct failure *failure) {
     _cleanup_(put_object) struct json_object *name = NULL;
     const char *member;
-    bool is_more;
     int r;
 
     if (source_skip_blanks(source, true) != '"')
-        return fail_at(failure, source->place, "Here the name of a member has to stand.");
+        return fail_at(failure, source->place, "Expected a member name in double quotes.");
     r = read_value(source, &name, failure);
     if (r == 0)
         r = expect(source, ':', failure);
     if (r != 0)
         return r;
     member = json_object_get_string(name);
-    *found |= wanted && strcmp(member, wanted) == 0;
+    if (wanted && strcmp(member, wanted) == 0)
+        *found = true;
     if (source_skip_blanks(source, true) != '[')
         return take_value(source, take, data, member, false, failure);
-    source_skip(source, 1);
-    for (bool first = true; (r = more(source, first, ']', &is_more, failure)) == 0 && is_more;
-         first = false) {
-        r = take_value(source, take, data, member, true, failure);
-        if (r != 0)
-            return r;
-    }
-    return r;
+    return json_read_array(source, member, take, data, failure);
 }
 
-int json_read(struct source *source, const char *wanted, json_taker *take, void *data,
+int json_read(struct source *source, const char *wanted, bool *found, json_taker *take, void *data,
               struct failure *failure) {
-    bool is_more, found = !wanted;
-    struct place start;
-    int r;
+    bool is_more;
+    int r = expect(source, '{', failure);
 
-    source_skip_blanks(source, true);
-    start = source->place;
-    r = expect(source, '{', failure);
     for (bool first = true; r == 0; first = false) {
         r = more(source, first, '}', &is_more, failure);
-        if (r == 0 && !is_more && !found)
-            return fail_at(failure, start, "This object has no \"%s\".", wanted);
         if (r != 0 || !is_more)
             return r;
-        r = take_member(source, wanted, &found, take, data, failure);
+        r = take_member(source, wanted, found, take, data, failure);
     }
     return r;
 }
@@ -157,8 +157,7 @@ size_t json_name_length(const char *member) {
     return length;
 }
 
-uint8_t *json_bytes(const char *member, struct json_object *value, size_t *ret_size) {
-    bool is_base64 = member[json_name_length(member)] != 0;
+uint8_t *json_bytes(struct json_object *value, bool is_base64, size_t *ret_size) {
     const char *text = json_object_get_string(value);
     uint8_t *bytes;
     size_t length;

@@ -12,15 +12,15 @@
 typedef int json_taker(void *data, struct place place, const char *member, bool is_element,
                        struct json_object *value, struct failure *failure);
 
-/* Reads the next object of the source, which has to have the member `wanted` (NULL: none). Returns
- * 0, what `take` returned, ERROR_INVALID_ARGUMENT with the place, or a negative errno. */
-int json_read(struct source *source, const char *wanted, json_taker *take, void *data,
+/* Reads the next object of the source. If `wanted` is not NULL, sets `*found` when the object has
+ * that member. Returns 0, what `take` returned, ERROR_INVALID_ARGUMENT, or a negative errno. */
+int json_read(struct source *source, const char *wanted, bool *found, json_taker *take, void *data,
               struct failure *failure);
+/* The same for an array. `member` is passed on to `take`. */
+int json_read_array(struct source *source, const char *member, json_taker *take, void *data,
+                    struct failure *failure);
 
-/*
- * Bytes as raftkvctl prints them: a string, or base64 where the member's name says so
- * ("key_base64"). Returns them malloc'd, with a NUL behind them, or NULL when the value is neither.
- */
-uint8_t *json_bytes(const char *member, struct json_object *value, size_t *ret_size);
+/* Returns the bytes of a string, malloc'd and followed by NUL, or NULL if it is invalid. */
+uint8_t *json_bytes(struct json_object *value, bool is_base64, size_t *ret_size);
 /* The length of the name without "_base64". */
 size_t json_name_length(const char *member);

@@ -8,8 +8,8 @@
 
 enum { CHUNK_SIZE = 64 * 1024 };
 
-void source_init(struct source *source, int fd) {
-    *source = (struct source){.fd = fd, .place = {.line = 1, .column = 1}};
+void source_init(struct source *source, int fd, FILE *warnings) {
+    *source = (struct source){.fd = fd, .warnings = warnings, .place = {.line = 1, .column = 1}};
 }
 
 void source_deinit(struct source *source) {
@@ -61,12 +61,12 @@ int source_begin(struct source *source, struct failure *failure) {
     int byte = source_peek(source);
 
     if (byte == 0xff || byte == 0xfe)
-        return fail_at(failure, source->place, "This is written in UTF-16; save it as UTF-8.");
+        return fail_at(failure, source->place, "The input is UTF-16; save it as UTF-8.");
     if (byte != byte_order_mark[0])
         return 0;
     for (size_t i = 0; i < sizeof byte_order_mark; i++) {
         if (source_peek(source) != byte_order_mark[i])
-            return fail_at(failure, source->place, "This is not UTF-8.");
+            return fail_at(failure, source->place, "The input is not UTF-8.");
         source_skip(source, 1);
     }
     source->place.column = 1;
@@ -82,4 +82,10 @@ int fail_at(struct failure *failure, struct place place, const char *format, ...
     va_end(arguments);
     return failure_set(failure, ERROR_INVALID_ARGUMENT, "Line %" PRIu64 ", column %" PRIu64 ": %s",
                        place.line, place.column, reason);
+}
+
+void source_warn(const struct source *source, struct place place, const char *message) {
+    if (source->warnings)
+        fprintf(source->warnings, "raftkvctl: warning: Line %" PRIu64 ", column %" PRIu64 ": %s\n",
+                place.line, place.column, message);
 }

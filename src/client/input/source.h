@@ -4,6 +4,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <stdio.h>
 
 #include "base/error.h"
 #include "base/memory.h"
@@ -17,7 +18,8 @@ enum { SOURCE_END = -1, SOURCE_BROKEN = -2 };
 
 struct source {
     int fd;
-    int error; /* of read(), once SOURCE_BROKEN was returned */
+    FILE *warnings; /* NULL: discard them */
+    int error;      /* of read(), once SOURCE_BROKEN was returned */
     bool ended;
     struct place place; /* of the next byte */
     uint64_t offset;    /* the same in bytes, from 0 */
@@ -26,7 +28,7 @@ struct source {
 };
 
 /* Borrows the descriptor. */
-void source_init(struct source *source, int fd);
+void source_init(struct source *source, int fd, FILE *warnings);
 void source_deinit(struct source *source);
 /* Passes over a byte order mark, which some editors write. What is not UTF-8 is
  * ERROR_INVALID_ARGUMENT. */
@@ -42,3 +44,5 @@ int source_skip_blanks(struct source *source, bool lines);
 /* ERROR_INVALID_ARGUMENT, with a message that begins with the place. */
 int fail_at(struct failure *failure, struct place place, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+/* Reports input that is valid but probably not what was meant. */
+void source_warn(const struct source *source, struct place place, const char *message);

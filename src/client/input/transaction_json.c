@@ -8,20 +8,20 @@
 
 static int fail_type(struct place place, const char *name, const char *wanted,
                      struct failure *failure) {
-    return fail_at(failure, place, "%s has to be %s.", name, wanted);
+    return fail_at(failure, place, "%s must be %s.", name, wanted);
 }
 
 static int set_bytes(const struct member *member, struct place place, const char *name,
                      struct json_object *value, struct failure *failure) {
+    bool is_base64 = name[json_name_length(name)] != 0;
     size_t size;
-    _cleanup_free_ uint8_t *bytes = json_bytes(name, value, &size);
+    _cleanup_free_ uint8_t *bytes = json_bytes(value, is_base64, &size);
 
     if (!bytes)
         return fail_type(place, name,
-                         name[json_name_length(name)]
-                             ? "a string of base64"
-                             : "a string without \\u0000; other bytes stand in base64 in a member "
-                               "whose name ends with _base64",
+                         is_base64 ? "a string in base64"
+                                   : "a string in UTF-8 without \\u0000; for other bytes, use "
+                                     "base64 and append _base64 to the member name",
                          failure);
     member_set_bytes(member, bytes, size);
     return 0;
@@ -45,7 +45,7 @@ static int set_member(const struct member *member, struct place place, const cha
     default:
         if (!json_object_is_type(value, json_type_int) || (json_object_get_int64(value) < 0) ||
             !member_set_number(member, json_object_get_uint64(value)))
-            return fail_type(place, name, "a whole number from 0", failure);
+            return fail_type(place, name, "a non-negative integer", failure);
         return 0;
     }
 }
@@ -83,9 +83,10 @@ static int take(void *data, struct place place, const char *member, bool is_elem
     struct part part;
 
     if (!is_compare && !is_otherwise && strcmp(member, "operations") != 0)
-        return fail_at(failure, place,
-                       "A transaction has no \"%s\"; it takes compares, operations and otherwise.",
-                       member);
+        return fail_at(
+            failure, place,
+            "Unknown member \"%s\". A transaction accepts compares, operations and otherwise.",
+            member);
     if (!is_element)
         return fail_type(place, member, "an array", failure);
     if (is_compare) {
@@ -94,7 +95,7 @@ static int take(void *data, struct place place, const char *member, bool is_elem
     }
     if (!json_object_is_type(value, json_type_object) || json_object_object_length(value) != 1)
         return fail_at(failure, place,
-                       "An operation is an object with one member: put, get, delete or list.");
+                       "An operation must be an object with one member: put, get, delete or list.");
     json_object_object_foreach(value, name, body) {
         int r = transaction_add_operation(transaction, is_otherwise, place, name, &part, failure);
 
@@ -105,10 +106,10 @@ static int take(void *data, struct place place, const char *member, bool is_elem
 
 int transaction_read_json(struct source *source, Raftkv__V1__TransactionRequest *transaction,
                           struct failure *failure) {
-    int r = json_read(source, NULL, take, transaction, failure);
+    int r = json_read(source, NULL, NULL, take, transaction, failure);
 
     if (r == 0 && source_skip_blanks(source, true) >= 0)
-        return fail_at(failure, source->place, "The transaction has ended before this.");
+        return fail_at(failure, source->place, "Unexpected text after the transaction has ended.");
     return r;
 }
 

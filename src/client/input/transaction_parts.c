@@ -71,9 +71,9 @@ int transaction_add_operation(Transaction *transaction, bool otherwise, struct p
 
     while (strcmp(kind->name, name) != 0)
         if (++kind == operation_kinds + sizeof operation_kinds / sizeof *operation_kinds)
-            return fail_at(failure, place,
-                           "There is no operation \"%s\"; there are put, get, delete and list.",
-                           name);
+            return fail_at(
+                failure, place,
+                "Unknown operation \"%s\". The operations are put, get, delete and list.", name);
     operation = (Operation *)message_new(&raftkv__v1__transaction_operation__descriptor);
     *ret = (struct part){kind, place, message_new(kind->descriptor)};
     operation->body_case = kind->body;
@@ -100,6 +100,10 @@ static bool is_set(const struct member *member) {
 
     if (chosen)
         return *chosen != 0;
+    if (member->field->type == PROTOBUF_C_TYPE_UINT64)
+        return *(uint64_t *)place_of(member) != 0;
+    if (member->field->type == PROTOBUF_C_TYPE_UINT32)
+        return *(uint32_t *)place_of(member) != 0;
     return member->field->type == PROTOBUF_C_TYPE_BYTES &&
            ((ProtobufCBinaryData *)place_of(member))->data;
 }
@@ -122,8 +126,8 @@ static int fail_unknown(const struct part *part, struct place place, const char 
         if (member[1])
             strcat(allowed, member[2] ? ", " : " and ");
     }
-    return fail_at(failure, place, "%s has no \"%s\"; it takes %s.",
-                   part->kind == &compare_kind ? "A compare" : part->kind->name, name, allowed);
+    return fail_at(failure, place, "%s does not accept \"%s\", only %s.",
+                   part->kind == &compare_kind ? "A comparison" : part->kind->name, name, allowed);
 }
 
 int part_find(const struct part *part, struct place place, const char *name, struct member *ret,
@@ -142,8 +146,9 @@ int part_find(const struct part *part, struct place place, const char *name, str
         member.message->descriptor, strcmp(name, "count") == 0 ? "count_only" : name);
     check(member.field);
     if (is_set(&member))
-        return fail_at(failure, place, "%s is one too many: %s.", name,
-                       case_of(&member) ? "a compare is with one thing" : "it stands there twice");
+        return fail_at(failure, place, "Unexpected %s: %s.", name,
+                       case_of(&member) ? "a comparison tests only one field"
+                                        : "it can be given only once");
     *ret = member;
     return 0;
 }
@@ -204,22 +209,22 @@ static const char *wrong_delete(const Raftkv__V1__DeleteRequest *delete) {
     const Raftkv__V1__KeyRange *range = delete->range;
 
     if (!delete->key.data == !range)
-        return "delete takes either key, or prefix, or from with to.";
+        return "delete requires exactly one of: key, prefix, or from with to.";
     if (!range)
         return NULL;
     if (delete->previous)
-        return "previous of delete goes with key, not with a range.";
+        return "previous cannot be used when deleting a range.";
     if (range->prefix.data ? range->from.data || range->to.data
                            : !range->from.data || !range->to.data)
-        return "delete takes either prefix, or from with to.";
+        return "Deleting a range requires either prefix, or from with to.";
     if (range->prefix.data ? !range->prefix.len : !range->from.len || !range->to.len)
-        return "prefix, from and to of delete take at least one byte.";
+        return "delete does not accept an empty prefix, from or to.";
     return NULL;
 }
 
 static const char *wrong_compare(const Raftkv__V1__Compare *compare) {
     if (compare->target_case == RAFTKV__V1__COMPARE__TARGET__NOT_SET)
-        return "A compare takes one of exists, value, version, create_revision and "
+        return "A comparison requires one of exists, value, version, create_revision and "
                "modify_revision.";
     return NULL;
 }
@@ -234,7 +239,7 @@ int part_finish(const struct part *part, struct failure *failure) {
             protobuf_c_message_descriptor_get_field_by_name(part->kind->descriptor, name)};
 
         if (!is_set(&member))
-            return fail_at(failure, part->place, "There is no %s.", name);
+            return fail_at(failure, part->place, "The %s is missing.", name);
     }
     if (part->kind == &compare_kind)
         wrong = wrong_compare((const Raftkv__V1__Compare *)part->message);

@@ -12,6 +12,7 @@ enum { OPTION_NAME_MAX = 31 };
 /* ---- lines and words ---- */
 
 struct line {
+    const struct source *source;
     struct place place; /* where the text begins */
     struct buffer text; /* without the newline; a NUL stands behind it */
     size_t at;
@@ -96,11 +97,27 @@ static int take_escape(struct line *line) {
     return high << 4 | low;
 }
 
+/* Single and typographic quotes are ordinary characters, but a pair of them is rarely meant so. */
+static void warn_of_other_quotes(const struct line *line) {
+    static const char *const pairs[][2] = {{"'", "'"}, {"\u2018", "\u2019"}, {"\u201c", "\u201d"}};
+    const char *text = (const char *)line->text.data + line->at;
+
+    for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++) {
+        size_t length = strlen(pairs[i][0]);
+
+        if (strncmp(text, pairs[i][0], length) == 0 && strstr(text + length, pairs[i][1]))
+            source_warn(line->source, place_in(line, line->at),
+                        "These quotes become part of the key or value. Use double quotes (\") to "
+                        "quote a word.");
+    }
+}
+
 /* Up to the second ", or to a space. */
 static int take_text(struct line *line, struct buffer *text, struct failure *failure) {
     size_t start = line->at;
     bool quoted = byte_at(line, start) == '"';
 
+    warn_of_other_quotes(line);
     line->at += quoted;
     for (int byte; (byte = byte_at(line, line->at)) >= 0; text->size++) {
         if (quoted ? byte == '"' : is_blank(byte))
@@ -108,8 +125,8 @@ static int take_text(struct line *line, struct buffer *text, struct failure *fai
         byte = byte == '\\' ? take_escape(line) : line->text.data[line->at++];
         if (byte < 0)
             return fail_at(failure, place_in(line, line->at),
-                           "Behind a backslash stands one of \\, \", n, r and t, or x with two "
-                           "hexadecimal digits.");
+                           "Invalid escape. A backslash must be followed by \\, \", n, r, t, or x "
+                           "and two hexadecimal digits.");
         *buffer_reserve(text, 1) = (uint8_t)byte;
     }
     *buffer_reserve(text, 1) = 0;
@@ -117,12 +134,13 @@ static int take_text(struct line *line, struct buffer *text, struct failure *fai
         return 0;
     if (byte_at(line, line->at) != '"')
         return fail_at(failure, place_in(line, start),
-                       "This \" has no second one in its line; a newline is written as \\n.");
+                       "The closing quote is missing. Write a newline inside quotes as \\n"
+                       ".");
     line->at++;
     if (line->at < line->text.size && !is_blank(line->text.data[line->at]))
-        return fail_at(failure, place_in(line, line->at),
-                       "Behind the second \" stands a space; within the text \" is written as "
-                       "\\\".");
+        return fail_at(
+            failure, place_in(line, line->at),
+            "Expected a space after the closing quote. Write a quote inside quotes as \\\".");
     return 0;
 }
 
@@ -161,7 +179,7 @@ static const char *text_of(const struct word *word) {
 }
 
 static int fail_usage(struct place place, const struct part *part, struct failure *failure) {
-    return fail_at(failure, place, "Allowed is: %s.", part->kind->usage);
+    return fail_at(failure, place, "Expected: %s.", part->kind->usage);
 }
 
 static int set_member(const struct member *member, const struct word *word,
@@ -184,7 +202,7 @@ static int set_member(const struct member *member, const struct word *word,
     errno = 0;
     number = strtoull(text, &end, 10);
     if (*text < '0' || *text > '9' || *end || errno || !member_set_number(member, number))
-        return fail_at(failure, word->place, "%s is a whole number from 0, not \"%s\".",
+        return fail_at(failure, word->place, "%s must be a non-negative integer, not \"%s\".",
                        member->field->name, text);
     return 0;
 }
@@ -271,16 +289,19 @@ static int take_line(struct line *line, Raftkv__V1__TransactionRequest *transact
         return r;
     if (strcmp(text_of(&word), "otherwise") == 0) {
         if (*otherwise)
-            return fail_at(failure, word.place, "There is one otherwise at most.");
+            return fail_at(failure, word.place, "Only one \"otherwise\" is allowed.");
         *otherwise = true;
         r = read_word(line, &word, failure);
         return r == 0 && word.is_there
-                   ? fail_at(failure, word.place, "otherwise stands alone in its line.")
+                   ? fail_at(failure, word.place, "\"otherwise\" must be on a line of its own.")
                    : r;
     }
+    if (strchr(text_of(&word), '(')) /* etcdctl's value("KEY") = "VALUE" */
+        return fail_at(failure, word.place,
+                       "A comparison starts with \"if\", as in: if KEY value = VALUE.");
     if (strcmp(text_of(&word), "if") == 0) {
         if (begun)
-            return fail_at(failure, word.place, "if stands before all operations.");
+            return fail_at(failure, word.place, "Comparisons must come before all operations.");
         part = transaction_add_compare(transaction, word.place);
         r = read_compare(line, &word, &part, failure);
     } else {
@@ -292,14 +313,46 @@ static int take_line(struct line *line, Raftkv__V1__TransactionRequest *transact
     return r != 0 ? r : part_finish(&part, failure);
 }
 
+/* In etcdctl, one blank line ends the comparisons and a second one starts the failure branch. */
+struct etcd_layout {
+    uint64_t blank_lines; /* since the last comparison */
+    bool in_failure_branch;
+    struct place failure_branch; /* its first operation; line 0: there is none */
+};
+
+static void follow_etcd_layout(struct etcd_layout *layout, const struct line *line, bool is_empty,
+                               const Raftkv__V1__TransactionRequest *transaction) {
+    if (is_empty) {
+        layout->blank_lines++;
+        layout->in_failure_branch = layout->blank_lines > 1 || transaction->n_operations > 0;
+    } else if (transaction->n_operations == 0) {
+        *layout = (struct etcd_layout){0};
+    } else if (layout->in_failure_branch && layout->failure_branch.line == 0) {
+        layout->failure_branch = line->place;
+    }
+}
+
 int transaction_read_text(struct source *source, Raftkv__V1__TransactionRequest *transaction,
                           struct failure *failure) {
-    _cleanup_(line_deinit) struct line line = {0};
-    bool otherwise = false;
-    int r = 0;
+    _cleanup_(line_deinit) struct line line = {.source = source};
+    struct etcd_layout layout = {0};
+    bool starts_blank = source->place.line > 1, otherwise = false;
 
-    while (r == 0 && read_line(source, &line))
-        if (line.text.data[strspn((const char *)line.text.data, " \t")] != '#')
-            r = take_line(&line, transaction, &otherwise, failure);
-    return r == 0 && source_peek(source) == SOURCE_BROKEN ? -source->error : r;
+    while (read_line(source, &line)) {
+        int first = byte_at(&line, strspn((const char *)line.text.data, " \t\r")), r;
+
+        if (first == '#')
+            continue;
+        r = take_line(&line, transaction, &otherwise, failure);
+        if (r != 0)
+            return r;
+        follow_etcd_layout(&layout, &line, first == SOURCE_END, transaction);
+    }
+    if (layout.failure_branch.line > 0 && !otherwise &&
+        (transaction->n_compares > 0 || starts_blank))
+        source_warn(
+            source, layout.failure_branch,
+            "Unlike in etcdctl, a blank line does not start the failure branch: this operation "
+            "runs if the comparisons are true. Use a line \"otherwise\" to start that branch.");
+    return source_peek(source) == SOURCE_BROKEN ? -source->error : 0;
 }
