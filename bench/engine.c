@@ -31,7 +31,7 @@ enum {
 /* While it drains, what is under way is awaited: what took long to answer must not be left out. */
 enum phase { PHASE_LOADING, PHASE_WARMING, PHASE_MEASURING, PHASE_DRAINING, PHASE_DONE };
 
-static const char *const phase_names[] = {"loading", "warming up", "measuring", "awaiting the last",
+static const char *const phase_names[] = {"loading", "warming up", "measuring", "finishing",
                                           "done"};
 
 struct target {
@@ -471,8 +471,8 @@ static int loop(struct engine *e, struct failure *failure) {
         if (e->phase == PHASE_LOADING &&
             time - e->load_progress_at > LOADING_STALL_MAX_S * SECOND) {
             failure_set(failure, ERROR_UNAVAILABLE,
-                        "no key could be loaded for %d s (%u of %u are there)", LOADING_STALL_MAX_S,
-                        e->loaded, e->options->keys);
+                        "loading made no progress for %d s (%u of %u keys written)",
+                        LOADING_STALL_MAX_S, e->loaded, e->options->keys);
             return -EIO;
         }
     }
@@ -488,7 +488,7 @@ static int find_targets(struct engine *e, struct failure *failure) {
         struct failure reason;
 
         if (endpoint_reach(e->options->endpoints[i], &target->address, &target->size, &reason)) {
-            fprintf(stderr, "%s: left out: %s\n", e->options->program, reason.message);
+            fprintf(stderr, "%s: skipping an endpoint: %s\n", e->options->program, reason.message);
             continue;
         }
         e->endpoints[e->targets_count++] = e->options->endpoints[i];

@@ -1,7 +1,6 @@
 #include "bench/options.h"
 
 #include <errno.h>
-#include <getopt.h>
 #include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -9,6 +8,7 @@
 #include <string.h>
 
 #include "base/address.h"
+#include "base/command_line.h"
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/version.h"
@@ -17,7 +17,7 @@
 enum { RATE_MAX = 1000000 };
 
 enum {
-    OPTION_ENDPOINTS = 256,
+    OPTION_ENDPOINTS,
     OPTION_CLIENTS,
     OPTION_SECONDS,
     OPTION_WARMUP,
@@ -35,6 +35,51 @@ enum {
     OPTION_LEADER,
     OPTION_HELP,
     OPTION_VERSION,
+    OPTION_COUNT,
+};
+
+#define BIT(option) (UINT64_C(1) << (option))
+
+static const struct command_option descriptions[OPTION_COUNT] = {
+    [OPTION_ENDPOINTS] = {"endpoints", "HOST:PORT,...", .help = "Nodes to spread the clients over",
+                          .repeat = REPEAT_OVERRIDES},
+    [OPTION_LEADER] = {"leader", .help = "Find the leader and send all requests to it"},
+    [OPTION_CLIENTS] = {"clients", "NUMBER", .help = "Number of concurrent clients (default: 1)",
+                        .repeat = REPEAT_OVERRIDES},
+    [OPTION_PIPELINE] = {"pipeline", "NUMBER",
+                         .help = "Number of clients per connection (default: 1)",
+                         .repeat = REPEAT_OVERRIDES},
+    [OPTION_RATE] =
+        {"rate", "NUMBER",
+         .help =
+             "Start this many operations per second, and measure latency from the scheduled start",
+         .repeat = REPEAT_OVERRIDES},
+    [OPTION_SECONDS] = {"seconds", "SECONDS", .help = "Duration of the measurement (default: 10)",
+                        .repeat = REPEAT_OVERRIDES},
+    [OPTION_WARMUP] = {"warmup", "SECONDS", .help = "Duration of the warm-up (default: 1)",
+                       .repeat = REPEAT_OVERRIDES},
+    [OPTION_VALUE_SIZE] = {"value-size", "BYTES", .help = "Size of each value (default: 256)",
+                           .repeat = REPEAT_OVERRIDES},
+    [OPTION_KEYS] = {"keys", "NUMBER", .help = "Number of distinct keys (default: 100000)",
+                     .repeat = REPEAT_OVERRIDES},
+    [OPTION_DISTRIBUTION] =
+        {"distribution", "WORD",
+         .help = "How keys are chosen: uniform, sequential or zipf (default: uniform)",
+         .repeat = REPEAT_OVERRIDES},
+    [OPTION_SEED] = {"seed", "NUMBER", .help = "Seed of the random number generator (default: 1)",
+                     .repeat = REPEAT_OVERRIDES},
+    [OPTION_READS] = {"reads", "PERCENT", .help = "Share of reads in a mixed load (default: 50)",
+                      .repeat = REPEAT_OVERRIDES},
+    [OPTION_CONSISTENCY] = {"consistency", "WORD",
+                            .help =
+                                "Read consistency: linearizable or stale (default: linearizable)",
+                            .repeat = REPEAT_OVERRIDES},
+    [OPTION_OUTPUT] = {"output", "FORMAT", .help = "Output format: table or json (default: table)",
+                       .repeat = REPEAT_OVERRIDES},
+    [OPTION_LOADED] = {"loaded", .help = "Assume that the keys exist; do not write them first"},
+    [OPTION_REMOVE] = {"remove", .help = "Delete the keys afterwards"},
+    [OPTION_HELP] = {"help", .help = "Show help", .letter = 'h'},
+    [OPTION_VERSION] = {"version", .help = "Show the version"},
 };
 
 static int wrong(const struct bench_options *options, const char *format, ...)
@@ -59,7 +104,7 @@ static int parse_number(const struct bench_options *options, const char *name, c
     errno = 0;
     number = strtoull(text, &end, 10);
     if (text[0] < '0' || text[0] > '9' || *end || errno || number < min || number > max)
-        return wrong(options, "--%s takes a whole number from %llu to %llu, not \"%s\".", name,
+        return wrong(options, "--%s must be an integer from %llu to %llu, not \"%s\".", name,
                      (unsigned long long)min, (unsigned long long)max, text);
     *ret = number;
     return 0;
@@ -71,7 +116,7 @@ static int parse_seconds(const struct bench_options *options, const char *name, 
     double seconds = strtod(text, &end);
 
     if (end == text || *end || !(seconds >= min && seconds <= 86400))
-        return wrong(options, "--%s takes seconds from %g to 86400, not \"%s\".", name, min, text);
+        return wrong(options, "--%s must be %g to 86400 seconds, not \"%s\".", name, min, text);
     *ret = seconds;
     return 0;
 }
@@ -94,7 +139,7 @@ static int parse_word(const struct bench_options *options, const char *name, con
                                 : " or ",
                  words[i]);
     }
-    return wrong(options, "%s takes %s, not \"%s\".", name, allowed, text);
+    return wrong(options, "%s must be %s, not \"%s\".", name, allowed, text);
 }
 
 static int parse_endpoints(struct bench_options *options, const char *text) {
@@ -105,13 +150,12 @@ static int parse_endpoints(struct bench_options *options, const char *text) {
     options->endpoints_count = 0;
     while ((endpoint = endpoint_next(&rest))) {
         if (!address_valid(endpoint))
-            return wrong(options, "\"%s\" in the endpoints is not HOST:PORT.", endpoint);
+            return wrong(options, "Invalid endpoint \"%s\": expected HOST:PORT.", endpoint);
         if (options->endpoints_count == BENCH_ENDPOINTS_MAX)
-            return wrong(options, "there are more than %d endpoints.", BENCH_ENDPOINTS_MAX);
+            return wrong(options, "At most %d endpoints are allowed.", BENCH_ENDPOINTS_MAX);
         options->endpoints[options->endpoints_count++] = endpoint;
     }
-    return options->endpoints_count > 0 ? 0
-                                        : wrong(options, "there is no HOST:PORT in the endpoints.");
+    return options->endpoints_count > 0 ? 0 : wrong(options, "The list of endpoints is empty.");
 }
 
 static int take_option(struct bench_options *options, int option, const char *value) {
@@ -175,59 +219,44 @@ static int take_option(struct bench_options *options, int option, const char *va
         options->leader = true;
         return 0;
     default:
-        return -EINVAL; /* unknown: getopt has said so */
+        return -EINVAL; /* already reported */
     }
 }
 
-static void print_help(const struct bench_options *options, const char *default_endpoint,
-                       bool is_raftkv) {
-    printf("Usage: %s put|get|mixed [OPTION...]\n\n"
-           "Measures how many writes or reads a cluster answers, and how fast. Each client has one "
-           "request\nunder way; up to 100 have a connection each, more share those. Before get and "
-           "mixed the keys are\nwritten.\n\n"
-           "  --endpoints=HOST:PORT,...   Nodes, over which the clients are spread (%s)\n",
-           options->program, default_endpoint);
-    if (is_raftkv)
-        puts("  --leader                    Ask them for the leader and send everything to it");
-    puts("  --clients=NUMBER            Clients at the same time (1)\n"
-         "  --pipeline=NUMBER           Clients that share a connection (1)\n"
-         "  --rate=NUMBER               Operations a second that begin, whether or not earlier "
-         "ones\n"
-         "                              are answered; latencies count from when they were due "
-         "(each\n"
-         "                              client begins again when it has its answer)\n"
-         "  --seconds=SECONDS           How long to measure (10)\n"
-         "  --warmup=SECONDS            How long to run before that (1)\n"
-         "  --loaded                    The keys to read are there: do not write them first\n"
-         "  --value-size=BYTES          Size of the values (256)\n"
-         "  --keys=NUMBER               Distinct keys (100000)\n"
-         "  --distribution=WORD         Which of them: uniform (the default), sequential, or zipf: "
-         "few\n"
-         "                              of them often\n"
-         "  --seed=NUMBER               What the choice begins with (1)\n"
-         "  --reads=PERCENT             Of a mixed load (50)\n"
-         "  --consistency=WORD          Of reads: linearizable (the default) or stale\n"
-         "  --output=FORMAT             table (the default) or json: one object, whose first "
-         "member is\n"
-         "                              throughput, operations a second");
-    if (is_raftkv)
-        puts("  --remove                    Delete the keys at the end");
-    puts("  --help, --version\n\n"
-         "Exit status: 0; 1 when not a single operation succeeded; 2 for wrong usage.");
+static void print_help(const struct command_line *line, const char *default_endpoint) {
+    printf(
+        "Usage: %s put|get|mixed [OPTION...]\n\n"
+        "Measures the throughput and latency of a cluster. Each client has one request in flight.\n"
+        "The clients share up to 100 connections. get and mixed write the keys first.\n"
+        "The default endpoint is %s.\n\n",
+        line->program, default_endpoint);
+    command_line_print_options(stdout, descriptions, OPTION_COUNT, line->accepted);
+    puts(
+        "\nExit status: 0 on success, 1 if no operation succeeded, 2 for an invalid command line.");
 }
 
-static int take_operation(struct bench_options *options, int count, char **words) {
+static void warn_of_unused(const struct bench_options *options, uint64_t given) {
+    uint64_t unused = options->reads == 0 ? BIT(OPTION_CONSISTENCY) | BIT(OPTION_LOADED) : 0;
+
+    for (int i = 0; i < OPTION_COUNT; i++)
+        if (given & unused & BIT(i))
+            fprintf(stderr, "%s: warning: --%s has no effect without reads.\n", options->program,
+                    descriptions[i].name);
+}
+
+static int take_operation(struct bench_options *options, int count, const char *name) {
     static const char *const operations[] = {"put", "get", "mixed", NULL};
     bool has_reads = options->reads != UINT_MAX;
     const unsigned reads[] = {0, 100, has_reads ? options->reads : 50};
     unsigned word = 0;
 
     if (count != 1)
-        return wrong(options, "say put, get or mixed.");
-    if (parse_word(options, "the operation", words[0], operations, &word) < 0)
+        return wrong(options, "Expected one operation: put, get or mixed.");
+    if (parse_word(options, "The operation", name, operations, &word) < 0)
         return -EINVAL;
     if (has_reads && word != 2)
-        return wrong(options, "--reads belongs to mixed, not to %s.", operations[word]);
+        return wrong(options, "--reads can be used only with mixed, not with %s.",
+                     operations[word]);
     options->operation = operations[word];
     options->reads = reads[word];
     return 0;
@@ -235,29 +264,15 @@ static int take_operation(struct bench_options *options, int count, char **words
 
 int bench_options_parse(struct bench_options *options, const char *program,
                         const char *default_endpoint, bool is_raftkv, int argc, char **argv) {
-    const struct option list[] = {
-        {"endpoints", required_argument, NULL, OPTION_ENDPOINTS},
-        {"clients", required_argument, NULL, OPTION_CLIENTS},
-        {"seconds", required_argument, NULL, OPTION_SECONDS},
-        {"warmup", required_argument, NULL, OPTION_WARMUP},
-        {"loaded", no_argument, NULL, OPTION_LOADED},
-        {"value-size", required_argument, NULL, OPTION_VALUE_SIZE},
-        {"keys", required_argument, NULL, OPTION_KEYS},
-        {"seed", required_argument, NULL, OPTION_SEED},
-        {"pipeline", required_argument, NULL, OPTION_PIPELINE},
-        {"rate", required_argument, NULL, OPTION_RATE},
-        {"reads", required_argument, NULL, OPTION_READS},
-        {"distribution", required_argument, NULL, OPTION_DISTRIBUTION},
-        {"consistency", required_argument, NULL, OPTION_CONSISTENCY},
-        {"output", required_argument, NULL, OPTION_OUTPUT},
-        {"help", no_argument, NULL, OPTION_HELP},
-        {"version", no_argument, NULL, OPTION_VERSION},
-        {is_raftkv ? "leader" : NULL, no_argument, NULL,
-         OPTION_LEADER}, /* the last of the others */
-        {"remove", no_argument, NULL, OPTION_REMOVE},
-        {0},
-    };
-    int c;
+    struct command_line line = {.program = program,
+                                .options = descriptions,
+                                .options_count = OPTION_COUNT,
+                                .accepted = is_raftkv ? UINT64_MAX
+                                                      : ~(BIT(OPTION_LEADER) | BIT(OPTION_REMOVE)),
+                                .argc = argc,
+                                .argv = argv};
+    char *value = NULL, *operation = NULL;
+    int c, arguments = 0;
 
     *options = (struct bench_options){.program = program,
                                       .clients = 1,
@@ -267,21 +282,28 @@ int bench_options_parse(struct bench_options *options, const char *program,
                                       .keys = 100000,
                                       .reads = UINT_MAX,
                                       .seed = 1};
-    while ((c = getopt_long(argc, argv, "h", list, NULL)) != -1) {
-        if (c == OPTION_HELP || c == 'h') {
-            print_help(options, default_endpoint, is_raftkv);
+    while ((c = command_line_next(&line, &value)) != COMMAND_LINE_END) {
+        if (c == OPTION_HELP) {
+            print_help(&line, default_endpoint);
             return 1;
         }
         if (c == OPTION_VERSION) {
             printf("%s %s\n", program, raftkv_version);
             return 1;
         }
-        if (take_option(options, c, optarg) < 0)
+        if (c == COMMAND_LINE_ARGUMENT) {
+            operation = value;
+            arguments++;
+        } else if (take_option(options, c, value) < 0) {
             return -EINVAL;
+        }
     }
     if (options->endpoints_count == 0 && parse_endpoints(options, default_endpoint) < 0)
         return -EINVAL;
-    return take_operation(options, argc - optind, argv + optind);
+    if (take_operation(options, arguments, operation) < 0)
+        return -EINVAL;
+    warn_of_unused(options, line.given);
+    return 0;
 }
 
 void bench_options_deinit(struct bench_options *options) {

@@ -20,7 +20,7 @@ static struct raftkv_client *open_client(const struct bench_options *options) {
 
     if (raftkv_client_new(&client, endpoints) == 0)
         return client;
-    fprintf(stderr, "%s: there are too many descriptors\n", options->program);
+    fprintf(stderr, "%s: too many open files\n", options->program);
     return NULL;
 }
 
@@ -52,7 +52,7 @@ static int find_leader(struct bench_options *options) {
     if (raftkv_call(client, request, &status) == 0) {
         found = take_leader(options, status);
         if (!found)
-            fprintf(stderr, "%s: the cluster has no leader now\n", options->program);
+            fprintf(stderr, "%s: the cluster has no leader\n", options->program);
         raftkv_answer_free(status);
     } else {
         fprintf(stderr, "%s: %s\n", options->program, raftkv_client_failure(client)->message);
@@ -76,7 +76,7 @@ static int remove_keys(const struct bench_options *options) {
     range.to = raftkv_bytes(to.key, to.key_size + 1); /* with its NUL: the first one behind it */
     r = raftkv_call(client, raftkv_delete_range(range), NULL);
     if (r != 0)
-        fprintf(stderr, "%s: the keys are still there: %s\n", options->program,
+        fprintf(stderr, "%s: cannot delete the keys: %s\n", options->program,
                 raftkv_client_failure(client)->message);
     raftkv_client_free(client);
     return r == 0 ? 0 : -1;

@@ -10,68 +10,69 @@ raftkv-bench - measure a raftkv cluster
 
 # DESCRIPTION
 
-*raftkv-bench* measures how many writes or reads a cluster answers, and how fast. Each client has one request under way; up to 100
-have a connection each, more share those. Before *get* and *mixed* the keys are written. The keys that it writes stay in the
-cluster that it is pointed at, unless *--remove* is given.
+*raftkv-bench* measures the throughput and latency of a cluster. Each client has one request in flight. The clients share up to 100
+connections. *get* and *mixed* write the keys first. The keys remain in the cluster unless *--remove* is given.
 
 # OPTIONS
 
 *--endpoints*=_HOST:PORT_,...
-	Nodes, over which the clients are spread. Default: _$RAFTKV_ENDPOINTS_, or else _127.0.0.1:4711_.
+	Nodes to spread the clients over. Default: _$RAFTKV_ENDPOINTS_, or _127.0.0.1:4711_.
 
 *--leader*
-	Ask them for the leader and send everything to it.
+	Find the leader and send all requests to it.
 
 *--clients*=_NUMBER_
-	Clients at the same time. Default: _1_.
+	Number of concurrent clients. Default: _1_.
 
 *--pipeline*=_NUMBER_
-	Clients that share a connection: with *--clients=64 --pipeline=64* one connection has 64 requests under way. Default: _1_.
+	Number of clients per connection. With *--clients=64 --pipeline=64*, one connection has 64 requests in flight. Default: _1_.
 
 *--rate*=_NUMBER_
-	Operations a second that begin, whether or not earlier ones are answered, while any of the clients is free. Latencies count
-	from when an operation was due: they are those of users who do not wait for each other. Default: each client begins again when
-	it has its answer.
+	Start this many operations per second, and measure latency from the scheduled start. This models independent users.
+	An operation waits if all clients are busy. By default, each client sends its next request when it receives a response.
 
 *--seconds*=_SECONDS_
-	How long to measure. Default: _10_.
+	Duration of the measurement. Default: _10_.
 
 *--warmup*=_SECONDS_
-	How long to run before that. Default: _1_.
+	Duration of the warm-up. Default: _1_.
 
 *--value-size*=_BYTES_
-	Size of the values. Default: _256_.
+	Size of each value. Default: _256_.
 
 *--keys*=_NUMBER_
-	Distinct keys, from _key-0000000000_ on. Default: _100000_.
+	Number of distinct keys. The first is _key-0000000000_. Default: _100000_.
 
 *--distribution*=_WORD_
-	Which of them: _uniform_ (the default), _sequential_, one after the other, or _zipf_: few of them often, as programs do.
+	How keys are chosen: uniform, sequential or zipf. With zipf, a few keys get most requests. Default: _uniform_.
 
 *--seed*=_NUMBER_
-	What the choice begins with. Default: _1_.
+	Seed of the random number generator. Default: _1_.
 
 *--reads*=_PERCENT_
-	Of a *mixed* load. Default: _50_.
+	Share of reads in a mixed load. Default: _50_.
 
 *--consistency*=_WORD_
-	Of reads: _linearizable_ (the default) or _stale_.
+	Read consistency: linearizable or stale. Default: _linearizable_.
 
 *--output*=_FORMAT_
-	_table_ (the default) or _json_: one object, whose first member is _throughput_, operations a second.
+	Output format: table or json. The first member of the JSON object is _throughput_, in operations per second. Default: _table_.
 
 *--loaded*
-	The keys to read are there from an earlier run: do not write them first.
+	Assume that the keys exist; do not write them first.
 
 *--remove*
-	Delete the keys at the end, and whatever else is between the first and the last of them.
+	Delete the keys afterwards. This also deletes any other key that sorts between the first and the last of them.
 
-*--help*, *--version*
-	Show the options, or the version, and exit.
+*--help*
+	Show help.
+
+*--version*
+	Show the version.
 
 # EXIT STATUS
 
-0; 1 when not a single operation succeeded; 2 for wrong usage.
+0 on success, 1 if no operation succeeded, 2 for an invalid command line.
 
 # EXAMPLES
 

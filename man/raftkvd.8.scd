@@ -86,17 +86,17 @@ in, before it writes anything. So *raftkvd* _NAME_ in a terminal and the unit ca
 [[ *Status*
 :[ *Meaning*
 |  0
-:  a clean stop, or all is well
+:  success, or a clean shutdown
 |  1
-:  failure, or what *--verify* read is damaged; the journal says more
+:  failure, or *--verify* found damage; see the journal
 |  2
-:  wrong usage
+:  invalid command line
 |  3
-:  the cluster has removed this node; *raftkv@.service* does not start it again by itself
+:  the node was removed from the cluster; *raftkv@.service* does not restart it
 |  4
-:  the data directory is an outdated copy: this node has run on another one since; *raftkv@.service* does not start it again by itself
+:  the data directory is an outdated copy; *raftkv@.service* does not restart the node
 |  78
-:  wrong configuration
+:  invalid configuration
 
 A node that was off while it was removed learns it when it is back and has heard of no leader for ten election timeouts. Started
 once more it waits to be added again.

@@ -48,14 +48,14 @@ static int take_varint(struct walk *walk, struct bytes *span, size_t bytes_max, 
     if (varint_take_within(span, bytes_max, ret))
         return 0;
     if (span->size < bytes_max)
-        return refuse(walk, -EBADMSG, "The message ends within a number.");
-    return refuse(walk, -EBADMSG, "A number of the message is too long.");
+        return refuse(walk, -EBADMSG, "The message is truncated inside a varint.");
+    return refuse(walk, -EBADMSG, "The message contains a varint that is too long.");
 }
 
 static int take_bytes(struct walk *walk, struct bytes *span, size_t size, struct bytes *ret) {
     if (wire_take_bytes(span, size, ret))
         return 0;
-    return refuse(walk, -EBADMSG, "The message ends within a field.");
+    return refuse(walk, -EBADMSG, "The message is truncated inside a field.");
 }
 
 /* The value of a field. For varints an empty span: its number does not matter here. */
@@ -76,7 +76,7 @@ static int take_value(struct walk *walk, struct bytes *span, unsigned wire_type,
         r = take_varint(walk, span, 5, &number);
         return r < 0 ? r : take_bytes(walk, span, number, ret);
     default:
-        return refuse(walk, -EBADMSG, "The message holds a group or an unknown wire type.");
+        return refuse(walk, -EBADMSG, "The message contains a group or an unknown wire type.");
     }
 }
 
@@ -123,7 +123,7 @@ static int walk_known(struct walk *walk, const ProtobufCFieldDescriptor *field, 
     if (field->label == PROTOBUF_C_LABEL_REPEATED && *count > walk->limits->repeated)
         return refuse(walk, -EMSGSIZE, "A repeated field of the message has too many elements.");
     if (field->type == PROTOBUF_C_TYPE_STRING && !utf8_is_text(value.data, value.size))
-        return refuse(walk, -EBADMSG, "A text of the message is not UTF-8 or holds NUL.");
+        return refuse(walk, -EBADMSG, "A string in the message is not UTF-8 or contains NUL.");
     if (field->type == PROTOBUF_C_TYPE_MESSAGE)
         return walk_message(walk, field->descriptor, value, depth + 1);
     return 0;
@@ -135,7 +135,7 @@ static int walk_message(struct walk *walk, const ProtobufCMessageDescriptor *typ
 
     check(type->n_fields <= FIELDS_OF_MESSAGE_MAX);
     if (depth > walk->limits->depth)
-        return refuse(walk, -EBADMSG, "The message is nested too deep.");
+        return refuse(walk, -EBADMSG, "The message is nested too deeply.");
     while (span.size > 0) {
         const ProtobufCFieldDescriptor *field;
         struct bytes value;

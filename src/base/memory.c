@@ -8,7 +8,7 @@
 
 /* Not a broken invariant, but as little can be done about it. */
 static _Noreturn void out_of_memory(void) {
-    fprintf(stderr, "Out of memory: the process ends, and recovers at its next start.\n");
+    fprintf(stderr, "Out of memory, exiting.\n");
     abort();
 }
 

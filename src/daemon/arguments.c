@@ -1,7 +1,6 @@
 #include "daemon/arguments.h"
 
 #include <db.h>
-#include <getopt.h>
 #include <protobuf-c/protobuf-c.h>
 #include <raft.h>
 #include <stdio.h>
@@ -10,34 +9,53 @@
 #include <uv.h>
 
 #include "base/address.h"
+#include "base/command_line.h"
 #include "base/version.h"
 #include "daemon/options.h"
 #include "offline/revision.h"
 
+enum {
+    CONFIG,
+    BUS,
+    CHECK_CONFIG,
+    VERIFY,
+    RESTORE,
+    RECOVER,
+    MINIMUM,
+    YES,
+    VERSION,
+    HELP,
+    OPTIONS_COUNT
+};
+
+static const struct command_option options[OPTIONS_COUNT] = {
+    [CONFIG] = {"config", "FILE",
+                .help = "Read FILE and FILE.d/*.conf instead of /etc/raftkv/NAME.conf and its "
+                        "drop-ins. NAME is then optional if Name= is set",
+                .repeat = REPEAT_OVERRIDES},
+    [BUS] = {"bus", "BUS",
+             .help = "D-Bus to connect to: system (default), session, an address, or none",
+             .repeat = REPEAT_OVERRIDES},
+    [CHECK_CONFIG] = {"check-config", .help = "Check the configuration and exit"},
+    [VERIFY] = {"verify", .help = "Verify the data directory of a stopped node and exit"},
+    [RESTORE] = {"restore", "FILE",
+                 .help = "Restore a backup into an empty data directory and exit. The node becomes "
+                         "the only member of a new cluster"},
+    [RECOVER] = {"recover",
+                 .help = "After the permanent loss of a majority, make this stopped node the only "
+                         "member of a new cluster, keeping its data, and exit"},
+    [MINIMUM] = {"min-revision", "N",
+                 .help = "With --restore or --recover: make all new revisions higher than N"},
+    [YES] = {"yes", .help = "Do not ask for confirmation with --recover"},
+    [VERSION] = {"version", .help = "Show the versions of raftkvd and its libraries"},
+    [HELP] = {"help", .help = "Show this help"},
+};
+
 static int help(void) {
-    fputs("Usage: raftkvd [OPTION...] NAME\n"
-          "\n"
-          "Runs the node NAME of a replicated key-value store.\n"
-          "\n"
-          "  --config=FILE    read FILE and FILE.d/*.conf instead of /etc/raftkv/NAME.conf and\n"
-          "                   NAME.conf.d/*.conf; NAME may be left out when [Node] Name= says it\n"
-          "  --bus=BUS        offer D-Bus on system (the default), session or a bus ADDRESS,\n"
-          "                   or none\n"
-          "  --check-config   check the configuration and exit\n"
-          "  --verify         read all of the data directory of a stopped node; say what it\n"
-          "                   holds, or what is wrong, and exit\n"
-          "  --restore=FILE   make the data directory, which has to be empty, from a backup, as\n"
-          "                   that of the only member of a new cluster, and exit\n"
-          "  --recover        make the stopped node, with its data, the only member of a new\n"
-          "                   cluster, when a majority of the old one is gone for good, and exit;\n"
-          "                   asks first\n"
-          "  --min-revision=N with --restore= or --recover: make all new revisions higher than N\n"
-          "  --yes            don't ask\n"
-          "  --version        show the versions of raftkvd and its libraries\n"
-          "  --help           show this\n"
-          "\n"
-          "Keys of the configuration, and their defaults:\n",
-          stdout);
+    puts("Usage: raftkvd [OPTION...] NAME\n\n"
+         "Runs the node NAME of a replicated key-value store.\n");
+    command_line_print_options(stdout, options, OPTIONS_COUNT, UINT64_MAX);
+    puts("\nConfiguration keys and their defaults:");
     for (size_t i = 0; i < KEY_COUNT; i++) {
         const struct option_key *key = &option_keys[i];
 
@@ -46,20 +64,19 @@ static int help(void) {
         printf("  %s=%s\n      %s%s\n", key->name, key->preset, key->sentence,
                key->reloads ? " (reload)" : "");
     }
-    fputs("\n"
-          "SIGHUP makes a running node read its configuration again: keys with (reload) change at\n"
-          "once, others when it is restarted.\n"
-          "\n"
-          "Exit status:\n"
-          "  0   a clean stop, or all is well\n"
-          "  1   failure, or what --verify read is damaged; the journal says more\n"
-          "  2   wrong usage\n"
-          "  3   the cluster has removed this node; raftkv@.service does not start it again by "
-          "itself\n"
-          "  4   the data directory is an outdated copy: this node has run on another one since; "
-          "raftkv@.service does not start it again by itself\n"
-          "  78  wrong configuration\n",
-          stdout);
+    fputs(
+        "\n"
+        "SIGHUP reloads the configuration. Keys marked (reload) take effect immediately; the "
+        "others\n"
+        "require a restart.\n\n"
+        "Exit status:\n"
+        "  0   success, or a clean shutdown\n"
+        "  1   failure, or --verify found damage; see the journal\n"
+        "  2   invalid command line\n"
+        "  3   the node was removed from the cluster; raftkv@.service does not restart it\n"
+        "  4   the data directory is an outdated copy; raftkv@.service does not restart the node\n"
+        "  78  invalid configuration\n",
+        stdout);
     return EXIT_SUCCESS;
 }
 
@@ -86,7 +103,7 @@ static int bus_parse(struct arguments *arguments, const char *bus) {
 
     if (strcmp(bus, "system") != 0 && strcmp(bus, "session") != 0 && strcmp(bus, "none") != 0 &&
         !is_address)
-        return wrong("--bus= takes system, session, none or an address such as "
+        return wrong("--bus must be system, session, none or an address such as "
                      "unix:path=/run/dbus/system_bus_socket, not",
                      bus);
     arguments->bus = strcmp(bus, "none") == 0 ? NULL : bus;
@@ -94,22 +111,17 @@ static int bus_parse(struct arguments *arguments, const char *bus) {
     return -1;
 }
 
-static int name_parse(struct arguments *arguments, int argc, char **argv) {
-    if (argc > 1)
-        return wrong("one NAME is allowed, not also", argv[1]);
-    if (argc == 1 && !member_name_valid(argv[0]))
-        return wrong("NAME is letters, digits and _, not beginning with a digit, at most 63 "
-                     "characters, not",
-                     argv[0]);
-    if (argc == 0 && !arguments->config)
-        return wrong("the NAME of the node is missing", NULL);
-    arguments->name = argc == 1 ? argv[0] : NULL;
+static int name_parse(struct arguments *arguments, const char *name) {
+    if (arguments->name)
+        return wrong("only one NAME is allowed; unexpected argument:", name);
+    arguments->name = name;
     return -1;
 }
 
 static int work_parse(struct arguments *arguments, enum work work) {
     if (arguments->work != WORK_RUN && arguments->work != work)
-        return wrong("--check-config, --verify, --restore= and --recover exclude each other", NULL);
+        return wrong("only one of --check-config, --verify, --restore and --recover is allowed",
+                     NULL);
     arguments->work = work;
     return -1;
 }
@@ -123,9 +135,7 @@ static int min_revision_parse(struct arguments *arguments, const char *text) {
     uint64_t number = strtoull(text, NULL, 10);
 
     if (text[strspn(text, "0123456789")] || number == 0 || number > REVISION_MINIMUM_MAX)
-        return wrong("--min-revision= takes a number from 1 to 2^52, not", text);
-    if (arguments->min_revision > 0)
-        return wrong("--min-revision= is given twice", NULL);
+        return wrong("--min-revision must be a number from 1 to 2^52, not", text);
     arguments->min_revision = number;
     return -1;
 }
@@ -136,36 +146,38 @@ static int check(const struct arguments *arguments) {
         arguments->work != WORK_RECOVER)
         return wrong("--min-revision= requires --restore= or --recover", NULL);
     if (arguments->yes && arguments->work != WORK_RECOVER)
-        return wrong("--yes goes with --recover only", NULL);
+        return wrong("--yes requires --recover", NULL);
+    if (arguments->bus_required && arguments->bus && arguments->work != WORK_RUN &&
+        arguments->work != WORK_CHECK_CONFIG)
+        fputs("raftkvd: warning: --bus has no effect unless the node is started.\n", stderr);
+    if (!arguments->name && !arguments->config)
+        return wrong("the NAME of the node is missing", NULL);
+    if (arguments->name && !member_name_valid(arguments->name))
+        return wrong(
+            "NAME must be up to 63 letters, digits and _, and must not start with a digit:",
+            arguments->name);
     return -1;
 }
 
 int arguments_parse(struct arguments *ret, int argc, char **argv) {
-    enum { CONFIG = 256, BUS, CHECK_CONFIG, VERIFY, RESTORE, RECOVER, MINIMUM, YES, VERSION, HELP };
-    static const struct option options[] = {
-        {"config", required_argument, NULL, CONFIG},
-        {"bus", required_argument, NULL, BUS},
-        {"check-config", no_argument, NULL, CHECK_CONFIG},
-        {"verify", no_argument, NULL, VERIFY},
-        {"restore", required_argument, NULL, RESTORE},
-        {"recover", no_argument, NULL, RECOVER},
-        {"min-revision", required_argument, NULL, MINIMUM},
-        {"yes", no_argument, NULL, YES},
-        {"version", no_argument, NULL, VERSION},
-        {"help", no_argument, NULL, HELP},
-        {NULL, 0, NULL, 0},
-    };
+    struct command_line line = {.program = "raftkvd",
+                                .options = options,
+                                .options_count = OPTIONS_COUNT,
+                                .accepted = UINT64_MAX,
+                                .argc = argc,
+                                .argv = argv};
+    char *value;
     int option, status = -1;
 
     *ret = (struct arguments){.bus = "system"};
-    while (status < 0 && (option = getopt_long(argc, argv, "", options, NULL)) != -1) {
+    while (status < 0 && (option = command_line_next(&line, &value)) != COMMAND_LINE_END) {
         switch (option) {
         case CONFIG:
-            ret->config = optarg;
-            status = *optarg ? -1 : wrong("--config= needs a file", NULL);
+            ret->config = value;
+            status = *value ? -1 : wrong("--config= needs a file", NULL);
             break;
         case BUS:
-            status = bus_parse(ret, optarg);
+            status = bus_parse(ret, value);
             break;
         case CHECK_CONFIG:
             status = work_parse(ret, WORK_CHECK_CONFIG);
@@ -174,13 +186,13 @@ int arguments_parse(struct arguments *ret, int argc, char **argv) {
             status = work_parse(ret, WORK_VERIFY);
             break;
         case RESTORE:
-            status = backup_parse(ret, optarg);
+            status = backup_parse(ret, value);
             break;
         case RECOVER:
             status = work_parse(ret, WORK_RECOVER);
             break;
         case MINIMUM:
-            status = min_revision_parse(ret, optarg);
+            status = min_revision_parse(ret, value);
             break;
         case YES:
             ret->yes = true;
@@ -189,12 +201,12 @@ int arguments_parse(struct arguments *ret, int argc, char **argv) {
             return version();
         case HELP:
             return help();
-        default: /* getopt_long() has said what */
-            fputs("Try raftkvd --help.\n", stderr);
+        case COMMAND_LINE_ARGUMENT:
+            status = name_parse(ret, value);
+            break;
+        default:
             return EXIT_WRONG_USAGE;
         }
     }
-    if (status < 0)
-        status = check(ret);
-    return status < 0 ? name_parse(ret, argc - optind, argv + optind) : status;
+    return status < 0 ? check(ret) : status;
 }

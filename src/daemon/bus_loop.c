@@ -75,8 +75,7 @@ static void retry_due(uv_timer_t *timer) {
 /* The first attempts that fail are silent: the loss was said. */
 static void lose(struct bus_loop *bus, const struct failure *failure) {
     if (bus->attachment->was_ready)
-        journal(LOG_WARNING, "%s This node answers over TCP only until the bus is back.",
-                failure->message);
+        journal(LOG_WARNING, "%s Only TCP is served until the bus is back.", failure->message);
     detach(bus);
     retry_later(bus);
 }
@@ -97,7 +96,7 @@ static void process(struct bus_loop *bus) {
         return;
     attachment->was_ready = true;
     bus->retry_after_ms = RETRY_FIRST_MS;
-    journal(LOG_NOTICE, "This node is on the bus '%s' again.", bus->options.address);
+    journal(LOG_NOTICE, "Reconnected to the bus '%s'.", bus->options.address);
 }
 
 static void readable_or_writable(uv_poll_t *poll, int status, int events) {

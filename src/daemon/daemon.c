@@ -170,7 +170,7 @@ static void told_to_stop(uv_signal_t *handle, int number) {
     const char *name = number == SIGTERM ? "SIGTERM" : "SIGINT";
 
     if (daemon->told_to_stop) {
-        journal(LOG_WARNING, "Received %s again, ending at once", name);
+        journal(LOG_WARNING, "Received %s again, exiting immediately", name);
         _exit(EXIT_FAILURE);
     }
     daemon->told_to_stop = true;
@@ -186,8 +186,8 @@ static void stop_if_removed(struct daemon *daemon) {
         return;
     member_event(&event, node_member(daemon->node), NULL);
     journal_with(LOG_NOTICE, event.fields,
-                 "%s is no member of the cluster any more and stops, with exit status %d. To add "
-                 "it again, start it, and ask the cluster for add-voter.",
+                 "%s was removed from the cluster and exits with status %d. To add it again, start "
+                 "it and run raftkvctl add-voter.",
                  daemon->options->name, EXIT_STATUS_REMOVED);
     daemon->status = EXIT_STATUS_REMOVED;
     begin_stop(daemon, daemon->options->stop_timeout);
@@ -244,8 +244,8 @@ static void describe(void *data, char *text, size_t size) {
                  status->term, status->applied_index);
     if (status->alarm[0])
         snprintf(text + strlen(text), size - strlen(text), "; %s",
-                 strcmp(status->alarm, "no-space") == 0 ? "no room on the disk"
-                                                        : "its certificate ends soon");
+                 strcmp(status->alarm, "no-space") == 0 ? "low disk space"
+                                                        : "certificate expires soon");
     raftkv__v1__member_status__free_unpacked(status, NULL);
 }
 
@@ -320,7 +320,7 @@ static unsigned raise_descriptor_limit(uint64_t max_connections) {
     check(getrlimit(RLIMIT_NOFILE, &limit) == 0);
     if (limit.rlim_cur < limit.rlim_max &&
         setrlimit(RLIMIT_NOFILE, &(struct rlimit){limit.rlim_max, limit.rlim_max}) < 0)
-        journal(LOG_WARNING, "The limit of open files can't be raised: %s", strerror(errno));
+        journal(LOG_WARNING, "Cannot raise the limit of open files: %s", strerror(errno));
     check(getrlimit(RLIMIT_NOFILE, &limit) == 0);
     if (limit.rlim_cur >= wanted)
         return (unsigned)max_connections;
@@ -338,14 +338,14 @@ static void warn_of_listener(const char *key, const char *listen, const char *ad
                              const char *advertised, bool only_local, const char *plain) {
     if (!only_local && plain)
         journal(LOG_WARNING,
-                "%s=%s is not loopback, and %s: whoever reaches this port can "
-                "read and write everything",
+                "%s=%s is not loopback, and %s: anyone who can reach this port can read and write "
+                "everything",
                 key, listen, plain);
     else if (only_local && !address_is_loopback(advertised))
         journal(LOG_WARNING,
-                "%s=%s is a loopback address here, which no other machine reaches, but others are "
-                "to find this node at %s (%s=). Unless something forwards to it, write the address "
-                "of this machine in %s=, or 0.0.0.0 for all that it has",
+                "%s=%s is a loopback address, which other machines cannot reach, but the node "
+                "advertises %s (%s=). Unless the port is forwarded, set %s= to this machine's "
+                "address or to 0.0.0.0",
                 key, listen, advertised, advertise_key, key);
 }
 
@@ -484,8 +484,7 @@ static int open_bus(struct daemon *daemon) {
         return 0;
     if (daemon->start->bus_required)
         return refuse(r, &failure);
-    journal(LOG_WARNING, "%s This node answers over TCP only until the bus is there.",
-            failure.message);
+    journal(LOG_WARNING, "%s Only TCP is served until the bus is available.", failure.message);
     return 0;
 }
 

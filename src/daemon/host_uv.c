@@ -124,7 +124,8 @@ static void host_identify(struct host *base, const char *address, uint64_t timeo
         links_identify(host->links, address, timeout_ms, callback, data);
         return;
     }
-    failure_set(&failure, ERROR_UNAVAILABLE, "this node has no links to others: it is stopping");
+    failure_set(&failure, ERROR_UNAVAILABLE,
+                "this node is stopping and has closed its peer connections");
     callback(data, NULL, &failure);
 }
 
@@ -137,7 +138,7 @@ static void host_announce(struct host *base, const char *address, uint64_t timeo
         links_announce(host->links, address, timeout_ms, callback, data);
         return;
     }
-    failure_set(&failure, ERROR_UNAVAILABLE, "this node has no links to others yet");
+    failure_set(&failure, ERROR_UNAVAILABLE, "this node has no peer connections yet");
     callback(data, NULL, &failure);
 }
 

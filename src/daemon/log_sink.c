@@ -97,8 +97,7 @@ static void sink(void *data, int priority, const char *message, const char *cons
     (void)data;
     pthread_mutex_lock(&mutex);
     if (dropped > 0) {
-        snprintf(lost, sizeof lost,
-                 "%lu messages of this node were dropped before this one, as nobody read them.",
+        snprintf(lost, sizeof lost, "%lu messages were dropped because the log was not being read.",
                  dropped);
         if (write_one(LOG_WARNING, lost, NULL, 0))
             dropped = 0;

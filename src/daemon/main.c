@@ -78,7 +78,7 @@ int main(int argc, char **argv) {
         return check_configuration(&arguments, file);
     if (options_load(&options, arguments.name, file, report, NULL) != 0) {
         if (arguments.work == WORK_RUN)
-            notify_failed("The configuration is wrong; the journal says where", 0);
+            notify_failed("Invalid configuration; see the journal", 0);
         return EX_CONFIG;
     }
     if (arguments.work != WORK_RUN)

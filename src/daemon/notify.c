@@ -27,7 +27,7 @@ static void feed_watchdog(uv_timer_t *timer) {
     if (!notify->hung_said)
         journal_with(LOG_WARNING, (const char *const[]){MESSAGE_DISK_HANGS, NULL},
                      "A disk operation has been running for %" PRIu64
-                     " ms; the watchdog is not fed until it ends",
+                     " ms; watchdog notifications are suspended until it finishes",
                      longest / 1000000);
     notify->hung_said = true;
 }

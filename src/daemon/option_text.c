@@ -32,10 +32,10 @@ static const char *read_quoted(char *text, char **ret_value) {
     char *end = strchr(text + 1, *text), *rest;
 
     if (!end)
-        return "the quotation mark at its begin has no second one";
+        return "the closing quote is missing";
     rest = skip_blanks(end + 1);
     if (*rest && *rest != '#' && *rest != ';')
-        return "something follows the second quotation mark";
+        return "there is text after the closing quote";
     *end = 0;
     *ret_value = text + 1;
     return NULL;
@@ -52,10 +52,10 @@ static const char *doubt_path(char *path) {
     if (strstr(path, " //") || strstr(path, "\t//"))
         return "it seems to end with a comment";
     if (length && strchr(";,\\\"'", path[length - 1]))
-        return "its last character seems not to belong to it";
+        return "its last character looks like a typo";
     for (size_t i = 0; i < sizeof unseen / sizeof *unseen; i++)
         if (strstr(path, unseen[i]))
-            return "it holds a blank or mark that can't be seen";
+            return "it contains an invisible character";
     return NULL;
 }
 
@@ -73,7 +73,7 @@ const char *option_text_read(char *text, bool is_path, char **ret_value, const c
     *ret_value = value;
     length = strlen(value);
     if (!is_path && length && value[length - 1] == '\\')
-        return "a value can't go on in the next line; write all of it in one";
+        return "a value cannot continue on the next line";
     if (!is_path || !(*ret_doubt = doubt_path(value)))
         return NULL;
     /* Who may not look keeps it: the node may have its data there. */

@@ -178,16 +178,15 @@ static void refuse_key(struct loading *loading, const char *file, unsigned line,
         report(loading, LOG_ERR, file, line, "%s= belongs under [%s], not under [%.100s]", name,
                meant->section, section);
     else if (meant && strcmp(meant->name, name) == 0)
-        report(loading, LOG_ERR, file, line,
-               "%s= belongs under [%s], and stands before any section", name, meant->section);
+        report(loading, LOG_ERR, file, line, "%s= belongs under [%s], but is outside any section",
+               name, meant->section);
     else if (meant && (section_known(section) || !section[0]))
         report(loading, LOG_ERR, file, line, "unknown key %.100s=; did you mean %s= under [%s]?",
                name, meant->name, meant->section);
     else if (!is_equals)
         report(loading, LOG_ERR, file, line, OPTIONS_FILE_NO_LINE);
     else if (!section[0])
-        report(loading, LOG_WARNING, file, line, "%.100s= stands before any section, ignored",
-               name);
+        report(loading, LOG_WARNING, file, line, "%.100s= is outside any section, ignored", name);
     else if (section_known(section))
         report(loading, LOG_WARNING, file, line, "unknown key %.100s= in [%s], ignored", name,
                section);
@@ -198,8 +197,9 @@ static void set_place(struct loading *loading, const struct option_key *key, con
     size_t i = (size_t)(key - option_keys);
 
     if (loading->places[i].file && strcmp(loading->places[i].file, file) == 0)
-        report(loading, LOG_WARNING, file, line, "%s= is set in line %u too; this line counts",
-               key->name, loading->places[i].line);
+        report(loading, LOG_WARNING, file, line,
+               "%s= is also set in line %u; the later value is used", key->name,
+               loading->places[i].line);
     free(loading->places[i].file);
     loading->places[i].file = xstrdup(file);
     loading->places[i].line = line;
@@ -220,14 +220,14 @@ static void take_key(void *data, const char *file, unsigned line, const char *se
     }
     wrong = option_text_read(text, key->type == OPTION_PATH, &value, &doubt);
     if (wrong) {
-        report(loading, LOG_ERR, file, line, "%s=%.300s is wrong: %s%s", name, value, wrong,
+        report(loading, LOG_ERR, file, line, "%s=%.300s is invalid: %s%s", name, value, wrong,
                doubt ? "; write comments on lines of their own, or put the path in quotes" : "");
         return;
     }
     if (doubt)
         report(loading, LOG_WARNING, file, line,
-               "%s=%.300s is taken as a whole, for there is such a directory, but %s; put it in "
-               "quotes if it is right",
+               "%s=%.300s is used as written because that directory exists, but %s; put it in "
+               "quotes if it is correct",
                name, value, doubt);
     if (!*value) {
         preset(&loading->options, key);
@@ -235,7 +235,7 @@ static void take_key(void *data, const char *file, unsigned line, const char *se
         return;
     }
     if (value_set(&loading->options, key, value) < 0) {
-        report(loading, LOG_ERR, file, line, "%s=%.300s is wrong; allowed is %s", name, value,
+        report(loading, LOG_ERR, file, line, "%s=%.300s is invalid; expected %s", name, value,
                option_allowed(key, allowed, sizeof allowed));
         return;
     }
@@ -260,11 +260,10 @@ static void settle_name(struct loading *loading, const char *name, const char *f
 
     if (!name && !options->name[0])
         report(loading, LOG_ERR, where, line,
-               "[Node] Name= must say the node's name, because the command line does not");
+               "[Node] Name= is required because no name is given on the command line");
     else if (name && options->name[0] && strcmp(name, options->name) != 0)
         report(loading, LOG_ERR, where, line,
-               "Name=%s is wrong; the command line calls this node %s, and both must agree",
-               options->name, name);
+               "Name=%s does not match the name %s on the command line", options->name, name);
     else if (name)
         strcpy(options->name, name);
     if (!options->data_directory[0])
@@ -282,9 +281,10 @@ static void settle_advertised(struct loading *loading, int listen, int advertise
     if (advertised[0])
         return;
     if (address_is_wildcard(listened))
-        report(loading, LOG_ERR, where, line,
-               "%s=%s is a wildcard; then %s= must say at which address others reach this node",
-               option_keys[listen].name, listened, option_keys[advertise].name);
+        report(
+            loading, LOG_ERR, where, line,
+            "%s=%s is a wildcard address, so %s= must be set to an address that others can reach",
+            option_keys[listen].name, listened, option_keys[advertise].name);
     else
         strcpy(advertised, listened);
 }
@@ -294,8 +294,9 @@ static void settle_beginning(struct loading *loading, const char *file) {
     const char *where = place(loading, KEY_JOIN, file, &line);
 
     if (loading->options.bootstrap && loading->options.join[0])
-        report(loading, LOG_ERR, where, line,
-               "Join= and Bootstrap=yes are both set; a node begins a cluster or joins one");
+        report(
+            loading, LOG_ERR, where, line,
+            "Join= and Bootstrap=yes are both set; a node either creates a cluster or joins one");
 }
 
 static void settle_heartbeat(struct loading *loading, const char *file) {
@@ -308,7 +309,7 @@ static void settle_heartbeat(struct loading *loading, const char *file) {
     if (options->heartbeat <= options->election_timeout / 3)
         return;
     report(loading, LOG_ERR, where, line,
-           "HeartbeatSec=%s%s is wrong; allowed is at most a third of ElectionTimeoutSec=%s%s, "
+           "HeartbeatSec=%s%s is invalid; expected at most a third of ElectionTimeoutSec=%s%s, "
            "which is %s",
            span_format(options->heartbeat, heartbeat),
            loading->places[KEY_HEARTBEAT].file ? "" : " (the default)",
@@ -326,7 +327,7 @@ static void settle_auto_promote(struct loading *loading, const char *file) {
     if (options->auto_promote == 0 || options->auto_promote_after >= 4 * options->election_timeout)
         return;
     report(loading, LOG_ERR, where, line,
-           "AutoPromoteAfterSec=%s is wrong; allowed is at least four times ElectionTimeoutSec=%s",
+           "AutoPromoteAfterSec=%s is invalid; expected at least four times ElectionTimeoutSec=%s",
            span_format(options->auto_promote_after, after),
            span_format(options->election_timeout, election));
 }
@@ -364,7 +365,7 @@ static void read_drop_ins(struct loading *loading, const char *file,
     int count = scandir(directory, &entries, is_drop_in, by_name);
 
     if (count < 0 && errno != ENOENT)
-        report(loading, LOG_ERR, directory, 0, "the drop-ins can't be listed: %s", strerror(errno));
+        report(loading, LOG_ERR, directory, 0, "cannot list the drop-ins: %s", strerror(errno));
     for (int i = 0; i < count; i++) {
         _cleanup_free_ char *path = xasprintf("%s/%s", directory, entries[i]->d_name);
 

@@ -86,12 +86,12 @@ static void take_section(struct reader *reader, char *text) {
     char *end = strchr(text, ']'), *rest;
 
     if (!end) {
-        report(reader, reader->line, "the section's name has no closing bracket");
+        report(reader, reader->line, "the section header has no closing bracket");
         return;
     }
     rest = end + 1 + strspn(end + 1, " \t");
     if (*rest && !strchr(";#", *rest)) {
-        report(reader, reader->line, "something follows the section's name on its line");
+        report(reader, reader->line, "there is text after the section header");
         return;
     }
     *end = 0;
@@ -121,7 +121,7 @@ static bool take_line(struct reader *reader, size_t length) {
     char *text = reader->text;
 
     if (reader->size > FILE_SIZE_MAX) {
-        report(reader, reader->line, "the file is larger than the %d bytes that are allowed",
+        report(reader, reader->line, "the file is larger than the limit of %d bytes",
                FILE_SIZE_MAX);
         return false;
     }
@@ -130,12 +130,12 @@ static bool take_line(struct reader *reader, size_t length) {
         return false;
     }
     if (length + 2 > sizeof reader->text) {
-        report(reader, reader->line, "the line is longer than the %zu bytes that are allowed",
+        report(reader, reader->line, "the line is longer than the limit of %zu bytes",
                sizeof reader->text - 2);
         return true;
     }
     if (strlen(text) < length) {
-        report(reader, reader->line, "the line holds a NUL byte");
+        report(reader, reader->line, "the line contains a NUL byte");
         return true;
     }
     if (reader->line == 1 && strncmp(text, byte_order_mark, 3) == 0)
@@ -156,12 +156,11 @@ void options_file_read(const char *file, const struct options_file_handler *hand
 
     *reader = (struct reader){.stream = stream, .file = file, .handler = handler};
     if (!stream && errno == ENOENT) {
-        report(reader, 0,
-               "there is no such file; create it, perhaps empty, for every key has a default");
+        report(reader, 0, "no such file; create it (an empty file selects the defaults)");
         return;
     }
     if (!stream) {
-        report(reader, 0, "it can't be opened: %s", strerror(errno));
+        report(reader, 0, "cannot open the file: %s", strerror(errno));
         return;
     }
     errno = 0;
@@ -171,5 +170,5 @@ void options_file_read(const char *file, const struct options_file_handler *hand
             return;
     }
     if (ferror(stream))
-        report(reader, 0, "it can't be read: %s", strerror(errno ? errno : EIO));
+        report(reader, 0, "cannot read the file: %s", strerror(errno ? errno : EIO));
 }

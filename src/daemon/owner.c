@@ -28,13 +28,13 @@ static int become_owner(const char *path, struct failure *failure) {
     int r = look_at(path, &status);
 
     if (r < 0)
-        return failure_set(failure, ERROR_INTERNAL, "Can't look at %s: %s.", path, strerror(-r));
+        return failure_set(failure, ERROR_INTERNAL, "Cannot access %s: %s.", path, strerror(-r));
     if (status.st_uid == 0)
         return 0;
     if (setgroups(0, NULL) < 0 || setresgid(status.st_gid, status.st_gid, status.st_gid) < 0 ||
         setresuid(status.st_uid, status.st_uid, status.st_uid) < 0)
         return failure_set(failure, ERROR_INTERNAL,
-                           "Can't become the owner of %s, user %ju of group %ju: %s.", path,
+                           "Cannot switch to the owner of %s (user %ju, group %ju): %s.", path,
                            (uintmax_t)status.st_uid, (uintmax_t)status.st_gid, strerror(errno));
     return 0;
 }
@@ -74,11 +74,11 @@ static int check_files(const char *path, struct failure *failure) {
         if (!is_ours(entry))
             fts_set(tree, entry, FTS_SKIP);
         else if (!is_usable(entry))
-            return failure_set(
-                failure, ERROR_INTERNAL,
-                "%s belongs to user %ju, and user %ju, as whom the node runs, may not read and "
-                "write it. Give the directory to the user of the service: chown -R USER: %s",
-                entry->fts_path, (uintmax_t)entry->fts_statp->st_uid, (uintmax_t)geteuid(), path);
+            return failure_set(failure, ERROR_INTERNAL,
+                               "%s belongs to user %ju, but the node runs as user %ju and needs "
+                               "read and write access. Change the owner: chown -R USER: %s",
+                               entry->fts_path, (uintmax_t)entry->fts_statp->st_uid,
+                               (uintmax_t)geteuid(), path);
     }
     return 0;
 }

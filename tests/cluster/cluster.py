@@ -190,7 +190,7 @@ class Node:
         status = self.wait_for_exit()
         assert_no_complaint(self.said())
         allowed = [0]
-        if "is no member of the cluster any more" in self.said():
+        if "was removed from the cluster and exits" in self.said():
             allowed.append(EXIT_STATUS_REMOVED)
         assert status in allowed, f"{self.name} ended with status {status}: {self.said()[-2000:]}"
 

@@ -461,8 +461,8 @@ def test_nodes_serve_on_over_tcp_without_their_bus_and_are_on_it_again_when_it_i
         wait_until(f"{name} is back", lambda name=name: name in bus.busctl("list").stdout)
         bus.call(node.name, "KV.Put", "ss", "back", node.name)
         assert bus.call(node.name, "KV.Get", "s", "back")[0] == node.name
-        assert "answers over TCP only until the bus is back" in node.said()
-        assert "on the bus" in node.said()
+        assert "Only TCP is served until the bus is back" in node.said()
+        assert "Reconnected to the bus" in node.said()
 
 
 def log_control(bus, *arguments):
@@ -488,7 +488,7 @@ def test_a_node_that_starts_before_its_bus_joins_it_later(make_cluster):
     command = [word for word in node.command() if not str(word).startswith("--bus=")]
     node.command = lambda: command
     node.start(DBUS_SYSTEM_BUS_ADDRESS=bus.address)
-    wait_until("it says so", lambda: "answers over TCP only until the bus is there" in node.said())
+    wait_until("it says so", lambda: "Only TCP is served until the bus is available" in node.said())
     bus.launch()
     wait_until("the node is on the bus", lambda: "org.raftkv1.nodeA" in bus.busctl("list").stdout)
     assert bus.call("nodeA", "KV.Put", "ss", "late", "but here")

@@ -208,4 +208,4 @@ def test_join_and_bootstrap_together_are_refused(make_cluster):
     node.settings = [f"Join={cluster.nodes[0].peer_address}"]
     node.write_configuration()
     status, said = node.fails_to_start()
-    assert status == 78 and "a node begins a cluster or joins one" in said
+    assert status == 78 and "a node either creates a cluster or joins one" in said

@@ -74,7 +74,7 @@ def test_what_listens_on_localhost_is_found_at_both_of_its_addresses(machine, ma
     node = make_node(bootstrap=True)
     machine.start(node, "ListenClients=localhost:4711", "ListenPeers=localhost:4712")
     assert all(machine.asks(f"{host}:4711") for host in ("127.0.0.1", "[::1]", "localhost"))
-    assert "no other machine" not in node.said()
+    assert "other machines cannot reach" not in node.said()
     node.stop()
 
 
@@ -88,7 +88,7 @@ def test_a_name_of_loopback_is_reached_where_all_other_addresses_are_ipv6(machin
 def test_a_node_says_that_its_own_name_is_reached_by_this_machine_only(machine, make_node):
     node = make_node(bootstrap=True)
     machine.start(node, "ListenPeers=here:4712")
-    assert "ListenPeers=here:4712 is a loopback address here, which no other machine reaches" in node.said()
+    assert "ListenPeers=here:4712 is a loopback address, which other machines cannot reach" in node.said()
     node.stop()
 
 

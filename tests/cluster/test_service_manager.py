@@ -89,7 +89,7 @@ def test_a_reload_with_a_wrong_configuration_changes_nothing(make_node, manager)
     node.send_signal(SIGHUP)
     manager.wait_for("RELOADING")
     manager.wait_for("READY")
-    assert "MaxInFlight=none is wrong" in node.said()
+    assert "MaxInFlight=none is invalid" in node.said()
     assert "goes on with what it has" in node.said()
     with node.client() as first, node.client() as second:
         first.put(b"key", b"value")

@@ -52,7 +52,7 @@ def test_a_configuration_that_is_a_directory_is_named(make_node):
     node.configuration.mkdir()
     status, said = node.fails_to_start()
     assert status == CONFIGURATION_ERROR
-    assert str(node.configuration) in said and "can't be read" in said
+    assert str(node.configuration) in said and "cannot read" in said
 
 
 @pytest.mark.skipif(os.getuid() != 0, reason="only root can become somebody else")

@@ -103,7 +103,7 @@ def test_the_cluster_goes_on_without_a_host_and_takes_it_back_but_for_who_was_re
         lambda: (removed.show("ActiveState"), removed.show("ExecMainStatus")) == ("inactive", "3"),
     )
     assert removed.restarts() == 0
-    assert "is no member of the cluster any more and stops" in removed.journal()
+    assert "was removed from the cluster and exits" in removed.journal()
     removed.systemctl("start")
     leader.ctl("add-nonvoter", removed.name, removed.peer_address)
     leader.ctl("put", "added-again", "written")

@@ -21,7 +21,7 @@ def test_a_wrong_configuration_is_said_and_not_tried_again(hosts, make_node):
     node = make_node("wrong", hosts[0])
     node.configure("MaxConnections=many")
     node.host.fails("systemctl", "start", node.unit)
-    wait_until("it says so", lambda: "wrong.conf:4: MaxConnections=many is wrong" in node.journal())
+    wait_until("it says so", lambda: "wrong.conf:4: MaxConnections=many is invalid" in node.journal())
     assert node.show("ExecMainStatus") == "78"
     assert node.restarts() == 0 and node.show("ActiveState") == "failed"
 
@@ -48,7 +48,7 @@ def test_a_reload_takes_over_what_it_can_and_refuses_what_is_wrong(hosts, make_n
 
     node.configure("MaxConnections=many")
     node.host.fails("systemctl", "reload", node.unit)
-    wait_until("it says so", lambda: "MaxConnections=many is wrong" in node.journal())
+    wait_until("it says so", lambda: "MaxConnections=many is invalid" in node.journal())
     wait_until("it is active", node.is_active)
     assert node.show("MainPID") == process
 

@@ -560,7 +560,7 @@ static void a_frame_that_cannot_be_decoded_is_answered_and_the_connection_closed
     await_count(world, &world->service.holding, 1);
     wire_send_length(&wire, 3);
     wire_send(&wire, "\x0a\x09x", 3);
-    expect_rejection(&wire, ERROR_INVALID_ARGUMENT, "ends within");
+    expect_rejection(&wire, ERROR_INVALID_ARGUMENT, "is truncated");
     assert_int_equal(world->service.cancelled, 1);
     wire_close(&wire);
     expect_service(world);

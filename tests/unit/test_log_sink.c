@@ -56,7 +56,7 @@ static void a_journal_that_reads_nothing_is_not_waited_for(void **state) {
     assert_true(taken > 0 && taken < MANY);
     journal_with(LOG_ERR, (const char *const[]){"RAFTKV_TERM=7", NULL}, "It goes on.");
     receive(journal_socket, text, sizeof text);
-    snprintf(count, sizeof count, "MESSAGE=%d messages of this node were dropped", MANY - taken);
+    snprintf(count, sizeof count, "MESSAGE=%d messages were dropped", MANY - taken);
     assert_non_null(strstr(text, count));
     receive(journal_socket, text, sizeof text);
     assert_string_equal(text, "MESSAGE=It goes on.\nPRIORITY=3\nSYSLOG_IDENTIFIER=raftkvd\n"
@@ -78,7 +78,7 @@ static void a_journal_that_was_started_again_is_found(void **state) {
     journal_socket = listen_as_journal();
     journal(LOG_INFO, "Three.");
     receive(journal_socket, text, sizeof text);
-    assert_non_null(strstr(text, "MESSAGE=1 messages of this node were dropped"));
+    assert_non_null(strstr(text, "MESSAGE=1 messages were dropped"));
     receive(journal_socket, text, sizeof text);
     assert_non_null(strstr(text, "MESSAGE=Three.\n"));
     close(journal_socket);
@@ -128,7 +128,7 @@ static void a_full_pipe_is_not_waited_for(void **state) {
     dup2(saved, STDERR_FILENO);
     assert_true(length > 0);
     text[length] = 0;
-    assert_non_null(strstr(text, " messages of this node were dropped before this one"));
+    assert_non_null(strstr(text, " messages were dropped"));
     assert_non_null(strstr(text, " info: It goes on.\n"));
     close(saved);
     close(ends[0]);

@@ -80,8 +80,8 @@ static void a_node_joins_through_those_that_are_named(void **state) {
     assert_string_equal(o.join, "");
     assert_int_equal(o.allow_join, JOIN_ASK);
     bad(*state, "[Node]\nJoin=a:1\nBootstrap=yes\n",
-        "e nodeA.conf:2: Join= and Bootstrap=yes are both set; a node begins a cluster or joins "
-        "one\n");
+        "e nodeA.conf:2: Join= and Bootstrap=yes are both set; a node either creates a cluster or "
+        "joins one\n");
 }
 
 static void every_key_says_what_it_takes_and_what_for(void **state) {
@@ -116,12 +116,10 @@ static void a_wrong_value_is_an_error_with_place_value_and_what_is_allowed(void 
                                  "db1.example.org:4711, 192.0.2.1:4711 or [2001:db8::1]:4711"},
         {"DataDirectory=data", "an absolute path of less than 4096 bytes"},
         {"Bootstrap=maybe", "yes or no"},
-        {"Join=localhost",
-         "1 to 16 times HOST:PORT, with blanks between, where nodes listen for peers"},
-        {"Join=localhost:1 0.0.0.0:2",
-         "1 to 16 times HOST:PORT, with blanks between, where nodes listen for peers"},
+        {"Join=localhost", "1 to 16 peer addresses (HOST:PORT), separated by spaces"},
+        {"Join=localhost:1 0.0.0.0:2", "1 to 16 peer addresses (HOST:PORT), separated by spaces"},
         {"Join=a:1 a:1 a:1 a:1 a:1 a:1 a:1 a:1 a:1 a:1 a:1 a:1 a:1 a:1 a:1 a:1 a:1",
-         "1 to 16 times HOST:PORT, with blanks between, where nodes listen for peers"},
+         "1 to 16 peer addresses (HOST:PORT), separated by spaces"},
         {"AllowJoin=yes", "no, ask, nonvoter or voter"},
         {"AllowJoin=Voter", "no, ask, nonvoter or voter"},
         {"MaxConnections=0", "a whole number from 1 to 10000"},
@@ -143,16 +141,16 @@ static void a_wrong_value_is_an_error_with_place_value_and_what_is_allowed(void 
 
     for (size_t i = 0; i < sizeof table / sizeof *table; i++) {
         _cleanup_free_ char *text = xasprintf("[Node]\n# a comment\n%s\n", table[i].assignment);
-        _cleanup_free_ char *said = xasprintf("e nodeA.conf:3: %s is wrong; allowed is %s\n",
+        _cleanup_free_ char *said = xasprintf("e nodeA.conf:3: %s is invalid; expected %s\n",
                                               table[i].assignment, table[i].allowed);
 
         bad(*state, text, said);
     }
     bad(*state, "[Raft]\nElectionTimeoutSec=10ms\n",
-        "e nodeA.conf:2: ElectionTimeoutSec=10ms is wrong; allowed is a time span from 50ms to "
+        "e nodeA.conf:2: ElectionTimeoutSec=10ms is invalid; expected a time span from 50ms to "
         "1min, such as 1s\n");
     bad(*state, "[Raft]\nHeartbeatSec=1h\n",
-        "e nodeA.conf:2: HeartbeatSec=1h is wrong; allowed is a time span from 10ms to 20s, such "
+        "e nodeA.conf:2: HeartbeatSec=1h is invalid; expected a time span from 10ms to 20s, such "
         "as 100ms\n");
 }
 
@@ -190,8 +188,7 @@ static void a_long_name_and_a_long_path_are_refused(void **state) {
 
 static void the_name_must_agree_with_the_command_line(void **state) {
     bad(*state, "[Node]\nName=nodeB\n",
-        "e nodeA.conf:2: Name=nodeB is wrong; the command line calls this node nodeA, and both "
-        "must agree\n");
+        "e nodeA.conf:2: Name=nodeB does not match the name nodeA on the command line\n");
 }
 
 static void without_a_name_on_the_command_line_the_file_must_say_it(void **state) {
@@ -205,16 +202,17 @@ static void without_a_name_on_the_command_line_the_file_must_say_it(void **state
 
     put(f, "nodeA.conf", "");
     assert_int_equal(options_load(&options, NULL, f->file, remember, f), ERROR_INVALID_ARGUMENT);
-    assert_string_equal(f->said, "e nodeA.conf:0: [Node] Name= must say the node's name, because "
-                                 "the command line does not\n");
+    assert_string_equal(
+        f->said,
+        "e nodeA.conf:0: [Node] Name= is required because no name is given on the command line\n");
 }
 
 static void a_wildcard_needs_an_address_to_advertise(void **state) {
     bad(*state, "[Node]\nListenClients=0.0.0.0:4711\nListenPeers=[::]:4712\n",
-        "e nodeA.conf:2: ListenClients=0.0.0.0:4711 is a wildcard; then AdvertiseClients= must "
-        "say at which address others reach this node\n"
-        "e nodeA.conf:3: ListenPeers=[::]:4712 is a wildcard; then AdvertisePeers= must say at "
-        "which address others reach this node\n");
+        "e nodeA.conf:2: ListenClients=0.0.0.0:4711 is a wildcard address, so AdvertiseClients= "
+        "must be set to an address that others can reach\n"
+        "e nodeA.conf:3: ListenPeers=[::]:4712 is a wildcard address, so AdvertisePeers= must be "
+        "set to an address that others can reach\n");
 }
 
 static void both_listeners_must_differ(void **state) {
@@ -226,10 +224,10 @@ static void both_listeners_must_differ(void **state) {
 static void the_heartbeat_is_at_most_a_third_of_the_election_timeout(void **state) {
     assert_int_equal(good(*state, "[Raft]\nHeartbeatSec=333ms\n").heartbeat, 333);
     bad(*state, "[Raft]\nHeartbeatSec=334ms\n",
-        "e nodeA.conf:2: HeartbeatSec=334ms is wrong; allowed is at most a third of "
+        "e nodeA.conf:2: HeartbeatSec=334ms is invalid; expected at most a third of "
         "ElectionTimeoutSec=1s (the default), which is 333ms\n");
     bad(*state, "[Raft]\n\nElectionTimeoutSec=299ms\n",
-        "e nodeA.conf:3: HeartbeatSec=100ms (the default) is wrong; allowed is at most a third of "
+        "e nodeA.conf:3: HeartbeatSec=100ms (the default) is invalid; expected at most a third of "
         "ElectionTimeoutSec=299ms, which is 99ms\n");
 }
 
@@ -238,7 +236,7 @@ static void a_voter_is_not_replaced_before_four_election_timeouts(void **state) 
                      3);
     assert_int_equal(good(*state, "[Raft]\nAutoPromoteAfterSec=3s\n").auto_promote_after, 3000);
     bad(*state, "[Raft]\nAutoPromote=3\nAutoPromoteAfterSec=3s\n",
-        "e nodeA.conf:3: AutoPromoteAfterSec=3s is wrong; allowed is at least four times "
+        "e nodeA.conf:3: AutoPromoteAfterSec=3s is invalid; expected at least four times "
         "ElectionTimeoutSec=1s\n");
 }
 

@@ -27,7 +27,7 @@ static void what_another_version_may_know_is_a_warning(void **state) {
         "[Raft]\n"
         "HeartbeatSec=50ms\n");
     assert_int_equal(load(f, &options), 0);
-    assert_string_equal(f->said, "w nodeA.conf:1: Early= stands before any section, ignored\n"
+    assert_string_equal(f->said, "w nodeA.conf:1: Early= is outside any section, ignored\n"
                                  "w nodeA.conf:3: unknown key Colour= in [Node], ignored\n"
                                  "w nodeA.conf:4: unknown section [Snapshots], ignored\n");
     assert_int_equal(options.heartbeat, 50);
@@ -50,7 +50,7 @@ what_is_like_a_key_or_stands_elsewhere_is_an_error_that_says_what_is_meant(void 
                                          "ElectionTimeoutSec= under [Raft]?"},
         {"[Node]\nHeartbeatSec=50ms\n", "2: HeartbeatSec= belongs under [Raft], not under [Node]"},
         {"[Server]\nBootstrap=yes\n", "2: Bootstrap= belongs under [Node], not under [Server]"},
-        {"Bootstrap=yes\n", "1: Bootstrap= belongs under [Node], and stands before any section"},
+        {"Bootstrap=yes\n", "1: Bootstrap= belongs under [Node], but is outside any section"},
         {"bootstrap=yes\n", "1: unknown key bootstrap=; did you mean Bootstrap= under [Node]?"},
     };
 
@@ -98,14 +98,11 @@ static void comments_and_quotes_are_taken_off_a_value(void **state) {
     assert_string_equal(o.listen_peers, "127.0.0.1:4712");
     assert_int_equal(o.stop_timeout, 5000);
     bad(*state, "[Node]\nBootstrap=\"yes\n",
-        "e nodeA.conf:2: Bootstrap=\"yes is wrong: the quotation mark at its begin has no second "
-        "one\n");
+        "e nodeA.conf:2: Bootstrap=\"yes is invalid: the closing quote is missing\n");
     bad(*state, "[Node]\nBootstrap='yes' no\n",
-        "e nodeA.conf:2: Bootstrap='yes' no is wrong: something follows the second quotation "
-        "mark\n");
+        "e nodeA.conf:2: Bootstrap='yes' no is invalid: there is text after the closing quote\n");
     bad(*state, "[Node]\nJoin=a:1 \\\n",
-        "e nodeA.conf:2: Join=a:1 \\ is wrong: a value can't go on in the next line; write all of "
-        "it in one\n");
+        "e nodeA.conf:2: Join=a:1 \\ is invalid: a value cannot continue on the next line\n");
 }
 
 static void a_path_may_hold_what_looks_like_a_comment(void **state) {
@@ -153,8 +150,9 @@ static void a_key_that_is_set_twice_in_a_file_is_a_warning(void **state) {
     put(f, "nodeA.conf", "[Node]\nMaxConnections=5\nMaxConnections=6\n");
     assert_int_equal(load(f, &options), 0);
     assert_int_equal(options.max_connections, 6);
-    assert_string_equal(f->said, "w nodeA.conf:3: MaxConnections= is set in line 2 too; this line "
-                                 "counts\n");
+    assert_string_equal(
+        f->said,
+        "w nodeA.conf:3: MaxConnections= is also set in line 2; the later value is used\n");
 }
 
 static void utf16_is_refused_by_its_name(void **state) {
@@ -210,12 +208,12 @@ static void all_errors_are_reported_at_once_and_nothing_is_returned(void **state
     assert_int_equal(load(f, &options), ERROR_INVALID_ARGUMENT);
     assert_string_equal(
         f->said,
-        "e nodeA.conf:2: MaxConnections=many is wrong; allowed is a whole number from 1 to 10000\n"
+        "e nodeA.conf:2: MaxConnections=many is invalid; expected a whole number from 1 to 10000\n"
         "e nodeA.conf:3: the line is neither KEY=VALUE, nor [SECTION], nor a comment\n"
         "w nodeA.conf:4: unknown key Colour= in [Node], ignored\n"
-        "e nodeA.conf:5: the section's name has no closing bracket\n"
-        "e nodeA.conf:6: something follows the section's name on its line\n"
-        "e nodeA.conf:7: Bootstrap=2 is wrong; allowed is yes or no\n");
+        "e nodeA.conf:5: the section header has no closing bracket\n"
+        "e nodeA.conf:6: there is text after the section header\n"
+        "e nodeA.conf:7: Bootstrap=2 is invalid; expected yes or no\n");
     assert_int_equal(options.heartbeat, UINT64_C(0x5a5a5a5a5a5a5a5a));
 }
 
@@ -251,8 +249,8 @@ static void an_error_in_a_drop_in_names_the_drop_in(void **state) {
     put(f, "nodeA.conf.d/10.conf", "\n[Node]\nBootstrap=2\n");
     put(f, "nodeA.conf.d/20.conf", "[Raft]\nHeartbeatSec=400ms\n");
     bad(f, "",
-        "e nodeA.conf.d/10.conf:3: Bootstrap=2 is wrong; allowed is yes or no\n"
-        "e nodeA.conf.d/20.conf:2: HeartbeatSec=400ms is wrong; allowed is at most a third of "
+        "e nodeA.conf.d/10.conf:3: Bootstrap=2 is invalid; expected yes or no\n"
+        "e nodeA.conf.d/20.conf:2: HeartbeatSec=400ms is invalid; expected at most a third of "
         "ElectionTimeoutSec=1s (the default), which is 333ms\n");
 }
 
@@ -264,8 +262,9 @@ static void a_section_does_not_reach_into_the_next_file(void **state) {
     put(f, "nodeA.conf", "[Node]\n");
     put(f, "nodeA.conf.d/10.conf", "Bootstrap=yes\n");
     assert_int_equal(load(f, &options), ERROR_INVALID_ARGUMENT);
-    assert_string_equal(f->said, "e nodeA.conf.d/10.conf:1: Bootstrap= belongs under [Node], and "
-                                 "stands before any section\n");
+    assert_string_equal(
+        f->said,
+        "e nodeA.conf.d/10.conf:1: Bootstrap= belongs under [Node], but is outside any section\n");
 }
 
 static void an_empty_value_goes_back_to_the_default(void **state) {
@@ -313,8 +312,8 @@ static void a_long_line_is_read_and_an_overlong_one_is_an_error(void **state) {
     put(*state, "nodeA.conf", text);
     assert_int_equal(load(*state, &options), ERROR_INVALID_ARGUMENT);
     assert_string_equal(((struct fixture *)*state)->said,
-                        "e nodeA.conf:2: the line is longer than the 8190 bytes that are allowed\n"
-                        "e nodeA.conf:3: Bootstrap=2 is wrong; allowed is yes or no\n");
+                        "e nodeA.conf:2: the line is longer than the limit of 8190 bytes\n"
+                        "e nodeA.conf:3: Bootstrap=2 is invalid; expected yes or no\n");
 }
 
 static void a_nul_byte_is_an_error(void **state) {
@@ -324,13 +323,13 @@ static void a_nul_byte_is_an_error(void **state) {
 
     put_bytes(f, "nodeA.conf", text, sizeof text - 1);
     assert_int_equal(load(f, &options), ERROR_INVALID_ARGUMENT);
-    assert_string_equal(f->said, "e nodeA.conf:2: the line holds a NUL byte\n"
-                                 "e nodeA.conf:3: Bootstrap=2 is wrong; allowed is yes or no\n");
+    assert_string_equal(f->said, "e nodeA.conf:2: the line contains a NUL byte\n"
+                                 "e nodeA.conf:3: Bootstrap=2 is invalid; expected yes or no\n");
 }
 
 static void control_characters_of_a_value_are_not_repeated(void **state) {
     bad(*state, "[Node]\nBootstrap=a\033[2Jb\n",
-        "e nodeA.conf:2: Bootstrap=a?[2Jb is wrong; allowed is yes or no\n");
+        "e nodeA.conf:2: Bootstrap=a?[2Jb is invalid; expected yes or no\n");
 }
 
 static void a_huge_file_is_refused(void **state) {
@@ -341,8 +340,7 @@ static void a_huge_file_is_refused(void **state) {
     assert_int_equal(truncate(f->file, 1 << 30), 0);
     assert_int_equal(load(f, &options), ERROR_INVALID_ARGUMENT);
     assert_string_equal(f->said,
-                        "e nodeA.conf:2: the file is larger than the 1048576 bytes that are "
-                        "allowed\n");
+                        "e nodeA.conf:2: the file is larger than the limit of 1048576 bytes\n");
 }
 
 static void a_missing_file_is_an_error_that_says_it_may_be_empty(void **state) {
@@ -350,8 +348,8 @@ static void a_missing_file_is_an_error_that_says_it_may_be_empty(void **state) {
     struct options options;
 
     assert_int_equal(load(f, &options), ERROR_INVALID_ARGUMENT);
-    assert_string_equal(f->said, "e nodeA.conf:0: there is no such file; create it, perhaps empty, "
-                                 "for every key has a default\n");
+    assert_string_equal(
+        f->said, "e nodeA.conf:0: no such file; create it (an empty file selects the defaults)\n");
 }
 
 static void what_can_not_be_read_is_an_error(void **state) {
@@ -363,22 +361,22 @@ static void what_can_not_be_read_is_an_error(void **state) {
     /* A directory, which root can't read either. */
     assert_int_equal(mkdir(f->file, 0700), 0);
     assert_int_equal(load(f, &options), ERROR_INVALID_ARGUMENT);
-    assert_string_equal(f->said, "e nodeA.conf:0: it can't be read: Is a directory\n");
+    assert_string_equal(f->said, "e nodeA.conf:0: cannot read the file: Is a directory\n");
     assert_int_equal(rmdir(f->file), 0);
 
     make_drop_ins(f);
     put(f, "nodeA.conf", "");
     assert_int_equal(symlink("10.conf", drop_in), 0);
     assert_int_equal(load(f, &options), ERROR_INVALID_ARGUMENT);
-    assert_string_equal(f->said, "e nodeA.conf.d/10.conf:0: it can't be opened: Too many levels "
-                                 "of symbolic links\n");
+    assert_string_equal(
+        f->said,
+        "e nodeA.conf.d/10.conf:0: cannot open the file: Too many levels of symbolic links\n");
     assert_int_equal(unlink(drop_in), 0);
 
     assert_int_equal(rmdir(drop_ins), 0);
     put(f, "nodeA.conf.d", "");
     assert_int_equal(load(f, &options), ERROR_INVALID_ARGUMENT);
-    assert_string_equal(f->said,
-                        "e nodeA.conf.d:0: the drop-ins can't be listed: Not a directory\n");
+    assert_string_equal(f->said, "e nodeA.conf.d:0: cannot list the drop-ins: Not a directory\n");
 }
 
 int main(void) {

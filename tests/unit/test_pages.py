@@ -151,7 +151,7 @@ def allowed_values(raftkvd, heading, key, directory):
     """What --check-config says is allowed, when a value is wrong."""
     file = Path(directory) / "wrong.conf"
     file.write_text(f"[{heading}]\n{key}=!\n")
-    return re.search(r"allowed is (.*)", output(raftkvd, f"--config={file}", "--check-config", "wrong", status=78))[1]
+    return re.search(r"expected (.*)", output(raftkvd, f"--config={file}", "--check-config", "wrong", status=78))[1]
 
 
 def check_configuration(page, raftkvd):
