@@ -64,6 +64,17 @@
     </signal>
 
     <!--
+        LeaderAvailable:
+        @available: false when the node has had no leader for 3 s, true when it has one again
+
+        Without a leader the node may not see the cluster's changes. The watch stays open, and delivers them once a leader
+        is available. A new watch assumes that there is a leader until this signal reports otherwise.
+    -->
+    <signal name="LeaderAvailable">
+      <arg name="available" type="b"/>
+    </signal>
+
+    <!--
         Ended:
         @error: why, as the name of an error: org.raftkv1.Error.Compacted, Unavailable (the node stops, or got a new
             state) ...

@@ -1,6 +1,6 @@
 /*
- * Deliberate defects: the simulator has to find each of them (docs/internals/testing.md). They exist in
- * one program of the tests only; everywhere else DEFECT() is the constant false.
+ * Deliberate defects: the simulator has to find each of them (docs/internals/testing.md). They
+ * exist in one program of the tests only; everywhere else DEFECT() is the constant false.
  */
 #pragma once
 
@@ -12,6 +12,7 @@ enum defect {
     DEFECT_VOTE_NOT_SYNCED,
     DEFECT_STALE_READ,
     DEFECT_WATCH_SKIPS_AT_THE_SWITCH,
+    DEFECT_WATCH_SILENT_WITHOUT_LEADER,
     DEFECT_APPLY_ABOVE_DURABLE,
     DEFECT_SKIP_BARRIER,
     DEFECT_CHANGE_IN_THE_MIDDLE,

@@ -1,6 +1,7 @@
 /* Over TCP, and what both ways share. libraftkv finds a node, and another one when that fails. */
 #include <errno.h>
 #include <poll.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/memory.h"
@@ -37,10 +38,21 @@ int follow_wait(const struct follow *follow, int fd, uint64_t until) {
     }
 }
 
+void follow_report_leader(bool *reported, bool no_leader) {
+    if (*reported == no_leader)
+        return;
+    *reported = no_leader;
+    fputs(no_leader ? "raftkvctl: warning: the node has no leader; changes may be delayed.\n"
+                    : "raftkvctl: a leader is available again.\n",
+          stderr);
+}
+
 static void take(void *data, Raftkv__V1__Response **response, const struct failure *failure) {
     struct tcp_follow *f = data;
     const Raftkv__V1__WatchResponse *changes = failure ? NULL : (*response)->watch;
 
+    if (changes)
+        follow_report_leader(&f->follow->no_leader, changes->no_leader);
     if (failure) {
         *f->failure = *failure;
         f->follow->next = f->client->revision ? f->client->revision + 1 : 0;

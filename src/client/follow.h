@@ -26,7 +26,8 @@ struct follow {
     bool (*take)(void *data, Raftkv__V1__Event *const *events, size_t count);
     void *data;
 
-    uint64_t next; /* after a failure: everything before this revision has come; 0: nothing has */
+    bool no_leader; /* as last reported */
+    uint64_t next;  /* after a failure: everything before this revision has come; 0: nothing has */
 };
 
 /*
@@ -35,3 +36,6 @@ struct follow {
  * when all have failed; or a negative errno, with a message, when that could not be reached.
  */
 int follow_run(struct follow *follow, struct failure *failure);
+
+/* Prints a warning when the node has lost its leader, and a notice when that is over. */
+void follow_report_leader(bool *reported, bool no_leader);

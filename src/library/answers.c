@@ -12,7 +12,7 @@ struct raftkv_answer {
     size_t encoded_size;
     uint64_t revision;
     uint64_t count;
-    bool existed, conditions_held, has_more;
+    bool existed, conditions_held, has_more, no_leader;
     struct raftkv_bytes continuation;
     uint64_t next_lease; /* the continuation of a list of leases */
     struct raftkv_item *items;
@@ -98,6 +98,7 @@ static void fill_watch(struct raftkv_answer *answer, const Raftkv__V1__WatchResp
 
     answer->revision = watch->revision;
     answer->has_more = watch->more;
+    answer->no_leader = watch->no_leader;
     answer->items = items; /* of the events, and not of the answer */
     answer->events = xcalloc(watch->n_events, sizeof *answer->events);
     answer->events_count = watch->n_events;
@@ -290,6 +291,10 @@ uint64_t raftkv_answer_revision(const struct raftkv_answer *answer) {
 
 int raftkv_answer_has_more(const struct raftkv_answer *answer) {
     return answer->has_more;
+}
+
+int raftkv_answer_no_leader(const struct raftkv_answer *answer) {
+    return answer->no_leader;
 }
 
 const struct raftkv_item *raftkv_answer_item(const struct raftkv_answer *answer, size_t number) {

@@ -279,3 +279,7 @@ const struct raftkv_item *raftkv_mirror_oldest(const struct raftkv_mirror *mirro
 const struct raftkv_failure *raftkv_mirror_failure(const struct raftkv_mirror *mirror) {
     return mirror->failed ? raftkv_answer_failure(mirror->failed) : NULL;
 }
+
+int raftkv_mirror_no_leader(const struct raftkv_mirror *mirror) {
+    return mirror->watching && watch_no_leader(mirror->watching);
+}

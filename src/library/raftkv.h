@@ -351,6 +351,9 @@ uint64_t raftkv_answer_revision(const struct raftkv_answer *answer);
 /* Of a watch: there are further events of the last event's revision. Of the delete of a range: it
  * had more keys than were counted in time. Of an encoded request: this is not its last answer. */
 int raftkv_answer_has_more(const struct raftkv_answer *answer);
+/* Of a watch: its node has no leader, so changes may be delayed. The watch stays open, and gets an
+ * answer whenever this flag changes. */
+int raftkv_answer_no_leader(const struct raftkv_answer *answer);
 /* Each gives the one of this number, from 0, or NULL behind the last one. Items: what was read; of
  * a put or a delete with RAFTKV_PREVIOUS what was there before. */
 const struct raftkv_item *raftkv_answer_item(const struct raftkv_answer *answer, size_t number);
@@ -481,6 +484,9 @@ const struct raftkv_item *raftkv_mirror_next(const struct raftkv_mirror *mirror,
 const struct raftkv_item *raftkv_mirror_oldest(const struct raftkv_mirror *mirror);
 /* Why it can't be continued; NULL: it can. */
 const struct raftkv_failure *raftkv_mirror_failure(const struct raftkv_mirror *mirror);
+/* Whether its node has no leader, so that the copy may be out of date. No callback announces this.
+ */
+int raftkv_mirror_no_leader(const struct raftkv_mirror *mirror);
 
 #ifdef __cplusplus
 }

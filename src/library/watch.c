@@ -3,11 +3,15 @@
 #include "base/check.h"
 #include "library/position.h"
 
+/* A leader refuses a future revision at once; any other node waits for it first. */
+enum { REFUSED_AT_ONCE_MS = 1000 };
+
 struct watch {
     struct position position;
     size_t missed;            /* endpoints in a row that were of no use, ... */
     struct failure compacted; /* ... and what one of them said that has the changes no more */
     uint32_t limit_ms;        /* 0: none */
+    bool no_leader;           /* as last reported to the receiver */
 };
 
 static void watch_free(struct raftkv_pending *call) {
@@ -18,6 +22,10 @@ void watch_set_limit(struct raftkv_pending *call, uint32_t milliseconds) {
     struct watch *watch = call->owner;
 
     watch->limit_ms = milliseconds;
+}
+
+bool watch_no_leader(const struct raftkv_pending *call) {
+    return ((const struct watch *)call->owner)->no_leader;
 }
 
 static uint64_t watch_revision(const struct raftkv_pending *call) {
@@ -51,7 +59,12 @@ static void take_events(struct raftkv_pending *call, Raftkv__V1__Response *respo
     Raftkv__V1__WatchResponse *changes = response->watch;
     uint64_t before = watch->position.next;
     size_t known = position_take(&watch->position, changes);
+    bool leader_changed = watch->no_leader != !!changes->no_leader;
 
+    watch->no_leader = changes->no_leader;
+    /* The health check moves all calls to the next endpoint. */
+    if (watch->no_leader && call->client->endpoints_count > 1)
+        call->connection->doubted = true;
     call->tries = 0;
     call->patient = true;
     call->deadline = LOOP_NEVER; /* it was for the first answer */
@@ -59,9 +72,39 @@ static void take_events(struct raftkv_pending *call, Raftkv__V1__Response *respo
     watch->compacted.code = ERROR_OK;
     changes->events += known;
     changes->n_events -= known;
-    if (changes->n_events > 0 || watch->position.next > before)
+    if (changes->n_events > 0 || watch->position.next > before || leader_changed)
         receiver_give(&receiver, &response, NULL);
     response_release(response);
+}
+
+/* Reports what the node would have reported if the watch had started there. May end the watch. */
+static void report_no_leader(struct raftkv_pending *call) {
+    Raftkv__V1__WatchResponse body = RAFTKV__V1__WATCH_RESPONSE__INIT;
+    Raftkv__V1__Response notice = RAFTKV__V1__RESPONSE__INIT, *response;
+    const struct receiver receiver = call->receiver;
+    struct watch *watch = call->owner;
+    _cleanup_free_ uint8_t *packed = NULL;
+    const char *reason;
+    size_t size;
+
+    if (watch->no_leader || watch->position.next == 0)
+        return;
+    body.no_leader = watch->no_leader = true;
+    body.revision = watch_revision(call);
+    body.more = watch->position.partly == watch->position.next;
+    notice.body_case = RAFTKV__V1__RESPONSE__BODY_WATCH;
+    notice.watch = &body;
+    packed = pack(&notice.base, 0, &size);
+    response = response_unpack(packed, size, &reason);
+    receiver_give(&receiver, &response, NULL);
+    response_release(response);
+}
+
+/* The revision of a patient watch came from the cluster, so only the leader may call it invalid.
+ * Any other node that does so is behind without knowing it. */
+static bool is_node_behind(const struct raftkv_pending *call, const Raftkv__V1__Error *error) {
+    return (int)error->code == ERROR_INVALID_ARGUMENT && call->patient &&
+           (!*error->leader_name || loop_now() - call->sent_at >= REFUSED_AT_ONCE_MS);
 }
 
 static bool watch_answered(struct raftkv_pending *call, Raftkv__V1__Response *response) {
@@ -75,6 +118,10 @@ static bool watch_answered(struct raftkv_pending *call, Raftkv__V1__Response *re
     }
     failure_of(&failure, response->error);
     position_skip(&watch->position, response->error->resume_revision);
+    if (is_node_behind(call, response->error)) {
+        failure.code = *response->error->leader_name ? ERROR_UNAVAILABLE : ERROR_NO_LEADER;
+        leader_follow(call->client, response->error->leader_address);
+    }
     switch ((int)failure.code) {
     case ERROR_COMPACTED: /* another node may retain more */
         watch->compacted = failure;
@@ -90,6 +137,8 @@ static bool watch_answered(struct raftkv_pending *call, Raftkv__V1__Response *re
     }
     client_leave(connection);
     call_lost(call, &failure, false);
+    if (failure.code == ERROR_NO_LEADER)
+        report_no_leader(call);
     response_release(response);
     return true;
 }

@@ -8,3 +8,5 @@
 void watch_begin(struct raftkv_pending *call);
 /* Once it has begun: ends when it has been without a node for so long. Without a limit it waits. */
 void watch_set_limit(struct raftkv_pending *call, uint32_t milliseconds);
+/* Whether its node has reported that it has no leader. */
+bool watch_no_leader(const struct raftkv_pending *call);

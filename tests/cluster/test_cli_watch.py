@@ -120,6 +120,28 @@ def test_no_change_is_lost_or_repeated_when_nodes_die(make_cluster, directory):
             assert watching.end() == 0
 
 
+def test_a_watch_reports_that_its_node_has_no_leader_and_continues(make_cluster, directory):
+    cluster = make_cluster(2)
+    leader, (node,) = cluster.leader(), cluster.followers()
+    with leader.client() as client:
+        words = ["alone", f"--from-revision={client.put(b'alone', b'1').revision}"]
+    (directory / "bus").mkdir()
+    watches = [Watching(place, [node.client_address], *words) for place in (directory, directory / "bus")]
+    watches[1].command[1:2] = [f"--bus={cluster.bus.address}", f"--node={node.name}"]
+
+    def all_report(text):
+        wait_until(f"all report: {text}", lambda: all(text in each.errors.read_text() for each in watches))
+
+    with watches[0], watches[1]:
+        assert all(each.lines(1) for each in watches)
+        leader.kill()
+        all_report("the node has no leader")
+        leader.start()
+        all_report("a leader is available again")
+        cluster.put(node, b"alone", b"2")
+        assert all(each.lines(2)[1].endswith("alone\t2") for each in watches)
+
+
 # Stand-ins
 
 
@@ -199,6 +221,13 @@ def test_a_node_that_hangs_is_left(scripted):
     result = watch(hangs, other)
     assert result.stdout == "6\tput\ta\n" and result.returncode == 21
     assert [request.WhichOneof("body") for request in hangs.requests] == ["watch", "verify_leader", "watch"]
+
+
+def test_a_node_that_reports_no_leader_is_left(scripted):
+    no_leader = {"watch": raftkv.WatchResponse(revision=5, no_leader=True)}
+    result = watch(scripted([no_leader, HANG], [COMPACTED]), scripted([changes(6, b"a"), COMPACTED]))
+    assert result.stdout == "6\tput\ta\n"
+    assert "has no leader" in result.stderr and "available again" in result.stderr
 
 
 def test_a_watch_that_no_node_serves_fails_at_once(scripted):

@@ -83,7 +83,7 @@ REFUSED: dict[str, dict[str, Any]] = {
     "has at most 128": {"keys": [b"%d" % i for i in range(129)]},
     "1 to 4096 bytes": {"keys": [b""]},
     "never say anything": {"keys": [b"a"], "without_puts": True, "without_deletes": True},
-    "one behind that at most": {"keys": [b"a"], "from_revision": 1 << 60, "timeout_ms": 1},
+    "is only at revision": {"keys": [b"a"], "from_revision": 1 << 60, "timeout_ms": 1},
 }
 
 

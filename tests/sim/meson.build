@@ -70,6 +70,7 @@ foreach name : [
   'transaction',
   'watch_feed',
   'watch_history',
+  'watches',
   'write',
 ]
   defect_sources += files('defects/@0@.c'.format(name))
@@ -140,6 +141,7 @@ foreach defect, how : {
   'transaction-in-part': ['30'],
   'range-end-included': ['30'],
   'watch-skips-at-the-switch': ['60'],
+  'watch-silent-without-leader': ['60'],
   'lease-kept-by-its-old-end': ['60'],
   'renewal-without-round': ['60', '--faults=pause,block'],
   'answers-not-in-snapshots': ['60', '--faults=lag'],

@@ -192,8 +192,12 @@ void watch_answers_check_error(struct watched *watched, const struct machine *ma
              "%s ends watch #%" PRIu64 " and does not say where it can go on", machine->name,
              id_of(watched));
         break;
+    case RAFTKV__V1__ERROR_CODE__ERROR_CODE_NO_LEADER:
+        must(!watched->begun && view.leader == 0, "%s ends watch #%" PRIu64 ": %s", machine->name,
+             id_of(watched), error->message);
+        break;
     case RAFTKV__V1__ERROR_CODE__ERROR_CODE_INVALID_ARGUMENT:
-        must(!watched->begun && watched->next > view.applied_index + 1,
+        must(view.leader != 0 && !watched->begun && watched->next > view.applied_index + 1,
              "%s refuses watch #%" PRIu64 ": %s", machine->name, id_of(watched), error->message);
         break;
     default:

@@ -14,8 +14,10 @@ struct watched {
     bool under_way, begun; /* begun: it had its first answer */
     /* The first revision of which not everything has come; 0: nobody knows before it begins. */
     uint64_t next;
-    uint64_t came;  /* those keys of that revision that have */
-    uint64_t shown; /* the node had shown this revision before */
+    uint64_t came;        /* those keys of that revision that have */
+    bool no_leader;       /* as of its last answer */
+    unsigned misinformed; /* checks in a row at which that was wrong */
+    uint64_t shown;       /* the node had shown this revision before */
 };
 
 void watch_answers_expect(struct watched *watched, Raftkv__V1__Request *request);

@@ -8,7 +8,7 @@
 #include "service/watch/watcher.h"
 #include "watch_answers.h"
 
-enum { READERS_MAX = 4, WATCHES_OF_READER_MAX = 4, UNWATCH_ID = 1 };
+enum { READERS_MAX = 4, WATCHES_OF_READER_MAX = 4, UNWATCH_ID = 1, LEADER_CHECK_MS = 20 };
 
 struct reader {
     struct happening happening;
@@ -25,6 +25,7 @@ static struct {
     struct reader readers[READERS_MAX];
     size_t count;
     uint64_t last_id;
+    struct happening leader_check;
     bool stopping;
     struct watchers_figures figures;
 } world_watchers = {.last_id = UNWATCH_ID};
@@ -49,6 +50,8 @@ static void take_changes(struct reader *reader, struct watched *watched,
          reader->machine->name);
     reader->room -= answer->n_events > 0;
     watch_answers_check(watched, reader->machine, answer);
+    watched->no_leader = answer->no_leader;
+    watched->misinformed = 0;
     all.figures.changes += answer->n_events;
     if (reader->machine->shown < answer->revision)
         reader->machine->shown = answer->revision;
@@ -196,10 +199,40 @@ static void step(struct happening *happening) {
     machine_turn(machine);
 }
 
+/* A watch that is being read learns within bounded time whether its node has a leader. Watches that
+ * wait for the history are exempt, since the disk may be slow. */
+static void check_leader_known(struct reader *reader) {
+    /* The node's clock may run at half speed. */
+    enum { CHECKS_MAX = 2 * (WATCH_PROGRESS_MS + 1000) / LEADER_CHECK_MS };
+    bool reads = machine_up(reader->machine) && reader->room > 0;
+    struct member_view view = {0};
+
+    if (reads)
+        member_get_view(node_member(reader->machine->node), &view);
+    for (size_t i = 0; i < reader->count; i++) {
+        struct watched *watched = &reader->watches[i];
+        bool wrong = reads && watched->under_way && watched->begun &&
+                     watched->next > view.applied_index && watched->no_leader != (view.leader == 0);
+
+        watched->misinformed = wrong ? watched->misinformed + 1 : 0;
+        must(watched->misinformed <= CHECKS_MAX,
+             "%s does not tell watch #%" PRIu64 " that it has %s leader", reader->machine->name,
+             watched->request->id, view.leader ? "a" : "no");
+    }
+}
+
+static void check_leaders(struct happening *happening) {
+    world_after(LEADER_CHECK_MS * MS, happening, check_leaders);
+    for (size_t i = 0; i < all.count; i++)
+        if (all.readers[i].connection)
+            check_leader_known(&all.readers[i]);
+}
+
 /* ---- beginning and end ---- */
 
 void watchers_start(const struct requests_options *options) {
     all.options = *options;
+    check_leaders(&all.leader_check);
     all.count = chance_below(READERS_MAX + 1);
     for (size_t i = 0; i < all.count; i++) {
         struct reader *reader = &all.readers[i];

@@ -145,11 +145,64 @@ static void a_mirror_says_why_it_can_not_go_on(void **state) {
     drop(request);
 }
 
+static void a_mirror_outlasts_a_node_that_is_behind_and_has_no_leader(void **state) {
+    struct stand *stand = *state;
+    struct raftkv_mirror *mirror =
+        raftkv_mirror_new(stand->client, raftkv_prefix(""), on_change, stand);
+    Request *watch;
+
+    answer_list(stand, "a", 3, 10, "");
+    watch = RECEIVE(stand, WATCH);
+    answer_changes(stand, watch->id, PUT, "b", 11);
+    wait_until_exact(stand, mirror, 11, "+a!+b");
+    drop(watch);
+    disconnect(stand);
+    watch = RECEIVE(stand, WATCH);
+    answer_error(stand, watch->id, RAFTKV__V1__ERROR_CODE__ERROR_CODE_INVALID_ARGUMENT, false);
+    drop(watch);
+    watch = RECEIVE(stand, WATCH);
+    assert_int_equal(watch->watch->from_revision, 12);
+    assert_true(raftkv_mirror_no_leader(mirror));
+    answer_changes(stand, watch->id, PUT, "c", 12);
+    wait_until_exact(stand, mirror, 12, "+c");
+    assert_false(raftkv_mirror_no_leader(mirror));
+    drop(watch);
+}
+
+static void on_watch_answer(void *data, const struct raftkv_answer *answer) {
+    struct stand *stand = data;
+
+    stand->log[strlen(stand->log)] = raftkv_answer_no_leader(answer) ? '-' : '+';
+}
+
+static void a_watch_reports_each_loss_and_return_of_the_leader(void **state) {
+    Raftkv__V1__WatchResponse body = RAFTKV__V1__WATCH_RESPONSE__INIT;
+    Response response = RAFTKV__V1__RESPONSE__INIT;
+    struct stand *stand = *state;
+    Request *watch;
+
+    raftkv_call_async(stand->client, raftkv_watch(raftkv_prefix("")), on_watch_answer, stand);
+    watch = RECEIVE(stand, WATCH);
+    body.revision = 5;
+    response.body_case = RAFTKV__V1__RESPONSE__BODY_WATCH;
+    response.watch = &body;
+    for (const char *leader = "+--+"; *leader; leader++) {
+        body.no_leader = *leader == '-';
+        answer(stand, watch->id, &response);
+    }
+    while (strlen(stand->log) < 3)
+        assert_int_equal(raftkv_client_wait(stand->client, -1), 0);
+    assert_string_equal(stand->log, "+-+");
+    drop(watch);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         WITH_NODE(a_later_page_does_not_bring_back_what_was_deleted),
         WITH_NODE(a_mirror_begins_anew_when_changes_are_lost),
         WITH_NODE(a_mirror_says_why_it_can_not_go_on),
+        WITH_NODE(a_mirror_outlasts_a_node_that_is_behind_and_has_no_leader),
+        WITH_NODE(a_watch_reports_each_loss_and_return_of_the_leader),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

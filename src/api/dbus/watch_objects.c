@@ -96,6 +96,7 @@ const sd_bus_vtable watch_vtable[] = {
     SD_BUS_METHOD_WITH_ARGS("Stop", SD_BUS_NO_ARGS, SD_BUS_RESULT("t", revision),
                             handle, SD_BUS_VTABLE_UNPRIVILEGED),
     SD_BUS_SIGNAL_WITH_ARGS("Changed", SD_BUS_ARGS("aa{sv}", events, "t", revision, "b", more), 0),
+    SD_BUS_SIGNAL_WITH_ARGS("LeaderAvailable", SD_BUS_ARGS("b", available), 0),
     SD_BUS_SIGNAL_WITH_ARGS("Ended",
                             SD_BUS_ARGS("s", error, "s", message, "t", resume_revision), 0),
     SD_BUS_VTABLE_END,

@@ -20,6 +20,7 @@ struct bus_watch {
     sd_bus_message *start;        /* the call that has no answer yet */
     uint64_t revision;            /* up to which everything was sent */
     size_t bytes;                 /* of the request */
+    bool no_leader;               /* as last signalled */
     LIST_ENTRY(bus_watch) entry;
 };
 
@@ -70,6 +71,17 @@ static void send_changes(struct bus_watches *watches, struct bus_watch *watch,
     watch->revision = changes->revision;
 }
 
+static void send_leader(struct bus_watches *watches, struct bus_watch *watch, bool no_leader) {
+    _cleanup_message_ sd_bus_message *signal = NULL;
+
+    if (watch->no_leader == no_leader)
+        return;
+    watch->no_leader = no_leader;
+    signal = signal_new(watches, watch, "LeaderAvailable");
+    if (signal && sd_bus_message_append(signal, "b", !no_leader) >= 0)
+        send(watches, signal, MESSAGE_SIZE);
+}
+
 static void send_first(struct bus_watches *watches, struct bus_watch *watch, uint64_t revision) {
     _cleanup_message_ sd_bus_message *call = TAKE(watch->start), *answer = NULL;
 
@@ -100,6 +112,7 @@ static void send_end(struct bus_watches *watches, struct bus_watch *watch,
 static void on_response(void *data, const Raftkv__V1__Response *response) {
     struct bus_watches *watches = data;
     struct bus_watch *watch = bus_watches_find(watches, response->id);
+    bool is_first;
 
     if (!watch)
         return;
@@ -110,12 +123,12 @@ static void on_response(void *data, const Raftkv__V1__Response *response) {
     }
     if (response->body_case != RAFTKV__V1__RESPONSE__BODY_WATCH)
         return;
-    if (watch->start) {
+    is_first = watch->start != NULL;
+    if (is_first)
         send_first(watches, watch, response->watch->revision);
-        if (response->watch->n_events == 0)
-            return;
-    }
-    send_changes(watches, watch, response->watch);
+    send_leader(watches, watch, response->watch->no_leader);
+    if (!is_first || response->watch->n_events > 0)
+        send_changes(watches, watch, response->watch);
 }
 
 static bool takes(void *data) {

@@ -39,6 +39,7 @@ static void end_try(struct bus_follow *f) {
     free(TAKE(f->path));
     free(TAKE(f->owner));
     f->result = 0;
+    f->follow->no_leader = false; /* a new watch reports it again */
 }
 
 static int fail(struct bus_follow *f, const char *name, const char *message, uint64_t resume) {
@@ -89,6 +90,13 @@ static int on_end(struct bus_follow *f, sd_bus_message *signal) {
     return fail(f, name, message, resume);
 }
 
+static void on_leader(struct bus_follow *f, sd_bus_message *signal) {
+    int available;
+
+    if (sd_bus_message_read(signal, "b", &available) > 0)
+        follow_report_leader(&f->follow->no_leader, !available);
+}
+
 static int on_message(sd_bus_message *message, void *userdata, sd_bus_error *error) {
     const char *sender = sd_bus_message_get_sender(message);
     const char *path = sd_bus_message_get_path(message);
@@ -102,6 +110,8 @@ static int on_message(sd_bus_message *message, void *userdata, sd_bus_error *err
         f->result = on_changes(f, message);
     else if (sd_bus_message_is_signal(message, WATCH_INTERFACE, "Ended") > 0)
         f->result = on_end(f, message);
+    else if (sd_bus_message_is_signal(message, WATCH_INTERFACE, "LeaderAvailable") > 0)
+        on_leader(f, message);
     return 0;
 }
 

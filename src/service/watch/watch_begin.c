@@ -107,10 +107,10 @@ static int check_revision(struct service *service, uint64_t from_revision,
                            "Member %s has not caught up yet with what it knew before its restart; "
                            "watch from a revision, or on another member.",
                            service->identity->name);
-    if (view.serving && from_revision > view.last_index + 1)
+    if (view.serving && from_revision > view.last_index + 1 &&
+        member_hears_majority(service->member))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "A watch from revision %llu was asked for, but the newest one is %llu; "
-                           "it can begin one behind that at most.",
+                           "Cannot watch from revision %llu: the cluster is only at revision %llu.",
                            (unsigned long long)from_revision, (unsigned long long)view.last_index);
     return 0;
 }

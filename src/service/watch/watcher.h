@@ -10,6 +10,7 @@
 enum {
     WATCH_ANSWER_BYTES = 1024 * 1024, /* of changes in one answer; a single one may be larger */
     WATCH_PROGRESS_MS = 5000,         /* between two answers that only say how far a watch is */
+    WATCH_NO_LEADER_MS = 3000,        /* until watchers are told; longer than a normal election */
 };
 
 /*

@@ -2,11 +2,16 @@
 #include <search.h>
 
 #include "base/check.h"
+#include "base/defect.h"
 #include "base/memory.h"
 #include "service/auth/rights.h"
 #include "service/core/core.h"
 #include "service/core/response.h"
 #include "service/watch/watches.h"
+
+enum {
+    LEADER_CHECK_MS = 500,
+};
 
 /* ---- answers ---- */
 
@@ -19,6 +24,7 @@ void watch_send(struct watch *watch, Raftkv__V1__WatchResponse *watched) {
     response.watch = watched;
     service->watches->events += watched->n_events;
     watch->sent = watched->revision;
+    watched->no_leader = watch->no_leader = service->watches->no_leader;
     watch->sent_at = service->host->now(service->host);
     watch->watcher->options.send(watch->watcher->options.data, &response);
     if (watch->stage != WATCH_LIVE)
@@ -50,6 +56,15 @@ static bool takes_more(const struct watch *watch) {
     return watch->watcher->options.takes(watch->watcher->options.data);
 }
 
+/* Whether an answer without events would tell a live watch anything new, and can be sent. */
+static bool needs_progress(const struct watch *watch) {
+    const struct watches *watches = watch->watcher->service->watches;
+    bool leader_changed =
+        watch->no_leader != watches->no_leader && !DEFECT(WATCH_SILENT_WITHOUT_LEADER);
+
+    return (watch->sent < watches->newest || leader_changed) && takes_more(watch);
+}
+
 /* ---- stages ---- */
 
 void watch_move_to(struct watch *watch, enum watch_stage stage) {
@@ -79,7 +94,7 @@ void watch_settle(struct watch *watch) {
         return;
     }
     watch_move_to(watch, WATCH_LIVE);
-    if (!watch->begun || (watch->sent < watches->newest && takes_more(watch))) {
+    if (!watch->begun || needs_progress(watch)) {
         watch->begun = true;
         send_progress(watch, watches->newest);
     }
@@ -126,7 +141,10 @@ void watch_remove(struct watch *watch) {
     list_remove(&watch->of_watcher);
     tdelete(watch, &watcher->by_id, compare_ids);
     watcher->count--;
-    watches->count--;
+    if (--watches->count == 0) { /* nothing keeps these up to date from now on */
+        watches->no_leader = false;
+        watches->no_leader_at = 0;
+    }
     watches->with_previous -= watch->previous && !watch->keys_only;
     watches->bytes -= watch->bytes;
     quota_release(&watcher->service->quotas, &watch->charge);
@@ -296,23 +314,65 @@ static void settle_early(struct service *service) {
     }
 }
 
+/* The revision is only called invalid if this node has no reason to think that it is behind. */
+static void end_early(struct service *service, struct watch *watch) {
+    enum error_code code = ERROR_INVALID_ARGUMENT;
+    const char *reason = "";
+    struct member_view view;
+    struct failure failure;
+
+    member_get_view(service->member, &view);
+    if (view.leader == 0) {
+        code = ERROR_NO_LEADER;
+        reason = " and has no leader";
+    } else if (!view.readable || watch->next.revision <= view.last_index + 1) {
+        code = ERROR_UNAVAILABLE;
+        reason = " and is still catching up";
+    }
+    failure_set(&failure, code,
+                "Cannot watch from revision %llu: member %s is only at revision %llu%s.",
+                (unsigned long long)watch->next.revision, service->identity->name,
+                (unsigned long long)service->watches->newest, reason);
+    watch_end(watch, &failure, code == ERROR_INVALID_ARGUMENT ? 0 : watch->next.revision);
+}
+
 static void expire_early(struct service *service, uint64_t now) {
     struct watches *watches = service->watches;
     struct list *element = watches->early.next;
-    struct failure failure;
 
     while (element != &watches->early) {
         struct watch *watch = container_of(element, struct watch, link);
 
         element = element->next;
-        if (watch->expires_at > now)
-            continue;
-        failure_set(&failure, ERROR_INVALID_ARGUMENT,
-                    "A watch from revision %llu was asked for, but member %s has come to %llu "
-                    "only; it can begin one behind that at most.",
-                    (unsigned long long)watch->next.revision, service->identity->name,
-                    (unsigned long long)watches->newest);
-        watch_end(watch, &failure, 0);
+        if (watch->expires_at <= now)
+            end_early(service, watch);
+    }
+}
+
+/* Polled, because a member forgets a silent leader without any event. */
+static void check_leader(struct service *service, uint64_t now) {
+    struct watches *watches = service->watches;
+    bool before = watches->no_leader;
+    struct list live, *element;
+    struct member_view view;
+
+    watches->leader_check_at = now + LEADER_CHECK_MS;
+    member_get_view(service->member, &view);
+    if (view.leader != 0)
+        watches->no_leader_at = 0;
+    else if (watches->no_leader_at == 0)
+        watches->no_leader_at = now + WATCH_NO_LEADER_MS;
+    watches->no_leader = view.leader == 0 && now >= watches->no_leader_at;
+    if (watches->no_leader == before)
+        return;
+    list_init(&live);
+    list_move(&live, &watches->live);
+    while ((element = list_pop(&live))) {
+        struct watch *watch = container_of(element, struct watch, link);
+
+        watch_move_to(watch, WATCH_LIVE);
+        if (needs_progress(watch))
+            send_progress(watch, watches->newest);
     }
 }
 
@@ -321,12 +381,14 @@ void watches_tick(struct service *service) {
     struct watches *watches = service->watches;
     uint64_t now = service->host->now(service->host);
 
+    if (watches->count > 0 && now >= watches->leader_check_at)
+        check_leader(service, now);
     while (!list_empty(&watches->live)) {
         struct watch *watch = container_of(watches->live.next, struct watch, link);
 
         if (now < watch->sent_at + WATCH_PROGRESS_MS)
             break;
-        if (watch->sent < watches->newest && takes_more(watch)) {
+        if (needs_progress(watch)) {
             send_progress(watch, watches->newest);
             continue;
         }
@@ -360,15 +422,11 @@ void watches_add_statistics(struct service *service, struct statistics *statisti
     statistics_add(statistics, STATISTIC_WATCHES_EVENTS, NULL, watches->events);
 }
 
-/* Many that began together are told together, a little late. */
+/* Progress needs no deadline of its own: it is sent at the next check of the leader. */
 uint64_t watches_deadline(const struct service *service) {
-    enum { TOGETHER_MS = 250 };
     const struct watches *watches = service->watches;
-    uint64_t deadline = UINT64_MAX;
+    uint64_t deadline = watches->count > 0 ? watches->leader_check_at : UINT64_MAX;
 
-    if (!list_empty(&watches->live))
-        deadline = container_of(watches->live.next, struct watch, link)->sent_at +
-                   WATCH_PROGRESS_MS + TOGETHER_MS;
     for (struct list *element = watches->early.next; element != &watches->early;
          element = element->next) {
         uint64_t expires = container_of(element, struct watch, link)->expires_at;

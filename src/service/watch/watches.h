@@ -48,6 +48,7 @@ struct watch {
     uint64_t sent_at;    /* host time */
     uint64_t expires_at; /* WATCH_EARLY: host time */
     bool begun;          /* it had its first answer */
+    bool no_leader;      /* as of its last answer */
     bool keys_only, previous, without_puts, without_deletes;
 
     /* While changes are given out (watch_feed.c): */
@@ -103,6 +104,10 @@ struct watches {
     size_t count, bytes;
     size_t with_previous; /* watches that want previous values */
     uint64_t events;      /* sent so far */
+
+    uint64_t leader_check_at; /* host time */
+    uint64_t no_leader_at;    /* host time at which to set the flag; 0: there is a leader */
+    bool no_leader;
 
     /* watch_feed.c */
     struct watch_match *matches;
