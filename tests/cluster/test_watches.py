@@ -127,6 +127,24 @@ def test_ten_thousand_watches_on_one_connection_cost_little_and_one_more_is_refu
         assert counted["watches.bytes"] >= 9999 * len(keys[0]) and counted["watches.events"] >= 1
 
 
+def test_more_events_than_one_turn_delivers_all_arrive_in_order(cluster: Cluster) -> None:
+    keys = [b"crowd/%03d" % i for i in range(128)]
+    operations = [raftkv.TransactionOperation(put=raftkv.PutRequest(key=key)) for key in keys]
+    with cluster.nodes[1].client() as client, cluster.nodes[0].client() as writer:
+        received: dict[int, list[bytes]] = {client.send("watch", keys=keys): [] for _ in range(300)}
+        waiting = set(received)
+        while waiting:
+            waiting.discard(client.receive().id)
+        revision = writer.call("transaction", operations=operations).revision
+        waiting = set(received)
+        while waiting:
+            answer = client.receive()
+            received[answer.id] += [event.item.key for event in answer.watch.events]
+            if answer.watch.revision >= revision:
+                waiting.discard(answer.id)
+    assert all(each == keys for each in received.values())
+
+
 def test_a_watch_goes_on_elsewhere_when_its_node_dies(make_cluster: Callable[[int], Cluster]) -> None:
     cluster = make_cluster(3)
     leader = cluster.leader()

@@ -522,6 +522,18 @@ endforeach
 
 # The same with the history of watches compiled once more, for its deliberate defect.
 test(
+  'watch-index',
+  executable(
+    'test_watch_index',
+    'test_watch_index.c',
+    link_with: [lib_service, lib_base],
+    dependencies: [cmocka, dep_proto],
+    include_directories: includes,
+  ),
+  suite: 'unit',
+)
+
+test(
   'node-watches',
   executable(
     'test_node_watches',

@@ -12,7 +12,12 @@
 #include "service/watch/watches.h"
 
 enum {
-    MATCHES_MAX = 256 * 1024, /* at a time */
+    /* Limits of one feed. Beyond them, watches continue from the history in a later turn. */
+    MATCHES_MAX = 256 * 1024,
+    WATCHER_MATCHES_MAX = MATCHES_MAX / 8, /* leaves room for other connections */
+    SKIPS_MAX = 1024 * 1024,               /* changes that a watch has received before */
+    FEED_BYTES_MAX = 256 * 1024 * 1024,
+
     ANSWER_EVENTS_MAX = 256,
     EVENT_OVERHEAD = 64, /* of an event beside keys and values, encoded */
 };
@@ -35,6 +40,8 @@ struct matching {
     const struct watch_feed *feed;
     struct kv_change change;
     uint32_t at, count, capacity;
+    size_t skips, bytes;
+    bool is_last;               /* change of the feed */
     struct watch *first, *last; /* that matched something */
 };
 
@@ -43,21 +50,23 @@ static struct change_place place_of(const struct kv_change *change) {
 }
 
 /* One that is behind may only take changes that begin where it is, so that it misses none. */
-static bool wants(const struct watch *watch, const struct watch_feed *feed,
-                  const struct kv_change *change) {
-    if (watch->stage != (feed->live ? WATCH_LIVE : WATCH_BEHIND) ||
-        place_is_before(place_of(change), watch->next) ||
-        (!feed->live && place_is_before(watch->next, feed->from)))
-        return false;
-    return change->deleted ? !watch->without_deletes
-                           : !watch->without_puts ||
-                                 (change->replaces_deleted && !DEFECT(DELETE_HIDDEN_BY_PUT));
+static bool wants(const struct watch *watch, const struct watch_feed *feed) {
+    if (feed->live)
+        return watch->stage == WATCH_LIVE;
+    return watch->stage == WATCH_BEHIND && !place_is_before(watch->next, feed->from) &&
+           watch->next.revision <= feed->last_revision;
 }
 
 /* When there is no room for another match, the watch goes on from there later. */
-static bool make_room(struct matching *matching) {
+static bool make_room(struct matching *matching, struct watcher *watcher) {
     struct watches *watches = matching->service->watches;
 
+    if (watcher->feed != watches->feeds) {
+        watcher->feed = watches->feeds;
+        watcher->matches = 0;
+    }
+    if (++watcher->matches > WATCHER_MATCHES_MAX)
+        return false;
     if (matching->count < matching->capacity)
         return true;
     if (matching->count == MATCHES_MAX)
@@ -77,21 +86,23 @@ static bool has_stopped(const struct matching *matching, const struct watch *wat
     return watch->stopped_in == matching->service->watches->feeds;
 }
 
-static void match(void *data, struct watched_range *range) {
-    struct matching *matching = data;
+/* Returns whether the watch may want later changes of the feed. */
+static bool match(struct matching *matching, struct watch *watch) {
     struct watches *watches = matching->service->watches;
-    struct watch *watch = container_of(range, struct watch_range, range)->watch;
+    bool known = place_is_before(place_of(&matching->change), watch->next);
 
-    if (has_stopped(matching, watch) || !wants(watch, matching->feed, &matching->change))
-        return;
+    if (has_stopped(matching, watch) || !wants(watch, matching->feed))
+        return false;
+    if (known && ++matching->skips <= SKIPS_MAX)
+        return true;
     if (!watch->first_match) {
         *(matching->last ? &matching->last->next_matched : &matching->first) = watch;
         matching->last = watch;
         watch->next_matched = NULL;
     }
-    if (!make_room(matching)) {
-        stop(matching, watch, place_of(&matching->change));
-        return;
+    if (known || !make_room(matching, watch->watcher)) {
+        stop(matching, watch, known ? watch->next : place_of(&matching->change));
+        return false;
     }
     watches->matches[matching->count++] = (struct watch_match){.at = matching->at};
     if (watch->first_match)
@@ -99,17 +110,35 @@ static void match(void *data, struct watched_range *range) {
     else
         watch->first_match = matching->count;
     watch->last_match = matching->count;
+    return true;
+}
+
+/* Hiding a range only pays if further changes follow. */
+static bool visit(void *data, struct watched_range *range) {
+    struct matching *matching = data;
+
+    return match(matching, container_of(range, struct watch_range, range)->watch) ||
+           matching->is_last;
 }
 
 static void match_all(struct matching *matching) {
     const struct watch_feed *feed = matching->feed;
+    struct watch_index *indexes = matching->service->watches->indexes;
+    const struct kv_change *change = &matching->change;
     struct bytes rest = feed->changes;
 
     while (rest.size > 0) {
         matching->at = (uint32_t)(feed->changes.size - rest.size);
         check(kv_next_change(&rest, &matching->change));
-        watch_index_find(&matching->service->watches->index, matching->change.key, match, matching);
+        matching->is_last = rest.size == 0;
+        watch_index_find(&indexes[WATCH_ALL], change->key, visit, matching);
+        if (!change->deleted)
+            watch_index_find(&indexes[WATCH_PUTS], change->key, visit, matching);
+        if (change->deleted || (change->replaces_deleted && !DEFECT(DELETE_HIDDEN_BY_PUT)))
+            watch_index_find(&indexes[WATCH_DELETES], change->key, visit, matching);
     }
+    for (size_t i = 0; i < WATCH_FILTERS; i++)
+        watch_index_reveal(&indexes[i]);
 }
 
 static struct kv_change change_at(const struct watch_feed *feed, uint32_t at) {
@@ -265,6 +294,7 @@ static uint32_t answer_from(struct matching *matching, struct watch *watch, uint
             break;
         at = watches->matches[at - 1].next;
     }
+    matching->bytes += answer->bytes;
     next = at ? place_of(&change) : watch->next;
     send_answer(matching, watch, at || has_stopped(matching, watch) ? &next : NULL);
     if (r != 0)
@@ -280,7 +310,8 @@ static void answer_watch(struct matching *matching, struct watch *watch) {
 
     watch->first_match = watch->last_match = 0;
     while (at && r == 0) {
-        if (!watch->watcher->options.takes(watch->watcher->options.data)) {
+        if (matching->bytes >= FEED_BYTES_MAX ||
+            !watch->watcher->options.takes(watch->watcher->options.data)) {
             struct kv_change change = change_at(matching->feed, watches->matches[at - 1].at);
 
             stop(matching, watch, place_of(&change));

@@ -2,18 +2,18 @@
 
 #include "base/check.h"
 
-/* The finalizer of MurmurHash3 makes the priorities: random enough, and the same in each run. */
+/* The finalizer of MurmurHash3. */
 static uint64_t mix(uint64_t number) {
     number = (number ^ (number >> 33)) * 0xff51afd7ed558ccdULL;
     number = (number ^ (number >> 33)) * 0xc4ceb9fe1a85ec53ULL;
     return number ^ (number >> 33);
 }
 
-/* Ranges that begin with the same key are in the order of their priorities, which differ. */
+/* The order must be independent of the priorities, or equal keys would form a list. */
 static bool comes_before(const struct watched_range *a, const struct watched_range *b) {
     int order = bytes_compare(a->first, b->first);
 
-    return order < 0 || (order == 0 && a->priority < b->priority);
+    return order < 0 || (order == 0 && a->number < b->number);
 }
 
 static bool ends_behind(const struct watched_range *range, struct bytes key) {
@@ -22,11 +22,11 @@ static bool ends_behind(const struct watched_range *range, struct bytes key) {
 
 static const struct watched_range *later(const struct watched_range *a,
                                          const struct watched_range *b) {
-    return b && (b->end.size == 0 || !ends_behind(a, b->end)) ? b : a;
+    return b && (!a || b->end.size == 0 || !ends_behind(a, b->end)) ? b : a;
 }
 
 static void update(struct watched_range *range) {
-    range->highest = later(range, range->left ? range->left->highest : NULL);
+    range->highest = later(range->hidden ? NULL : range, range->left ? range->left->highest : NULL);
     range->highest = later(range->highest, range->right ? range->right->highest : NULL);
 }
 
@@ -76,7 +76,8 @@ static struct watched_range *add(struct watched_range *tree, struct watched_rang
 }
 
 void watch_index_add(struct watch_index *index, struct watched_range *range) {
-    range->priority = mix(++index->added);
+    range->number = ++index->added;
+    range->priority = (uint32_t)mix(index->seed + range->number);
     index->root = add(index->root, range);
 }
 
@@ -97,19 +98,40 @@ void watch_index_remove(struct watch_index *index, struct watched_range *range) 
     index->root = remove_from(index->root, range);
 }
 
-static void find(struct watched_range *tree, struct bytes key, watch_index_visit visit,
+/* Returns whether a range was hidden. */
+static bool find(struct watched_range *tree, struct bytes key, watch_index_visit visit,
                  void *data) {
-    while (tree && ends_behind(tree->highest, key)) {
-        find(tree->left, key, visit, data);
-        if (bytes_compare(tree->first, key) > 0)
-            return;
-        if (ends_behind(tree, key))
-            visit(data, tree);
-        tree = tree->right;
+    bool changed;
+
+    if (!tree || !tree->highest || !ends_behind(tree->highest, key))
+        return false;
+    changed = find(tree->left, key, visit, data);
+    if (bytes_compare(tree->first, key) <= 0) {
+        if (!tree->hidden && ends_behind(tree, key) && !visit(data, tree))
+            tree->hidden = changed = true;
+        changed |= find(tree->right, key, visit, data);
     }
+    if (changed) {
+        tree->has_hidden = true;
+        update(tree);
+    }
+    return changed;
 }
 
-void watch_index_find(const struct watch_index *index, struct bytes key, watch_index_visit visit,
+void watch_index_find(struct watch_index *index, struct bytes key, watch_index_visit visit,
                       void *data) {
     find(index->root, key, visit, data);
+}
+
+static void reveal(struct watched_range *tree) {
+    if (!tree || !tree->has_hidden)
+        return;
+    reveal(tree->left);
+    reveal(tree->right);
+    tree->hidden = tree->has_hidden = false;
+    update(tree);
+}
+
+void watch_index_reveal(struct watch_index *index) {
+    reveal(index->root);
 }

@@ -17,20 +17,29 @@ struct watched_range {
 
     /* The index's: */
     struct watched_range *left, *right;
-    const struct watched_range *highest; /* of those here and below, the one that ends last */
-    uint64_t priority;
+    /* The visible range of this subtree that ends last; NULL: all are hidden. */
+    const struct watched_range *highest;
+    uint64_t number; /* orders ranges with the same first key */
+    uint32_t priority;
+    bool hidden, has_hidden; /* this range; any of its subtree */
 };
 
 /* Zero-initialised is empty. */
 struct watch_index {
     struct watched_range *root;
     uint64_t added;
+    uint64_t seed; /* of the priorities, so that a client cannot choose keys that match them */
 };
 
 void watch_index_add(struct watch_index *index, struct watched_range *range);
 void watch_index_remove(struct watch_index *index, struct watched_range *range);
 
-/* Visits all ranges that hold the key. The callback must not change the index. */
-typedef void (*watch_index_visit)(void *data, struct watched_range *range);
-void watch_index_find(const struct watch_index *index, struct bytes key, watch_index_visit visit,
+/*
+ * Visits all visible ranges that hold the key. The callback returns false to hide the range: it
+ * then costs later searches nothing. Call watch_index_reveal() before adding or removing a range.
+ */
+typedef bool (*watch_index_visit)(void *data, struct watched_range *range);
+void watch_index_find(struct watch_index *index, struct bytes key, watch_index_visit visit,
                       void *data);
+/* Makes all ranges visible again, in time proportional to the number of hidden ones. */
+void watch_index_reveal(struct watch_index *index);

@@ -11,6 +11,8 @@
 
 enum {
     LEADER_CHECK_MS = 500,
+    EXPIRY_SCAN_MS = 50, /* at least, between two scans of the early watches */
+    SWEEP_RANGES = 4096, /* of ended watches, removed from the index in one tick */
 };
 
 /* ---- answers ---- */
@@ -67,15 +69,23 @@ static bool needs_progress(const struct watch *watch) {
 
 /* ---- stages ---- */
 
+static void lower(uint64_t *bound, uint64_t value) {
+    if (value < *bound)
+        *bound = value;
+}
+
 void watch_move_to(struct watch *watch, enum watch_stage stage) {
     struct watches *watches = watch->watcher->service->watches;
     struct list *lists[] = {
-        [WATCH_EARLY] = &watches->early,
-        [WATCH_LIVE] = &watches->live,
-        [WATCH_BEHIND] = &watches->behind,
-        [WATCH_HELD] = &watch->watcher->held,
+        [WATCH_EARLY] = &watches->early,   [WATCH_LIVE] = &watches->live,
+        [WATCH_BEHIND] = &watches->behind, [WATCH_HELD] = &watch->watcher->held,
+        [WATCH_ENDED] = &watches->ended,
     };
 
+    if (stage == WATCH_EARLY) {
+        lower(&watches->early_revision, watch->next.revision);
+        lower(&watches->early_expiry, watch->expires_at);
+    }
     list_remove(&watch->link);
     watch->stage = stage;
     list_append(lists[stage], &watch->link);
@@ -115,12 +125,33 @@ struct watch *watcher_find(const struct watcher *watcher, uint64_t id) {
     return found ? *found : NULL;
 }
 
+static struct watch_index *index_of(struct watches *watches, const struct watch *watch) {
+    if (watch->without_puts)
+        return &watches->indexes[WATCH_DELETES];
+    return &watches->indexes[watch->without_deletes ? WATCH_PUTS : WATCH_ALL];
+}
+
+/* Frees ended watches with about this many ranges. One connection may leave a million behind, too
+ * many for one turn of the loop. */
+static void sweep(struct watches *watches, size_t ranges) {
+    struct list *element;
+
+    for (size_t done = 0; done < ranges && (element = list_pop(&watches->ended));) {
+        struct watch *watch = container_of(element, struct watch, link);
+
+        for (size_t i = 0; i < watch->range_count; i++, done++)
+            watch_index_remove(index_of(watches, watch), &watch->ranges[i].range);
+        free(watch);
+    }
+}
+
 void watch_add(struct watch *watch) {
     struct watcher *watcher = watch->watcher;
     struct watches *watches = watcher->service->watches;
 
+    sweep(watches, watch->range_count); /* so that ended watches cannot pile up */
     for (size_t i = 0; i < watch->range_count; i++)
-        watch_index_add(&watches->index, &watch->ranges[i].range);
+        watch_index_add(index_of(watches, watch), &watch->ranges[i].range);
     if (!tsearch(watch, &watcher->by_id, compare_ids))
         abort(); /* no memory */
     list_init(&watch->link);
@@ -135,9 +166,7 @@ void watch_remove(struct watch *watch) {
     struct watcher *watcher = watch->watcher;
     struct watches *watches = watcher->service->watches;
 
-    for (size_t i = 0; i < watch->range_count; i++)
-        watch_index_remove(&watches->index, &watch->ranges[i].range);
-    list_remove(&watch->link);
+    watch_move_to(watch, WATCH_ENDED);
     list_remove(&watch->of_watcher);
     tdelete(watch, &watcher->by_id, compare_ids);
     watcher->count--;
@@ -148,7 +177,7 @@ void watch_remove(struct watch *watch) {
     watches->with_previous -= watch->previous && !watch->keys_only;
     watches->bytes -= watch->bytes;
     quota_release(&watcher->service->quotas, &watch->charge);
-    free(watch);
+    watch->watcher = NULL;
 }
 
 void watch_end(struct watch *watch, const struct failure *failure, uint64_t resume_revision) {
@@ -286,6 +315,9 @@ void watches_init(struct service *service) {
     list_init(&watches->early);
     list_init(&watches->behind);
     list_init(&watches->live);
+    list_init(&watches->ended);
+    for (size_t i = 0; i < WATCH_FILTERS; i++)
+        watches->indexes[i].seed = service->host->microseconds(service->host);
     watches->newest = service->seen.applied_index;
 }
 
@@ -295,6 +327,8 @@ void watches_deinit(struct service *service) {
     watches_drain(service);
     while ((element = list_pop(&service->watches->watchers)))
         container_of(element, struct watcher, link)->service = NULL;
+    while ((element = list_pop(&service->watches->ended)))
+        free(container_of(element, struct watch, link));
     watch_history_deinit(service);
     free(service->watches->matches);
     free(service->watches->answer);
@@ -305,12 +339,17 @@ static void settle_early(struct service *service) {
     struct watches *watches = service->watches;
     struct list *element = watches->early.next;
 
+    if (watches->early_revision > watches->newest + 1)
+        return;
+    watches->early_revision = UINT64_MAX;
     while (element != &watches->early) {
         struct watch *watch = container_of(element, struct watch, link);
 
         element = element->next;
         if (watch->next.revision <= watches->newest + 1)
             watch_settle(watch);
+        else
+            lower(&watches->early_revision, watch->next.revision);
     }
 }
 
@@ -340,13 +379,20 @@ static void expire_early(struct service *service, uint64_t now) {
     struct watches *watches = service->watches;
     struct list *element = watches->early.next;
 
+    if (watches->early_expiry > now)
+        return;
+    watches->early_expiry = UINT64_MAX;
     while (element != &watches->early) {
         struct watch *watch = container_of(element, struct watch, link);
 
         element = element->next;
         if (watch->expires_at <= now)
             end_early(service, watch);
+        else
+            lower(&watches->early_expiry, watch->expires_at);
     }
+    if (watches->early_expiry < now + EXPIRY_SCAN_MS)
+        watches->early_expiry = now + EXPIRY_SCAN_MS;
 }
 
 /* Polled, because a member forgets a silent leader without any event. */
@@ -396,6 +442,7 @@ void watches_tick(struct service *service) {
         watch_move_to(watch, WATCH_LIVE);
     }
     expire_early(service, now);
+    sweep(watches, SWEEP_RANGES);
 }
 
 static size_t count_behind(struct watches *watches) {
@@ -427,13 +474,10 @@ uint64_t watches_deadline(const struct service *service) {
     const struct watches *watches = service->watches;
     uint64_t deadline = watches->count > 0 ? watches->leader_check_at : UINT64_MAX;
 
-    for (struct list *element = watches->early.next; element != &watches->early;
-         element = element->next) {
-        uint64_t expires = container_of(element, struct watch, link)->expires_at;
-
-        if (expires < deadline)
-            deadline = expires;
-    }
+    if (!list_empty(&watches->early))
+        lower(&deadline, watches->early_expiry);
+    if (!list_empty(&watches->ended))
+        lower(&deadline, service->host->now(service->host) + 1);
     return deadline;
 }
 

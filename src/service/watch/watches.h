@@ -13,6 +13,7 @@
  * WATCH_LIVE   it was sent all that was applied, and gets each batch as it is applied
  * WATCH_BEHIND it goes on from the history, at `next`
  * WATCH_HELD   the same once its watcher takes more; nothing is kept for it but `next`
+ * WATCH_ENDED  it has no watcher, and waits for its ranges to be removed from the index
  */
 #pragma once
 
@@ -26,7 +27,10 @@ static inline bool place_is_before(struct change_place a, struct change_place b)
     return a.revision < b.revision || (a.revision == b.revision && a.number < b.number);
 }
 
-enum watch_stage { WATCH_EARLY, WATCH_LIVE, WATCH_BEHIND, WATCH_HELD };
+enum watch_stage { WATCH_EARLY, WATCH_LIVE, WATCH_BEHIND, WATCH_HELD, WATCH_ENDED };
+
+/* Each has its own index, so that a change costs nothing for watches that filter it out. */
+enum watch_filter { WATCH_ALL, WATCH_PUTS, WATCH_DELETES, WATCH_FILTERS };
 
 struct watch;
 
@@ -68,7 +72,9 @@ struct watcher {
     struct list link; /* of watches->watchers */
     struct list watches, held;
     size_t count;
-    void *by_id; /* a tree of tsearch(3) */
+    void *by_id;    /* a tree of tsearch(3) */
+    uint64_t feed;  /* the last one that matched, ... */
+    size_t matches; /* ... and how often */
 };
 
 /* Entries that were read from the log again. */
@@ -96,11 +102,12 @@ struct watch_match;
 struct watch_answer;
 
 struct watches {
-    struct watch_index index;
+    struct watch_index indexes[WATCH_FILTERS];
     struct list watchers;
-    struct list early, behind;
-    struct list live; /* who was sent nothing for longest first */
-    uint64_t newest;  /* the revision up to which all was given to live watches */
+    struct list early, behind, ended;
+    uint64_t early_revision, early_expiry; /* before these, no early watch needs attention */
+    struct list live;                      /* who was sent nothing for longest first */
+    uint64_t newest; /* the revision up to which all was given to live watches */
     size_t count, bytes;
     size_t with_previous; /* watches that want previous values */
     uint64_t events;      /* sent so far */
@@ -145,7 +152,7 @@ uint64_t watches_deadline(const struct service *service);
 
 /* Takes a watch, one allocation with its ranges, into the lists of its watcher and the index. */
 void watch_add(struct watch *watch);
-/* And out of all of them; frees it. */
+/* Ends it without an answer. It must not be used afterwards. */
 void watch_remove(struct watch *watch);
 /* NULL: there is none of this id. */
 struct watch *watcher_find(const struct watcher *watcher, uint64_t id);
