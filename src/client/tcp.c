@@ -5,12 +5,12 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "client/transport.h"
-#include "library/client.h"
+#include "library/session.h"
 
 struct tcp_transport {
     struct transport base;
     char *endpoints;
-    struct raftkv_client *client; /* NULL until the first call, so that a fork has one of its own */
+    struct raftkv_client *client; /* NULL until it is needed */
     uint64_t deadline;
 };
 
@@ -52,13 +52,30 @@ static bool is_done(const void *data) {
     return ((const struct waiter *)data)->done;
 }
 
+int transport_tcp_client(struct transport *base, struct raftkv_client **ret,
+                         struct failure *failure) {
+    struct tcp_transport *t = container_of(base, struct tcp_transport, base);
+    int r = t->client ? 0 : login_new_client(base->login, t->endpoints, &t->client, failure);
+
+    if (r == 0)
+        *ret = t->client;
+    return r;
+}
+
+int transport_tcp_result(const struct raftkv_client *client, const struct raftkv_failure *failure,
+                         struct failure *ret) {
+    failure_set(ret, ERROR_INTERNAL, "%s", failure->message);
+    ret->code = (enum error_code)failure->code; /* also one that only newer nodes know */
+    return client->asked ? failure->code : -EHOSTUNREACH;
+}
+
 static int tcp_call(struct transport *base, Raftkv__V1__Request *request,
                     Raftkv__V1__Response **ret, struct failure *failure) {
     struct tcp_transport *t = container_of(base, struct tcp_transport, base);
     uint32_t timeout_ms = (uint32_t)transport_left(t->deadline);
     struct waiter waiter = {.transport = t};
     struct raftkv_pending *call;
-    int r = t->client ? 0 : login_new_client(base->login, t->endpoints, &t->client, failure);
+    int r = transport_tcp_client(base, &t->client, failure);
 
     if (r < 0)
         return r;
@@ -67,6 +84,8 @@ static int tcp_call(struct transport *base, Raftkv__V1__Request *request,
         call_new(t->client, request, timeout_ms, (struct receiver){.take = take, .data = &waiter});
     call->repeats = base->repeats;
     call->hasty = true;
+    if (base->session)
+        session_take(base->session, call);
     r = client_wait_until(t->client, is_done, &waiter, -1);
     check(r == 0); /* it has descriptors of its own, and no callback */
     if (waiter.response) {
@@ -75,16 +94,6 @@ static int tcp_call(struct transport *base, Raftkv__V1__Request *request,
     }
     *failure = waiter.failure;
     return t->client->asked || failure->outcome_unknown ? (int)failure->code : -EHOSTUNREACH;
-}
-
-static void tcp_post(struct transport *base, Raftkv__V1__Request *request) {
-    struct raftkv_client *client = container_of(base, struct tcp_transport, base)->client;
-
-    if (!client || !client->current)
-        return;
-    connection_send(client->current,
-                    call_new(client, request, 0, (struct receiver){.take = call_ignore}));
-    connection_flush(client->current);
 }
 
 static void tcp_set_deadline(struct transport *base, uint64_t deadline) {
@@ -101,7 +110,7 @@ static void tcp_free(struct transport *base) {
 
 struct transport *transport_tcp_new(const char *const *endpoints, size_t count, uint64_t deadline) {
     static const struct transport_operations operations = {
-        .call = tcp_call, .post = tcp_post, .set_deadline = tcp_set_deadline, .free = tcp_free};
+        .call = tcp_call, .set_deadline = tcp_set_deadline, .free = tcp_free};
     struct tcp_transport *t = xcalloc(1, sizeof *t);
 
     t->base.operations = &operations;

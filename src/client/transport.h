@@ -21,7 +21,6 @@ struct transport;
 struct transport_operations {
     int (*call)(struct transport *transport, Raftkv__V1__Request *request,
                 Raftkv__V1__Response **ret, struct failure *failure);
-    void (*post)(struct transport *transport, Raftkv__V1__Request *request);
     void (*set_deadline)(struct transport *transport, uint64_t deadline);
     void (*free)(struct transport *transport);
 };
@@ -32,7 +31,8 @@ struct transport {
      * wants to know. */
     void (*progress)(void *data, const Raftkv__V1__Operation *operation);
     void *progress_data;
-    const struct login *login; /* over TCP: who asks; NULL, or without a user: nobody */
+    const struct login *login;      /* over TCP: who asks; NULL, or without a user: nobody */
+    struct raftkv_session *session; /* over TCP: the call in flight is a write of this session */
     bool repeats; /* of the call under way: a write may be sent again, and is then, as a read */
 };
 
@@ -41,6 +41,12 @@ struct transport {
  * in milliseconds of transport_now() and holds for all calls together.
  */
 struct transport *transport_tcp_new(const char *const *endpoints, size_t count, uint64_t deadline);
+/* The libraftkv client of a TCP transport, which keeps owning it. Returns 0 or a negative errno. */
+int transport_tcp_client(struct transport *transport, struct raftkv_client **ret,
+                         struct failure *failure);
+/* Converts a failure that this client has just reported to the result of transport_call(). */
+int transport_tcp_result(const struct raftkv_client *client, const struct raftkv_failure *failure,
+                         struct failure *ret);
 
 /*
  * As D-Bus calls to org.raftkv1.<node> on "system", "session" or a D-Bus address. Connects at the
@@ -62,21 +68,13 @@ static inline int transport_call(struct transport *transport, Raftkv__V1__Reques
 }
 
 /*
- * The same, until this deadline, for a write that does no harm when it is sent twice, or that
- * belongs to a session: it is sent again while an earlier try may have taken effect and none was
+ * The same, until this deadline, for a write that does no harm when it is sent twice:
+ * it is sent again while an earlier try may have taken effect and none was
  * answered.
  */
 int transport_call_again(struct transport *transport, uint64_t deadline,
                          Raftkv__V1__Request *request, Raftkv__V1__Response **ret,
                          struct failure *failure);
-
-/*
- * Over TCP, behind the last call: sends a request whose answer does not matter to the node that
- * answered last, if it is still there, and waits for nothing.
- */
-static inline void transport_post(struct transport *transport, Raftkv__V1__Request *request) {
-    transport->operations->post(transport, request);
-}
 
 /* Replaces the deadline, for the calls to come. */
 static inline void transport_set_deadline(struct transport *transport, uint64_t deadline) {

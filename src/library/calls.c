@@ -295,6 +295,8 @@ static bool is_final(struct raftkv_pending *call, const Raftkv__V1__Error *error
 
     if (unavailable && request_is_operation(call->kind))
         return true;
+    if (call->optional && (int)error->code == ERROR_BUSY)
+        return true;
     call->useless = error->in_no_cluster || (unavailable && call->hasty) ? call->useless + 1 : 0;
     return call->useless >= call->client->endpoints_count;
 }

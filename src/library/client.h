@@ -100,6 +100,7 @@ struct raftkv_pending {
     bool here;            /* it is about this connection, and of no use on another one */
     bool repeats;         /* a write that may be sent again when its outcome is unknown */
     bool parting;         /* it is still sent when the client is freed */
+    bool optional;        /* it is not sent again after Busy */
     bool streams;         /* it has many answers, so silence is no sign of a fault */
     bool asked;           /* a node had it, or refused it, when it was tried last */
     bool outcome_unknown; /* an earlier try may have taken effect */

@@ -12,6 +12,7 @@ struct raftkv_session {
     struct raftkv_client *client;
     LIST_ENTRY(raftkv_session) entry; /* until it is freed by the program */
     bool freed;
+    bool refused;   /* a node has answered the grant with an error */
     unsigned users; /* calls and locks that need it */
 
     uint64_t ttl_ms;
@@ -175,7 +176,11 @@ static void take_granted(void *data, Raftkv__V1__Response **response,
 
     session->call = NULL;
     if (failure) {
-        end(session, failure);
+        struct failure reason = *failure;
+
+        reason.outcome_unknown = false; /* an unused lease expires by itself */
+        session->refused = *response != NULL;
+        end(session, &reason);
         return;
     }
     session->lease = (*response)->grant_lease->lease;
@@ -313,7 +318,16 @@ struct raftkv_session *raftkv_session_new(struct raftkv_client *client, uint64_t
     request.grant_lease = &body;
     session->call = call_new(client, &request, client->timeout_ms,
                              (struct receiver){.take = take_granted, .data = session});
+    session->call->repeats = true;
     return session;
+}
+
+struct raftkv_pending *session_grant(const struct raftkv_session *session) {
+    return session->call;
+}
+
+bool session_was_refused(const struct raftkv_session *session) {
+    return session->refused;
 }
 
 struct raftkv_session *raftkv_session_free(struct raftkv_session *session) {

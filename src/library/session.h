@@ -5,6 +5,10 @@
 #include "library/client.h"
 
 struct raftkv_client *session_client(const struct raftkv_session *session);
+/* The call that requests the lease. Valid directly after raftkv_session_new(). */
+struct raftkv_pending *session_grant(const struct raftkv_session *session);
+/* Whether it failed to start because a node answered that call with an error. */
+bool session_was_refused(const struct raftkv_session *session);
 /* Makes the call, which was just made, a write of the session. */
 void session_take(struct raftkv_session *session, struct raftkv_pending *call);
 

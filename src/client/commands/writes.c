@@ -1,7 +1,6 @@
 #include "client/commands/writes.h"
 
-#include <string.h>
-
+#include "library/session.h"
 #include "proto/requests.h"
 
 typedef Raftkv__V1__Request Request;
@@ -11,60 +10,34 @@ static uint64_t ttl_of(const struct session *session) {
     return 3ull * session->arguments->timeout_ms + 1000;
 }
 
-/* Whether the write would be answered this too, and not only the request for a lease. */
-static bool is_for_all(const Response *response) {
-    if (!response->error)
-        return false;
-    switch (response->error->code) {
-    case RAFTKV__V1__ERROR_CODE__ERROR_CODE_NO_LEADER:
-    case RAFTKV__V1__ERROR_CODE__ERROR_CODE_NOT_LEADER:
-    case RAFTKV__V1__ERROR_CODE__ERROR_CODE_TIMEOUT:
-    case RAFTKV__V1__ERROR_CODE__ERROR_CODE_BUSY:
-        return true;
-    default:
-        return false;
-    }
+/* Whether the write may succeed although no lease was granted. */
+static bool can_do_without(const struct raftkv_session *lease) {
+    int code = raftkv_session_failure(lease)->code;
+
+    return session_was_refused(lease) && code != ERROR_NO_LEADER && code != ERROR_NOT_LEADER &&
+           code != ERROR_TIMEOUT;
 }
 
-/* Returns an exit status; without a lease, and 0, there are no sessions here. */
-static int begin(struct writes *writes, uint64_t deadline) {
+/* Starts a session, or sets `plain`. Returns an exit status. */
+static int begin(struct writes *writes) {
     struct session *session = writes->session;
-    Raftkv__V1__GrantLeaseRequest body = RAFTKV__V1__GRANT_LEASE_REQUEST__INIT;
-    Request request = RAFTKV__V1__REQUEST__INIT;
-    _cleanup_(response_free) Response *response = NULL;
+    struct raftkv_client *client;
+    struct raftkv_pending *grant;
     struct failure failure = {0};
-    int r;
+    int r = transport_tcp_client(session->transport, &client, &failure);
 
-    writes->renewed = transport_now();
-    body.ttl_ms = ttl_of(session);
-    request.body_case = RAFTKV__V1__REQUEST__BODY_GRANT_LEASE;
-    request.grant_lease = &body;
-    r = transport_call_again(session->transport, deadline, &request, &response, &failure);
-    failure.outcome_unknown = false; /* of the write */
-    if (r != 0 || is_for_all(response))
-        return report_call(session, r, response, &failure);
-    writes->plain = response->error != NULL;
-    if (!writes->plain)
-        writes->lease = response->grant_lease->lease;
-    return 0;
-}
-
-/* When it can't be renewed, the write says why. */
-static void renew(struct writes *writes, uint64_t deadline) {
-    Raftkv__V1__RenewLeasesRequest body = RAFTKV__V1__RENEW_LEASES_REQUEST__INIT;
-    Request request = RAFTKV__V1__REQUEST__INIT;
-    _cleanup_(response_free) Response *response = NULL;
-    uint64_t now = transport_now();
-    struct failure failure;
-
-    body.leases = &writes->lease;
-    body.n_leases = 1;
-    request.body_case = RAFTKV__V1__REQUEST__BODY_RENEW_LEASES;
-    request.renew_leases = &body;
-    transport_set_deadline(writes->session->transport, deadline);
-    if (transport_call(writes->session->transport, &request, &response, &failure) == 0 &&
-        !response->error)
-        writes->renewed = now;
+    if (r < 0)
+        return report_call(session, r, NULL, &failure);
+    raftkv_client_set_timeout(client, session->arguments->timeout_ms);
+    writes->lease = raftkv_session_new(client, ttl_of(session), NULL, NULL);
+    grant = session_grant(writes->lease);
+    grant->hasty = grant->optional = true;
+    r = raftkv_session_wait(writes->lease);
+    writes->plain = r > 0 && can_do_without(writes->lease);
+    if (r == 0 || writes->plain)
+        return 0;
+    r = transport_tcp_result(client, raftkv_client_failure(client), &failure);
+    return report_call(session, r, NULL, &failure);
 }
 
 static bool is_too_large(const Response *response) {
@@ -78,7 +51,6 @@ static int call_plainly(struct writes *writes, Request *request, uint64_t deadli
     struct failure failure = {0};
     int r;
 
-    request->session = request->number = request->answered = 0;
     transport_set_deadline(session->transport, deadline);
     if (!writes->repeatable)
         return session_call(session, request, ret);
@@ -93,19 +65,20 @@ int writes_call(struct writes *writes, Request *request, Response **ret) {
     int status, r;
 
     writes->plain |= session->arguments->bus || !request_writes(request);
-    if (!writes->plain && writes->lease == 0) {
-        status = begin(writes, deadline);
+    /* Nothing renews the lease while an import waits for its input. */
+    if (writes->lease && raftkv_session_get_state(writes->lease) != RAFTKV_SESSION_ALIVE)
+        writes_end(writes);
+    if (!writes->plain && !writes->lease) {
+        status = begin(writes);
         if (status != 0)
             return status;
     }
     if (writes->plain)
         return call_plainly(writes, request, deadline, ret);
-    if (transport_now() - writes->renewed > ttl_of(session) / 3)
-        renew(writes, deadline);
-    request->session = writes->lease;
-    request->answered = writes->number;
-    request->number = ++writes->number;
-    r = transport_call_again(session->transport, deadline, request, ret, &failure);
+    transport_set_deadline(session->transport, deadline);
+    session->transport->session = writes->lease;
+    r = transport_call(session->transport, request, ret, &failure);
+    session->transport->session = NULL;
     if (r != 0 || !is_too_large(*ret))
         return report_call(session, r, *ret, &failure);
     response_free(ret);
@@ -113,14 +86,5 @@ int writes_call(struct writes *writes, Request *request, Response **ret) {
 }
 
 void writes_end(struct writes *writes) {
-    Raftkv__V1__RevokeLeaseRequest body = RAFTKV__V1__REVOKE_LEASE_REQUEST__INIT;
-    Request request = RAFTKV__V1__REQUEST__INIT;
-
-    if (writes->lease == 0)
-        return;
-    body.lease = writes->lease;
-    request.body_case = RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE;
-    request.revoke_lease = &body;
-    transport_post(writes->session->transport, &request);
-    writes->lease = 0;
+    writes->lease = raftkv_session_free(writes->lease);
 }

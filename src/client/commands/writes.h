@@ -10,11 +10,9 @@
 /* Zeros but for the first two members. */
 struct writes {
     struct session *session;
-    bool repeatable; /* to send one twice does no harm, even without a session */
-    uint64_t lease;  /* 0: it is not granted yet */
-    uint64_t number;
-    uint64_t renewed; /* transport_now() before the last request that confirmed the lease */
-    bool plain;       /* without a session */
+    bool repeatable;              /* to send one twice does no harm, even without a session */
+    struct raftkv_session *lease; /* NULL: not started yet */
+    bool plain;                   /* without a session */
 };
 
 /* As session_call(), for a put, a delete, or a transaction. It has the time of --timeout=. */
