@@ -10,6 +10,7 @@ struct raftkv_mirror {
     LIST_ENTRY(raftkv_mirror) entry;
     raftkv_mirror_callback callback;
     void *data;
+    struct mirror_options options;
     bool busy, freed; /* in a callback: it goes afterwards */
 
     struct raftkv_request *list, *watch; /* as they are sent, but for where they go on */
@@ -18,6 +19,7 @@ struct raftkv_mirror {
     bool begun;     /* a node has answered: from now on it waits for one, however long that takes */
     bool listed;
     uint64_t listed_revision; /* of the last page */
+    uint64_t applying;        /* the revision of the last event */
     uint64_t watched;         /* all changes up to this revision have come */
     uint64_t revision;        /* 0: it is not exact */
     struct raftkv_answer *failed;
@@ -75,6 +77,20 @@ static void drop_gone(struct raftkv_mirror *mirror) {
     }
 }
 
+static void tell_exact(const struct raftkv_mirror *mirror, uint64_t revision) {
+    if (mirror->options.exact && mirror->revision > 0 && !mirror->freed)
+        mirror->options.exact(mirror->data, revision);
+}
+
+static void take_event(struct raftkv_mirror *mirror, const Raftkv__V1__Event *event) {
+    uint64_t revision = event->item->modify_revision;
+
+    if (revision > mirror->applying && mirror->applying > mirror->revision)
+        tell_exact(mirror, mirror->applying);
+    mirror->applying = revision;
+    take_item(mirror, event->item, event->kind == RAFTKV__V1__EVENT_KIND__EVENT_KIND_DELETE);
+}
+
 static void note_revision(struct raftkv_mirror *mirror) {
     bool was_exact = mirror->revision > 0;
 
@@ -83,6 +99,7 @@ static void note_revision(struct raftkv_mirror *mirror) {
     mirror->revision = mirror->watched;
     if (!was_exact)
         tell(mirror, NULL, NULL);
+    tell_exact(mirror, mirror->revision);
 }
 
 /* ---- its life ---- */
@@ -151,8 +168,7 @@ static void take_changes(void *data, Raftkv__V1__Response **response,
             stop(mirror, failure);
     }
     for (size_t i = 0; changes && i < changes->n_events && !mirror->freed; i++)
-        take_item(mirror, changes->events[i]->item,
-                  changes->events[i]->kind == RAFTKV__V1__EVENT_KIND__EVENT_KIND_DELETE);
+        take_event(mirror, changes->events[i]);
     if (changes && !changes->more && !mirror->freed) {
         mirror->watched = changes->revision;
         note_revision(mirror);
@@ -160,22 +176,28 @@ static void take_changes(void *data, Raftkv__V1__Response **response,
     end_work(mirror);
 }
 
+static uint32_t timeout_of(const struct raftkv_mirror *mirror) {
+    return mirror->options.limit_ms > 0 ? mirror->options.limit_ms : CALL_WITHOUT_TIMEOUT;
+}
+
 static void begin_watch(struct raftkv_mirror *mirror, uint64_t revision) {
     mirror->watch->body.watch.from_revision = revision + 1;
     mirror->watched = revision;
-    mirror->watching = call_new(mirror->client, &mirror->watch->message, CALL_WITHOUT_TIMEOUT,
+    mirror->watching = call_new(mirror->client, &mirror->watch->message, timeout_of(mirror),
                                 (struct receiver){.take = take_changes, .data = mirror});
     mirror->watching->patient = true;
     watch_begin(mirror->watching);
+    watch_set_limit(mirror->watching, mirror->options.limit_ms);
 }
 
 static void take_page(void *data, Raftkv__V1__Response **response, const struct failure *failure);
 
 static void ask_for_page(struct raftkv_mirror *mirror, ProtobufCBinaryData continuation) {
     mirror->list->body.list.continuation = continuation; /* the call has a copy */
-    mirror->listing = call_new(mirror->client, &mirror->list->message, CALL_WITHOUT_TIMEOUT,
+    mirror->listing = call_new(mirror->client, &mirror->list->message, timeout_of(mirror),
                                (struct receiver){.take = take_page, .data = mirror});
     mirror->listing->patient = mirror->begun;
+    mirror->listing->hasty = !mirror->begun && mirror->options.limit_ms > 0;
 }
 
 static void take_page(void *data, Raftkv__V1__Response **response, const struct failure *failure) {
@@ -212,18 +234,25 @@ static void begin_list(struct raftkv_mirror *mirror) {
     ask_for_page(mirror, (ProtobufCBinaryData){0});
 }
 
-struct raftkv_mirror *raftkv_mirror_new(struct raftkv_client *client, struct raftkv_range range,
-                                        raftkv_mirror_callback callback, void *data) {
+struct raftkv_mirror *mirror_new(struct raftkv_client *client, struct raftkv_range range,
+                                 struct mirror_options options, raftkv_mirror_callback callback,
+                                 void *data) {
     struct raftkv_mirror *mirror = xcalloc(1, sizeof *mirror);
 
     mirror->client = client;
     mirror->callback = callback;
     mirror->data = data;
+    mirror->options = options;
     mirror->list = raftkv_list(range);
     mirror->watch = raftkv_watch(range);
     LIST_INSERT_HEAD(&client->mirrors, mirror, entry);
     begin_list(mirror);
     return mirror;
+}
+
+struct raftkv_mirror *raftkv_mirror_new(struct raftkv_client *client, struct raftkv_range range,
+                                        raftkv_mirror_callback callback, void *data) {
+    return mirror_new(client, range, (struct mirror_options){0}, callback, data);
 }
 
 /* ---- what programs ask for ---- */

@@ -1,211 +1,185 @@
-/* elect --show and --follow: who is elected, which is who has the key with the lowest create
- * revision below elections/NAME/. */
+/* elect --show and --follow: the elected candidate has the oldest key below elections/NAME/. */
 #include <errno.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <signal.h>
+#include <stdio_ext.h>
 #include <string.h>
 #include <sys/signalfd.h>
-#include <unistd.h>
 
-#include "base/limits.h"
-#include "base/memory.h"
-#include "base/without_const.h"
+#include "base/cleanup.h"
 #include "client/commands.h"
-#include "client/follow.h"
+#include "client/output/json.h"
 #include "client/output/text.h"
+#include "library/lock.h"
+#include "library/mirror.h"
+#include "library/ordered.h"
+#include "proto/bytes.h"
 
-typedef Raftkv__V1__KeyValue Item;
+static void print_item(const struct output *output, const struct raftkv_item *item,
+                       uint64_t revision) {
+    Raftkv__V1__GetResponse response = RAFTKV__V1__GET_RESPONSE__INIT;
+    Raftkv__V1__KeyValue message = RAFTKV__V1__KEY_VALUE__INIT;
 
-/* A copy of the candidates, as of a revision. */
-struct candidates {
-    struct session *session;
-    char *prefix;
-    Item **items;
-    size_t count;
-    uint64_t revision;
-    uint64_t shown; /* the create revision of who was shown last */
-};
-
-static void clear(struct candidates *candidates) {
-    for (size_t i = 0; i < candidates->count; i++)
-        raftkv__v1__key_value__free_unpacked(candidates->items[i], NULL);
-    candidates->count = 0;
+    message.key = bytes_field(item->key.data, item->key.size);
+    message.value = bytes_field(item->value.data, item->value.size);
+    message.create_revision = item->create_revision;
+    message.modify_revision = item->modify_revision;
+    message.version = item->version;
+    message.lease = item->lease;
+    response.item = &message;
+    response.revision = revision;
+    output_get(output, &response, false);
 }
 
-static void candidates_deinit(struct candidates *candidates) {
-    clear(candidates);
-    free(candidates->items);
-    free(candidates->prefix);
-}
+/* ---- --show: a list, which also works over D-Bus ---- */
 
-static void add(struct candidates *candidates, const Item *item) {
-    size_t size = raftkv__v1__key_value__get_packed_size(item);
-    _cleanup_free_ uint8_t *packed = xmalloc(size + 1);
+static void keep_oldest(struct raftkv_item *oldest, const Raftkv__V1__ListResponse *page,
+                        const char *folder) {
+    for (size_t i = 0; i < page->n_items; i++) {
+        const struct raftkv_item item = item_of(page->items[i]);
 
-    raftkv__v1__key_value__pack(item, packed);
-    candidates->items =
-        xrealloc(candidates->items, (candidates->count + 1) * sizeof *candidates->items);
-    candidates->items[candidates->count++] = raftkv__v1__key_value__unpack(NULL, size, packed);
-}
-
-static void drop(struct candidates *candidates, const ProtobufCBinaryData *key) {
-    for (size_t i = 0; i < candidates->count; i++) {
-        const ProtobufCBinaryData *other = &candidates->items[i]->key;
-
-        if (other->len != key->len || memcmp(other->data, key->data, key->len) != 0)
+        if (lock_key_is_nested(&item, strlen(folder)) ||
+            (oldest->create_revision > 0 && oldest->create_revision <= item.create_revision))
             continue;
-        raftkv__v1__key_value__free_unpacked(candidates->items[i], NULL);
-        candidates->items[i] = candidates->items[--candidates->count];
-        return;
+        item_deinit(oldest);
+        *oldest = item_copy(&item);
     }
 }
 
-/* NULL: there is none. */
-static const Item *elected(const struct candidates *candidates) {
-    const Item *first = NULL;
-
-    for (size_t i = 0; i < candidates->count; i++)
-        if (!first || candidates->items[i]->create_revision < first->create_revision)
-            first = candidates->items[i];
-    return first;
-}
-
-/* Returns an exit status. */
-static int read_candidates(struct candidates *candidates) {
+static int show(struct session *session, const char *folder) {
     _cleanup_(response_free) Raftkv__V1__Response *page = NULL;
+    _cleanup_(item_deinit) struct raftkv_item oldest = {0};
+    struct failure failure;
+    uint64_t revision = 0;
 
-    clear(candidates);
     do {
         _cleanup_(response_free) Raftkv__V1__Response *last = TAKE(page);
         Raftkv__V1__ListRequest body = RAFTKV__V1__LIST_REQUEST__INIT;
         Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
         int status;
 
-        body.prefix = bytes_of(candidates->prefix);
+        body.prefix = bytes_of(folder);
         if (last)
             body.continuation = last->list->continuation;
         request.body_case = RAFTKV__V1__REQUEST__BODY_LIST;
         request.list = &body;
-        status = session_call(candidates->session, &request, &page);
+        status = session_call(session, &request, &page);
         if (status != 0)
             return status;
         if (!last)
-            candidates->revision = page->list->revision;
-        for (size_t i = 0; i < page->list->n_items; i++)
-            add(candidates, page->list->items[i]);
+            revision = page->list->revision;
+        keep_oldest(&oldest, page->list, folder);
     } while (page->list->continuation.len > 0);
+    if (oldest.create_revision == 0) {
+        failure_set(&failure, ERROR_NOT_FOUND, "Nobody is elected at revision %" PRIu64 ".",
+                    revision);
+        return report_failure(session->errors, &failure);
+    }
+    print_item(&session->output, &oldest, revision);
     return 0;
 }
 
-static void show(const struct candidates *candidates, const Item *item, bool as_line) {
-    const struct output *output = &candidates->session->output;
-    Raftkv__V1__GetResponse response = RAFTKV__V1__GET_RESPONSE__INIT;
-    _cleanup_free_ char *line = NULL;
+/* ---- --follow: a mirror ---- */
 
-    if (as_line && !output->json) {
-        line = text_escape(item->value.data, item->value.len);
-        fprintf(output->file, "%s\n", line);
-        return;
+struct follower {
+    struct session *session;
+    struct raftkv_mirror *mirror;
+    bool started;
+    uint64_t shown; /* the create revision of the candidate printed last; 0: nobody */
+};
+
+/* `item` is NULL when nobody is elected. */
+static void print_line(const struct output *output, const struct raftkv_item *item,
+                       uint64_t revision) {
+    if (!output->json) {
+        _cleanup_free_ char *line = item ? text_escape(item->value.data, item->value.size) : NULL;
+
+        fprintf(output->file, "%s\n", line ? line : "");
+    } else if (item) {
+        print_item(output, item, revision);
+    } else {
+        struct json_object *object = json_object_new_object();
+
+        json_add_boolean(object, "elected", false);
+        json_add_number(object, "revision", revision);
+        json_print(output, object);
     }
-    response.item = without_const(item); /* it is only read */
-    response.revision = candidates->revision;
-    output_get(output, &response, false);
 }
 
-static void show_if_new(struct candidates *candidates) {
-    const Item *item = elected(candidates);
+/* The first line is always a candidate: scripts use "| head -n 1" to wait for one. */
+static void on_exact(void *data, uint64_t revision) {
+    struct follower *follower = data;
+    const struct output *output = &follower->session->output;
+    const struct raftkv_item *item = raftkv_mirror_oldest(follower->mirror);
+    uint64_t elected = item ? item->create_revision : 0;
 
-    if (!item || item->create_revision == candidates->shown)
+    if (follower->started && elected == follower->shown)
         return;
-    candidates->shown = item->create_revision;
-    show(candidates, item, true);
+    if (!item && output->terminal)
+        fputs("raftkvctl: nobody is elected.\n", follower->session->errors);
+    if (elected != follower->shown)
+        print_line(output, item, revision);
+    follower->started = true;
+    follower->shown = elected;
 }
 
-static bool take_events(void *data, Raftkv__V1__Event *const *events, size_t count) {
-    struct candidates *candidates = data;
-
-    for (size_t i = 0; i < count; i++) {
-        const Item *item = events[i]->item;
-
-        drop(candidates, &item->key);
-        if (events[i]->kind == RAFTKV__V1__EVENT_KIND__EVENT_KIND_PUT)
-            add(candidates, item);
-        candidates->revision = item->modify_revision;
-        /* What one write has changed belongs together. */
-        if (i + 1 == count || events[i + 1]->item->modify_revision != item->modify_revision)
-            show_if_new(candidates);
-    }
-    return fflush(candidates->session->output.file) == 0;
-}
-
-/* From behind the copy on. Returns what follow_run() does. */
-static int follow_from_here(struct candidates *candidates, int signals, struct failure *failure) {
-    const struct arguments *arguments = candidates->session->arguments;
-    Raftkv__V1__WatchRequest request = RAFTKV__V1__WATCH_REQUEST__INIT;
-    Raftkv__V1__KeyRange range = RAFTKV__V1__KEY_RANGE__INIT, *ranges[] = {&range};
-    struct follow follow = {
-        .endpoints = arguments->endpoints,
-        .count = arguments->endpoints_count,
-        .login = &arguments->login,
-        .request = &request,
-        .timeout_ms = arguments->timeout_ms,
-        .signals = signals,
-        .output = STDOUT_FILENO,
-        .take = take_events,
-        .data = candidates,
-    };
-
-    range.prefix = bytes_of(candidates->prefix);
-    request.ranges = ranges;
-    request.n_ranges = 1;
-    request.from_revision = candidates->revision + 1;
-    return follow_run(&follow, failure);
-}
-
-/* Until a signal comes, or nobody reads any more. */
-static int follow_elected(struct candidates *candidates) {
-    struct session *session = candidates->session;
-    struct failure failure = {0};
+/* Returns a signalfd, or -1 if the signals keep their default action. */
+static int catch_signals(void) {
     sigset_t ending;
-    int signals, r;
+    int fd;
 
+    signal(SIGPIPE, SIG_IGN);
     sigemptyset(&ending);
     sigaddset(&ending, SIGINT);
     sigaddset(&ending, SIGTERM);
-    sigprocmask(SIG_BLOCK, &ending, NULL);
-    signal(SIGPIPE, SIG_IGN);
-    signals = signalfd(-1, &ending, SFD_CLOEXEC);
-    do {
-        int status;
+    fd = signalfd(-1, &ending, SFD_CLOEXEC);
+    if (fd >= 0)
+        sigprocmask(SIG_BLOCK, &ending, NULL);
+    return fd;
+}
 
-        transport_set_deadline(session->transport,
-                               transport_now() + session->arguments->timeout_ms);
-        status = read_candidates(candidates);
-        if (status != 0)
-            return status;
-        show_if_new(candidates);
-        fflush(session->output.file);
-        r = follow_from_here(candidates, signals, &failure);
-    } while (r == ERROR_COMPACTED);
+/* Until a signal arrives, the output is closed or the mirror fails. */
+static void run_mirror(const struct follower *follower, struct raftkv_client *client) {
+    _cleanup_close_ int signals = catch_signals();
+    FILE *file = follower->session->output.file;
+    struct pollfd entries[] = {{.fd = raftkv_client_descriptor(client), .events = POLLIN},
+                               {.fd = signals, .events = POLLIN},
+                               {.fd = STDOUT_FILENO}};
+
+    while (fflush(file) == 0) {
+        if (raftkv_mirror_failure(follower->mirror))
+            return;
+        if (poll(entries, 3, -1) > 0 && (entries[1].revents || entries[2].revents))
+            return;
+        raftkv_client_process(client);
+    }
+    if (errno == EPIPE) { /* the reader has all that it wants */
+        __fpurge(file);
+        clearerr(file);
+    }
+}
+
+static int follow(struct session *session, const char *folder) {
+    const struct mirror_options options = {.limit_ms = session->arguments->timeout_ms,
+                                           .exact = on_exact};
+    struct follower follower = {.session = session};
+    struct raftkv_client *client;
+    struct failure failure = {0};
+    int r = transport_tcp_client(session->transport, &client, &failure);
+
+    if (r < 0)
+        return report_call(session, r, NULL, &failure);
+    follower.mirror = mirror_new(client, raftkv_prefix(folder), options, NULL, &follower);
+    run_mirror(&follower, client);
+    if (raftkv_mirror_failure(follower.mirror))
+        r = transport_tcp_result(client, raftkv_mirror_failure(follower.mirror), &failure);
+    raftkv_mirror_free(follower.mirror);
     return r != 0 ? report_call(session, r, NULL, &failure) : 0;
 }
 
 int show_elected(struct session *session, const struct arguments *arguments) {
-    _cleanup_(candidates_deinit) struct candidates candidates = {
-        .session = session, .prefix = xasprintf("elections/%s/", arguments->positional[0])};
-    struct failure failure;
-    int status;
+    _cleanup_free_ char *folder = xasprintf("elections/%s/", arguments->positional[0]);
 
-    if (arguments->follow)
-        return follow_elected(&candidates);
-    status = read_candidates(&candidates);
-    if (status != 0)
-        return status;
-    if (!elected(&candidates)) {
-        failure_set(&failure, ERROR_NOT_FOUND, "Nobody is elected at revision %" PRIu64 ".",
-                    candidates.revision);
-        return report_failure(session->errors, &failure);
-    }
-    show(&candidates, elected(&candidates), false);
-    return 0;
+    return arguments->follow ? follow(session, folder) : show(session, folder);
 }
