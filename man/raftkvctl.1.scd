@@ -179,6 +179,10 @@ unless it is a number.
 	Standard input always carries the value, or the JSON object with *--output=json*. If the command fails, the failure is
 	reported and the watch continues.
 
+	A signal that ends the watch is passed on to the command and all its descendants, and *raftkvctl* waits for the command to
+	exit. If *raftkvctl* is killed, so are they. Processes that the command leaves in the background run until the watch ends.
+	They then get SIGTERM, and SIGKILL 2 s later.
+
 	*--prefix*=_PREFIX_
 		Watch all keys that start with this prefix. An empty prefix selects every key.
 
@@ -267,50 +271,61 @@ Access control is off until the first role is created. After that, a request mus
 
 ## Locks and elections
 
-These commands require TCP, except for *elect --show*. _NAME_ must not contain "/".
+These commands work only over TCP, except *elect --show*. _NAME_ must not contain "/".
 
 *lock* _NAME_ -- _COMMAND_...
-	Acquires the lock _NAME_, runs the command, and exits with the command's status, or with 128 plus the number of the signal that
-	killed it. Waiters acquire the lock in order of arrival. *raftkvctl list locks/*_NAME_*/* shows the holder and the waiters,
-	each with its host, the process ID of *raftkvctl*, and the command name.
+	Acquires the lock _NAME_, runs the command, and releases the lock. The exit status is that of the command, or 128 plus the
+	number of the signal that killed it. Waiters are served in order of arrival. *raftkvctl list locks/*_NAME_*/* shows the holder
+	and the waiters, each with its host, the process id of *raftkvctl*, and the command's name.
 
 	The command's environment contains RAFTKV_LOCK_NAME, RAFTKV_LOCK_KEY (the holder's key) and RAFTKV_LOCK_TOKEN, a fencing token
-	that increases with each new holder. The protected resource should reject a token lower than one it has already seen.
-	_/usr/share/doc/raftkv-client/examples_ contains such a store, and a unit that runs on one machine at a time.
+	that increases with each new holder. A machine that was suspended can run on for a moment after it has lost the lock. To be
+	safe from that, the protected resource must refuse a token lower than the highest it has seen.
+	_/usr/share/doc/raftkv-client/examples_ has such a store, and a unit that runs on one machine at a time.
 
-	The lock is attached to a lease, which is renewed through any endpoint. If renewal fails, the command's process group receives
-	SIGTERM after two thirds of the time to live and SIGKILL after five sixths, before another client can acquire the lock. The
-	exit status is then 4. The command is killed immediately if the holder's key is deleted, its lease is revoked, or *raftkvctl*
-	is killed. It is also killed if *raftkvctl* is stopped for the whole time to live.
+	The lock has a lease, which is renewed through any endpoint. If renewals fail, the command gets SIGTERM after two thirds of the
+	time to live and SIGKILL after five sixths, before another client can acquire the lock. The same happens if *raftkvctl* is
+	stopped with SIGSTOP. If the holder's key is deleted or its lease is revoked, the command is killed immediately. In all these
+	cases the exit status is 4. If *raftkvctl* is killed, so is the command, and the lock is free when the lease expires.
 
-	If the machine is suspended while the lease expires, the command runs briefly after resuming, before it is killed. Only the
-	fencing token protects against this. Processes that leave the command's process group are not killed.
+	These signals reach all descendants of the command, whatever their process group or session. Descendants that are still running
+	when the command exits are killed before the lock is released; after a signal, they first get 2 s to exit. This is the job of
+	a helper process named *raftkv-job*, which needs _/proc_. It cannot kill processes of another user, such as those started by *sudo*(8).
 
-	SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1 and SIGUSR2 are forwarded to the process group. When the command exits, processes that
-	remain in the group are killed and the lock is released.
+	SIGTERM, SIGINT, SIGHUP and SIGQUIT are passed on to all descendants. SIGUSR1 and SIGUSR2 are passed on to the command, and to
+	its descendants in the process group of *raftkvctl*. Prompts, pagers, Ctrl-C and *nohup*(1) work as with *flock*(1). A command
+	that is suspended with Ctrl-Z keeps the lock. A suspended waiter lets the others go first.
 
 	*--ttl*=_SECONDS_
-		Time to live of the lease, which is how long others wait if the holder's machine fails. Default: 10. Below 5 s, a slow
-		leader election can cause the lock to be lost.
+		Time to live of the lease: how long others must wait after the holder's machine fails. The default is 10 s. Below 5 s, a
+		slow leader election in the cluster can cost the lock.
 
-	*lock* waits indefinitely unless *--timeout*= is given; the exit status is 5 if that time runs out. It is 1 if no node can be
-	reached at the start, or if none responds for 20 s during the wait.
+	*--nonblock*
+		Exit with status 5 if the lock is held, instead of waiting.
+
+	With *--timeout*=, the exit status is 5 if the lock is not acquired in that time. Without it, *lock* waits indefinitely, but
+	exits with status 1 if no node responds for 20 s. It also exits with status 1 if no node can be reached at the start.
 
 *elect* _NAME_ [-- _COMMAND_...]
-	With *--value*=, waits until it is elected and then behaves like *lock*. Without a command, it prints its fencing token (a
-	revision) and stays elected until SIGTERM or SIGINT. The keys are stored under elections/_NAME_/.
+	With *--value*=, runs as a candidate: waits until it is elected, and then behaves like *lock*. Without a command, it prints
+	the revision that is its fencing token, and stays elected until SIGTERM or SIGINT. The keys are below elections/_NAME_/.
 
 	*--value*=_VALUE_
-		Run as a candidate that publishes this value, such as its address.
+		The value that the candidate publishes, such as its address.
 
 	*--ttl*=_SECONDS_
-		See *lock*.
+		As for *lock*.
+
+	*--nonblock*
+		Exit with status 5 if another candidate is elected, instead of waiting.
 
 	*--show*
 		Print the value of the elected candidate. Fails with NotFound if there is none.
 
 	*--follow*
-		Print a line for the elected candidate and for every change, until SIGTERM or SIGINT, or until the output is closed.
+		Wait until a candidate is elected and print its value. Then print a line for every change, until SIGTERM or SIGINT, or
+		until the output is closed. When nobody is elected any more, the line is empty; in JSON, it is an object with _elected_
+		set to false and _revision_.
 
 ## Members
 

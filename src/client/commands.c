@@ -93,19 +93,19 @@ const struct command commands[] = {
      0, 0, 0, run_exchange},
     {"lock", "NAME -- COMMAND...", "Run a command while holding a lock",
      "Acquires the lock NAME, runs the command, and exits with the command's status. Waits "
-     "indefinitely unless --timeout is given; the exit status is 5 if that time runs out. If the "
-     "lock is lost, the command is stopped before another client can acquire it, and the exit "
-     "status is 4.\n\n"
+     "indefinitely unless --timeout or --nonblock is given; the exit status is 5 if it gives up. "
+     "If the lock is lost, the command and all its descendants are terminated before another "
+     "client can acquire it, and the exit status is 4.\n\n"
      "The command's environment contains RAFTKV_LOCK_NAME, RAFTKV_LOCK_KEY and RAFTKV_LOCK_TOKEN, "
      "a fencing token that increases with each new holder. \"raftkvctl list locks/NAME/\" shows "
      "the holder and the waiters.",
-     OPTION_BIT(OPTION_TTL), 1, INT_MAX, run_lock},
+     OPTION_BIT(OPTION_TTL) | OPTION_BIT(OPTION_NONBLOCK), 1, INT_MAX, run_lock},
     {"elect", "NAME [-- COMMAND...]", "Take part in an election, or show its winner",
      "With --value, waits until it is elected and then runs the command as lock does. Without a "
      "command, it stays elected until it receives a signal. --show and --follow observe the "
      "election without taking part.",
-     OPTION_BIT(OPTION_VALUE) | OPTION_BIT(OPTION_TTL) | OPTION_BIT(OPTION_SHOW) |
-         OPTION_BIT(OPTION_FOLLOW),
+     OPTION_BIT(OPTION_VALUE) | OPTION_BIT(OPTION_TTL) | OPTION_BIT(OPTION_NONBLOCK) |
+         OPTION_BIT(OPTION_SHOW) | OPTION_BIT(OPTION_FOLLOW),
      1, INT_MAX, run_elect},
     {"status", "", "Show the state of every member",
      "Shows each member's role, state, term and revision, how far it lags behind the highest "

@@ -76,6 +76,7 @@ static const struct command_option descriptions[OPTION_COUNT] = {
     [OPTION_LEASE] = {"lease", "ID", .help = "Attach the key to this lease"},
     [OPTION_TTL] = {"ttl", "SECONDS", .help = "Time to live of the holder's lease (default: 10)",
                     .repeat = REPEAT_OVERRIDES},
+    [OPTION_NONBLOCK] = {"nonblock", NULL, .help = "Exit with status 5 instead of waiting"},
     [OPTION_VALUE] = {"value", "VALUE", .help = "Run as a candidate that publishes this value",
                       .repeat = REPEAT_OVERRIDES},
     [OPTION_SHOW] = {"show", NULL, .help = "Print the value of the elected candidate"},
@@ -351,6 +352,9 @@ static int take_option(struct arguments *arguments, enum option_id id, const cha
         return 0;
     case OPTION_SHOW:
         arguments->show = true;
+        return 0;
+    case OPTION_NONBLOCK:
+        arguments->nonblock = true;
         return 0;
     case OPTION_FOLLOW:
         arguments->follow = true;

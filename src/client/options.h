@@ -42,6 +42,7 @@ enum option_id {
     OPTION_FROM_REVISION,
     OPTION_LEASE,
     OPTION_TTL,
+    OPTION_NONBLOCK,
     OPTION_VALUE,
     OPTION_SHOW,
     OPTION_FOLLOW,
@@ -100,7 +101,7 @@ struct arguments {
     uint64_t lease;         /* 0: none */
     uint64_t ttl_ms;
     const char *value; /* of a candidate; NULL: not given */
-    bool show, follow;
+    bool nonblock, show, follow;
     char *addresses; /* of a certificate, all that were given, with commas; NULL: none */
     const char *authority, *directory;
     uint64_t days;     /* 0: not given */

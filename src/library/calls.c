@@ -348,6 +348,7 @@ bool call_answered(struct raftkv_pending *call, Raftkv__V1__Response *response) 
     if (!fits(call, response))
         return false;
     call->client->failed = 0;
+    call->client->answered_at = call->connection->heard;
     call->connection->useful = true;
     if (!response->error && response->body_case == RAFTKV__V1__RESPONSE__BODY_PROGRESS)
         give_progress(call, response);

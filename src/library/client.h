@@ -149,8 +149,9 @@ struct raftkv_client {
     struct endpoint *endpoints;
     size_t endpoints_count;
     size_t current_endpoint;
-    size_t failed; /* endpoints in a row, without any answer */
-    bool hopeful;  /* one of them may do better when it gets more time */
+    size_t failed;        /* endpoints in a row, without any answer */
+    bool hopeful;         /* one of them may do better when it gets more time */
+    uint64_t answered_at; /* when a node last answered a call */
     uint64_t dial_at;
     struct dial dial;
     struct failure unreachable; /* why the last endpoint was no use */

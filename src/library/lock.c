@@ -321,6 +321,14 @@ int raftkv_lock_get_state(const struct raftkv_lock *lock) {
                                                                            : RAFTKV_LOCK_UNSURE;
 }
 
+bool lock_is_contended(const struct raftkv_lock *lock) {
+    return lock->before > 0;
+}
+
+const char *lock_key(const struct raftkv_lock *lock) {
+    return lock->key;
+}
+
 uint64_t raftkv_lock_token(const struct raftkv_lock *lock) {
     return lock->token;
 }

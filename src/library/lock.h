@@ -5,6 +5,10 @@
 #include "library/client.h"
 
 struct raftkv_client *lock_client(const struct raftkv_lock *lock);
+/* Whether an older key was found in the queue. */
+bool lock_is_contended(const struct raftkv_lock *lock);
+/* NULL until its session has started. */
+const char *lock_key(const struct raftkv_lock *lock);
 /* At the end of each turn: begins those whose session has begun, and tells what has changed. */
 void locks_turn(struct raftkv_client *client);
 void locks_drop(struct raftkv_client *client);

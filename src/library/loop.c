@@ -1,6 +1,7 @@
 #include "library/loop.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <sys/epoll.h>
 #include <sys/timerfd.h>
 #include <time.h>
@@ -15,6 +16,14 @@ uint64_t loop_now(void) {
 
     clock_gettime(CLOCK_BOOTTIME, &now);
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
+int loop_timeout(uint64_t until) {
+    uint64_t now = loop_now(), left = until > now ? until - now : 0;
+
+    if (until == LOOP_NEVER)
+        return -1;
+    return left < INT_MAX ? (int)left : INT_MAX;
 }
 
 int loop_init(struct loop *loop) {

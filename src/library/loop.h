@@ -39,6 +39,8 @@ int loop_init(struct loop *loop);
 void loop_deinit(struct loop *loop);
 /* Milliseconds, which pass while the machine is suspended, too, as they do for leases. */
 uint64_t loop_now(void);
+/* The timeout for poll(2) to wait until this time, which may be LOOP_NEVER. */
+int loop_timeout(uint64_t until);
 /* Returns 0 or a negative errno. */
 int loop_add(struct loop *loop, struct source *source, uint32_t events);
 void loop_change(struct loop *loop, struct source *source, uint32_t events);

@@ -12,6 +12,7 @@ struct raftkv_session {
     struct raftkv_client *client;
     LIST_ENTRY(raftkv_session) entry; /* until it is freed by the program */
     bool freed;
+    bool eager;     /* see session_set_eager() */
     bool refused;   /* a node has answered the grant with an error */
     unsigned users; /* calls and locks that need it */
 
@@ -148,6 +149,21 @@ static void take_renewal(struct raftkv_session *session, const Raftkv__V1__Respo
     end(session, &ended);
 }
 
+static uint32_t renewal_timeout(const struct raftkv_session *session) {
+    uint64_t share = session->ttl_ms / RENEWALS / (session->eager ? 2 : 1);
+
+    return share < session->client->timeout_ms ? (uint32_t)share : session->client->timeout_ms;
+}
+
+static void reconnect_at_once(const struct raftkv_session *session, const struct failure *failure) {
+    struct raftkv_client *client = session->client;
+
+    if (!client->asked)
+        client->dial_at = 0;
+    else if (client->current && loop_now() - client->sent_at >= renewal_timeout(session) / 2)
+        client_abandon(client->current, failure);
+}
+
 static void take_renewed(void *data, Raftkv__V1__Response **response,
                          const struct failure *failure) {
     struct raftkv_session *session = data;
@@ -155,6 +171,8 @@ static void take_renewed(void *data, Raftkv__V1__Response **response,
     session->call = NULL;
     if (failure) {
         session->renew_at = loop_now() + RENEW_AGAIN_MS;
+        if (session->eager && loop_now() < certain_until(session))
+            reconnect_at_once(session, failure);
         return;
     }
     leave_spare(session);
@@ -192,15 +210,12 @@ static struct raftkv_pending *renew(struct raftkv_session *session, struct raftk
                                     call_taker take) {
     Raftkv__V1__RenewLeasesRequest body = RAFTKV__V1__RENEW_LEASES_REQUEST__INIT;
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
-    uint64_t timeout_ms = session->ttl_ms / RENEWALS;
 
     body.leases = &session->lease;
     body.n_leases = 1;
     request.body_case = RAFTKV__V1__REQUEST__BODY_RENEW_LEASES;
     request.renew_leases = &body;
-    if (timeout_ms > session->client->timeout_ms)
-        timeout_ms = session->client->timeout_ms;
-    return call_new(through, &request, (uint32_t)timeout_ms,
+    return call_new(through, &request, renewal_timeout(session),
                     (struct receiver){.take = take, .data = session});
 }
 
@@ -324,6 +339,14 @@ struct raftkv_session *raftkv_session_new(struct raftkv_client *client, uint64_t
 
 struct raftkv_pending *session_grant(const struct raftkv_session *session) {
     return session->call;
+}
+
+void session_set_eager(struct raftkv_session *session) {
+    session->eager = true;
+}
+
+uint64_t session_confirmed_at(const struct raftkv_session *session) {
+    return session->confirmed_at;
 }
 
 bool session_was_refused(const struct raftkv_session *session) {

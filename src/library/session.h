@@ -9,6 +9,11 @@ struct raftkv_client *session_client(const struct raftkv_session *session);
 struct raftkv_pending *session_grant(const struct raftkv_session *session);
 /* Whether it failed to start because a node answered that call with an error. */
 bool session_was_refused(const struct raftkv_session *session);
+/* For a client that does nothing else: a renewal gets a sixth of the TTL and is then retried on a
+ * new connection, without backing off. */
+void session_set_eager(struct raftkv_session *session);
+/* The lease is valid for at least its TTL from this time (loop_now()). */
+uint64_t session_confirmed_at(const struct raftkv_session *session);
 /* Makes the call, which was just made, a write of the session. */
 void session_take(struct raftkv_session *session, struct raftkv_pending *call);
 

@@ -37,8 +37,8 @@ while
         exit 1
     fi
     echo $RAFTKV_LOCK_TOKEN >> stored
-    read -r _ _ _ _ keeper _ < /proc/$$/stat
-    echo "$1 $RAFTKV_LOCK_TOKEN $PPID $keeper $$" > holder~
+    read -r _ _ _ raftkvctl _ < /proc/$PPID/stat
+    echo "$1 $RAFTKV_LOCK_TOKEN $raftkvctl $PPID $$" > holder~
     mv holder~ holder
     [ -e stay ]
 do
@@ -51,7 +51,7 @@ class Holder(NamedTuple):
     program: int
     token: int
     raftkvctl: int  # process ids
-    keeper: int  # of the lease
+    supervisor: int
     command: int
 
     def signal(self, *processes: int, number: int) -> None:
@@ -137,7 +137,7 @@ class Contenders:
 
     def suspended(self) -> Holder:
         holder = self.staying()
-        everyone = (holder.raftkvctl, holder.keeper, holder.command)
+        everyone = (holder.raftkvctl, holder.supervisor, holder.command)
         holder.signal(*everyone, number=SIGSTOP)
         wait_until("it is stopped, or has ended", lambda: holder.command_state() in "TXZ")
         if holder.command_state() == "T":
@@ -153,7 +153,7 @@ class Contenders:
         wait_until("its write is rejected", lambda: holder.token in self.tokens("rejected"))
         self.expected.add(self.holder().token)
         (self.directory / "stay").unlink()
-        holder.signal(holder.keeper, holder.raftkvctl, number=SIGCONT)
+        holder.signal(holder.supervisor, holder.raftkvctl, number=SIGCONT)
 
     # The end
 

@@ -1,5 +1,6 @@
 """raftkvctl lock and elect: real nodes, and real commands."""
 
+import json
 import subprocess
 import time
 from collections.abc import Iterator
@@ -106,11 +107,12 @@ def proxies(cluster: Cluster) -> Iterator[list[Proxy]]:
 def test_the_command_of_a_lost_holder_is_dead_before_the_next_one_starts(
     cluster: Cluster, proxies: list[Proxy], directory: Path, trouble: str
 ) -> None:
-    """It does not listen to SIGTERM, and what it writes comes from a child of its own."""
+    """The process that writes ignores SIGTERM, and is a grandchild in another session."""
     through = f"--endpoints={','.join(proxy.address for proxy in proxies)}"
     script = "trap '' TERM; while :; do date +%s%N > beat~; mv beat~ beat; done & wait"
+    command = ["timeout", "600", "setsid", "sh", "-c", script]
     lock = ["lock", "lost", "--ttl=6"]
-    with Program(directory, "holder", RAFTKVCTL, through, *lock, "--", "sh", "-c", script) as holder:
+    with Program(directory, "holder", RAFTKVCTL, through, *lock, "--", *command) as holder:
         wait_until("the command runs", (directory / "beat").exists)
         next_one = Program(directory, "next", RAFTKVCTL, endpoints(cluster), *lock, "--", "date", "+%s%N")
         waits_for(cluster, "locks/lost/", 2)
@@ -144,7 +146,7 @@ def test_one_silent_endpoint_costs_no_lock(cluster: Cluster, proxies: list[Proxy
 
 def test_a_lock_ends_as_its_command_does(cluster: Cluster, directory: Path) -> None:
     def status(*words: str) -> int:
-        return ctl(cluster, "lock", "ends", "--", *words).returncode
+        return ctl(cluster, "lock", "ends", "--nonblock", "--", *words).returncode
 
     assert status("sh", "-c", "exit 7") == 7 and status("sh", "-c", "kill -9 $$") == 137
     assert status("no such command") == 127 and status("/") == 126
@@ -155,6 +157,8 @@ def test_a_lock_ends_as_its_command_does(cluster: Cluster, directory: Path) -> N
         program.lines(1)
         late = ctl(cluster, "lock", "ends", "--timeout=3", "--", "true")
         assert late.returncode == 5 and "did not become free" in late.stderr
+        refused = ctl(cluster, "lock", "ends", "--nonblock", "--", "echo", "ran")
+        assert (refused.returncode, refused.stdout) == (5, "") and "already held" in refused.stderr
         [value] = queue(cluster, "locks/ends/")
         assert value.endswith(f" {program.process.pid} sh")
         assert program.end(SIGINT) == 9 and program.said() == "ready\ntold\n"
@@ -182,4 +186,35 @@ def test_an_election_has_one_winner_whom_others_follow(cluster: Cluster, directo
                 assert ctl(cluster, "elect", "e", "--show").stdout == "one\n"
                 assert first.end() == 0 and follower.lines(2) == ["one", "two"]
                 assert second.end() == 128 + SIGTERM
+        assert follower.lines(3) == ["one", "two", ""]
         assert follower.end() == 0
+
+
+def test_only_the_keys_of_a_longer_name_are_no_candidates(cluster: Cluster, directory: Path) -> None:
+    lease = ctl(cluster, "lease", "grant", "1h").stdout.strip()
+    ctl(cluster, "put", f"elections/db/users/{lease}", "nested", f"--lease={lease}")
+    assert ctl(cluster, "elect", "db", "--show").returncode == 12
+    assert ctl(cluster, "elect", "db", "--value=v", "--nonblock", "--", "true").returncode == 0
+    ctl(cluster, "put", "elections/db/host/name", "by hand", f"--lease={lease}")
+    assert ctl(cluster, "elect", "db", "--value=v", "--nonblock", "--", "true").returncode == 5
+    words = [RAFTKVCTL, endpoints(cluster), "--output=json", "elect", "db", "--follow"]
+    with Program(directory, "follower", *words) as follower:
+        assert json.loads(follower.lines(1)[0])["value"] == "by hand"
+        ctl(cluster, "delete", "elections/db/host/name")
+        assert json.loads(follower.lines(2)[1])["elected"] is False
+
+
+def test_a_waiter_outlasts_an_outage_longer_than_its_lease(make_cluster: Any, directory: Path) -> None:
+    cluster = make_cluster(1)
+    [node] = cluster.nodes
+    lock = [RAFTKVCTL, endpoints(cluster), "lock", "outage"]
+    with Program(directory, "holder", *lock, "--ttl=1h", "--", "sleep", "1000") as holder:
+        waits_for(cluster, "locks/outage/", 1)
+        with Program(directory, "waiter", *lock, "--ttl=3", "--", "echo", "ran") as waiter:
+            waits_for(cluster, "locks/outage/", 2)
+            node.kill()
+            expiry = time.monotonic() + 3
+            wait_until("the lease is over", lambda: time.monotonic() > expiry)
+            node.start()
+            holder.end()
+            assert waiter.lines(1)[0] == "ran"

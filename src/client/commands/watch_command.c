@@ -3,16 +3,15 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <poll.h>
-#include <spawn.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/pidfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "client/job/job.h"
 #include "client/output/text.h"
+#include "library/loop.h"
 
 enum { VARIABLE_MAX = 64 * 1024 }; /* the kernel takes 128 KiB */
 
@@ -81,64 +80,73 @@ static int make_input(const struct watch_command *command, const Raftkv__V1__Eve
 
 /* ---- running it ---- */
 
-static int start(const struct watch_command *command, int input, pid_t *ret) {
-    posix_spawn_file_actions_t actions;
-    posix_spawnattr_t attributes;
-    sigset_t defaults;
-    int r;
+struct run {
+    const struct watch_command *command;
+    uint64_t revision;
+    int input;
+};
 
-    sigemptyset(&defaults);
-    sigaddset(&defaults, SIGPIPE);
-    posix_spawn_file_actions_init(&actions);
-    posix_spawn_file_actions_adddup2(&actions, input, STDIN_FILENO);
-    posix_spawnattr_init(&attributes);
-    posix_spawnattr_setsigmask(&attributes, &command->mask);
-    posix_spawnattr_setsigdefault(&attributes, &defaults);
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-    r = posix_spawnp(ret, command->words[0], &actions, &attributes, command->words, environ);
-    posix_spawn_file_actions_destroy(&actions);
-    posix_spawnattr_destroy(&attributes);
-    return -r;
+static void report_failed(const struct run *run, int status) {
+    const struct watch_command *command = run->command;
+
+    if (WIFSIGNALED(status))
+        fprintf(command->errors,
+                "raftkvctl: %s was killed by a signal (%s), at revision %" PRIu64 ".\n",
+                command->words[0], strsignal(WTERMSIG(status)), run->revision);
+    else if (WEXITSTATUS(status) != 0)
+        fprintf(command->errors, "raftkvctl: %s ended with status %d, at revision %" PRIu64 ".\n",
+                command->words[0], WEXITSTATUS(status), run->revision);
+    fflush(command->errors);
 }
 
-/* A signal from the terminal comes to the command, too; one for this process alone is passed on. */
-static void wait_for_end(const struct watch_command *command, pid_t process) {
-    struct pollfd entries[] = {{.fd = pidfd_open(process, 0), .events = POLLIN},
-                               {.fd = command->signals, .events = POLLIN}};
-    sigset_t pending;
+/* Processes that the command left in the background may run until the watch ends. */
+static void wait_in_background(struct job *job) {
+    job_detach(job);
+    while (job->has_children && !job_front_is_gone(job))
+        job_wait(job, -1, LOOP_NEVER);
+    job_terminate(job);
+}
 
-    while (entries[0].fd >= 0 && poll(entries, 2, -1) != 0 && !entries[0].revents) {
-        if (!entries[1].revents)
-            continue;
-        sigpending(&pending);
-        if (sigismember(&pending, SIGTERM))
-            kill(process, SIGTERM);
-        entries[1].fd = -1;
+/* Returns 0, or the errno with which the command could not be started. */
+static int supervise(struct job *job, void *data) {
+    const struct run *run = data;
+    uint64_t until;
+    int r;
+
+    signal(SIGPIPE, SIG_DFL);
+    r = job_start(job, run->command->words, run->input);
+    if (r < 0)
+        return -r;
+    while (job->command > 0 && !job_front_is_gone(job))
+        job_wait(job, -1, LOOP_NEVER);
+    if (job->command == 0) {
+        report_failed(run, job->wait_status);
+        if (job->has_children && !job_signal_is_ending(job->received))
+            wait_in_background(job);
+        for (until = loop_now() + JOB_GRACE_MS; job->has_children && loop_now() < until;)
+            job_wait(job, -1, until);
     }
-    if (entries[0].fd >= 0)
-        close(entries[0].fd);
+    job_kill(job);
+    return 0;
 }
 
 int watch_command_run(const struct watch_command *command, const Raftkv__V1__Event *event) {
-    uint64_t revision = event->item->modify_revision;
-    int input = make_input(command, event), status = 0, r;
-    pid_t process;
+    struct run run = {.command = command,
+                      .revision = event->item->modify_revision,
+                      .input = make_input(command, event)};
+    struct job job = {.mask = command->mask, .errors = command->errors};
+    int r;
 
-    if (input < 0)
-        return input;
+    if (run.input < 0)
+        return run.input;
     set_environment(command, event);
-    r = start(command, input, &process);
-    close(input);
-    if (r < 0)
-        return r;
-    wait_for_end(command, process);
-    while (waitpid(process, &status, 0) < 0 && errno == EINTR)
-        continue;
-    if (WIFSIGNALED(status))
-        fprintf(command->errors, "raftkvctl: %s was ended by %s, at revision %" PRIu64 ".\n",
-                command->words[0], strsignal(WTERMSIG(status)), revision);
-    else if (WEXITSTATUS(status) != 0)
-        fprintf(command->errors, "raftkvctl: %s ended with status %d, at revision %" PRIu64 ".\n",
-                command->words[0], WEXITSTATUS(status), revision);
-    return 0;
+    r = job_run(&job, supervise, &run);
+    close(run.input);
+    if (job.received)
+        raise(job.received);
+    if (r > 128) { /* the supervisor was killed, and the command with it */
+        report_failed(&run, W_EXITCODE(0, SIGKILL));
+        return 0;
+    }
+    return r > 0 ? -r : r;
 }

@@ -16,7 +16,7 @@ struct watch_command {
 
 /*
  * Runs it to its end. An end that is not 0 is reported, and no failure of the watch. Returns 0, or
- * a negative errno when it can't be run at all. After SIGTERM, which is passed on, the signal is
- * still to be read.
+ * a negative errno when it can't be run at all. A signal that arrives meanwhile is passed on,
+ * and raised again for the caller afterwards.
  */
 int watch_command_run(const struct watch_command *command, const Raftkv__V1__Event *event);

@@ -1,0 +1,151 @@
+/* The process that the shell sees: it relays signals, takes part in job control, and cleans up if
+ * the supervisor cannot. */
+#include <errno.h>
+#include <poll.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/signalfd.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "client/job/descendants.h"
+#include "client/job/job.h"
+#include "library/loop.h"
+
+static void fill_signals(sigset_t *ret) {
+    static const int numbers[] = {SIGTERM, SIGINT,  SIGHUP,  SIGQUIT, SIGUSR1,
+                                  SIGUSR2, SIGTSTP, SIGTTIN, SIGTTOU, SIGCHLD};
+
+    sigemptyset(ret);
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+        sigaddset(ret, numbers[i]);
+    sigaddset(ret, JOB_RELAY_SIGNAL);
+}
+
+/* Takes the signal's usual action, and returns when the process is continued. */
+static void suspend(const struct job *job, int number) {
+    sigset_t one;
+
+    sigemptyset(&one);
+    sigaddset(&one, number);
+    job->shared->suspended = true;
+    raise(number);
+    sigprocmask(SIG_UNBLOCK, &one, NULL);
+    sigprocmask(SIG_BLOCK, &one, NULL);
+    job->shared->suspended = false;
+}
+
+static void relay(struct job *job, pid_t supervisor, int number, bool from_terminal) {
+    /* A terminal signals the whole process group, but reports a hangup only to the session leader.
+     */
+    bool to_group = from_terminal && (number != SIGHUP || getsid(0) != getpid());
+    struct sigaction action;
+
+    /* nohup(1) ignores SIGHUP. A script ignores Ctrl-C for its background jobs, but may still want
+     * to end them with kill -INT. */
+    sigaction(number, NULL, &action);
+    if (action.sa_handler == SIG_IGN && (from_terminal || number == SIGHUP))
+        return;
+    if (!job_signal_is_ending(job->received))
+        job->received = number;
+    sigqueue(supervisor, JOB_RELAY_SIGNAL,
+             (union sigval){.sival_int = number | (to_group ? JOB_SENT_TO_GROUP : 0)});
+}
+
+static void take_signals(struct job *job, pid_t supervisor) {
+    struct signalfd_siginfo info;
+
+    while (read(job->signals, &info, sizeof info) == sizeof info) {
+        int number = (int)info.ssi_signo;
+
+        if (number == SIGTSTP || number == SIGTTIN || number == SIGTTOU)
+            suspend(job, number);
+        else if (number != SIGCHLD && number != JOB_RELAY_SIGNAL)
+            relay(job, supervisor, number, info.ssi_code == SI_KERNEL);
+    }
+}
+
+/* Returns the supervisor's wait status, or 0 when it has detached. */
+static int wait_for_supervisor(struct job *job, pid_t supervisor) {
+    struct pollfd entry = {.fd = job->signals, .events = POLLIN};
+
+    while (!job->shared->detached) {
+        uint64_t now = loop_now(), deadline = job->shared->deadline;
+        pid_t child;
+        int status;
+
+        if (now >= deadline) {
+            descendants_kill((struct descendants){.root = supervisor});
+            deadline = LOOP_NEVER;
+        }
+        poll(&entry, 1, loop_timeout(deadline));
+        take_signals(job, supervisor);
+        while ((child = waitpid(-1, &status, WNOHANG)) > 0)
+            if (child == supervisor)
+                return status;
+    }
+    return 0;
+}
+
+/* An interactive shell that was killed has not given the terminal back. */
+static void reclaim_terminal(void) {
+    pid_t foreground = tcgetpgrp(STDIN_FILENO);
+
+    if (foreground > 1 && kill(-foreground, 0) < 0 && errno == ESRCH)
+        tcsetpgrp(STDIN_FILENO, getpgrp());
+}
+
+static int fork_and_wait(struct job *job, int (*supervise)(struct job *job, void *data),
+                         void *data) {
+    bool in_foreground = tcgetpgrp(STDIN_FILENO) == job->group;
+    uint64_t started = loop_now();
+    pid_t supervisor = fork();
+    int status;
+
+    if (supervisor < 0)
+        return -errno;
+    if (supervisor == 0) {
+        job_become_supervisor(job);
+        status = supervise(job, data);
+        fflush(job->errors);
+        _exit(status);
+    }
+    status = wait_for_supervisor(job, supervisor);
+    /* Older children are not the command's: a shell leaves them behind when it calls exec. */
+    if (WIFSIGNALED(status))
+        descendants_kill(
+            (struct descendants){.root = job->front, .first = supervisor, .since_ms = started});
+    if (in_foreground)
+        reclaim_terminal();
+    return job_exit_status(status);
+}
+
+int job_run(struct job *job, int (*supervise)(struct job *job, void *data), void *data) {
+    sigset_t signals, before;
+    int r;
+
+    job->front = getpid();
+    job->group = getpgrp();
+    job->shared =
+        mmap(NULL, sizeof *job->shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    if (job->shared == MAP_FAILED)
+        return -errno;
+    job->shared->deadline = LOOP_NEVER;
+    prctl(PR_SET_CHILD_SUBREAPER, 1);
+    signal(SIGCHLD, SIG_DFL);
+    fill_signals(&signals);
+    sigprocmask(SIG_BLOCK, &signals, &before);
+    job->signals = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK);
+    fflush(NULL);
+
+    r = job->signals < 0 ? -errno : fork_and_wait(job, supervise, data);
+
+    signal(SIGCHLD, SIG_IGN); /* detached supervisors must not become zombies */
+    while (waitpid(-1, NULL, WNOHANG) > 0)
+        continue;
+    if (job->signals >= 0)
+        close(job->signals);
+    munmap(job->shared, sizeof *job->shared);
+    sigprocmask(SIG_SETMASK, &before, NULL);
+    return r;
+}

@@ -1,0 +1,90 @@
+/*
+ * job: runs a command so that none of its descendants outlives raftkvctl. It knows nothing of locks
+ * or watches. May use base and the library's clock.
+ *
+ *   front             the process that the user started (front.c)
+ *     supervisor      runs the caller's function (supervisor.c)
+ *       command       in the front's process group, so the terminal treats both alike
+ *
+ * 1. The front forks the supervisor and relays signals to it.
+ * 2. The supervisor forks the command and then starts a session of its own, where a signal to the
+ *    whole process group cannot stop or kill it.
+ * 3. It is a subreaper, so whatever the command starts remains its descendant.
+ * 4. If either the front or the supervisor is killed, the other one kills those descendants.
+ *
+ * Times are those of loop_now().
+ */
+#pragma once
+
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+
+enum {
+    JOB_GRACE_MS = 2000, /* for the other processes, after a signal has ended the command */
+    JOB_SENT_TO_GROUP =
+        0x100, /* flag of a relayed signal: the front's process group has it already */
+};
+
+/* The front queues this signal with the number of the original one as its value. */
+#define JOB_RELAY_SIGNAL SIGRTMIN
+
+/* In memory that the front and the supervisor share. */
+struct job_shared {
+    _Atomic uint64_t deadline;
+    _Atomic bool suspended; /* the front is stopped by job control, together with the command */
+    _Atomic bool detached;
+};
+
+struct job {
+    /* Set by the caller. */
+    sigset_t mask; /* of the command */
+    FILE *errors;
+
+    int received; /* the last signal that was relayed, or 0; an ending one is not replaced by others
+                   */
+    pid_t front, group;
+    struct job_shared *shared;
+    int signals; /* a signalfd */
+
+    /* In the supervisor. */
+    pid_t command;   /* 0: not running */
+    int wait_status; /* once it has exited */
+    bool has_children;
+};
+
+static inline bool job_signal_is_ending(int number) {
+    return number == SIGTERM || number == SIGINT || number == SIGHUP || number == SIGQUIT;
+}
+
+/* A status of waitpid() as a shell reports it. */
+int job_exit_status(int wait_status);
+
+/* ---- in the front ---- */
+
+/* Runs the function in a new supervisor and returns its result, an exit status. Returns 0 early
+ * when it calls job_detach(), and a negative errno when there can be no supervisor. */
+int job_run(struct job *job, int (*supervise)(struct job *job, void *data), void *data);
+
+/* ---- in the supervisor ---- */
+
+/* Called by job_run(). */
+void job_become_supervisor(struct job *job);
+/* Starts the command, once. `input` is its standard input; -1: the caller's. Returns 0 or a
+ * negative errno. */
+int job_start(struct job *job, char **words, int input);
+/* Waits for one event: `fd` (or -1) is readable, it is `until` (or LOOP_NEVER), a signal was passed
+ * on, a process has exited, or the front has. */
+void job_wait(struct job *job, int fd, uint64_t until);
+bool job_front_is_gone(const struct job *job);
+/* Has the front kill all descendants at this time, in case the supervisor is stopped or blocked. */
+void job_set_deadline(struct job *job, uint64_t deadline);
+/* Sends SIGTERM to all descendants. */
+void job_terminate(const struct job *job);
+/* Kills all descendants and waits for them. Warns if some cannot be killed. */
+void job_kill(struct job *job);
+/* Lets job_run() return while the supervisor stays. Closes the descriptors that it has inherited,
+ * except the standard ones. */
+void job_detach(struct job *job);

@@ -1,0 +1,190 @@
+/* The parent of the command: it starts, signals, reaps and kills the command's processes. */
+#include <errno.h>
+#include <poll.h>
+#include <sys/prctl.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+
+#include "base/cleanup.h"
+#include "client/job/descendants.h"
+#include "client/job/job.h"
+#include "library/loop.h"
+
+int job_exit_status(int wait_status) {
+    return WIFSIGNALED(wait_status) ? 128 + WTERMSIG(wait_status) : WEXITSTATUS(wait_status);
+}
+
+/* ---- the front ---- */
+
+void job_become_supervisor(struct job *job) {
+    sigset_t all;
+
+    sigfillset(&all);
+    sigprocmask(SIG_SETMASK, &all, NULL);
+    prctl(PR_SET_NAME, "raftkv-job"); /* "killall -9 raftkvctl" must leave one of the two */
+    prctl(PR_SET_CHILD_SUBREAPER, 1);
+    prctl(PR_SET_PDEATHSIG, SIGCHLD);
+    if (job_front_is_gone(job))
+        _exit(EXIT_FAILURE);
+}
+
+bool job_front_is_gone(const struct job *job) {
+    return getppid() != job->front;
+}
+
+static void signal_front(const struct job *job, int number) {
+    if (!job_front_is_gone(job))
+        kill(job->front, number);
+}
+
+void job_set_deadline(struct job *job, uint64_t deadline) {
+    if (atomic_exchange(&job->shared->deadline, deadline) != deadline)
+        signal_front(job, SIGCHLD);
+}
+
+void job_detach(struct job *job) {
+    job->signals = dup2(job->signals, STDERR_FILENO + 1);
+    closefrom(STDERR_FILENO + 2);
+    job->shared->detached = true;
+    signal_front(job, SIGCHLD);
+}
+
+/* ---- starting the command ---- */
+
+/* Returns an errno. */
+static int execute(const struct job *job, char **words, int input, int channel) {
+    char go;
+
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    if (read(channel, &go, 1) != 1)
+        return ESRCH;
+    if (input >= 0 && dup2(input, STDIN_FILENO) < 0)
+        return errno;
+    sigprocmask(SIG_SETMASK, &job->mask, NULL);
+    execvp(words[0], words);
+    return errno;
+}
+
+int job_start(struct job *job, char **words, int input) {
+    int ends[2], error = 0;
+    pid_t child;
+
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0)
+        return -errno;
+    child = fork();
+    if (child == 0) {
+        close(ends[0]);
+        error = execute(job, words, input, ends[1]);
+        send(ends[1], &error, sizeof error, MSG_NOSIGNAL);
+        _exit(EXIT_FAILURE);
+    }
+    if (child < 0)
+        error = errno;
+    close(ends[1]);
+    if (child > 0) {
+        /* A process group of its own would not do: a parent in the same session keeps the kernel
+         * from treating the command's group as orphaned. */
+        setsid();
+        send(ends[0], "", 1, MSG_NOSIGNAL);
+        if (read(ends[0], &error, sizeof error) > 0)
+            waitpid(child, NULL, 0);
+    }
+    close(ends[0]);
+    if (error)
+        return -error;
+    job->command = child;
+    job->has_children = true;
+    return 0;
+}
+
+/* ---- signals ---- */
+
+/* The command itself is signalled even where /proc does not show it. */
+static void deliver(const struct job *job, struct descendants which, int number) {
+    which.root = getpid();
+    which.except_process = job->command;
+    if (job->command > 0 &&
+        (which.except_group == 0 || getpgid(job->command) != which.except_group))
+        kill(job->command, number);
+    if (job->has_children)
+        descendants_signal(which, number);
+}
+
+static void pass_on(const struct job *job, int number, bool sent_to_group) {
+    const struct descendants which = {.except_group = sent_to_group ? job->group : 0};
+
+    /* SIGUSR1 and SIGUSR2 would kill helpers that do not expect them. */
+    if (!job_signal_is_ending(number)) {
+        deliver(job, (struct descendants){.only_group = job->group}, number);
+        return;
+    }
+    deliver(job, which, number);
+    deliver(job, which, SIGCONT);
+}
+
+void job_terminate(const struct job *job) {
+    pass_on(job, SIGTERM, false);
+}
+
+static void take_signal(struct job *job, const struct signalfd_siginfo *info) {
+    int number = info->ssi_int & ~JOB_SENT_TO_GROUP;
+
+    if ((int)info->ssi_signo == JOB_RELAY_SIGNAL) {
+        if (!job_signal_is_ending(job->received))
+            job->received = number;
+        pass_on(job, number, info->ssi_int & JOB_SENT_TO_GROUP);
+    } else if (info->ssi_code == SI_USER && job->command > 0 &&
+               (pid_t)info->ssi_pid == job->command) {
+        signal_front(job, (int)info->ssi_signo); /* "kill $PPID" is meant for raftkvctl */
+    }
+}
+
+static void take_signals(struct job *job) {
+    struct signalfd_siginfo info;
+
+    while (read(job->signals, &info, sizeof info) == sizeof info)
+        take_signal(job, &info);
+}
+
+/* ---- waiting ---- */
+
+/* Returns whether a child has exited. */
+static bool reap(struct job *job) {
+    bool any = false;
+    pid_t child;
+    int status;
+
+    while ((child = waitpid(-1, &status, WNOHANG)) > 0) {
+        any = true;
+        if (child != job->command)
+            continue;
+        take_signals(job); /* those that it sent before it exited */
+        job->command = 0;
+        job->wait_status = status;
+    }
+    job->has_children = child == 0;
+    return any;
+}
+
+void job_wait(struct job *job, int fd, uint64_t until) {
+    struct pollfd entries[] = {{.fd = job->signals, .events = POLLIN},
+                               {.fd = fd, .events = POLLIN}};
+
+    poll(entries, 2, loop_timeout(until));
+    take_signals(job);
+    reap(job);
+}
+
+void job_kill(struct job *job) {
+    if (!job->has_children)
+        return;
+    if (job->command > 0)
+        kill(job->command, SIGKILL);
+    do
+        descendants_kill((struct descendants){.root = getpid()});
+    while (reap(job) && job->has_children);
+    if (job->has_children)
+        fprintf(job->errors, "raftkvctl: warning: cannot kill all processes of the command: %s.\n",
+                descendants_are_visible() ? "some belong to another user" : "/proc is not mounted");
+}

@@ -1,0 +1,325 @@
+#include "client/lock/holder.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/limits.h"
+#include "client/job/descendants.h"
+#include "client/job/job.h"
+#include "library/lock.h"
+#include "library/session.h"
+
+enum { STATUS_CANNOT_RUN = 126, STATUS_NOT_FOUND = 127 }; /* as in a shell */
+
+enum {
+    OUTAGE_MS = 20000,   /* that a waiter outlasts, as raftkvctl(1) says */
+    RECONNECT_MS = 1500, /* until the library notices that a node is back */
+    CHECK_MS = 500,      /* for conditions that raise no event */
+};
+
+struct holder {
+    struct session *session;
+    struct claim claim;
+    struct job *job;
+    struct raftkv_client *client;
+    struct raftkv_session *lease; /* NULL: not in the queue */
+    struct raftkv_lock *lock;
+    bool had_lease;
+    uint64_t queued_at;
+    uint64_t connected_at; /* when the client last had a working connection */
+    uint64_t attended_at;  /* when the front was last seen running, or suspended by job control */
+};
+
+static uint64_t earlier(uint64_t a, uint64_t b) {
+    return a < b ? a : b;
+}
+
+static uint64_t lease_time(const struct holder *holder, unsigned sixths) {
+    return session_confirmed_at(holder->lease) + holder->session->arguments->ttl_ms * sixths / 6;
+}
+
+static void step(const struct holder *holder, uint64_t until) {
+    job_wait(holder->job, raftkv_client_descriptor(holder->client),
+             earlier(until, loop_now() + CHECK_MS));
+    raftkv_client_process(holder->client);
+}
+
+/* ---- waiting for the lock ---- */
+
+/* The library deletes the key of a lost lock when this returns, so the command must be gone by
+ * then. */
+static void on_lock(void *data, struct raftkv_lock *lock, int state) {
+    (void)lock;
+    if (state == RAFTKV_LOCK_LOST)
+        job_kill(data);
+}
+
+static void join_queue(struct holder *holder) {
+    const struct arguments *arguments = holder->session->arguments;
+    _cleanup_free_ char *name = xasprintf("%s/%s", holder->claim.folder, holder->claim.name);
+
+    /* The grant fails a little before --timeout= is over, because its error says more. */
+    raftkv_client_set_timeout(holder->client, arguments->timeout_ms -
+                                                  (uint32_t)answer_margin(arguments->timeout_ms));
+    holder->lease = raftkv_session_new(holder->client, arguments->ttl_ms, NULL, NULL);
+    raftkv_client_set_timeout(holder->client, REQUEST_TIMEOUT_DEFAULT_MS);
+    session_grant(holder->lease)->hasty = true;
+    session_set_eager(holder->lease);
+    holder->lock = raftkv_lock_new(holder->lease, name, raftkv_text(holder->claim.value), on_lock,
+                                   holder->job);
+    holder->queued_at = loop_now();
+}
+
+static void leave_queue(struct holder *holder) {
+    holder->lease = raftkv_session_free(holder->lease);
+    holder->lock = raftkv_lock_free(holder->lock);
+}
+
+static bool is_temporary(int code) {
+    return code == ERROR_SESSION_ENDED || code == ERROR_NOT_FOUND || code == ERROR_UNAVAILABLE ||
+           code == ERROR_NO_LEADER || code == ERROR_NOT_LEADER || code == ERROR_TIMEOUT ||
+           code == ERROR_BUSY;
+}
+
+/* Keeps a place in the queue, and takes a new one if it is lost. Returns an exit status. */
+static int stay_in_queue(struct holder *holder) {
+    const struct raftkv_failure *lost;
+    struct failure failure = {0};
+
+    if (!holder->lock) {
+        if (loop_now() >= holder->queued_at + CHECK_MS && !process_is_stopped(holder->job->front))
+            join_queue(holder);
+        return 0;
+    }
+    holder->had_lease |= raftkv_session_lease(holder->lease) > 0;
+    lost = raftkv_lock_failure(holder->lock);
+    if (lost && !(holder->had_lease && is_temporary(lost->code)))
+        return report_call(holder->session, transport_tcp_result(holder->client, lost, &failure),
+                           NULL, &failure);
+    /* A suspended waiter must neither start its command nor hold up the others. */
+    if (lost || (raftkv_lock_token(holder->lock) > 0 && process_is_stopped(holder->job->front)))
+        leave_queue(holder);
+    return 0;
+}
+
+static bool outage_is_too_long(struct holder *holder, uint64_t now) {
+    const struct raftkv_client *client = holder->client;
+
+    if (!holder->had_lease || (client->current && client->current->useful) ||
+        (!holder->lock && process_is_stopped(holder->job->front)))
+        holder->connected_at = now;
+    return earlier(now - holder->connected_at, now - client->answered_at) >
+           OUTAGE_MS + RECONNECT_MS;
+}
+
+/* A lease that is about to expire is renewed before the command starts. */
+static bool is_acquired(const struct holder *holder) {
+    return holder->lock && raftkv_lock_get_state(holder->lock) == RAFTKV_LOCK_HELD &&
+           loop_now() < lease_time(holder, 3);
+}
+
+static int give_up(const struct holder *holder, const char *why) {
+    fprintf(holder->session->errors, "raftkvctl: lock %s %s.\n", holder->claim.name, why);
+    return EXIT_STATUS_WAITED;
+}
+
+/* Returns 0 when the lock is held, or the exit status. */
+static int acquire(struct holder *holder) {
+    const struct arguments *arguments = holder->session->arguments;
+    uint64_t until = arguments->timeout_given ? loop_now() + arguments->timeout_ms : LOOP_NEVER;
+
+    join_queue(holder);
+    for (;;) {
+        uint64_t before = loop_now();
+        int status;
+
+        step(holder, until);
+        if (job_front_is_gone(holder->job))
+            return EXIT_STATUS_LOCAL;
+        if (holder->job->received)
+            return 128 + holder->job->received;
+        status = stay_in_queue(holder);
+        if (status != 0 || is_acquired(holder))
+            return status;
+        if (arguments->nonblock && holder->lock && lock_is_contended(holder->lock))
+            return give_up(holder, "is already held");
+        if (loop_now() >= until)
+            return give_up(holder, "did not become free in time");
+        if (loop_now() - before > OUTAGE_MS / 2)
+            holder->connected_at = loop_now(); /* this process did not run, which is no outage */
+        if (!arguments->timeout_given && outage_is_too_long(holder, loop_now())) {
+            fprintf(holder->session->errors, "raftkvctl: no node could be reached for %d s. %s\n",
+                    OUTAGE_MS / 1000, holder->client->unreachable.message);
+            return EXIT_STATUS_LOCAL;
+        }
+    }
+}
+
+/* ---- holding it ---- */
+
+/* Why the lock can no longer be relied on; NULL: it can. */
+static const char *find_loss(struct holder *holder) {
+    const struct raftkv_failure *lost = raftkv_lock_failure(holder->lock);
+    const struct job *job = holder->job;
+    uint64_t now = loop_now();
+
+    if (job_front_is_gone(job))
+        return "raftkvctl was killed.";
+    if (lost)
+        return lost->message;
+    if (now >= lease_time(holder, 4))
+        return "Its lease could not be renewed in time.";
+    if (job->shared->suspended || !process_is_stopped(job->front))
+        holder->attended_at = now;
+    if (now - holder->attended_at >= holder->session->arguments->ttl_ms * 4 / 6)
+        return "raftkvctl was stopped for too long.";
+    return NULL;
+}
+
+/* Gives the command's processes until then to exit, as far as the lease allows, and kills the rest.
+ */
+static void end_processes(const struct holder *holder, uint64_t until) {
+    until = earlier(until, lease_time(holder, 5));
+    while (holder->job->has_children && loop_now() < until && !job_front_is_gone(holder->job))
+        step(holder, until);
+    job_kill(holder->job);
+}
+
+static int lose(struct holder *holder, const char *why) {
+    if (job_front_is_gone(holder->job)) {
+        job_kill(holder->job);
+        return EXIT_STATUS_LOST;
+    }
+    if (loop_now() < lease_time(holder, 5))
+        job_terminate(holder->job);
+    end_processes(holder, loop_now() + holder->session->arguments->ttl_ms / 6);
+    fprintf(holder->session->errors, "raftkvctl: lock %s is lost: %s%s\n", holder->claim.name, why,
+            holder->claim.words ? " The command was terminated." : "");
+    /* The cluster is probably out of reach, so do not wait for the release. */
+    holder->session->transport = transport_free(holder->session->transport);
+    holder->lease = NULL;
+    return EXIT_STATUS_LOST;
+}
+
+/* After the command has exited. */
+static int finish(const struct holder *holder) {
+    struct job *job = holder->job;
+    const struct descendants daemons = {.root = getpid(), .except_group = job->group};
+
+    /* Ctrl-C can end the command before the front has relayed it. */
+    if (job_signal_is_ending(job->received) || WIFSIGNALED(job->wait_status))
+        end_processes(holder, loop_now() + JOB_GRACE_MS);
+    else if (job->has_children && descendants_signal(daemons, 0) > 0)
+        fprintf(job->errors,
+                "raftkvctl: warning: killing the background processes that %s left running.\n",
+                holder->claim.words[0]);
+    job_kill(job);
+    return job_exit_status(job->wait_status);
+}
+
+static int hold(struct holder *holder) {
+    holder->attended_at = loop_now();
+    for (;;) {
+        const char *loss;
+
+        job_set_deadline(holder->job, lease_time(holder, 5));
+        step(holder, lease_time(holder, 4));
+        loss = find_loss(holder);
+        if (loss)
+            return lose(holder, loss);
+        if (holder->claim.words && holder->job->command == 0)
+            return finish(holder);
+        if (!holder->claim.words && holder->job->received)
+            return 0;
+    }
+}
+
+static int start_command(const struct holder *holder) {
+    _cleanup_free_ char *token = xasprintf("%" PRIu64, raftkv_lock_token(holder->lock));
+    int r;
+
+    setenv("RAFTKV_LOCK_TOKEN", token, true);
+    setenv("RAFTKV_LOCK_NAME", holder->claim.name, true);
+    setenv("RAFTKV_LOCK_KEY", lock_key(holder->lock), true);
+    pass_endpoints_on(holder->session->arguments);
+    job_set_deadline(holder->job, lease_time(holder, 5));
+    r = job_start(holder->job, holder->claim.words, -1);
+    if (r == 0)
+        return 0;
+    fprintf(holder->session->errors, "raftkvctl: %s: %s\n", holder->claim.words[0], strerror(-r));
+    return r == -ENOENT ? STATUS_NOT_FOUND : STATUS_CANNOT_RUN;
+}
+
+static int print_token(const struct holder *holder) {
+    const struct output *output = &holder->session->output;
+    Raftkv__V1__PutResponse put = RAFTKV__V1__PUT_RESPONSE__INIT;
+
+    put.revision = raftkv_lock_token(holder->lock);
+    put.created = true;
+    output_put(output, &put, false);
+    if (fflush(output->file) == 0)
+        return 0;
+    fprintf(holder->session->errors, "raftkvctl: standard output: %s\n", strerror(errno));
+    return EXIT_STATUS_LOCAL;
+}
+
+/* Revokes the lease and waits for the answer, so that the lock is free when raftkvctl exits. */
+static void release(const struct holder *holder) {
+    uint64_t expiry = lease_time(holder, 6), left = (uint64_t)loop_timeout(expiry);
+    Raftkv__V1__RevokeLeaseRequest body = RAFTKV__V1__REVOKE_LEASE_REQUEST__INIT;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
+    struct failure failure = {0};
+    int r;
+
+    body.lease = raftkv_session_lease(holder->lease);
+    if (body.lease == 0 || left == 0)
+        return;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE;
+    request.revoke_lease = &body;
+    r = transport_call_again(holder->session->transport,
+                             transport_now() + earlier(left, REQUEST_TIMEOUT_DEFAULT_MS), &request,
+                             &response, &failure);
+    if (r == 0 && (!response->error || (int)response->error->code == ERROR_NOT_FOUND))
+        return;
+    fprintf(holder->session->errors,
+            "raftkvctl: warning: lock %s could not be released; its lease expires in %d s.\n",
+            holder->claim.name, loop_timeout(expiry) / 1000 + 1);
+}
+
+static int supervise(struct job *job, void *data) {
+    struct holder *holder = data;
+    struct failure failure = {0};
+    int status = transport_tcp_client(holder->session->transport, &holder->client, &failure);
+
+    if (status < 0)
+        return report_call(holder->session, status, NULL, &failure);
+    status = acquire(holder);
+    if (status == 0)
+        status = holder->claim.words ? start_command(holder) : print_token(holder);
+    if (status == 0)
+        status = hold(holder);
+    if (holder->lease && !job_front_is_gone(job))
+        release(holder);
+    return status;
+}
+
+int holder_run(struct session *session, struct claim claim) {
+    struct job job = {.errors = session->errors};
+    struct holder holder = {.session = session, .claim = claim, .job = &job};
+    int status;
+
+    sigprocmask(SIG_SETMASK, NULL, &job.mask);
+    status = job_run(&job, supervise, &holder);
+    if (status < 0) {
+        fprintf(session->errors, "raftkvctl: cannot start a process: %s\n", strerror(-status));
+        return EXIT_STATUS_LOCAL;
+    }
+    /* After Ctrl-C, a shell aborts its script only if the child died of the signal. */
+    if (job.received == SIGINT && status == 128 + SIGINT)
+        raise(SIGINT);
+    return status;
+}
