@@ -56,12 +56,16 @@ static int apply_in_part(const struct writer *writer, const Raftkv__V1__Command 
     recorder_begin_part(writer->recorder);
     r = apply_body(writer, command, result);
     if (r == 0 && command->session && !session_can_remember(result))
-        r = ERROR_TOO_LARGE;
+        r = KV_LIMIT_SESSION_ANSWER;
     state_end_part(state, r == 0);
     recorder_end_part(writer->recorder, r == 0);
     if (r != 0) {
         kv_result_deinit(result);
         *result = (struct kv_result){.code = r > 0 ? r : 0, .revision = writer->revision};
+    }
+    if (r >= ERROR_CODE_COUNT) {
+        result->code = ERROR_TOO_LARGE;
+        result->limit = r;
     }
     return r < 0 ? r : 0;
 }

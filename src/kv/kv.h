@@ -12,6 +12,7 @@
 #include "base/error.h"
 #include "base/memory.h"
 #include "kv/access.h"
+#include "kv/limit.h"
 #include "kv/range.h"
 #include "proto/unpack.h"
 #include "store/log/log.h"
@@ -32,7 +33,8 @@ struct kv_result {
      * ERROR_PERMISSION_DENIED: the lease that was to end has a key that its owner may not write any
      * more; or `roles_changed`. */
     enum error_code code;
-    bool roles_changed; /* since the command was allowed, as kv_encode_asker() says */
+    enum kv_limit limit; /* that was exceeded; not known when a write of a session comes again */
+    bool roles_changed;  /* since the command was allowed, as kv_encode_asker() says */
     /* The entry's index. When a write of a session comes again: that of the first one, as all of
      * the answer is. */
     uint64_t revision;
@@ -189,7 +191,7 @@ int kv_read_lease_keys(struct state *state, uint64_t lease, size_t count, struct
  * any thread. */
 uint32_t kv_protocol(const struct state *state);
 
-/* Executes a transaction that only reads. 0 or ERROR_TOO_LARGE; the caller frees *ret. */
+/* Executes a transaction that only reads. 0 or a kv_limit; the caller frees *ret. */
 int kv_read_transaction(struct state *state, const Raftkv__V1__TransactionRequest *transaction,
                         Raftkv__V1__TransactionResponse **ret);
 

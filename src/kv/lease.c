@@ -106,7 +106,7 @@ static int count_keys(struct state *state, uint64_t lease, int64_t keys, uint64_
     stored.bytes += more_bytes - fewer_bytes;
     if (more_bytes > fewer_bytes &&
         (stored.keys > LEASE_KEYS_MAX || stored.bytes > LEASE_BYTES_MAX))
-        return ERROR_TOO_LARGE;
+        return stored.keys > LEASE_KEYS_MAX ? KV_LIMIT_LEASE_KEYS : KV_LIMIT_LEASE_BYTES;
     return lease_write(state, lease, &stored);
 }
 

@@ -21,7 +21,7 @@ int lease_remove(struct state *state, uint64_t lease);
 /*
  * Moves a key that is written from the lease that it had to the one that it gets, which may be the
  * same; 0: none. `bytes`: of the key and its new value. ERROR_NOT_FOUND: there is no such lease to
- * get. ERROR_TOO_LARGE: it would have too many keys or bytes. The caller then undoes all of the
+ * get. A kv_limit: it would have too many keys or bytes. The caller then undoes all of the
  * write.
  */
 int lease_move_key(struct state *state, struct bytes key, uint64_t from, uint64_t to,

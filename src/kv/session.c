@@ -70,8 +70,11 @@ int session_begin_write(struct state *state, uint64_t user, const struct kv_sess
     answered = write->answered > lease.answered ? write->answered : lease.answered;
     if (write->number <= answered)
         return result->code = ERROR_INVALID_ARGUMENT, 0;
-    if (write->number - answered > SESSION_WRITES_MAX)
-        return result->code = ERROR_BUSY, 0;
+    if (write->number - answered > SESSION_WRITES_MAX) {
+        result->code = ERROR_BUSY;
+        result->limit = KV_LIMIT_SESSION_WRITES;
+        return 0;
+    }
     r = take_answered(state, write, &lease);
     if (r == 0)
         r = read_answer(state, write, result);

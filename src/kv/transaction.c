@@ -89,7 +89,9 @@ static int check_compares(struct run *run, const Raftkv__V1__TransactionRequest 
 static int count_item(struct run *run, size_t key_size, size_t value_size) {
     run->items++;
     run->bytes += key_size + value_size + ITEM_OVERHEAD;
-    return run->items > LIST_ITEMS_MAX || run->bytes > TRANSACTION_ANSWER_MAX ? ERROR_TOO_LARGE : 0;
+    if (run->items > LIST_ITEMS_MAX)
+        return KV_LIMIT_ANSWER_KEYS;
+    return run->bytes > TRANSACTION_ANSWER_MAX ? KV_LIMIT_ANSWER_BYTES : 0;
 }
 
 static Raftkv__V1__KeyValue *new_item(const struct kv_item *from) {
@@ -199,7 +201,7 @@ static int run_put(struct run *run, const Raftkv__V1__PutRequest *request,
     return r;
 }
 
-/* Everything in the range, or ERROR_TOO_LARGE. */
+/* Everything in the range, or a kv_limit. */
 static int take_range(struct run *run, const struct kv_range *range,
                       Raftkv__V1__DeleteResponse *response) {
     struct kv_list_options options = {
@@ -210,9 +212,10 @@ static int take_range(struct run *run, const struct kv_range *range,
     struct kv_list list = {0};
     int r = kv_list(run->writer.state, &options, &list);
 
-    if (r == 0)
-        r = list.more ? ERROR_TOO_LARGE
-                      : take_items(run, &list, &response->n_previous, &response->previous);
+    if (r == 0 && list.more)
+        r = list.count == LIST_ITEMS_MAX ? KV_LIMIT_ANSWER_KEYS : KV_LIMIT_ANSWER_BYTES;
+    else if (r == 0)
+        r = take_items(run, &list, &response->n_previous, &response->previous);
     kv_list_deinit(&list);
     return r;
 }

@@ -3,6 +3,7 @@
 #include "kv/access.h"
 #include "kv/keys.h"
 #include "kv/lease.h"
+#include "kv/limit.h"
 
 /* Before the key goes; its value may be that of the record. */
 static void record_delete(const struct writer *writer, struct bytes key,
@@ -183,8 +184,11 @@ static bool take(void *data, const uint8_t *key, size_t key_size,
 
     if (range_has_ended(delete->range, (struct bytes){key, key_size}))
         return false;
-    delete->result = allowance->keys == 0 || allowance->bytes < bytes ? ERROR_TOO_LARGE : 0;
-    if (delete->result == 0)
+    if (allowance->keys == 0)
+        delete->result = KV_LIMIT_DELETED_KEYS;
+    else if (allowance->bytes < bytes)
+        delete->result = KV_LIMIT_DELETED_BYTES;
+    else
         delete->result = write_delete_one(delete->writer, &delete->dropping,
                                           (struct bytes){key, key_size}, record);
     if (delete->result != 0)

@@ -32,6 +32,6 @@ struct allowance {
 };
 
 /* Takes what it deletes from the allowance. *ret_deleted: how many keys there were.
- * ERROR_TOO_LARGE: more than is allowed; what was deleted of them has to be undone. */
+ * A kv_limit: more than is allowed; what was deleted of them has to be undone. */
 int write_delete_range(const struct writer *writer, const struct kv_range *range,
                        struct allowance *allowance, uint64_t *ret_deleted);

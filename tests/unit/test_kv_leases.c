@@ -15,6 +15,11 @@ static enum error_code code_of(struct kv_result result) {
     return result.code;
 }
 
+static void assert_exceeds(struct kv_result result, enum error_code code, enum kv_limit limit) {
+    assert_int_equal(result.limit, limit);
+    assert_int_equal(code_of(result), code);
+}
+
 static struct command put(const char *key, size_t value_size) {
     static const uint8_t value[VALUE_SIZE_MAX];
     struct command command;
@@ -157,9 +162,8 @@ static void a_lease_has_so_many_keys_and_not_one_more(void **data) {
         assert_int_equal(
             code_of(kv_fixture_apply(fixture, put_many("k", count, 100, 0, lease, false))),
             ERROR_OK);
-    assert_int_equal(
-        code_of(kv_fixture_apply(fixture, put_many("k", count - 1, 2, 0, lease, false))),
-        ERROR_TOO_LARGE);
+    assert_exceeds(kv_fixture_apply(fixture, put_many("k", count - 1, 2, 0, lease, false)),
+                   ERROR_TOO_LARGE, KV_LIMIT_LEASE_KEYS);
     assert_int_equal(count_keys(fixture), LEASE_KEYS_MAX);
     assert_int_equal(code_of(kv_fixture_apply(fixture, put("k0", 0))), ERROR_OK);
     assert_int_equal(
@@ -177,8 +181,8 @@ static void a_lease_has_so_many_bytes_and_not_one_more(void **data) {
         assert_int_equal(code_of(kv_fixture_apply(
                              fixture, put_many("k", 10 + i, 1, VALUE_SIZE_MAX - 3, lease, false))),
                          ERROR_OK);
-    assert_int_equal(code_of(kv_fixture_apply(fixture, put_with("k", VALUE_SIZE_MAX - 1, lease))),
-                     ERROR_TOO_LARGE);
+    assert_exceeds(kv_fixture_apply(fixture, put_with("k", VALUE_SIZE_MAX - 1, lease)),
+                   ERROR_TOO_LARGE, KV_LIMIT_LEASE_BYTES);
     assert_int_equal(code_of(kv_fixture_apply(fixture, put_with("k", VALUE_SIZE_MAX - 2, lease))),
                      ERROR_OK);
     assert_int_equal(count_keys(fixture), FULL);
@@ -262,9 +266,9 @@ static void what_is_answered_is_forgotten(void **data) {
         assert_int_equal(
             code_of(kv_fixture_apply(fixture, in_session(put("k", 1), session, number, 0))),
             ERROR_OK);
-    assert_int_equal(code_of(kv_fixture_apply(
-                         fixture, in_session(put("new", 1), session, SESSION_WRITES_MAX + 1, 0))),
-                     ERROR_BUSY);
+    assert_exceeds(
+        kv_fixture_apply(fixture, in_session(put("new", 1), session, SESSION_WRITES_MAX + 1, 0)),
+        ERROR_BUSY, KV_LIMIT_SESSION_WRITES);
     assert_int_equal(count_keys(fixture), 1);
     assert_int_equal(
         code_of(kv_fixture_apply(fixture, in_session(put("new", 1), session, SESSION_WRITES_MAX + 1,
@@ -286,14 +290,14 @@ static void an_error_is_the_answer_for_good(void **data) {
 
     assert_int_equal(code_of(kv_fixture_apply(fixture, put_with("k", SESSION_ANSWER_MAX, 0))),
                      ERROR_OK);
-    assert_int_equal(code_of(kv_fixture_apply(
-                         fixture, in_session(put_many("k", 0, 2, 1, 0, true), session, 1, 0))),
-                     ERROR_TOO_LARGE);
+    assert_exceeds(
+        kv_fixture_apply(fixture, in_session(put_many("k", 0, 2, 1, 0, true), session, 1, 0)),
+        ERROR_TOO_LARGE, KV_LIMIT_SESSION_ANSWER);
     assert_int_equal(count_keys(fixture), 1);
     assert_int_equal(code_of(kv_fixture_apply(fixture, put_with("k", 1, 0))), ERROR_OK);
-    assert_int_equal(code_of(kv_fixture_apply(
-                         fixture, in_session(put_many("k", 0, 2, 1, 0, true), session, 1, 0))),
-                     ERROR_TOO_LARGE);
+    assert_exceeds(
+        kv_fixture_apply(fixture, in_session(put_many("k", 0, 2, 1, 0, true), session, 1, 0)),
+        ERROR_TOO_LARGE, KV_LIMIT_NONE);
     assert_int_equal(count_keys(fixture), 1);
     assert_int_equal(code_of(kv_fixture_apply(
                          fixture, in_session(put_many("k", 0, 2, 1, 0, true), session, 2, 0))),

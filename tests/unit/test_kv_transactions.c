@@ -515,6 +515,7 @@ static void what_answers_too_much_is_undone(void **state) {
     request.n_operations = 2;
     apply(world, &request, &result);
     assert_int_equal(result.code, ERROR_TOO_LARGE);
+    assert_int_equal(result.limit, KV_LIMIT_ANSWER_BYTES);
     assert_null(result.transaction);
     world->kv.next++;
     assert_int_equal(state_get_stats(world->kv.state, &stats), 0);
@@ -548,7 +549,8 @@ static void a_range_is_deleted_only_up_to_a_size(void **state) {
         less = (struct allowance){allowance.keys - (i == 0), allowance.bytes - (i == 1)};
         state_begin_part(world->kv.state);
         recorder_begin_part(&recorder);
-        assert_int_equal(write_delete_range(&writer, &range, &less, &deleted), ERROR_TOO_LARGE);
+        assert_int_equal(write_delete_range(&writer, &range, &less, &deleted),
+                         i == 0 ? KV_LIMIT_DELETED_KEYS : KV_LIMIT_DELETED_BYTES);
         state_end_part(world->kv.state, false);
         recorder_end_part(&recorder, false);
     }

@@ -143,6 +143,42 @@ static void a_condition_that_fails_is_an_error_that_says_so(void **state) {
     caller_clear(&caller);
 }
 
+static void an_exceeded_limit_is_named_alone(void **state) {
+    static const struct {
+        enum error_code code;
+        enum kv_limit limit;
+        const char *named, *not_named;
+    } cases[] = {
+        {ERROR_TOO_LARGE, KV_LIMIT_ANSWER_KEYS, "response", "bytes"},
+        {ERROR_TOO_LARGE, KV_LIMIT_ANSWER_BYTES, "response", "keys"},
+        {ERROR_TOO_LARGE, KV_LIMIT_DELETED_KEYS, "ranges", "bytes"},
+        {ERROR_TOO_LARGE, KV_LIMIT_DELETED_BYTES, "ranges", "keys"},
+        {ERROR_TOO_LARGE, KV_LIMIT_LEASE_KEYS, "lease", "bytes"},
+        {ERROR_TOO_LARGE, KV_LIMIT_LEASE_BYTES, "bytes of keys and values", "ranges"},
+        {ERROR_TOO_LARGE, KV_LIMIT_SESSION_ANSWER, "session", "lease"},
+        {ERROR_TOO_LARGE, KV_LIMIT_NONE, "first sent", "lease"},
+        {ERROR_BUSY, KV_LIMIT_SESSION_WRITES, "session", "ranges"},
+        {ERROR_BUSY, KV_LIMIT_NONE, "ranges", "session"},
+    };
+
+    (void)state;
+    become_leader();
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        Raftkv__V1__Request *request = put_if_absent("key");
+        struct caller caller = {0};
+        const char *message;
+
+        request->session = 7;
+        request->number = i + 1;
+        ask(&caller, request);
+        finish_proposal(NULL, &(struct kv_result){.code = cases[i].code, .limit = cases[i].limit});
+        message = assert_error(&caller, cases[i].code)->message;
+        assert_non_null(strstr(message, cases[i].named));
+        assert_null(strstr(message, cases[i].not_named));
+        caller_clear(&caller);
+    }
+}
+
 static void conditions_wait_until_all_members_know_them(void **state) {
     struct caller caller = {0};
 
@@ -295,6 +331,7 @@ int main(void) {
         cmocka_unit_test(a_continuation_that_an_older_leader_gave_is_taken),
         cmocka_unit_test(a_reverse_list_goes_on_while_older_members_are_there),
         TEST(a_condition_that_fails_is_an_error_that_says_so),
+        TEST(an_exceeded_limit_is_named_alone),
         TEST(conditions_wait_until_all_members_know_them),
         TEST(a_transaction_that_only_reads_writes_nothing),
         TEST(a_node_without_a_cluster_does_not_judge_continuations),

@@ -9,13 +9,6 @@ void write_fail(struct call *call, const struct kv_result *result) {
     const Raftkv__V1__Request *request = call->request;
 
     switch (result->code) {
-    case ERROR_BUSY:
-        call_fail_with(
-            call, ERROR_BUSY,
-            "The write has a number more than %d above those whose answers the client has; "
-            "nothing happened.",
-            SESSION_WRITES_MAX);
-        break;
     case ERROR_SESSION_ENDED:
         call_fail_with(
             call, ERROR_SESSION_ENDED,
@@ -38,16 +31,25 @@ void write_fail(struct call *call, const struct kv_result *result) {
     }
 }
 
+static void applied(struct call *call, const struct kv_result *result) {
+    if (result->roles_changed)
+        route_call(call);
+    else if (result->limit == KV_LIMIT_SESSION_WRITES)
+        call_fail_with(call, ERROR_BUSY,
+                       "A session can have at most %d unacknowledged writes; nothing happened.",
+                       SESSION_WRITES_MAX);
+    else
+        call->handler->applied(call, result);
+}
+
 static void written(struct proposal *proposal, const struct failure *failure, const void *result) {
     struct call *call = container_of(proposal, struct call, proposal);
 
     /* An ended call was only kept for the proposal's sake. */
     if (!call->ended) {
         call->stage = &stage_routing;
-        if (!failure && ((const struct kv_result *)result)->roles_changed) {
-            route_call(call);
-        } else if (!failure) {
-            call->handler->applied(call, result);
+        if (!failure) {
+            applied(call, result);
         } else if (failure->code == ERROR_NOT_LEADER ||
                    call_tries_again(call, failure->outcome_unknown)) {
             route_call_again(call, call->service->identity->member_id);

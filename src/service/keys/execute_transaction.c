@@ -71,6 +71,35 @@ void transaction_propose(struct call *call) {
 
 /* ---- answering ---- */
 
+void fail_too_large(struct call *call, enum kv_limit limit) {
+    static const struct {
+        enum kv_limit limit;
+        int maximum;
+        const char *subject, *unit;
+    } causes[] = {
+        {KV_LIMIT_ANSWER_KEYS, LIST_ITEMS_MAX, "response", "keys"},
+        {KV_LIMIT_ANSWER_BYTES, TRANSACTION_ANSWER_MAX, "response", "bytes"},
+        {KV_LIMIT_DELETED_KEYS, RANGE_DELETE_KEYS_MAX, "ranges to delete", "keys per transaction"},
+        {KV_LIMIT_DELETED_BYTES, RANGE_DELETE_BYTES_MAX, "ranges to delete",
+         "bytes per transaction"},
+        {KV_LIMIT_LEASE_KEYS, LEASE_KEYS_MAX, "lease", "keys"},
+        {KV_LIMIT_LEASE_BYTES, LEASE_BYTES_MAX, "lease", "bytes of keys and values"},
+        {KV_LIMIT_SESSION_ANSWER, SESSION_ANSWER_MAX, "response", "bytes for a write in a session"},
+    };
+
+    for (size_t i = 0; i < sizeof causes / sizeof causes[0]; i++) {
+        if (causes[i].limit != limit)
+            continue;
+        call_fail_with(call, ERROR_TOO_LARGE,
+                       "The %s would exceed the limit of %d %s; nothing happened.",
+                       causes[i].subject, causes[i].maximum, causes[i].unit);
+        return;
+    }
+    /* A session remembers only the error code. */
+    call_fail_with(call, ERROR_TOO_LARGE,
+                   "This write was refused as too large when it was first sent; nothing happened.");
+}
+
 static const char *relation_denied(Raftkv__V1__Relation relation) {
     switch (relation) {
     case RAFTKV__V1__RELATION__RELATION_NOT_EQUAL:
@@ -193,9 +222,7 @@ static void answer_transaction(struct read *read) {
     if (read->result == 0)
         answer_transacted(read->call, *response);
     else
-        call_fail_with(read->call, read->result,
-                       "The answer would have more than %d bytes or %d keys; ask for less at once.",
-                       TRANSACTION_ANSWER_MAX, LIST_ITEMS_MAX);
+        fail_too_large(read->call, read->result);
 }
 
 static void release_transaction(struct read *read) {

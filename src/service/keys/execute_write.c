@@ -12,28 +12,12 @@ static uint64_t lease_of(const Raftkv__V1__Request *request) {
     return request->body_case == RAFTKV__V1__REQUEST__BODY_PUT ? request->put->lease : 0;
 }
 
-static void fail_too_large(struct call *call) {
-    if (lease_of(call->request) > 0)
-        call_fail_with(call, ERROR_TOO_LARGE,
-                       "The lease would have more than %d keys, or more than %d bytes of keys and "
-                       "values; nothing happened.",
-                       LEASE_KEYS_MAX, LEASE_BYTES_MAX);
-    else
-        call_fail_with(
-            call, ERROR_TOO_LARGE,
-            "The ranges to delete have more than %d keys or %d bytes, the answer would "
-            "have more than %d bytes or %d keys, or a lease more than %d keys or %d bytes; "
-            "nothing happened.",
-            RANGE_DELETE_KEYS_MAX, RANGE_DELETE_BYTES_MAX, TRANSACTION_ANSWER_MAX, LIST_ITEMS_MAX,
-            LEASE_KEYS_MAX, LEASE_BYTES_MAX);
-}
-
 static void fail_write(struct call *call, const struct kv_result *result) {
     unsigned long long lease = lease_of(call->request);
 
     if (result->code == ERROR_TOO_LARGE)
-        fail_too_large(call);
-    else if (result->code == ERROR_BUSY && call->request->session == 0)
+        fail_too_large(call, result->limit);
+    else if (result->code == ERROR_BUSY)
         call_fail_with(call, ERROR_BUSY,
                        "The keys of %d deleted ranges are still being removed; nothing happened.",
                        RANGE_DELETES_MAX);

@@ -27,3 +27,6 @@ void answer_deleted(struct call *call, uint64_t revision, uint64_t deleted, bool
 void transaction_propose(struct call *call);
 /* Answers with what that did; its continuations are completed in place. */
 void answer_transacted(struct call *call, Raftkv__V1__TransactionResponse *response);
+
+/* Answers TooLarge, and names the limit. */
+void fail_too_large(struct call *call, enum kv_limit limit);

@@ -1,0 +1,17 @@
+/* The limits (base/limits.h) that can only be checked while a command is applied. */
+#pragma once
+
+#include "base/error.h"
+
+/* Functions that exceed one return it in place of an error code, so the values do not overlap. */
+enum kv_limit {
+    KV_LIMIT_NONE,
+    KV_LIMIT_ANSWER_KEYS = ERROR_CODE_COUNT, /* LIST_ITEMS_MAX */
+    KV_LIMIT_ANSWER_BYTES,                   /* TRANSACTION_ANSWER_MAX */
+    KV_LIMIT_DELETED_KEYS,                   /* RANGE_DELETE_KEYS_MAX */
+    KV_LIMIT_DELETED_BYTES,                  /* RANGE_DELETE_BYTES_MAX */
+    KV_LIMIT_LEASE_KEYS,                     /* LEASE_KEYS_MAX */
+    KV_LIMIT_LEASE_BYTES,                    /* LEASE_BYTES_MAX */
+    KV_LIMIT_SESSION_ANSWER,                 /* SESSION_ANSWER_MAX */
+    KV_LIMIT_SESSION_WRITES, /* SESSION_WRITES_MAX; the only one that goes with ERROR_BUSY */
+};
