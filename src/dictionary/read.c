@@ -71,7 +71,7 @@ static int read_word(const struct reader *reader, const ProtobufCFieldDescriptor
     }
     known = words_describe(type);
     return failure_set(reader->failure, ERROR_INVALID_ARGUMENT,
-                       "There is no %s \"%.50s\"; there are %s.", field->name, text, known);
+                       "Unknown %s \"%.50s\". Valid values: %s.", field->name, text, known);
 }
 
 static int read_item(sd_bus_message *message, Raftkv__V1__KeyValue *item) {
@@ -112,7 +112,8 @@ static int read_choice(const struct reader *reader, const char *where, ProtobufC
         _cleanup_free_ char *known = fields_describe(ret->descriptor, NULL);
 
         return failure_set(reader->failure, ERROR_INVALID_ARGUMENT,
-                           "One of %s is \"%.50s\"; there are %s.", where, name, known);
+                           "Unknown entry in %s: \"%.50s\". Valid entries: %s.", where, name,
+                           known);
     }
     chosen = message_new(field->descriptor);
     *field_case(field, ret) = (int)field->id;
@@ -179,8 +180,7 @@ static int read_array(const struct reader *reader, const ProtobufCFieldDescripto
     while ((r = sd_bus_message_at_end(reader->message, false)) == 0) {
         if (reader->failure && *count == most)
             return failure_set(reader->failure, ERROR_INVALID_ARGUMENT,
-                               "There are more than %zu %s; %zu are allowed.", most, field->name,
-                               most);
+                               "Too many %s; the limit is %zu.", field->name, most);
         if (*count == room) {
             room = room > 0 ? 2 * room : 8;
             *values = xrealloc(*values, room * size);
@@ -212,7 +212,7 @@ static int refuse_name(const struct reader *reader, const char *where, const cha
         second ? fields_describe(second->message->descriptor, second->allowed) : xstrdup("");
 
     return failure_set(reader->failure, ERROR_INVALID_ARGUMENT,
-                       "%s takes no \"%.50s\"; it takes %s%s%s.", where, name,
+                       "%s does not accept \"%.50s\". Valid names: %s%s%s.", where, name,
                        *known || *others ? known : "none", *known && *others ? ", " : "", others);
 }
 
@@ -234,9 +234,10 @@ static int check_entry(const struct reader *reader, const char *where,
         return failure_set(reader->failure, ERROR_INVALID_ARGUMENT, "%s was given %s twice.", where,
                            field->name);
     if (field_is_one_of(field) && *field_case(field, target->message) != 0)
-        return failure_set(reader->failure, ERROR_INVALID_ARGUMENT,
-                           "%s was given %s and another of its kind; it takes one of them.", where,
-                           field->name);
+        return failure_set(
+            reader->failure, ERROR_INVALID_ARGUMENT,
+            "%s was given %s together with one of its alternatives; only one is allowed.", where,
+            field->name);
     target->seen |= bit;
     return 0;
 }
@@ -338,10 +339,10 @@ static int read_argument(const struct reader *reader, const ProtobufCFieldDescri
     if (r < 0)
         return r;
     if (!field_takes(field, type))
-        return failure_set(reader->failure, ERROR_INVALID_ARGUMENT,
-                           "The %s of %s is a string or an array of bytes (s or ay), but it was "
-                           "given the type %.50s.",
-                           field->name, where, type);
+        return failure_set(
+            reader->failure, ERROR_INVALID_ARGUMENT,
+            "The %s of %s must be a string or an array of bytes (s or ay), not the type %.50s.",
+            field->name, where, type);
     r = sd_bus_message_enter_container(reader->message, SD_BUS_TYPE_VARIANT, type);
     if (r >= 0)
         r = read_field(reader, field, body);

@@ -154,7 +154,7 @@ def test_an_unknown_token_is_not_found(door):
     for command in ("await", "cancel"):
         result = door.run(command, "123")
         assert result.returncode == 12
-        assert "This node knows no operation 0000000000000123." in result.stderr
+        assert "Operation 0000000000000123 does not exist on this node." in result.stderr
 
 
 def test_a_token_is_taken_in_the_form_of_the_other_door(door):

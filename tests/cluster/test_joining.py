@@ -56,7 +56,7 @@ def test_a_node_is_added_at_once_where_that_is_allowed(make_cluster, policy, rol
     cluster = make_cluster(1, [f"AllowJoin={policy}"])
     node = joiner(cluster, "joiner", also=[f"127.0.0.1:{free_port()}"])
     wait_for_role(cluster, node, role)
-    assert f"which asks to join, was accepted by AllowJoin={policy}." in cluster.nodes[0].said()
+    assert f"was accepted by AllowJoin={policy}." in cluster.nodes[0].said()
     cluster.wait_until_all_are_equal()
     cluster.assert_serves()
     assert pending(cluster) == []
@@ -81,7 +81,7 @@ def test_several_nodes_join_at_the_same_time(make_cluster):
 def test_nobody_is_added_who_asks_a_cluster_that_allows_it_to_nobody(make_cluster):
     cluster = make_cluster(1, ["AllowJoin=no"])
     node = joiner(cluster, "joiner")
-    wait_until("it is told so", lambda: "nodeA, the leader, takes nobody in who asks (AllowJoin=no)" in node.said())
+    wait_until("it is told so", lambda: "nodeA, does not accept join requests (AllowJoin=no)" in node.said())
     assert pending(cluster) == [] and list(roles(cluster)) == ["nodeA"]
     assert node.status().role == raftkv.ROLE_NONE
     cluster.add(node)  # an administrator can
@@ -139,7 +139,7 @@ def test_what_is_taken_is_said(make_cluster):
             "member_id": 2,
             "client_address": first.client_address,
         },
-        f"Another node asks to join under the name nodeA2, from {named.peer_address}": {
+        f"Another node named nodeA2 is already asking to join, from {named.peer_address}": {
             "name": "nodeA2",
             "member_id": 3,
         },

@@ -590,7 +590,7 @@ static void a_response_of_another_kind_is_an_internal_error(void **state) {
     response.put = &put;
     fake.response = &response;
     reply = call(*state, KV, "Get", "s", "k");
-    assert_error(reply, "org.raftkv1.Error.Internal", "can't be made");
+    assert_error(reply, "org.raftkv1.Error.Internal", "could not be created");
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, fixture_setup, fixture_teardown)

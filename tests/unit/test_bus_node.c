@@ -28,13 +28,13 @@ static void assert_open_fails(const char *address, const char *text) {
 static void a_name_that_is_taken_is_a_failure(void **state) {
     struct fixture *f = *state;
 
-    assert_open_fails(f->address, "is taken: a node of this name runs there already");
+    assert_open_fails(f->address, "is taken: a node with this name is already running");
 }
 
 static void a_bus_that_is_not_there_is_a_failure(void **state) {
     (void)state;
     assert_open_fails("unix:path=/nonexistent/bus", "No such file or directory");
-    assert_open_fails("nonsense", "Can't connect to the bus 'nonsense'");
+    assert_open_fails("nonsense", "Cannot connect to the bus 'nonsense'");
 }
 
 static void the_environment_says_where_the_session_bus_is(void **state) {

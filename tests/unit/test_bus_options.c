@@ -82,29 +82,30 @@ static void a_wrong_option_is_refused_with_what_is_allowed(void **state) {
 
     unknown = call(*state, KV, "PutWithOptions", "vva{sv}", "s", "k", "s", "v", 1, "if_absent", "b",
                    true);
-    assert_error(unknown, INVALID,
-                 "PutWithOptions takes no \"if_absent\"; it takes only_if (a{sv}), previous (b), "
-                 "lease (t), session (t), number (t), answered (t).");
+    assert_error(
+        unknown, INVALID,
+        "PutWithOptions does not accept \"if_absent\". Valid names: only_if (a{sv}), previous (b), "
+        "lease (t), session (t), number (t), answered (t).");
     type = call(*state, KV, "ListWithOptions", "a{sv}", 1, "limit", "t", UINT64_C(5));
     assert_error(type, INVALID, "ListWithOptions takes limit (u), but it was given the type t.");
     nested = call(*state, KV, "DeleteWithOptions", "va{sv}", "s", "k", 1, "only_if", "a{sv}", 1,
                   "is", "s", "x");
-    assert_error(nested, INVALID, "only_if takes no \"is\"; it takes ");
+    assert_error(nested, INVALID, "only_if does not accept \"is\". Valid names: ");
     assert_error(nested, INVALID, "value (s or ay)");
     word = call(*state, KV, "DeleteWithOptions", "va{sv}", "s", "k", 1, "only_if", "a{sv}", 1,
                 "relation", "s", "<");
-    assert_error(word, INVALID, "no relation \"<\"; there are equal, not-equal, less, greater.");
+    assert_error(word, INVALID, "relation \"<\". Valid values: equal, not-equal, less, greater.");
     twice = call(*state, KV, "GetWithOptions", "va{sv}", "s", "k", 2, "stale", "b", true, "stale",
                  "b", false);
     assert_error(twice, INVALID, "GetWithOptions was given stale twice.");
     two = call(*state, KV, "DeleteWithOptions", "va{sv}", "s", "k", 1, "only_if", "a{sv}", 2,
                "exists", "b", true, "version", "t", UINT64_C(1));
-    assert_error(two, INVALID, "only_if was given version and another of its kind");
+    assert_error(two, INVALID, "only_if was given version together with one of its alternatives");
     key = call(*state, KV, "GetWithOptions", "va{sv}", "u", 7, 0);
-    assert_error(key, INVALID, "The key of GetWithOptions is a string or an array of bytes");
+    assert_error(key, INVALID, "The key of GetWithOptions must be a string or an array of bytes");
     none =
         call(*state, KV, "RenewLeases", "ata{sv}", 1, UINT64_C(7), 1, "session", "t", UINT64_C(5));
-    assert_error(none, INVALID, "RenewLeases takes no \"session\"; it takes none.");
+    assert_error(none, INVALID, "RenewLeases does not accept \"session\". Valid names: none.");
     assert_int_equal(fake.handled, 0);
 }
 
@@ -122,7 +123,7 @@ static void a_write_can_have_a_lease_and_belong_to_a_session(void **state) {
     assert_int_equal(fake.last->answered, 2);
     nested = call(*state, KV, "PutWithOptions", "vva{sv}", "s", "k", "s", "v", 1, "only_if",
                   "a{sv}", 1, "session", "t", UINT64_C(8));
-    assert_error(nested, INVALID, "only_if takes no \"session\"");
+    assert_error(nested, INVALID, "only_if does not accept \"session\"");
 }
 
 static void leases_are_renewed_many_at_a_time(void **state) {
@@ -142,7 +143,7 @@ static void leases_are_renewed_many_at_a_time(void **state) {
         assert_true(sd_bus_message_append(message, "a{sv}", 0) >= 0);
         reply = call_message(f, f->client, message);
         if (count > LEASES_RENEWED_MAX) {
-            assert_error(reply, INVALID, "There are more than 10000 leases; 10000 are allowed.");
+            assert_error(reply, INVALID, "Too many leases; the limit is 10000.");
             break;
         }
         assert_success(reply);
@@ -203,7 +204,7 @@ static void a_transaction_has_compares_and_operations(void **state) {
     assert_bytes(asked->otherwise[0]->get->key, "lock");
     unknown = call(*state, KV, "Transact", "aa{sv}a(sa{sv})a{sv}", 0, 1, "add", 0, 0);
     assert_error(unknown, INVALID,
-                 "One of operations is \"add\"; there are get, list, put, delete.");
+                 "Unknown entry in operations: \"add\". Valid entries: get, list, put, delete.");
 }
 
 static void a_long_transaction_is_refused_before_it_takes_memory(void **state) {
@@ -216,7 +217,7 @@ static void a_long_transaction_is_refused_before_it_takes_memory(void **state) {
     assert_true(sd_bus_message_close_container(message) >= 0);
     assert_true(sd_bus_message_append(message, "a(sa{sv})a{sv}", 0, 0) >= 0);
     reply = call_message(f, f->client, message);
-    assert_error(reply, INVALID, "There are more than 128 compares; 128 are allowed.");
+    assert_error(reply, INVALID, "Too many compares; the limit is 128.");
 }
 
 /* ---- both sides ---- */

@@ -213,10 +213,11 @@ static void what_polkit_does_not_permit_is_denied(void **state) {
 
     polkit_start(f);
     reply = call_from(f, nobody, KV, "Put", "ss", "k", "v");
-    assert_error(reply, DENIED, "does not permit the action org.raftkv1.write-keys");
+    assert_error(reply, DENIED, "denied the action org.raftkv1.write-keys");
     polkit.challenge = true;
     challenged = call_from(f, nobody, CLUSTER, "TransferLeadership", "s", "");
-    assert_error(challenged, DENIED, "org.raftkv1.manage-cluster takes an authentication");
+    assert_error(challenged, DENIED,
+                 "org.raftkv1.manage-cluster requires interactive authentication");
     assert_int_equal(fake.handled, 0);
     sd_bus_message_unref(reply);
     sd_bus_message_unref(challenged);
@@ -597,7 +598,7 @@ static void the_level_of_the_log_is_set_by_those_who_may(void **state) {
     wrong = set_property(f, NULL, "LogLevel", "loud");
     assert_error(wrong, SD_BUS_ERROR_INVALID_ARGS, "emerg, alert");
     target = set_property(f, NULL, "LogTarget", "kmsg");
-    assert_error(target, SD_BUS_ERROR_INVALID_ARGS, "can't be changed");
+    assert_error(target, SD_BUS_ERROR_INVALID_ARGS, "cannot be changed");
     fixed = set_property(f, NULL, "SyslogIdentifier", "x");
     assert_error(fixed, SD_BUS_ERROR_PROPERTY_READ_ONLY, "");
     done = set_property(f, NULL, "LogLevel", "debug");

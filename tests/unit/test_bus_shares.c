@@ -87,7 +87,7 @@ static void a_user_has_a_share_of_the_calls_however_many_connections_he_makes(vo
 
     (void)state;
     assert_int_equal(fill(1, 8, METHOD_USUAL, 1, &failure), BUS_USER_CALLS_MAX);
-    assert_says(&failure, "Too many calls of one user");
+    assert_says(&failure, "Too many calls; the limit for one user");
     assert_int_equal(fill(2, 8, METHOD_USUAL, 1, &failure), BUS_USER_CALLS_MAX);
 }
 
@@ -98,7 +98,7 @@ static void all_users_together_have_a_limited_number_of_calls(void **state) {
     for (uint32_t user = 1; user <= BUS_CALLS_MAX / BUS_USER_CALLS_MAX; user++)
         assert_int_equal(fill(user, 8, METHOD_USUAL, 1, &failure), BUS_USER_CALLS_MAX);
     assert_null(enter(sender_of(9, 9000), METHOD_USUAL, 1, &failure));
-    assert_says(&failure, "of all users");
+    assert_says(&failure, "for all users");
 }
 
 static void a_user_has_a_share_of_each_kind_of_places(void **state) {
@@ -106,14 +106,14 @@ static void a_user_has_a_share_of_each_kind_of_places(void **state) {
 
     (void)state;
     assert_int_equal(fill(1, 1, METHOD_AWAIT, 1, &failure), BUS_USER_OPEN_CALLS_MAX);
-    assert_says(&failure, "Too many calls of Await of one user");
+    assert_says(&failure, "Too many Await calls; the limit for one user");
     assert_int_equal(fill(1, 1, METHOD_OPERATION, 1, &failure), BUS_USER_OPERATIONS_MAX);
-    assert_says(&failure, "Too many operations of one user");
+    assert_says(&failure, "Too many operations; the limit for one user");
     assert_non_null(enter(sender_of(1, 1000), METHOD_USUAL, 1, &failure));
     for (uint32_t user = 2; user <= BUS_OPEN_CALLS_MAX / BUS_USER_OPEN_CALLS_MAX; user++)
         assert_int_equal(fill(user, 1, METHOD_AWAIT, 1, &failure), BUS_USER_OPEN_CALLS_MAX);
     assert_null(enter(sender_of(9, 9000), METHOD_AWAIT, 1, &failure));
-    assert_says(&failure, "of all users");
+    assert_says(&failure, "for all users");
 }
 
 static void a_user_has_a_share_of_the_bytes(void **state) {
@@ -122,7 +122,7 @@ static void a_user_has_a_share_of_the_bytes(void **state) {
 
     (void)state;
     assert_int_equal(fill(1, 4, METHOD_USUAL, size, &failure), 8);
-    assert_says(&failure, "Too many bytes of arguments of one user");
+    assert_says(&failure, "Too many bytes of arguments; the limit for one user");
     assert_non_null(enter(sender_of(2, 2000), METHOD_USUAL, size, &failure));
     /* The service refuses what is too large alone. */
     assert_non_null(enter(sender_of(3, 3000), METHOD_USUAL, 2 * BUS_USER_BYTES_MAX, &failure));
@@ -134,7 +134,7 @@ static void a_user_has_a_share_of_the_connections_with_calls(void **state) {
     (void)state;
     assert_int_equal(fill(1, BUS_USER_SENDERS_MAX + 1, METHOD_USUAL, 1, &failure),
                      BUS_USER_SENDERS_MAX);
-    assert_says(&failure, "Too many connections with calls of one user");
+    assert_says(&failure, "Too many connections with calls; the limit for one user");
     assert_non_null(enter(sender_of(1, 1000), METHOD_USUAL, 1, &failure));
     assert_non_null(enter(sender_of(2, 2000), METHOD_USUAL, 1, &failure));
 }

@@ -173,7 +173,7 @@ static void a_node_takes_a_new_connection_when_a_monitor_does_not_read(void **st
         }
         poll(pollfds, 2, 20);
     }
-    assert_non_null(strstr(failure.message, "do not read what this node sends"));
+    assert_non_null(strstr(failure.message, "is not reading"));
     f->bus = bus_close(f->bus);
     sd_bus_close(f->client);
     sd_bus_unref(f->client);

@@ -307,7 +307,7 @@ static void a_user_has_a_share_of_the_watches(void **state) {
         (void)make_watch(f, &reply);
     }
     refused = call(f, KV, "Watch", "a{sv}", 0);
-    assert_error(refused, "org.raftkv1.Error.Busy", "Too many watches of one user");
+    assert_error(refused, "org.raftkv1.Error.Busy", "Too many watches; the limit for one user");
     stopped = call_watch(f, f->client, OBJECT "/watch/1", "Stop");
     assert_success(stopped);
     (void)make_watch(f, &made);

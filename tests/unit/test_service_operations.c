@@ -181,7 +181,7 @@ static void what_waits_for_a_leader_ends_with_its_caller(void **state) {
     service_cancel(world.service, caller.call);
     assert_body(&waiter, RAFTKV__V1__RESPONSE__BODY_OPERATION);
     assert_int_equal(waiter.response->operation->operation->state, FAILED);
-    assert_result_is_error(&waiter, ERROR_UNAVAILABLE, "did not wait; nothing happened");
+    assert_result_is_error(&waiter, ERROR_UNAVAILABLE, "stopped waiting; nothing happened");
     become_leader();
     assert_int_equal(world.changes, 0);
     caller_clear(&caller);

@@ -30,8 +30,7 @@ static void a_condition_says_what_and_names_no_other_key(void **state) {
     (void)state;
     put.key = bytes_field_of("key");
     put.only_if = &only_if;
-    assert_refused(RAFTKV__V1__REQUEST__BODY_PUT, &put, ERROR_INVALID_ARGUMENT,
-                   "nothing to compare");
+    assert_refused(RAFTKV__V1__REQUEST__BODY_PUT, &put, ERROR_INVALID_ARGUMENT, "no target");
     only_if.target_case = RAFTKV__V1__COMPARE__TARGET_EXISTS;
     assert_refused(RAFTKV__V1__REQUEST__BODY_PUT, &put, 0, "");
     only_if.relation = RAFTKV__V1__RELATION__RELATION_LESS;
@@ -107,7 +106,7 @@ static void a_transaction_has_128_operations_and_writes_no_key_twice(void **stat
                    "Operations 4 and 8");
     make_puts(&made, TOO_MANY);
     assert_refused(RAFTKV__V1__REQUEST__BODY_TRANSACTION, &made.transaction, ERROR_INVALID_ARGUMENT,
-                   "129 operations; a list has at most 128");
+                   "129 operations; the limit is 128");
     make_puts(&made, 3);
     range.prefix = bytes_field_of("k002");
     delete.range = &range;
@@ -235,7 +234,7 @@ static void a_continuation_fits_one_list_of_one_cluster(void **state) {
     assert_int_equal(continuation_read(77, false, made, &read, &failure), 0);
     assert_int_equal(bytes_compare(read.behind, last), 0);
     assert_int_equal(continuation_read(78, false, made, &read, &failure), ERROR_INVALID_ARGUMENT);
-    assert_non_null(strstr(failure.message, "one of cluster"));
+    assert_non_null(strstr(failure.message, "from cluster"));
     read.range.prefix.size = 1;
     assert_int_equal(continuation_read(77, false, made, &read, &failure), ERROR_INVALID_ARGUMENT);
     assert_non_null(strstr(failure.message, "another list"));
@@ -244,7 +243,7 @@ static void a_continuation_fits_one_list_of_one_cluster(void **state) {
         token.data[i] ^= 0x10;
         assert_int_equal(continuation_read(77, false, made, &read, &failure),
                          ERROR_INVALID_ARGUMENT);
-        assert_non_null(strstr(failure.message, i == 0 ? "this prefix" : "changed on its way"));
+        assert_non_null(strstr(failure.message, i == 0 ? "the prefix" : "damaged"));
         token.data[i] ^= 0x10;
     }
     for (made.size = 0; made.size < token.size; made.size++)
@@ -264,7 +263,7 @@ static void a_node_without_a_cluster_does_not_judge_continuations(void **state) 
     request->list->continuation = (ProtobufCBinaryData){3, xmemdup("k22", 3)};
     ask(&caller, request);
     run_jobs();
-    assert_non_null(strstr(assert_error(&caller, ERROR_UNAVAILABLE)->message, "no cluster"));
+    assert_non_null(strstr(assert_error(&caller, ERROR_UNAVAILABLE)->message, "not in a cluster"));
     caller_clear(&caller);
 }
 
@@ -316,7 +315,7 @@ static void a_stale_read_waits_for_its_revision(void **state) {
     request->timeout_ms = 1000;
     ask(&caller, request);
     pass(1000);
-    assert_non_null(strstr(assert_error(&caller, ERROR_TIMEOUT)->message, "wanted revision"));
+    assert_non_null(strstr(assert_error(&caller, ERROR_TIMEOUT)->message, "requested revision"));
     caller_clear(&caller);
 }
 

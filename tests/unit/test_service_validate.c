@@ -57,7 +57,7 @@ static void values_have_at_most_4_mib(void **state) {
     put.value = of_size(VALUE_SIZE_MAX);
     assert_refused(RAFTKV__V1__REQUEST__BODY_PUT, &put, 0, "");
     put.value = of_size(VALUE_SIZE_MAX + 1);
-    assert_refused(RAFTKV__V1__REQUEST__BODY_PUT, &put, ERROR_TOO_LARGE, "at most 4194304 bytes");
+    assert_refused(RAFTKV__V1__REQUEST__BODY_PUT, &put, ERROR_TOO_LARGE, "limit is 4194304 bytes");
 }
 
 static void lists_keep_within_their_limits(void **state) {
@@ -72,17 +72,17 @@ static void lists_keep_within_their_limits(void **state) {
     assert_refused(RAFTKV__V1__REQUEST__BODY_LIST, &list, 0, "");
     list.limit = 10001;
     assert_refused(RAFTKV__V1__REQUEST__BODY_LIST, &list, ERROR_INVALID_ARGUMENT,
-                   "at most 10000 (0: 1000)");
+                   "limit is 10000 (0 means 1000)");
     list.limit = 0;
     list.max_bytes = LIST_BYTES_MAX + 1;
     assert_refused(RAFTKV__V1__REQUEST__BODY_LIST, &list, ERROR_INVALID_ARGUMENT,
-                   "at most 4194304 (0: 1048576)");
+                   "limit is 4194304 (0 means 1048576)");
     list.max_bytes = 0;
     list.prefix = of_size(4097);
     assert_refused(RAFTKV__V1__REQUEST__BODY_LIST, &list, ERROR_TOO_LARGE, "prefix");
     list.prefix = of_size(0);
     list.from = of_size(4097);
-    assert_refused(RAFTKV__V1__REQUEST__BODY_LIST, &list, ERROR_TOO_LARGE, "begin with");
+    assert_refused(RAFTKV__V1__REQUEST__BODY_LIST, &list, ERROR_TOO_LARGE, "start of the range");
 }
 
 static void names_are_words(void **state) {
@@ -165,7 +165,7 @@ static void timeouts_are_at_most_an_hour(void **state) {
     request.timeout_ms = 3600001;
     assert_int_equal(validate_request(features_find_handler(request.body_case), &request, &failure),
                      ERROR_INVALID_ARGUMENT);
-    assert_non_null(strstr(failure.message, "at most 3600000 ms"));
+    assert_non_null(strstr(failure.message, "limit is 3600000 ms"));
 }
 
 static void leases_keep_within_their_limits(void **state) {
@@ -216,9 +216,9 @@ static void writes_of_sessions_are_numbered(void **state) {
         {7, 5, 4, false, NULL},
         {0, 1, 0, false, "no session"},
         {0, 0, 3, false, "no session"},
-        {7, 0, 0, false, "no number"},
-        {7, 5, 5, false, "up to 5 are answered"},
-        {7, 1, 0, true, "belong to a session"},
+        {7, 0, 0, false, "no 'number'"},
+        {7, 5, 5, false, "greater than 'answered' (5)"},
+        {7, 1, 0, true, "part of a session"},
     };
     Raftkv__V1__PutRequest put = RAFTKV__V1__PUT_REQUEST__INIT;
     Raftkv__V1__GetRequest get = RAFTKV__V1__GET_REQUEST__INIT;

@@ -61,21 +61,18 @@ static void on_polkit(void *data, enum polkit_answer answer) {
             call->decided(call, NULL);
         break;
     case POLKIT_NO:
-        deny(call, "polkit does not permit the action %s to the caller.", action_of(call));
+        deny(call, "polkit denied the action %s.", action_of(call));
         break;
     case POLKIT_CHALLENGE:
         if (allows_dialog(call) && !call->dialog) {
             call->dialog = true;
             break;
         }
-        deny(call,
-             "The action %s takes an authentication that the caller did not allow to ask for, or "
-             "did not pass.",
-             action_of(call));
+        deny(call, "The action %s requires interactive authentication.", action_of(call));
         break;
     case POLKIT_ABSENT:
-        deny(call, "Only root and the user that raftkvd runs as may do this: polkit, which could "
-                   "permit it to others, does not answer.");
+        deny(call, "polkit is not responding. Only root and the user that raftkvd runs as may do "
+                   "this without it.");
         break;
     }
     advance(sender);
@@ -108,7 +105,7 @@ static void advance(struct sender *sender) {
         if (r == ERROR_BUSY)
             return; /* authorize_waiting() goes on */
         if (r < 0)
-            deny(call, "polkit can't be asked whether the caller may do this.");
+            deny(call, "Cannot send the authorization request to polkit.");
     }
 }
 
@@ -140,7 +137,7 @@ static void deny_all(struct sender *sender) {
     struct method_call *call;
 
     while ((call = first_waiting(sender)))
-        deny(call, "The bus does not tell which user calls.");
+        deny(call, "The bus did not report the caller's user ID.");
 }
 
 /* The bus stamps every message with its sender, so nobody else can pass for it. */

@@ -174,17 +174,19 @@ static int on_name(sd_bus_message *reply, void *userdata, sd_bus_error *error) {
     if (r == OWNER)
         bus->ready = true;
     else if (r == EXISTS)
-        failure_set(&bus->refused, ERROR_UNAVAILABLE,
-                    "The name %s on the bus '%s' is taken: a node of this name runs there already.",
-                    bus->name, bus->option);
+        failure_set(
+            &bus->refused, ERROR_UNAVAILABLE,
+            "The name %s on the bus '%s' is taken: a node with this name is already running.",
+            bus->name, bus->option);
     else if (r == -EACCES || r == -EPERM)
         failure_set(&bus->refused, ERROR_UNAVAILABLE,
                     "The policy of the bus '%s' does not let this user own the name %s: see "
                     "org.raftkv1.conf in dbus-1/system.d.",
                     bus->option, bus->name);
     else
-        failure_set(&bus->refused, ERROR_UNAVAILABLE, "Can't get the name %s on the bus '%s': %s.",
-                    bus->name, bus->option, r < 0 ? strerror(-r) : "an unknown answer");
+        failure_set(&bus->refused, ERROR_UNAVAILABLE,
+                    "Cannot acquire the name %s on the bus '%s': %s.", bus->name, bus->option,
+                    r < 0 ? strerror(-r) : "unexpected reply");
     return 1;
 }
 
@@ -230,7 +232,7 @@ int bus_begin(struct bus **ret, const struct bus_options *options, struct failur
     if (r >= 0)
         r = request_names(bus);
     if (r < 0)
-        return failure_set(failure, ERROR_UNAVAILABLE, "Can't connect to the bus '%s' at %s: %s.",
+        return failure_set(failure, ERROR_UNAVAILABLE, "Cannot connect to the bus '%s' at %s: %s.",
                            options->address, address, strerror(-r));
     *ret = TAKE(bus);
     return 0;
@@ -326,14 +328,14 @@ int bus_process(struct bus *bus, struct failure *failure) {
     }
     if (bus->backlog.is_full)
         return failure_set(failure, ERROR_UNAVAILABLE,
-                           "Others on the bus '%s' do not read what this node sends (a stopped "
-                           "monitor?): it takes a new connection.",
+                           "Another client of the bus '%s', such as a stopped monitor, is not "
+                           "reading this node's messages. Reconnecting.",
                            bus->option);
     if (r >= 0 && sd_bus_is_open(bus->connection) <= 0)
         r = -ECONNRESET;
     if (r < 0)
-        return failure_set(failure, ERROR_UNAVAILABLE, "The bus '%s' can't be used: %s.",
-                           bus->option, strerror(-r));
+        return failure_set(failure, ERROR_UNAVAILABLE, "Cannot use the bus '%s': %s.", bus->option,
+                           strerror(-r));
     return 0;
 }
 

@@ -197,9 +197,10 @@ static void succeed(struct method_call *call, const Raftkv__V1__Response *respon
         return;
     }
     if (r < 0) {
-        journal(LOG_ERR, "Can't answer the D-Bus call %s: %s.", call->method->member, strerror(-r));
+        journal(LOG_ERR, "Cannot reply to the D-Bus call %s: %s.", call->method->member,
+                strerror(-r));
         failure_set(&failure, ERROR_INTERNAL,
-                    "The call succeeded, but its reply can't be made: %s.", strerror(-r));
+                    "The call succeeded, but its reply could not be created: %s.", strerror(-r));
     }
     fail(call, &failure);
 }
@@ -231,11 +232,11 @@ static int read_arguments(sd_bus_message *message, const struct method *method,
                        : method->read(message, request);
 
     if (r < 0)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The arguments of %s can't be read: strings must be UTF-8 without NUL "
-                           "and without noncharacters; the methods whose names end in Bytes take "
-                           "any bytes.",
-                           method->member);
+        return failure_set(
+            failure, ERROR_INVALID_ARGUMENT,
+            "Invalid arguments for %s: strings must be UTF-8 without NUL or noncharacters. For "
+            "binary data, use the methods whose names end in Bytes.",
+            method->member);
     return dictionary ? r : 0;
 }
 
@@ -345,8 +346,7 @@ int method_call_arrived(struct bus *bus, sd_bus_message *message, const struct m
     request->timeout_ms = method->timeout_ms;
     if (!sender) {
         failure_set(&failure, ERROR_BUSY,
-                    "Too many connections have calls under way: at most %d may have.",
-                    BUS_SENDERS_MAX);
+                    "Too many connections have calls in flight; the limit is %d.", BUS_SENDERS_MAX);
         refuse_unknown(message, &failure);
         return 1;
     }

@@ -38,18 +38,17 @@ static int set_level(sd_bus_message *message, const char *value, sd_bus_message 
         journal_set_level(level);
         return sd_bus_message_new_method_return(message, ret);
     }
-    return sd_bus_message_new_method_errorf(message, ret, SD_BUS_ERROR_INVALID_ARGS,
-                                            "LogLevel is emerg, alert, crit, err, warning, notice, "
-                                            "info or debug.");
+    return sd_bus_message_new_method_errorf(
+        message, ret, SD_BUS_ERROR_INVALID_ARGS,
+        "LogLevel must be emerg, alert, crit, err, warning, notice, info or debug.");
 }
 
 static int set_target(sd_bus_message *message, const char *value, sd_bus_message **ret) {
     if (strcmp(value, "auto") == 0 || strcmp(value, journal_target()) == 0)
         return sd_bus_message_new_method_return(message, ret);
-    return sd_bus_message_new_method_errorf(message, ret, SD_BUS_ERROR_INVALID_ARGS,
-                                            "LogTarget is where this node was started to log to, "
-                                            "%s, and can't be changed while it runs.",
-                                            journal_target());
+    return sd_bus_message_new_method_errorf(
+        message, ret, SD_BUS_ERROR_INVALID_ARGS,
+        "LogTarget is %s and cannot be changed while the node is running.", journal_target());
 }
 
 static int read_set(sd_bus_message *message, Raftkv__V1__Request *request) {
@@ -69,11 +68,11 @@ static int act_set(struct method_call *call, sd_bus_message **ret) {
         r = sd_bus_message_read_basic(message, SD_BUS_TYPE_STRING, &value);
     if (r <= 0)
         return sd_bus_message_new_method_errorf(message, ret, SD_BUS_ERROR_INVALID_ARGS,
-                                                "The properties here are text.");
+                                                "The value of the property must be a string.");
     if (strcmp(interface, LOG_CONTROL_INTERFACE) != 0)
         return sd_bus_message_new_method_errorf(
             message, ret, SD_BUS_ERROR_UNKNOWN_INTERFACE,
-            "There is no interface with writable properties here but " LOG_CONTROL_INTERFACE ".");
+            "The only interface with writable properties is " LOG_CONTROL_INTERFACE ".");
     if (strcmp(property, "LogLevel") == 0)
         return set_level(message, value, ret);
     if (strcmp(property, "LogTarget") == 0)

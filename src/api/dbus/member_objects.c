@@ -58,7 +58,7 @@ static int get_property(sd_bus *connection, const char *at, const char *interfac
     (void)interface;
     if (!object_find(userdata, &member_objects, at, &member))
         return sd_bus_error_setf(error, SD_BUS_ERROR_UNKNOWN_OBJECT,
-                                 "There is no such member any more.");
+                                 "This member no longer exists.");
     return append_property(reply, property, &member);
 }
 

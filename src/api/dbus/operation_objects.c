@@ -36,7 +36,7 @@ static int get_property(sd_bus *connection, const char *at, const char *interfac
     (void)interface;
     if (!object_find(userdata, &operation_objects, at, &operation))
         return sd_bus_error_setf(error, SD_BUS_ERROR_UNKNOWN_OBJECT,
-                                 "There is no such operation any more.");
+                                 "This operation no longer exists.");
     if (strcmp(property, "Kind") == 0)
         return results_append(reply, "s", operation.request);
     if (strcmp(property, "Subject") == 0)

@@ -26,12 +26,12 @@ static int check_sender(const struct method_call *call, struct failure *ret) {
 
     if (sender->calls_count >= BUS_SENDER_CALLS_MAX)
         return failure_set(ret, ERROR_BUSY,
-                           "Too many calls are under way: at most %d of one connection may be.",
+                           "Too many calls are in flight; the limit for one connection is %d.",
                            BUS_SENDER_CALLS_MAX);
     if (sender->calls_count > 0 && sender->bytes + call->bytes > BUS_SENDER_BYTES_MAX)
         return failure_set(ret, ERROR_BUSY,
-                           "Too much is under way: the calls of one connection may have %d bytes "
-                           "of arguments.",
+                           "The calls in flight are too large; the limit for one connection is %d "
+                           "bytes of arguments.",
                            BUS_SENDER_BYTES_MAX);
     return 0;
 }

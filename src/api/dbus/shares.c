@@ -14,13 +14,13 @@ static const struct limit {
     [TAKEN_BYTES] = {"bytes of arguments", BUS_USER_BYTES_MAX, BUS_BYTES_MAX},
     [TAKEN_SENDERS] = {"connections with calls", BUS_USER_SENDERS_MAX, 0}, /* sender_get() */
     [TAKEN_OPERATIONS] = {"operations", BUS_USER_OPERATIONS_MAX, 0},       /* the service */
-    [TAKEN_LOOKS] = {"calls that only look", BUS_USER_OPEN_CALLS_MAX, BUS_OPEN_CALLS_MAX},
-    [TAKEN_AWAITS] = {"calls of Await", BUS_USER_OPEN_CALLS_MAX, BUS_OPEN_CALLS_MAX},
+    [TAKEN_LOOKS] = {"status calls", BUS_USER_OPEN_CALLS_MAX, BUS_OPEN_CALLS_MAX},
+    [TAKEN_AWAITS] = {"Await calls", BUS_USER_OPEN_CALLS_MAX, BUS_OPEN_CALLS_MAX},
     [TAKEN_WATCHES] = {"watches", BUS_USER_WATCHES_MAX, BUS_WATCHES_MAX},
     [TAKEN_WATCH_BYTES] = {"bytes of watched keys", BUS_USER_WATCH_BYTES_MAX, BUS_WATCH_BYTES_MAX},
-    [TAKEN_QUESTIONS] = {"questions to polkit", BUS_USER_QUESTIONS_MAX, BUS_QUESTIONS_MAX},
+    [TAKEN_QUESTIONS] = {"polkit requests", BUS_USER_QUESTIONS_MAX, BUS_QUESTIONS_MAX},
     [TAKEN_DIALOGS] = {"authentications", BUS_USER_DIALOGS_MAX, BUS_DIALOGS_MAX},
-    [TAKEN_HELD] = {"bytes of answers that wait to be read", BUS_USER_HELD_MAX, BUS_HELD_MAX},
+    [TAKEN_HELD] = {"bytes of unread replies", BUS_USER_HELD_MAX, BUS_HELD_MAX},
 };
 
 static bool is_bytes(size_t what) {
@@ -39,13 +39,12 @@ int share_take(struct shares *shares, struct share *share, const struct amounts 
         const struct limit *limit = &limits[i];
 
         if (!has_room(share, i, amounts->of[i], limit->of_user))
-            return failure_set(ret, ERROR_BUSY,
-                               "Too many %s of one user are under way: at most %zu may be.",
+            return failure_set(ret, ERROR_BUSY, "Too many %s; the limit for one user is %zu.",
                                limit->what, limit->of_user);
         if (!has_room(&shares->all, i, amounts->of[i], limit->of_all))
             return failure_set(ret, ERROR_BUSY,
-                               "Too many %s are under way: at most %zu of all users may be.",
-                               limit->what, limit->of_all);
+                               "Too many %s; the limit for all users together is %zu.", limit->what,
+                               limit->of_all);
     }
     for (size_t i = 0; i < TAKEN_COUNT; i++) {
         share->taken.of[i] += amounts->of[i];

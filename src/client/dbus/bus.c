@@ -47,7 +47,8 @@ int bus_connect(const char *address, sd_bus **ret, struct failure *failure) {
     else
         r = open_address(address, ret);
     if (r < 0)
-        failure_set(failure, ERROR_UNAVAILABLE, "The D-Bus bus %s: %s.", address, strerror(-r));
+        failure_set(failure, ERROR_UNAVAILABLE, "Cannot connect to the D-Bus bus %s: %s.", address,
+                    strerror(-r));
     return r < 0 ? r : 0;
 }
 
@@ -91,8 +92,8 @@ static int interpret_error(const struct bus_transport *t, const sd_bus_error *er
     _cleanup_free_ char *absence = NULL;
 
     if (is_operation(request) && sd_bus_error_has_name(error, SD_BUS_ERROR_UNKNOWN_OBJECT)) {
-        absence =
-            xasprintf("This node knows no operation %016" PRIx64 ".", request->operation->token);
+        absence = xasprintf("Operation %016" PRIx64 " does not exist on this node.",
+                            request->operation->token);
         *ret = bus_error_response(ERROR_NOT_FOUND, absence);
         return 0;
     }
@@ -106,8 +107,7 @@ static int interpret_error(const struct bus_transport *t, const sd_bus_error *er
         return -EHOSTUNREACH;
     }
     if (is_any_of(name, silent) && transport_left(t->deadline) > 0)
-        failure_set(failure, ERROR_UNAVAILABLE,
-                    "%s left the bus before it answered: the node was stopped, or has died.",
+        failure_set(failure, ERROR_UNAVAILABLE, "%s left the bus before it answered.",
                     t->destination);
     else if (is_any_of(name, silent) || r == -ETIMEDOUT)
         failure_set(failure, ERROR_TIMEOUT, "%s did not answer in time.", t->destination);
@@ -141,7 +141,8 @@ static int bus_call(struct transport *base, Raftkv__V1__Request *request,
     if (r != 0)
         return r;
     if (transport_left(t->deadline) == 0) {
-        failure_set(failure, ERROR_UNAVAILABLE, "%s: the time was over.", t->destination);
+        failure_set(failure, ERROR_UNAVAILABLE, "The timeout expired before %s could be called.",
+                    t->destination);
         return -ETIMEDOUT;
     }
     r = bus_call_with_progress(t->bus, m, request, base, transport_left(t->deadline) * 1000, &error,
@@ -158,8 +159,8 @@ static int bus_call(struct transport *base, Raftkv__V1__Request *request,
         return show_operation(base, request, ret, failure);
     r = bus_read_reply(reply, request, t->node, ret);
     if (r < 0) {
-        failure_set(failure, ERROR_UNAVAILABLE, "%s gave an answer that is not one of raftkv: %s.",
-                    t->destination, strerror(-r));
+        failure_set(failure, ERROR_UNAVAILABLE, "%s sent an invalid reply: %s.", t->destination,
+                    strerror(-r));
         failure->outcome_unknown = !request_may_repeat(request);
         return failure->code;
     }

@@ -151,7 +151,7 @@ int bus_call_new(sd_bus *bus, const char *destination, const Request *request, b
     if (r >= 0)
         r = sd_bus_message_set_allow_interactive_authorization(m, true);
     if (r < 0) {
-        failure_set(failure, ERROR_UNAVAILABLE, "can't make the call: %s.", strerror(-r));
+        failure_set(failure, ERROR_UNAVAILABLE, "Cannot create the D-Bus call: %s.", strerror(-r));
         sd_bus_message_unref(m);
         return r;
     }

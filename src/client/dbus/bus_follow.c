@@ -74,8 +74,8 @@ static int on_changes(struct bus_follow *f, sd_bus_message *signal) {
     raftkv__v1__watch_response__init(changes);
     r = dictionary_read_changes(signal, changes);
     if (r < 0 || !changes_fit(changes))
-        r = failure_set(f->failure, ERROR_UNAVAILABLE,
-                        "%s sent a signal that is not one of raftkv.", f->destination);
+        r = failure_set(f->failure, ERROR_UNAVAILABLE, "%s sent an invalid signal.",
+                        f->destination);
     else
         r = take_changes(f, changes);
     raftkv__v1__watch_response__free_unpacked(changes, NULL);
@@ -83,7 +83,7 @@ static int on_changes(struct bus_follow *f, sd_bus_message *signal) {
 }
 
 static int on_end(struct bus_follow *f, sd_bus_message *signal) {
-    const char *name = "", *message = "it ended the watch.";
+    const char *name = "", *message = "The node ended the watch.";
     uint64_t resume = 0;
 
     (void)sd_bus_message_read(signal, "sst", &name, &message, &resume);
@@ -121,9 +121,7 @@ static int on_owner_gone(sd_bus_message *message, void *userdata, sd_bus_error *
     (void)message;
     (void)error;
     if (f->result == 0)
-        f->result =
-            failure_set(f->failure, ERROR_UNAVAILABLE,
-                        "%s left the bus: the node was stopped, or has died.", f->destination);
+        f->result = failure_set(f->failure, ERROR_UNAVAILABLE, "%s left the bus.", f->destination);
     return 0;
 }
 
@@ -236,8 +234,8 @@ static int try(struct bus_follow *f) {
     if (r == 0)
         r = run(f);
     if (r < 0 && r != ENDED && r != -EHOSTUNREACH)
-        return failure_set(f->failure, ERROR_UNAVAILABLE, "The D-Bus bus %s: %s.", f->follow->bus,
-                           strerror(-r));
+        return failure_set(f->failure, ERROR_UNAVAILABLE, "Cannot connect to the D-Bus bus %s: %s.",
+                           f->follow->bus, strerror(-r));
     return r;
 }
 

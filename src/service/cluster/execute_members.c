@@ -183,8 +183,8 @@ void execute_change(struct call *call) {
 int validate_member_name(const char *name, struct failure *failure) {
     if (!member_name_valid(name))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "'%s' is not a member's name; a name has 1 to %d letters, digits and "
-                           "underscores, and does not begin with a digit.",
+                           "'%s' is not a valid member name. Use 1 to %d letters, digits and "
+                           "underscores, not starting with a digit.",
                            excerpt_of(name).text, MEMBER_NAME_MAX);
     return 0;
 }
@@ -195,11 +195,11 @@ static int validate_newcomer(const char *name, const char *peer_address, struct 
     if (r != 0)
         return r;
     if (!address_valid(peer_address))
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "'%s' is not a peer address; an address is HOST:PORT, where HOST is a "
-                           "name, an IPv4 address or an IPv6 address in brackets, and PORT 1 to "
-                           "65535.",
-                           excerpt_of(peer_address).text);
+        return failure_set(
+            failure, ERROR_INVALID_ARGUMENT,
+            "'%s' is not a valid peer address. Use HOST:PORT, where HOST is a name, an IPv4 "
+            "address or an IPv6 address in brackets, and PORT is 1 to 65535.",
+            excerpt_of(peer_address).text);
     if (address_is_wildcard(peer_address))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "The peer address '%s' is a wildcard; give an address at which the "

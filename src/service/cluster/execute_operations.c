@@ -10,9 +10,10 @@ static void cancel(struct operation *operation) {
     bool begun = !call->stage->nothing_begun;
     struct failure failure;
 
-    failure_set(&failure, ERROR_UNAVAILABLE,
-                begun ? "The operation was cancelled; what was begun of it goes on."
-                      : "The operation was cancelled; nothing happened.");
+    failure_set(
+        &failure, ERROR_UNAVAILABLE,
+        begun ? "The operation was cancelled, but work that has already started will continue."
+              : "The operation was cancelled; nothing happened.");
     failure.outcome_unknown = begun && call->writes;
     call_fail(call, &failure);
 }
@@ -39,7 +40,7 @@ static void execute_operation(struct call *call) {
     struct operation *operation = operation_find(call->service, request->token);
 
     if (!operation || operation_is_stale(call->service, operation)) {
-        call_fail_with(call, ERROR_NOT_FOUND, "This node knows no operation %016llx.",
+        call_fail_with(call, ERROR_NOT_FOUND, "Operation %016llx does not exist on this node.",
                        (unsigned long long)request->token);
     } else if (operation->running &&
                request->action == RAFTKV__V1__OPERATION_ACTION__OPERATION_ACTION_AWAIT) {

@@ -22,7 +22,7 @@ static void execute_snapshot(struct call *call) {
     struct service *service = call->service;
 
     if (!service->node) {
-        call_fail_with(call, ERROR_UNSUPPORTED, "This node can't compact its log.");
+        call_fail_with(call, ERROR_UNSUPPORTED, "This node cannot compact its log.");
         return;
     }
     call->stage = &stage_compacting;

@@ -74,7 +74,7 @@ static void execute_stats(struct call *call) {
     struct service *service = call->service;
 
     if (!service->node || !service->node->measure) {
-        call_fail_with(call, ERROR_UNSUPPORTED, "This node can't be measured.");
+        call_fail_with(call, ERROR_UNSUPPORTED, "This node does not provide statistics.");
         return;
     }
     call->stage = &stage_measuring;

@@ -341,8 +341,7 @@ static void execute_status(struct call *call) {
     if (call->request->status->cluster && !call->from) {
         if (call->service->cluster->collections >= CLUSTER_STATUS_MAX)
             call_fail_with(call, ERROR_BUSY,
-                           "%d requests for the status of the whole cluster are under way, which "
-                           "is as many as may be.",
+                           "Too many cluster status requests are in flight; the limit is %d.",
                            CLUSTER_STATUS_MAX);
         else
             collect(call);

@@ -91,16 +91,16 @@ static int check_newcomer(struct service *service, const struct identity *newcom
     }
     if (named && named->id != newcomer->member_id)
         return failure_set(failure, ERROR_ALREADY_EXISTS,
-                           "Another node asks to join under the name %s, from %s.", named->name,
+                           "Another node named %s is already asking to join, from %s.", named->name,
                            named->peer_address);
     if (known && (strcmp(known->peer_address, newcomer->peer_address) != 0 ||
                   strcmp(known->client_address, newcomer->client_address) != 0))
         return failure_set(failure, ERROR_ALREADY_EXISTS,
-                           "Another node asks to join as %s, from %s; one that has moved may ask "
-                           "%d s after it did so there.",
+                           "Node %s is already asking to join from %s. If it has moved, its new "
+                           "address is accepted %d s after its last request from the old one.",
                            known->name, known->peer_address, JOIN_KEPT_MS / 1000);
     if (configuration->count == MEMBERS_MAX)
-        return failure_set(failure, ERROR_TOO_LARGE, "A cluster has at most %d members.",
+        return failure_set(failure, ERROR_TOO_LARGE, "A cluster can have at most %d members.",
                            MEMBERS_MAX);
     return 0;
 }
@@ -110,7 +110,7 @@ static void say_asks(const struct service *service, const struct join *join) {
 
     member_event_at(&event, service->member, join->name, join->peer_address);
     journal_with(LOG_NOTICE, event.fields,
-                 "Node %s at %s asks to join; \"raftkvctl accept %s\" adds it.", join->name,
+                 "Node %s at %s asks to join. Run \"raftkvctl accept %s\" to add it.", join->name,
                  join->peer_address, join->name);
 }
 
@@ -119,7 +119,7 @@ static void say_accepted(const struct service *service, const struct join *join,
     struct journal_event event = JOURNAL_EVENT(MESSAGE_JOIN_ACCEPTED);
 
     member_event_at(&event, service->member, join->name, join->peer_address);
-    journal_with(LOG_NOTICE, event.fields, "Node %s at %s, which asks to join, was accepted by %s.",
+    journal_with(LOG_NOTICE, event.fields, "The join request of node %s at %s was accepted by %s.",
                  join->name, join->peer_address, by);
 }
 
@@ -127,7 +127,7 @@ static void say_rejected(const struct service *service, const struct join *join)
     struct journal_event event = JOURNAL_EVENT(MESSAGE_JOIN_REJECTED);
 
     member_event_at(&event, service->member, join->name, join->peer_address);
-    journal_with(LOG_NOTICE, event.fields, "Node %s at %s, which asks to join, was rejected.",
+    journal_with(LOG_NOTICE, event.fields, "The join request of node %s at %s was rejected.",
                  join->name, join->peer_address);
 }
 
@@ -229,16 +229,16 @@ void service_join(struct service *service, const struct identity *newcomer, enum
     if (check_newcomer(service, newcomer, &ret->said) != 0)
         return;
     if (policy == JOIN_NO) {
-        announce_reply_set(
-            ret, ERROR_PERMISSION_DENIED,
-            "%s, the leader, takes nobody in who asks (AllowJoin=no); an administrator can add %s.",
-            service->identity->name, newcomer->name);
+        announce_reply_set(ret, ERROR_PERMISSION_DENIED,
+                           "The leader, %s, does not accept join requests (AllowJoin=no); an "
+                           "administrator can add %s.",
+                           service->identity->name, newcomer->name);
         return;
     }
     is_new = !find(service, newcomer->member_id);
     join = take_note(service, newcomer);
     if (!join)
-        announce_reply_set(ret, ERROR_BUSY, "%d nodes ask to join already, as many as may.",
+        announce_reply_set(ret, ERROR_BUSY, "Too many join requests are pending; the limit is %d.",
                            JOIN_REQUESTS_MAX);
     else if (join->rejected)
         announce_reply_set(ret, ERROR_PERMISSION_DENIED, "An administrator has rejected %s.",
@@ -288,8 +288,8 @@ static struct join *find_asked_for(struct call *call, const char *name) {
     join = find_name(call->service, name);
     if (!join)
         call_fail_with(call, ERROR_NOT_FOUND,
-                       "No node %s asks to join. One that does asks the leader again every few "
-                       "seconds.",
+                       "There is no pending join request from %s. A joining node repeats its "
+                       "request every few seconds.",
                        name);
     return join;
 }

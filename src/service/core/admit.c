@@ -18,8 +18,8 @@ static bool within_limits(struct service *service) {
     now = service->host->now(service->host);
     if (now >= service->complain_at) {
         journal(LOG_WARNING,
-                "Requests are refused as Busy: %zu requests with %zu bytes are under way, and "
-                "%d with %d bytes are allowed.",
+                "Refusing requests as Busy: %zu requests (%zu bytes) are in flight; the limit is "
+                "%d requests or %d bytes.",
                 service->count, service->bytes, REQUESTS_WAITING_MAX, REQUESTS_WAITING_BYTES_MAX);
         service->complain_at = now + COMPLAIN_MS;
     }
@@ -62,9 +62,8 @@ static void begin(struct call *call) {
     check(call->kind);
     if (call->asker.exposed && call_has_password(call)) {
         call_fail_with(call, ERROR_PERMISSION_DENIED,
-                       "This connection is plain, and comes from another machine, so the password "
-                       "could be read on its way. PlainPasswords= in the configuration of member "
-                       "%s allows it.",
+                       "Passwords from other machines require TLS. To accept them without TLS, set "
+                       "PlainPasswords=yes on member %s.",
                        service->identity->name);
         return;
     }
@@ -76,8 +75,8 @@ static void begin(struct call *call) {
     }
     if (!within_limits(service)) {
         call_fail_with(call, ERROR_BUSY,
-                       "Too many requests are under way on this node (at most %d with %d bytes); "
-                       "nothing happened.",
+                       "Too many requests are in flight on this node (the limit is %d requests or "
+                       "%d bytes); nothing happened.",
                        REQUESTS_WAITING_MAX, REQUESTS_WAITING_BYTES_MAX);
         return;
     }

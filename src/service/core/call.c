@@ -157,8 +157,8 @@ void call_fail(struct call *call, const struct failure *failure) {
 
     if (call->tried && !failure->outcome_unknown && !is_decided(failure->code)) {
         failure_set(&last, failure->code,
-                    "A leader did not answer the %s, which may have taken effect. Trying again "
-                    "failed: %s",
+                    "The leader did not answer the %s request, so it may have taken effect. The "
+                    "retry failed: %s",
                     call->kind->name, failure->message);
         last.outcome_unknown = true;
         failure = &last;
@@ -192,10 +192,10 @@ void call_expire(struct call *call) {
     }
     if (outcome_unknown(call))
         failure_set(&failure, ERROR_TIMEOUT,
-                    "The %s was not confirmed within %llu ms; it may still take effect.",
+                    "The %s request was not confirmed within %llu ms; it may still take effect.",
                     call->kind->name, allowed);
     else
-        failure_set(&failure, ERROR_TIMEOUT, "The %s was not answered within %llu ms.",
+        failure_set(&failure, ERROR_TIMEOUT, "The %s request was not answered within %llu ms.",
                     call->kind->name, allowed);
     failure.outcome_unknown = outcome_unknown(call);
     call_fail(call, &failure);
@@ -206,7 +206,8 @@ void call_abort(struct call *call) {
 
     if (outcome_unknown(call))
         failure_set(&failure, ERROR_UNAVAILABLE,
-                    "This node is stopping; the %s may still take effect.", call->kind->name);
+                    "This node is stopping; the %s request may still take effect.",
+                    call->kind->name);
     else
         failure_set(&failure, ERROR_UNAVAILABLE, "This node is stopping; nothing happened.");
     failure.outcome_unknown = outcome_unknown(call);

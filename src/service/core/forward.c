@@ -164,7 +164,7 @@ static void end_writes(struct service *service,
             continue;
         }
         failure_set(&failure, ERROR_UNAVAILABLE,
-                    "The link to the leader broke before it answered.");
+                    "The connection to the leader was lost before it answered.");
         failure.outcome_unknown = true;
         call_fail(call, &failure);
     }
@@ -235,14 +235,14 @@ void forward_call(struct call *call, uint64_t leader) {
     /* The link drops what its queue has no room for: half of it is left to raft. */
     if (service->host->backlog(service->host, leader) + call->bytes > LINK_QUEUE_SIZE_MAX / 2) {
         call_fail_with(call, ERROR_BUSY,
-                       "Too much waits to be sent to the leader; nothing happened.");
+                       "The queue of requests to the leader is full; nothing happened.");
         return;
     }
     if (call_has_password(call)) {
-        call_fail_with(call, ERROR_BUSY,
-                       "The state of member %s is behind, so it can't check passwords yet, and it "
-                       "gives none away. Ask another one.",
-                       service->identity->name);
+        call_fail_with(
+            call, ERROR_BUSY,
+            "Member %s cannot check passwords until it has caught up. Try another member.",
+            service->identity->name);
         return;
     }
     forward_recall_reads(service, leader);
@@ -296,8 +296,8 @@ static void forwarded_call_answered(struct call *call, uint64_t from,
     if (!makes_sense(call, response)) {
         struct failure failure;
 
-        failure_set(&failure, ERROR_INTERNAL, "The leader's answer is not one to a %s.",
-                    call->kind->name);
+        failure_set(&failure, ERROR_INTERNAL,
+                    "The leader sent an invalid response to the %s request.", call->kind->name);
         failure.outcome_unknown = call->writes;
         call_fail(call, &failure);
         return;

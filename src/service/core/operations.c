@@ -136,10 +136,10 @@ struct operation *operation_new(struct call *call) {
     struct operation *operation = take_place(service);
 
     if (!operation) {
-        call_fail_with(call, ERROR_BUSY,
-                       "%d operations are under way on this node, as many as may be; nothing "
-                       "happened.",
-                       OPERATIONS_MAX);
+        call_fail_with(
+            call, ERROR_BUSY,
+            "This node has reached its limit of %d running operations; nothing happened.",
+            OPERATIONS_MAX);
         return NULL;
     }
     operation->token = ++service->operations->last_token;
@@ -224,8 +224,8 @@ void operation_abandoned(struct service *service, struct operation *operation,
     struct failure failure;
 
     failure_set(&failure, ERROR_UNAVAILABLE,
-                outcome_unknown ? "Whoever asked for it did not wait; it may still take effect."
-                                : "Whoever asked for it did not wait; nothing happened.");
+                outcome_unknown ? "The client stopped waiting; the operation may still take effect."
+                                : "The client stopped waiting; nothing happened.");
     failure.outcome_unknown = outcome_unknown;
     operation_fail(service, operation, &failure);
 }

@@ -19,8 +19,8 @@ bool members_speak(struct call *call, uint32_t protocol, const char *what) {
     if (all_speak(call->service, protocol))
         return true;
     call_fail_with(call, ERROR_UNAVAILABLE,
-                   "Not all members are known to understand %s: one runs an older raftkv, or was "
-                   "not met since member %s started. Nothing happened.",
+                   "Cannot use %s until every member has connected to %s with a version of raftkv "
+                   "that supports them. Nothing happened.",
                    what, call->service->identity->name);
     return false;
 }

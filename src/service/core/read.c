@@ -175,8 +175,7 @@ void read_deinit(struct service *service) {
 
 static void expire_behind(struct call *call) {
     call_fail_with(call, ERROR_TIMEOUT,
-                   "The state of this node did not come to the wanted revision within %llu ms; it "
-                   "is at %llu.",
+                   "This node did not reach the requested revision within %llu ms; it is at %llu.",
                    (unsigned long long)call_time_allowed(call),
                    (unsigned long long)call->service->seen.applied_index);
 }
@@ -243,8 +242,8 @@ void read_start(struct call *call, bool stale, uint64_t min_revision) {
     member_get_view(service->member, &view);
     if (!view.readable) {
         call_fail_with(call, ERROR_UNAVAILABLE,
-                       "Member %s has not caught up yet with what it knew before its restart; "
-                       "read without stale, or ask another member.",
+                       "Member %s has not caught up since its restart. Use a linearizable read, or "
+                       "try another member.",
                        service->identity->name);
         return;
     }

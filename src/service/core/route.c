@@ -31,7 +31,7 @@ void route_arm_retry(struct service *service) {
 
 static void expire_waiting(struct call *call) {
     call_fail_with(call, ERROR_NO_LEADER,
-                   "No leader was known and reachable within %llu ms; nothing happened.",
+                   "No leader was reachable within %llu ms; nothing happened.",
                    (unsigned long long)call_time_allowed(call));
 }
 

@@ -10,17 +10,15 @@ void write_fail(struct call *call, const struct kv_result *result) {
 
     switch (result->code) {
     case ERROR_SESSION_ENDED:
-        call_fail_with(
-            call, ERROR_SESSION_ENDED,
-            "Session %llu has ended. Nothing happened now; whether the write took effect "
-            "when it was sent before is unknown.",
-            (unsigned long long)request->session);
+        call_fail_with(call, ERROR_SESSION_ENDED,
+                       "Session %llu has ended. This attempt had no effect, but an earlier attempt "
+                       "at the same write may have succeeded.",
+                       (unsigned long long)request->session);
         break;
     case ERROR_INVALID_ARGUMENT:
         call_fail_with(
             call, ERROR_INVALID_ARGUMENT,
-            "Number %llu of session %llu belongs to another write, or to one whose answer "
-            "the client has; each write has a new number.",
+            "Number %llu of session %llu has already been used. Each write needs a new number.",
             (unsigned long long)request->number, (unsigned long long)request->session);
         break;
     default:

@@ -72,8 +72,8 @@ static int read_plain(struct bytes continuation, struct kv_list_options *list,
                       struct failure *failure) {
     if (continuation.size > KEY_SIZE_MAX + 1 || !bytes_begin_with(continuation, list->range.prefix))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The continuation is not one of a list with this prefix; pass on what "
-                           "the previous page's answer held.");
+                           "The continuation does not match the prefix of this list. Pass the "
+                           "continuation from the previous page.");
     list->range.from = continuation;
     return 0;
 }
@@ -86,20 +86,20 @@ int continuation_read(uint64_t cluster_id, bool plain, struct bytes continuation
     if (!is_whole(continuation) && may_be_plain && !list->reverse)
         return read_plain(continuation, list, failure);
     if (!is_whole(continuation))
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The continuation was changed on its way; pass on what the previous "
-                           "page's answer held, all of it.");
+        return failure_set(
+            failure, ERROR_INVALID_ARGUMENT,
+            "The continuation is damaged. Pass the continuation from the previous page unchanged.");
     memcpy(&cluster, continuation.data + 1, sizeof cluster);
     cluster = le64toh(cluster);
     if (cluster != cluster_id)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The continuation is one of cluster %016" PRIx64
-                           ", but this is %016" PRIx64 "; begin the list anew.",
+                           "The continuation is from cluster %016" PRIx64
+                           ", but this is cluster %016" PRIx64 ". Restart the list.",
                            cluster, cluster_id);
     if (read_number(continuation.data + LIST_AT) != list_checksum(list))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The continuation belongs to another list; ask with the same prefix, "
-                           "end and direction as for the previous page.");
+                           "The continuation belongs to another list. Use the same prefix, end and "
+                           "direction as for the previous page.");
     list->behind = (struct bytes){continuation.data + KEY_AT, continuation.size - KEY_AT};
     return 0;
 }

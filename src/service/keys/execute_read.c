@@ -154,7 +154,8 @@ static void execute_list(struct call *call) {
 
     if (list->continuation.len > 0 && call->service->identity->cluster_id == 0) {
         call_fail_with(call, ERROR_UNAVAILABLE,
-                       "%s is in no cluster yet, so it can't go on with a list; ask a member.",
+                       "%s is not in a cluster yet, so it cannot continue a list. Send the request "
+                       "to a member.",
                        call->service->identity->name);
         return;
     }

@@ -24,9 +24,8 @@ static void fail_write(struct call *call, const struct kv_result *result) {
     else if (result->code == ERROR_NOT_FOUND && lease > 0)
         call_fail_with(call, ERROR_NOT_FOUND, "There is no lease %llu; nothing happened.", lease);
     else if (result->code == ERROR_NOT_FOUND)
-        call_fail_with(
-            call, ERROR_NOT_FOUND,
-            "The transaction puts a key with a lease that there is not; nothing happened.");
+        call_fail_with(call, ERROR_NOT_FOUND,
+                       "The transaction uses a lease that does not exist; nothing happened.");
     else
         write_fail(call, result);
 }

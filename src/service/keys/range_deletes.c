@@ -14,7 +14,7 @@ void range_delete_propose(struct call *call) {
     uint8_t *data;
     size_t size;
 
-    if (!members_understand(call, "deletes of ranges"))
+    if (!members_understand(call, "range deletes"))
         return;
     kv_encode_delete_range(call->request->delete_->range, &call->service->range_deletes->step,
                            &data, &size);

@@ -8,7 +8,7 @@
 static int validate_value(const ProtobufCBinaryData *value, struct failure *failure) {
     if (value->len > VALUE_SIZE_MAX)
         return failure_set(failure, ERROR_TOO_LARGE,
-                           "The value has %zu bytes; a value has at most %d bytes.", value->len,
+                           "The value has %zu bytes; the limit is %d bytes.", value->len,
                            VALUE_SIZE_MAX);
     return 0;
 }
@@ -21,17 +21,17 @@ static int validate_target(const Raftkv__V1__Compare *compare, struct failure *f
 
     if (compare->target_case == RAFTKV__V1__COMPARE__TARGET__NOT_SET)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "A compare says nothing to compare with; it takes one of exists, create "
-                           "revision, modify revision, version and value.");
+                           "A comparison has no target. Set one of exists, create_revision, "
+                           "modify_revision, version and value.");
     if ((unsigned)compare->relation > RAFTKV__V1__RELATION__RELATION_GREATER)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "A compare has the relation %u; there are equal (0), not equal (1), "
-                           "less (2) and greater (3).",
+                           "A comparison has the unknown relation %u. Use equal (0), not equal "
+                           "(1), less (2) or greater (3).",
                            (unsigned)compare->relation);
     if (compare->target_case == RAFTKV__V1__COMPARE__TARGET_EXISTS && ordered)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "Whether a key exists can be equal or not equal, but not less or "
-                           "greater.");
+        return failure_set(
+            failure, ERROR_INVALID_ARGUMENT,
+            "A comparison of 'exists' must use equal or not equal, not less or greater.");
     if (compare->target_case == RAFTKV__V1__COMPARE__TARGET_VALUE)
         return validate_value(&compare->value, failure);
     return 0;
@@ -49,18 +49,18 @@ static int validate_condition(const Raftkv__V1__Compare *only_if, struct failure
         return 0;
     if (only_if->key.len > 0)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The condition of a put or delete is about its own key, and names none; "
-                           "a transaction can compare others.");
+                           "The condition of a put or delete applies to its own key and must not "
+                           "name one. Use a transaction to compare other keys.");
     return validate_target(only_if, failure);
 }
 
 /* Whether the log can take it as one entry. */
 static int validate_size(size_t size, struct failure *failure) {
     if (size > ENTRY_SIZE_MAX - 64)
-        return failure_set(failure, ERROR_TOO_LARGE,
-                           "Keys, values and what they are compared with have %zu bytes together; "
-                           "one write takes at most %d.",
-                           size, ENTRY_SIZE_MAX - 64);
+        return failure_set(
+            failure, ERROR_TOO_LARGE,
+            "The keys, values and comparisons total %zu bytes; the limit for one write is %d.",
+            size, ENTRY_SIZE_MAX - 64);
     return 0;
 }
 
@@ -97,8 +97,7 @@ int validate_delete(const Raftkv__V1__DeleteRequest *delete, struct failure *fai
                            "A delete takes a key or a range, not both.");
     if (delete->only_if)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The delete of a range takes no condition; a transaction can compare "
-                           "keys before it.");
+                           "A range delete cannot have a condition. Use a transaction instead.");
     range = kv_range_of(delete->range);
     return validate_range(&range, failure);
 }
@@ -112,17 +111,17 @@ int validate_list(const Raftkv__V1__ListRequest *list, struct failure *failure) 
         return r;
     if (list->limit > most)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "A page of %u %s was asked for; a page has at most %u (0: %u).",
+                           "A page of %u %s is too large; the limit is %u (0 means %u).",
                            list->limit, list->count_only ? "counted keys" : "items", most,
                            list->count_only ? most : LIST_ITEMS_DEFAULT);
     if (list->max_bytes > LIST_BYTES_MAX)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "A page of %llu bytes was asked for; a page has at most %d (0: %d).",
+                           "A page of %llu bytes is too large; the limit is %d (0 means %d).",
                            (unsigned long long)list->max_bytes, LIST_BYTES_MAX, LIST_BYTES_DEFAULT);
     if (list->continuation.len > CONTINUATION_SIZE_MAX)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The continuation has %zu bytes; none is longer than %d. Pass on what "
-                           "the previous page's answer held.",
+                           "The continuation has %zu bytes; the limit is %d. Pass the continuation "
+                           "from the previous page.",
                            list->continuation.len, CONTINUATION_SIZE_MAX);
     return 0;
 }
@@ -135,15 +134,14 @@ static int validate_operation(const Raftkv__V1__TransactionOperation *operation,
     case RAFTKV__V1__TRANSACTION_OPERATION__BODY_GET:
         if (operation->get->stale || operation->get->min_revision > 0)
             return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                               "A get in a transaction is neither stale nor does it wait for a "
-                               "revision.");
+                               "A get in a transaction cannot use stale or min_revision.");
         return validate_get(operation->get, failure);
     case RAFTKV__V1__TRANSACTION_OPERATION__BODY_LIST:
         if (operation->list->stale || operation->list->min_revision > 0 ||
             operation->list->continuation.len > 0)
-            return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                               "A list in a transaction is neither stale nor continued, nor does "
-                               "it wait for a revision.");
+            return failure_set(
+                failure, ERROR_INVALID_ARGUMENT,
+                "A list in a transaction cannot use stale, min_revision or a continuation.");
         return validate_list(operation->list, failure);
     case RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT:
         if (operation->put->only_if)
@@ -155,11 +153,11 @@ static int validate_operation(const Raftkv__V1__TransactionOperation *operation,
         return validate_delete(operation->delete_, failure);
     default:
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "An operation of the transaction is none of get, list, put and delete.");
+                           "Each operation of a transaction must be a get, list, put or delete.");
     }
     return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                       "A put or delete in a transaction has no condition of its own; the "
-                       "transaction's compares hold for all of it.");
+                       "A put or delete in a transaction cannot have a condition of its own. Add "
+                       "it to the transaction's comparisons.");
 }
 
 /* What an operation writes, as a range or a single key; false: nothing. */
@@ -197,7 +195,7 @@ static int validate_operations(Raftkv__V1__TransactionOperation **operations, si
                                struct failure *failure) {
     if (count > OPERATIONS_OF_TRANSACTION_MAX)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The transaction has a list of %zu operations; a list has at most %d.",
+                           "A branch of the transaction has %zu operations; the limit is %d.",
                            count, OPERATIONS_OF_TRANSACTION_MAX);
     for (size_t i = 0; i < count; i++) {
         int r = validate_operation(operations[i], failure);
@@ -208,7 +206,7 @@ static int validate_operations(Raftkv__V1__TransactionOperation **operations, si
             if (write_the_same(operations[i], operations[j]))
                 return failure_set(failure, ERROR_INVALID_ARGUMENT,
                                    "Operations %zu and %zu of the transaction write the same key; "
-                                   "each key is written once at most.",
+                                   "a branch can write each key only once.",
                                    j + 1, i + 1);
     }
     return 0;
@@ -219,11 +217,12 @@ int validate_transaction(const Raftkv__V1__TransactionRequest *transaction,
     int r = 0;
 
     if (transaction->n_compares + transaction->n_operations + transaction->n_otherwise == 0)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The transaction is empty; it has compares, operations or both.");
+        return failure_set(
+            failure, ERROR_INVALID_ARGUMENT,
+            "The transaction is empty; it needs at least one comparison or operation.");
     if (transaction->n_compares > OPERATIONS_OF_TRANSACTION_MAX)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The transaction has %zu compares; it has at most %d.",
+                           "The transaction has %zu comparisons; the limit is %d.",
                            transaction->n_compares, OPERATIONS_OF_TRANSACTION_MAX);
     for (size_t i = 0; r == 0 && i < transaction->n_compares; i++)
         r = validate_compare(transaction->compares[i], failure);
