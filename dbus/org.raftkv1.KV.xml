@@ -39,8 +39,8 @@
       may: its actions are org.raftkv1.read-keys and org.raftkv1.write-keys, by default for administrators. A write that
       answers what was there before, or compares it, or belongs to a session, takes both. Who may not gets org.raftkv1.Error.PermissionDenied. A sender may have 256 calls and 16 MiB of arguments under way at a time, a user
       through all connections 1024 calls and 32 MiB, all users together 4096 calls and 128 MiB; above that a call is answered with org.raftkv1.Error.Busy and nothing
-      happens. Answers wait in the node while their caller has 8 MiB of others, or its user 32 MiB, to read. Of a write whose
-      results can't wait there org.raftkv1.Error.Unavailable says that it took effect. When a sender leaves the bus, its calls are dropped; a write that was begun goes on. That is also so for
+      happens. Answers wait in the node while their caller has 8 MiB of others, or its user 32 MiB, to read. Calls that may have
+      large results are delayed until then. When a sender leaves the bus, its calls are dropped; a write that was begun goes on. That is also so for
       calls that want no reply: their sender has to stay until they took effect.
 
       Errors of all methods: org.raftkv1.Error.InvalidArgument (the message says what is allowed), TooLarge (a key or

@@ -55,9 +55,8 @@ enum {
     REQUEST_TIMEOUT_MAX_MS = 3600 * 1000,
     CLIENT_CONNECTIONS_MAX = 10000, /* default of MaxConnections= */
     CLIENT_IN_FLIGHT_MAX = 1024, /* requests under way on one connection, default of MaxInFlight= */
-    CLIENT_OUTPUT_MAX =
-        32 * 1024 * 1024, /* bytes of answers waiting for one connection to read them */
-    CLIENT_OUTPUT_TOTAL_MAX = 512 * 1024 * 1024, /* the same over all client connections */
+    CLIENT_OUTPUT_MAX = 8 * 1024 * 1024,         /* unread bytes at which a connection is paused */
+    CLIENT_OUTPUT_TOTAL_MAX = 512 * 1024 * 1024, /* unread bytes of all client connections */
     PEER_CONNECTIONS_MAX = 256,                  /* incoming links, hellos under way included */
     HELLO_TIMEOUT_MS = 5000,
     HANDSHAKE_TIMEOUT_MS = 10 * 1000,        /* of TLS */
@@ -77,7 +76,8 @@ enum {
     BUS_BYTES_MAX = 128 * 1024 * 1024,       /* bytes of their arguments */
     BUS_OPEN_CALLS_MAX = 256, /* calls under way that anyone may make, of all connections; of those
                                  that look, and of those that wait */
-    /* The share that one user has of these, through all connections: a fourth (src/api/dbus/shares.h) */
+    /* The share that one user has of these, through all connections: a fourth
+       (src/api/dbus/shares.h) */
     BUS_USER_SENDERS_MAX = BUS_SENDERS_MAX / 4, /* with calls under way */
     BUS_USER_CALLS_MAX = BUS_CALLS_MAX / 4,
     BUS_USER_BYTES_MAX = BUS_BYTES_MAX / 4,

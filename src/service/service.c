@@ -39,6 +39,8 @@ struct service *service_new(const struct service_options *options) {
     list_init(&service->index_asked.applying);
     list_init(&service->reads_ready);
     list_init(&service->behind);
+    flow_control_init(&service->flow_control);
+    forward_answers_init(&service->forward_answers);
     stats_init(service);
     operations_init(service);
     member_get_view(service->member, &service->seen);
@@ -64,6 +66,7 @@ struct service *service_free(struct service *service) {
     FEATURES_CALL(service, deinit);
     read_index_deinit(service);
     read_deinit(service);
+    forward_answers_deinit(&service->forward_answers);
     deadlines_deinit(&service->deadlines);
     operations_deinit(service);
     stats_deinit(service);
@@ -93,7 +96,7 @@ size_t service_drain(struct service *service) {
     FEATURES_CALL(service, drain);
     while ((call = find_unawaited(service)))
         call_abort(call);
-    return service->unanswered;
+    return service->unanswered + service->forward_answers.count;
 }
 
 uint64_t service_next_deadline(const struct service *service) {

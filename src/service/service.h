@@ -17,6 +17,7 @@
 #include "proto/unpack.h"
 #include "raft/member.h"
 #include "service/core/statistics.h"
+#include "service/flow.h"
 #include "store/state/state.h"
 
 struct service;
@@ -51,6 +52,7 @@ struct asker {
 struct service_caller {
     const char *door; /* "TCP", "D-Bus": for the list of operations; static */
     struct asker asker;
+    struct flow *flow;      /* NULL: the caller takes responses of any size at any time */
     service_reply reply;    /* the one answer */
     service_reply progress; /* NULL, or called before that with progress, if the request wants it */
     void *data;
@@ -210,7 +212,8 @@ void service_member_changed(struct service *service);
 /* The earliest host time at which service_tick() wants to be called; UINT64_MAX: never. */
 uint64_t service_next_deadline(const struct service *service);
 void service_tick(struct service *service);
-/* At the end of each turn of the loop: asks for one read index for all reads that came in it. */
+/* At the end of each turn of the loop: resumes calls that waited for room, and requests one read
+ * index for all reads of the turn. */
 void service_flush(struct service *service);
 
 /*

@@ -35,6 +35,7 @@ struct client {
 
 /* Stays in memory until it was answered, also when nobody waits for it any more. */
 struct request {
+    struct flow flow;
     struct request *next; /* of all that wait */
     struct client *client;
     struct machine *machine;
@@ -342,6 +343,11 @@ static struct service *service_of(const struct request *request) {
     return node_service(request->machine->node);
 }
 
+static bool mostly_has_room(struct flow *flow) {
+    (void)flow;
+    return !chance_one_in(4);
+}
+
 static void hand_in(struct request *request) {
     record("#%" PRIu64 " %s: %s", request->number, request->machine->name,
            requests_describe(request->message));
@@ -349,10 +355,13 @@ static void hand_in(struct request *request) {
     all.requests = request;
     request->watched = true;
     world_at(latest(request) + 1, &request->happening, late);
-    service_handle_for(
-        service_of(request), requests_copy(request->message),
-        &(struct service_caller){
-            .door = "", .asker = request->asker, .reply = answered, .data = request});
+    flow_init(&request->flow, mostly_has_room);
+    service_handle_for(service_of(request), requests_copy(request->message),
+                       &(struct service_caller){.door = "",
+                                                .asker = request->asker,
+                                                .flow = &request->flow,
+                                                .reply = answered,
+                                                .data = request});
 }
 
 /* Mostly one that is a member. */

@@ -22,6 +22,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_TORN_TAIL_ACCEPTED] = "torn-tail-accepted",
     [DEFECT_REMOVED_COUNTS] = "removed-counts",
     [DEFECT_WRITE_SENT_TWICE] = "write-sent-twice",
+    [DEFECT_WRITE_DEFERRED_LIKE_A_READ] = "write-deferred-like-a-read",
     [DEFECT_LOST_SECOND_CHANGE] = "lost-second-change",
     [DEFECT_REPLACED_MEMBER_LOCKED_OUT] = "replaced-member-locked-out",
     [DEFECT_SWITCH_NOT_ATOMIC] = "switch-not-atomic",

@@ -117,7 +117,7 @@ static void a_write_whose_answer_is_not_read_is_not_executed_again(void **state)
     run_until(f, NULL, many_handled, &handled);
     run_until(f, mute, all_given, &answers);
     assert_int_equal(fake.handled, handled);
-    assert_in_range(answers.errors, 1, answers.wanted - 1); /* whose results are lost */
+    assert_int_equal(answers.errors, 0);
     sd_bus_close(mute);
     sd_bus_unref(mute);
 }

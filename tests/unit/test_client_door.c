@@ -646,7 +646,7 @@ static void the_largest_unfinished_request_goes_when_they_are_too_many(void **st
     expect_service(world);
 }
 
-static void a_client_that_never_reads_is_closed(void **state) {
+static void a_burst_of_large_answers_is_delivered(void **state) {
     struct world *world = *state;
     struct wire wire;
 
@@ -657,9 +657,10 @@ static void a_client_that_never_reads_is_closed(void **state) {
         send_get(&wire, id);
     await_count(world, &world->service.holding, 60);
     answer_held(&world->service);
-    await_connections(world, 0);
     world->service.value_size = 1;
     expect_service(world);
+    for (uint64_t id = 60; id >= 1; id--)
+        expect_answer(&wire, id);
     wire_close(&wire);
 }
 
@@ -885,7 +886,7 @@ int main(void) {
         TEST(random_bytes_do_no_harm),
         TEST(half_a_frame_holds_only_what_arrived),
         TEST(the_largest_unfinished_request_goes_when_they_are_too_many),
-        TEST(a_client_that_never_reads_is_closed),
+        TEST(a_burst_of_large_answers_is_delivered),
         TEST(of_all_clients_the_one_with_most_unread_answers_is_closed),
         TEST(nobody_with_unread_answers_is_read_while_all_together_have_many),
         TEST(a_client_that_reads_slowly_gets_all_answers),

@@ -55,18 +55,6 @@ static void refuse(struct sender *sender, sd_bus_message *message, const struct 
         send_answer(sender, answer, HEADER_SIZE);
 }
 
-/* A write is not executed twice: its caller learns only that it took effect. */
-static void wait_without_results(struct method_call *call) {
-    struct failure failure;
-
-    failure_set(&failure, ERROR_UNAVAILABLE,
-                "The write took effect, but its results are lost: the caller has not read the "
-                "answers to earlier calls.");
-    call->answer_size = HEADER_SIZE;
-    if (failure_answer(call->message, &failure, &call->answer) < 0)
-        method_call_free(call);
-}
-
 /* Keeps the answer until the caller has read others. What is too large for that is read again
  * then, if it was only read. */
 static void wait_until_read(struct method_call *call, sd_bus_message *answer, size_t size) {
@@ -78,12 +66,14 @@ static void wait_until_read(struct method_call *call, sd_bus_message *answer, si
     call->waits = true;
     call->answer_size = size;
     call->bus->waiting++;
-    if (share_take(&call->bus->shares, call->share, &amounts, &failure) == 0) {
-        call->answer = sd_bus_message_ref(answer);
-        call->held = amounts.of[TAKEN_HELD];
-    } else if (call->writes) {
-        wait_without_results(call);
-    }
+    /* A write cannot be repeated. Its flow has limited how many of them get here. */
+    if (call->writes)
+        share_change(&call->bus->shares, call->share, TAKEN_HELD, 0, amounts.of[TAKEN_HELD]);
+    else if (share_take(&call->bus->shares, call->share, &amounts, &failure) != 0)
+        return;
+    call->answer = sd_bus_message_ref(answer);
+    call->held = amounts.of[TAKEN_HELD];
+    call->sender->held += call->held;
 }
 
 /* Sends the answer and frees the call, or lets it wait. */
@@ -262,6 +252,7 @@ static void begin(struct method_call *call) {
                                 &(struct service_caller){
                                     .door = "D-Bus",
                                     .asker = authorize_asker(call->sender),
+                                    .flow = &call->sender->flow,
                                     .reply = on_response,
                                     .data = call,
                                 });

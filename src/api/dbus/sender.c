@@ -58,6 +58,7 @@ static void leave(struct method_call *call) {
         return;
     sender->calls_count--;
     sender->bytes -= call->bytes;
+    sender->held -= call->held;
     places = places_of(call, sender->calls_count);
     places.of[TAKEN_HELD] = call->held;
     share_give_back(&call->bus->shares, share, &places);
@@ -194,6 +195,13 @@ static bool forget_idle_sender(struct senders *senders) {
     return false;
 }
 
+static bool has_room(struct flow *flow) {
+    const struct sender *sender = container_of(flow, struct sender, flow);
+
+    return sender->held == 0 && sender->share->taken.of[TAKEN_HELD] < BUS_HELD_MAX / 2 &&
+           sender->bus->shares.all.taken.of[TAKEN_HELD] < BUS_HELD_MAX;
+}
+
 static struct sender *sender_new(struct bus *bus, const char *name) {
     struct sender *sender = xcalloc(1, sizeof *sender);
 
@@ -202,6 +210,7 @@ static struct sender *sender_new(struct bus *bus, const char *name) {
     sender->name = xstrdup(name);
     unread_init(&sender->unread, bus->connection, &bus->shares, sender->share, sender->name);
     bus_watches_init(&sender->watches, bus->service, &sender->unread, &bus->backlog);
+    flow_init(&sender->flow, has_room);
     TAILQ_INIT(&sender->calls);
     return sender;
 }

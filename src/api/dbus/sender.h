@@ -71,6 +71,8 @@ struct sender {
     sd_bus_slot *query;               /* about its user; under way when not NULL */
     struct polkit_question *question; /* about its first call that waits */
     struct unread unread;
+    struct flow flow;
+    size_t held; /* bytes of answers that wait until it has read others */
     struct bus_watches watches;
     TAILQ_ENTRY(sender) entry;
 };

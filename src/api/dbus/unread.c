@@ -46,6 +46,13 @@ bool unread_is_little(const struct unread *unread) {
     return unread->bytes < ASK_SIZE;
 }
 
+/* Small amounts of many connections add up, and would fill a share for good if nobody asked. */
+static bool is_worth_asking(const struct unread *unread) {
+    return unread->bytes >= ASK_SIZE ||
+           (unread->bytes > 0 && (unread->share->taken.of[TAKEN_UNREAD] > BUS_USER_UNREAD_MAX / 2 ||
+                                  unread->shares->all.taken.of[TAKEN_UNREAD] > BUS_UNREAD_MAX / 2));
+}
+
 static void set_bytes(struct unread *unread, size_t bytes) {
     share_change(unread->shares, unread->share, TAKEN_UNREAD, unread->bytes, bytes);
     if (bytes < unread->bytes)
@@ -83,7 +90,7 @@ static int on_answer(sd_bus_message *reply, void *userdata, sd_bus_error *error)
     /* Others send to the caller, too: what waits need not be ours. */
     set_bytes(unread, unread->later + (waiting < asked_about ? waiting : asked_about));
     unread->later = 0;
-    if (unread->bytes >= ASK_SIZE) {
+    if (is_worth_asking(unread)) {
         struct timespec now;
 
         clock_gettime(CLOCK_MONOTONIC, &now);
@@ -111,7 +118,7 @@ static void ask(struct unread *unread) {
 void unread_add(struct unread *unread, size_t size) {
     set_bytes(unread, unread->bytes + size);
     unread->later += size;
-    if (!unread->question && unread->ask_at == UINT64_MAX && unread->bytes >= ASK_SIZE)
+    if (!unread->question && unread->ask_at == UINT64_MAX && is_worth_asking(unread))
         ask(unread);
 }
 

@@ -11,7 +11,7 @@
 enum {
     DEAD_AFTER_S = 120,
     TURN_WATCH_KEYS_MAX = 2048, /* indexed for one connection before others get their turn */
-    OUTPUT_PAUSE_SIZE = CLIENT_OUTPUT_MAX / 4, /* of unread answers: no more requests are read */
+    WAITING_BYTES_MAX = 8 * 1024 * 1024, /* of requests that wait for room for their responses */
 };
 
 struct client_request {
@@ -104,11 +104,16 @@ static bool has_room(struct client_session *session, size_t window) {
     return backpressure_has_room(&session->sessions->backpressure, &session->connection, window);
 }
 
+static bool takes_responses(struct flow *flow) {
+    return has_room(container_of(flow, struct client_session, flow), CLIENT_OUTPUT_MAX);
+}
+
 /* A client that has read all its responses may always send requests: most responses are small. */
 static bool has_too_much(struct client_session *session) {
     return session->in_flight >= session->sessions->max_in_flight ||
+           session->flow.waiting_bytes > WAITING_BYTES_MAX ||
            session->watch_keys >= TURN_WATCH_KEYS_MAX ||
-           (connection_pending(&session->connection) > 0 && !has_room(session, OUTPUT_PAUSE_SIZE));
+           (connection_pending(&session->connection) > 0 && !has_room(session, CLIENT_OUTPUT_MAX));
 }
 
 /* ---- who asks ---- */
@@ -170,8 +175,6 @@ static void on_reply(void *data, const Raftkv__V1__Response *response) {
         if (response->body_case == RAFTKV__V1__RESPONSE__BODY_AUTHENTICATE)
             take_user(session, response->authenticate);
         connection_send(&session->connection, &response->base);
-        if (connection_pending(&session->connection) > CLIENT_OUTPUT_MAX)
-            client_session_close(session);
         backpressure_enforce(&all->backpressure);
         if (all->draining && !session->ended)
             client_session_drain(session);
@@ -183,7 +186,7 @@ static void on_progress(void *data, const Raftkv__V1__Response *response) {
     struct client_request *request = data;
 
     /* Who does not read what comes is told no more than the answer. */
-    if (request->session && connection_pending(&request->session->connection) < OUTPUT_PAUSE_SIZE)
+    if (request->session && connection_pending(&request->session->connection) < CLIENT_OUTPUT_MAX)
         connection_send(&request->session->connection, &response->base);
 }
 
@@ -199,6 +202,7 @@ static void handle(struct client_session *session, Raftkv__V1__Request *message)
                               &(struct service_caller){
                                   .door = "TCP",
                                   .asker = session->asker,
+                                  .flow = &session->flow,
                                   .reply = on_reply,
                                   .progress = on_progress,
                                   .data = request,
@@ -339,6 +343,7 @@ struct client_session *client_session_accept(struct client_sessions *sessions,
     struct client_session *session = xcalloc(1, sizeof *session);
 
     session->sessions = sessions;
+    flow_init(&session->flow, takes_responses);
     LIST_INIT(&session->requests);
     LIST_INSERT_HEAD(&sessions->open, session, entry);
     connection_init(&session->connection, &sessions->network, &events, FRAME_PLAIN,

@@ -37,6 +37,7 @@ struct client_session {
     struct connection connection;
     LIST_HEAD(, client_request) requests; /* under way */
     unsigned in_flight;
+    struct flow flow;
     struct asker asker;      /* by his certificate, or by the password that he has given since */
     bool identified;         /* the asker is known, as far as he is */
     struct watcher *watcher; /* NULL: it has had no watches yet */

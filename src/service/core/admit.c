@@ -46,6 +46,15 @@ static bool begin_operation(struct call *call) {
            operation_begin(call);
 }
 
+static void dispatch(struct call *call) {
+    if (call->handler->prepare)
+        call->handler->prepare(call);
+    else if (request_needs_leader(call->request))
+        route_call(call);
+    else
+        call_execute(call);
+}
+
 static void begin(struct call *call) {
     struct service *service = call->service;
     struct failure failure;
@@ -90,12 +99,10 @@ static void begin(struct call *call) {
     deadlines_add(&service->deadlines, &call->deadline);
     if (!begin_operation(call))
         return;
-    if (call->handler->prepare)
-        call->handler->prepare(call);
-    else if (request_needs_leader(call->request))
-        route_call(call);
-    else
-        call_execute(call);
+    if (call->kind->flags & REQUEST_OPERATION)
+        call->flow = NULL; /* an operation may outlive its caller */
+    if (!call->flow || !flow_control_delays(call))
+        dispatch(call);
 }
 
 static const struct stage stage_arrived = {
@@ -125,6 +132,7 @@ struct call *service_handle_for(struct service *service, Raftkv__V1__Request *re
 
     call->asked_by = caller->door;
     call->asker = caller->asker;
+    call->flow = caller->flow;
     call->progress = caller->progress;
     return start(call);
 }
@@ -138,4 +146,10 @@ void service_cancel(struct service *service, struct call *call) {
 void service_forward_request(struct service *service, uint64_t from,
                              Raftkv__V1__ForwardRequest *message) {
     start(forward_receive(service, from, message));
+}
+
+void service_flush(struct service *service) {
+    forward_answers_flush(service);
+    flow_control_resume(service, dispatch);
+    read_index_flush(service);
 }

@@ -62,6 +62,8 @@ static void free_if_unused(struct call *call) {
         call->service->count--;
         call->service->bytes -= call->bytes;
         quota_release(&call->service->quotas, &call->charge);
+        if (call->reserved > 0)
+            flow_control_release_node(call);
     }
     free_request(call->request);
     raftkv__v1__password_hash__free_unpacked(call->new_password, NULL);
@@ -79,6 +81,8 @@ static void mark_ended(struct call *call) {
     list_remove(&call->link);
     if (call->stage->leave)
         call->stage->leave(call);
+    if (call->reserved > 0)
+        flow_control_release_flow(call);
     deadlines_remove(&call->service->deadlines, &call->deadline);
     list_remove(&call->all);
     list_append(&call->service->lingering, &call->all);
@@ -131,6 +135,8 @@ static void resume_arrived(struct service *service) {
 void call_answer(struct call *call, Raftkv__V1__Response *response) {
     struct service *service = call->service;
 
+    if (call->flow && flow_control_defers(call, response))
+        return;
     call_hold(call);
     stats_count(call, response->error);
     mark_ended(call);

@@ -54,6 +54,9 @@ struct call {
     uint64_t begun_microseconds;
     size_t bytes; /* counted against REQUESTS_WAITING_BYTES_MAX */
     struct quota_charge charge;
+    struct flow *flow;      /* may be NULL; not valid once the call has ended */
+    size_t reserved;        /* bytes for its response, ... */
+    uint64_t reserved_term; /* ... and when they were reserved */
     const struct stage *stage;
     bool ended;
     unsigned holds;

@@ -6,7 +6,9 @@
 #pragma once
 
 #include "service/core/call.h"
+#include "service/core/flow_control.h"
 #include "service/core/forward.h"
+#include "service/core/forward_answers.h"
 #include "service/core/read_index.h"
 
 struct service {
@@ -45,7 +47,9 @@ struct service {
     struct list waiting_forwarded; /* came from another member */
     uint64_t retry_at;             /* UINT64_MAX: nothing to look for */
 
+    struct flow_control flow_control;
     struct forwards forwards;
+    struct forward_answers forward_answers;
     struct list read_index_gathering;          /* reads for the next round */
     struct index_questions index_questions;    /* for the next round, too */
     struct read_index_round *read_index_round; /* under way; NULL: none */

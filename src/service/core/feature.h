@@ -33,6 +33,8 @@ struct request_handler {
     int (*validate)(const Raftkv__V1__Request *request, struct failure *failure);
     /* A request with a password is refused on an exposed connection, and is never forwarded. */
     bool (*has_password)(const Raftkv__V1__Request *request);
+    /* For a write: whether its response may hold stored values, and so may be large. */
+    bool (*returns_values)(const Raftkv__V1__Request *request);
     /* For an operation: the name of the member that it is about. */
     const char *(*subject)(const Raftkv__V1__Request *request);
     /* The operation spans several calls, so execute() creates it instead of the core. */

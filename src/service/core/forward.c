@@ -349,7 +349,7 @@ static void send_answer(void *data, const Raftkv__V1__Response *response) {
     answer.response = &copy;
     message.body_case = RAFTKV__V1__PEER_MESSAGE__BODY_FORWARD_RESPONSE;
     message.forward_response = &answer;
-    send_message(call->service, call->from, &message);
+    forward_answers_send(call, &message);
 }
 
 /* A name that no user can have is nobody's, and not that of whom it begins with. */
@@ -380,6 +380,7 @@ struct call *forward_receive(struct service *service, uint64_t from,
     call->data = call;
     call->progress = send_answer;
     call->from = from;
+    call->flow = &service->forward_answers.flow;
     call->from_forward_id = message->forward_id;
     call->asker = read_asker(message->asker);
     call->new_password = TAKE(message->new_password);

@@ -95,7 +95,7 @@ static void requeue_rest(struct read_batch *batch) {
     for (size_t i = 0; i < batch->count; i++) {
         struct call *call = batch->reads[i].call;
 
-        if (batch->reads[i].done || call->ended)
+        if (batch->reads[i].done || call->ended || (call->flow && flow_control_delays(call)))
             continue;
         call->stage = &stage_read_ready;
         list_append(&rest, &call->link);

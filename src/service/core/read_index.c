@@ -162,7 +162,7 @@ void read_index_wait(struct call *call) {
     list_append(&service->read_index_gathering, &call->link);
 }
 
-void service_flush(struct service *service) {
+void read_index_flush(struct service *service) {
     read_index_ask_flush(service);
     if (!service->read_index_round && is_wanted(service))
         begin_round(service);

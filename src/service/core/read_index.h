@@ -24,6 +24,8 @@ struct index_asked {
 
 /* Has call_read() called when everything acknowledged before now is applied here. */
 void read_index_wait(struct call *call);
+/* Requests one read index for all reads that have gathered. */
+void read_index_flush(struct service *service);
 void read_index_deinit(struct service *service);
 /* read_index_ask.c: the same on a member that does not lead. */
 void read_index_ask(struct call *call);

@@ -127,11 +127,43 @@ static int validate_transaction_request(const Raftkv__V1__Request *request,
     return validate_transaction(request->transaction, failure);
 }
 
+static bool put_returns_values(const Raftkv__V1__Request *request) {
+    return request->put->previous;
+}
+
+static bool delete_returns_values(const Raftkv__V1__Request *request) {
+    return request->delete_->previous;
+}
+
+static bool operation_returns_values(const Raftkv__V1__TransactionOperation *operation) {
+    switch (operation->body_case) {
+    case RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT:
+        return operation->put->previous;
+    case RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE:
+        return operation->delete_->previous;
+    default:
+        return true;
+    }
+}
+
+static bool transaction_returns_values(const Raftkv__V1__Request *request) {
+    const Raftkv__V1__TransactionRequest *transaction = request->transaction;
+
+    for (size_t i = 0; i < transaction->n_operations; i++)
+        if (operation_returns_values(transaction->operations[i]))
+            return true;
+    for (size_t i = 0; i < transaction->n_otherwise; i++)
+        if (operation_returns_values(transaction->otherwise[i]))
+            return true;
+    return false;
+}
+
 const struct request_handler write_handlers[] = {
     {
         .body = RAFTKV__V1__REQUEST__BODY_PUT,
         .needs = NEEDS_KEYS,
         .validate = validate_put_request,
+        .returns_values = put_returns_values,
         .keys = keys_of_put,
         .execute = execute_put,
         .applied = answer_written,
@@ -141,6 +173,7 @@ const struct request_handler write_handlers[] = {
         .body = RAFTKV__V1__REQUEST__BODY_DELETE,
         .needs = NEEDS_KEYS,
         .validate = validate_delete_request,
+        .returns_values = delete_returns_values,
         .keys = keys_of_delete,
         .execute = execute_delete,
         .applied = answer_written,
@@ -150,6 +183,7 @@ const struct request_handler write_handlers[] = {
         .body = RAFTKV__V1__REQUEST__BODY_TRANSACTION,
         .needs = NEEDS_KEYS,
         .validate = validate_transaction_request,
+        .returns_values = transaction_returns_values,
         .keys = keys_of_transaction,
         .execute = execute_transaction,
         .reads_state = true,

@@ -1,0 +1,182 @@
+#include "service/core/flow_control.h"
+
+#include "base/defect.h"
+#include "service/core/core.h"
+
+enum {
+    FLOW_RESERVED_MAX = 16 * 1024 * 1024,
+    NODE_RESERVED_MAX = 48 * 1024 * 1024,
+    /* The response of a write cannot be dropped, so this limits how many can exceed their estimate
+     * at once. */
+    WRITE_ESTIMATE_MIN = 256 * 1024,
+};
+
+static enum flow_kind kind_of(const struct call *call) {
+    return call->writes ? FLOW_WRITES : FLOW_READS;
+}
+
+static struct flow_queue *queue_of(const struct call *call) {
+    return &call->flow->queues[kind_of(call)];
+}
+
+/* The response to a write of a session is small, and a forwarded write has its reservation on the
+ * node that received it. */
+static bool needs_reservation(const struct call *call) {
+    if (!call->writes)
+        return call->handler->reader && !call_has_password(call);
+    return call->handler->returns_values && call->request->session == 0 && !call->from &&
+           call->handler->returns_values(call->request);
+}
+
+/* ---- reservations ---- */
+
+static bool try_reserve(struct call *call) {
+    struct flow_control *control = &call->service->flow_control;
+    struct flow_queue *queue = queue_of(call);
+
+    if (control->term != call->service->seen.term) {
+        control->term = call->service->seen.term;
+        control->reserved[FLOW_READS] = control->reserved[FLOW_WRITES] = 0;
+    }
+    if (control->reserved[kind_of(call)] >= NODE_RESERVED_MAX ||
+        queue->reserved >= FLOW_RESERVED_MAX || !call->flow->has_room(call->flow))
+        return false;
+    call->reserved = queue->estimate;
+    call->reserved_term = control->term;
+    queue->reserved += call->reserved;
+    control->reserved[kind_of(call)] += call->reserved;
+    return true;
+}
+
+void flow_control_release_flow(struct call *call) {
+    queue_of(call)->reserved -= call->reserved;
+}
+
+void flow_control_release_node(struct call *call) {
+    struct flow_control *control = &call->service->flow_control;
+
+    if (call->reserved_term == control->term)
+        control->reserved[kind_of(call)] -= call->reserved;
+    call->reserved = 0;
+}
+
+static void update_estimate(const struct call *call, size_t size) {
+    size_t minimum = call->writes ? WRITE_ESTIMATE_MIN : SMALL_RESPONSE_MAX;
+    struct flow_queue *queue = queue_of(call);
+
+    queue->estimate /= 2;
+    if (queue->estimate < size)
+        queue->estimate = size;
+    if (queue->estimate < minimum)
+        queue->estimate = minimum;
+}
+
+/* ---- waiting ---- */
+
+static void leave_queue(struct call *call) {
+    struct flow_queue *queue = queue_of(call);
+
+    list_remove(&call->link);
+    call->flow->waiting_bytes -= call->bytes;
+    if (list_empty(&queue->calls))
+        list_remove(&queue->link);
+}
+
+static void expire(struct call *call) {
+    unsigned long long allowed = call_time_allowed(call);
+
+    if (call->service->seen.leader == 0 && request_needs_leader(call->request))
+        call_fail_with(call, ERROR_NO_LEADER,
+                       "No leader was available within %llu ms; the request had no effect.",
+                       allowed);
+    else
+        call_fail_with(
+            call, ERROR_BUSY,
+            "Earlier responses were not delivered within %llu ms; the request had no effect.",
+            allowed);
+}
+
+static const struct stage stage_queued = {
+    .name = "waiting for room for its response",
+    .nothing_begun = true,
+    .leave = leave_queue,
+    .expire = expire,
+};
+
+static void enter_queue(struct call *call) {
+    struct flow_queue *queue = queue_of(call);
+
+    if (list_empty(&queue->calls))
+        list_append(&call->service->flow_control.queues[kind_of(call)], &queue->link);
+    call->stage = &stage_queued;
+    call->flow->waiting_bytes += call->bytes;
+    list_append(&queue->calls, &call->link);
+}
+
+/* A write that needs room always queues, so that it cannot overtake other flows. That adds no
+ * latency, because proposals are submitted at the end of the turn anyway. */
+bool flow_control_delays(struct call *call) {
+    bool others_wait = !list_empty(&queue_of(call)->calls);
+    bool waits = call->writes ? others_wait || needs_reservation(call)
+                              : others_wait && call->reserved == 0 && needs_reservation(call);
+
+    if (waits)
+        enter_queue(call);
+    return waits;
+}
+
+bool flow_control_defers(struct call *call, const Raftkv__V1__Response *response) {
+    bool may_defer;
+    size_t size;
+
+    if (response->error)
+        return false;
+    may_defer = (!call->writes || DEFECT(WRITE_DEFERRED_LIKE_A_READ)) &&
+                call->stage == &stage_routing && !call->flow->has_room(call->flow) &&
+                needs_reservation(call);
+    if (!may_defer && call->reserved == 0)
+        return false;
+    size = raftkv__v1__response__get_packed_size(response);
+    update_estimate(call, size);
+    /* The margin keeps a slightly larger response from being read twice. */
+    if (!may_defer ||
+        (size <= call->reserved + SMALL_RESPONSE_MAX && !DEFECT(WRITE_DEFERRED_LIKE_A_READ)))
+        return false;
+    flow_control_release_flow(call);
+    flow_control_release_node(call);
+    call->read_index = 0;
+    enter_queue(call);
+    return true;
+}
+
+static void resume_queues(struct list *queues, void (*dispatch)(struct call *call)) {
+    struct list remaining, *element;
+
+    list_init(&remaining);
+    list_move(&remaining, queues);
+    while ((element = list_pop(&remaining))) {
+        struct flow_queue *queue = container_of(element, struct flow_queue, link);
+        struct call *call = container_of(queue->calls.next, struct call, link);
+        bool draining = call->service->draining;
+
+        if (!draining && needs_reservation(call) && !try_reserve(call)) {
+            list_append(queues, element);
+            continue;
+        }
+        list_append(&remaining, element);
+        leave_queue(call);
+        call->stage = &stage_routing;
+        (draining ? call_abort : dispatch)(call);
+    }
+}
+
+void flow_control_resume(struct service *service, void (*dispatch)(struct call *call)) {
+    for (size_t i = 0; i < FLOW_KINDS; i++)
+        if (!list_empty(&service->flow_control.queues[i]))
+            resume_queues(&service->flow_control.queues[i], dispatch);
+}
+
+void flow_control_init(struct flow_control *control) {
+    for (size_t i = 0; i < FLOW_KINDS; i++)
+        list_init(&control->queues[i]);
+}

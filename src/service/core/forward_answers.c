@@ -1,0 +1,83 @@
+#include "service/core/forward_answers.h"
+
+#include "service/core/core.h"
+
+enum {
+    BACKLOG_MAX = LINK_QUEUE_SIZE_MAX / 2, /* the other half is left to raft */
+    HELD_PAUSE = 16 * 1024 * 1024,         /* from here on, large forwarded reads wait */
+    HELD_MAX = CLIENT_OUTPUT_TOTAL_MAX,    /* for older members, which forward without reserving */
+};
+
+struct held_answer {
+    struct list link;
+    uint64_t member;
+    uint64_t deadline; /* after which the member no longer waits for it */
+    uint8_t *data;
+    size_t size;
+};
+
+static bool has_room(struct flow *flow) {
+    return container_of(flow, struct forward_answers, flow)->bytes < HELD_PAUSE;
+}
+
+static bool link_has_room(struct host *host, uint64_t member, size_t size) {
+    return host->backlog(host, member) + size <= BACKLOG_MAX;
+}
+
+static void forget(struct forward_answers *answers, struct held_answer *held) {
+    list_remove(&held->link);
+    answers->count--;
+    answers->bytes -= held->size;
+    free(held->data);
+    free(held);
+}
+
+void forward_answers_init(struct forward_answers *answers) {
+    flow_init(&answers->flow, has_room);
+    list_init(&answers->held);
+}
+
+void forward_answers_deinit(struct forward_answers *answers) {
+    struct list *next;
+
+    for (struct list *element = answers->held.next; element != &answers->held; element = next) {
+        next = element->next;
+        forget(answers, container_of(element, struct held_answer, link));
+    }
+}
+
+void forward_answers_send(const struct call *call, const Raftkv__V1__PeerMessage *message) {
+    struct forward_answers *answers = &call->service->forward_answers;
+    struct host *host = call->service->host;
+    struct held_answer *held;
+    size_t size;
+    uint8_t *data = pack(&message->base, 0, &size);
+
+    if (size <= SMALL_RESPONSE_MAX || link_has_room(host, call->from, size) ||
+        answers->bytes + size > HELD_MAX) {
+        host->send(host, call->from, false, data, size);
+        return;
+    }
+    held = xmalloc(sizeof *held);
+    *held = (struct held_answer){
+        .member = call->from, .deadline = call->deadline.time, .data = data, .size = size};
+    list_append(&answers->held, &held->link);
+    answers->count++;
+    answers->bytes += size;
+}
+
+void forward_answers_flush(struct service *service) {
+    struct forward_answers *answers = &service->forward_answers;
+    struct host *host = service->host;
+    struct list *next;
+
+    for (struct list *element = answers->held.next; element != &answers->held; element = next) {
+        struct held_answer *held = container_of(element, struct held_answer, link);
+
+        next = element->next;
+        if (link_has_room(host, held->member, held->size))
+            host->send(host, held->member, false, TAKE(held->data), held->size);
+        if (!held->data || host->now(host) >= held->deadline)
+            forget(answers, held);
+    }
+}

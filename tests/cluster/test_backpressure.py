@@ -1,0 +1,49 @@
+"""Large responses take bounded memory, and none is dropped."""
+
+import random
+from contextlib import ExitStack
+
+import pytest
+from certificates import Authority
+from figures import Peak
+from protocol import raftkv
+from test_tls import Secured
+from waiting import LIMIT, SANITIZED
+from watching import Watch
+
+MIB = 1 << 20
+
+
+@pytest.mark.parametrize("tls", [False, True])
+def test_a_large_value_is_shared_among_its_watchers(make_cluster, directory, tls):
+    cluster = make_cluster(0 if tls else 1)
+    if tls:
+        Secured(cluster, Authority(directory)).start(1)
+    node, value = cluster.nodes[0], random.randbytes(4 * MIB)
+    with ExitStack() as stack, node.client() as writer:
+        watches = [stack.enter_context(Watch(node.client(), keys=[b"large"])) for _ in range(50)]
+        memory = Peak(node)
+        revision = writer.put(b"large", value).revision
+        for watch in watches:
+            assert watch.until(revision).pop().item.value == value
+    assert SANITIZED or memory.growth() < 100 * MIB
+
+
+def test_pipelined_requests_for_large_values_are_all_answered(make_cluster):
+    cluster, value = make_cluster(2), random.randbytes(4 * MIB)
+    operations = [
+        raftkv.TransactionOperation(get=raftkv.GetRequest(key=b"large")),
+        raftkv.TransactionOperation(put=raftkv.PutRequest(key=b"small")),
+    ]
+    requests = {"transaction": {"operations": operations}, "get": {"key": b"large"}, "list": {"prefix": b"l"}}
+    cluster.put(cluster.leader(), b"large", value)
+    peaks = [Peak(node) for node in cluster.nodes]
+    for node in cluster.nodes:
+        with node.client() as client:
+            kinds = ["transaction", "transaction", "get", "list"] * 15
+            waiting = {client.send(kind, LIMIT * 1000, **requests[kind]) for kind in kinds}
+            while waiting:
+                frame = client.receive_frame()
+                assert value in frame
+                waiting.remove(raftkv.Response.FromString(frame).id)
+    assert SANITIZED or max(peak.growth() for peak in peaks) < 200 * MIB
