@@ -8,3 +8,9 @@ executable(
   link_with: libraftkv,
   include_directories: include_directories('../../src/library'),
 )
+executable(
+  'library-holder',
+  'library_holder.c',
+  link_with: libraftkv,
+  include_directories: include_directories('../../src/library'),
+)

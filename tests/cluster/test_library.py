@@ -3,6 +3,7 @@
 import shutil
 import subprocess
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -13,6 +14,7 @@ from protocol import raftkv
 from waiting import SANITIZED, wait_until
 
 USER = BUILD / "tests/cluster/library-user"
+HOLDER = BUILD / "tests/cluster/library-holder"
 LEADER = BUILD / "examples/c/leader"
 
 MakeFake = Callable[[str], FakeNode]
@@ -256,6 +258,26 @@ def test_writes_of_a_session_take_effect_once_while_nodes_fail(make_cluster: Cal
 def test_locks(cluster: Cluster) -> None:
     assert use(addresses(cluster.nodes), "locks") == ["ok"]
     wait_until("what the program had is given back", lambda: not cluster.nodes[0].contents(b"locks/"))
+
+
+def hold(cluster: Cluster, scenario: str) -> None:
+    result = run(HOLDER, addresses(cluster.nodes), scenario)
+    assert result.returncode == 0, result.stderr
+    wait_until("the lock is released", lambda: not cluster.nodes[0].contents(f"{scenario}/".encode()))
+
+
+@pytest.mark.parametrize("scenario", ["child-frees", "child-takes-over"])
+def test_only_the_process_that_runs_the_client_releases_its_locks(cluster: Cluster, scenario: str) -> None:
+    hold(cluster, scenario)
+
+
+def test_callbacks_may_free_anything(cluster: Cluster) -> None:
+    hold(cluster, "callbacks-free")
+
+
+def test_a_lock_is_kept_during_a_backlog(cluster: Cluster) -> None:
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(lambda scenario: hold(cluster, scenario), ["slow-watches", "slow-mirror"]))
 
 
 def test_one_instance_of_a_service_leads(cluster: Cluster) -> None:

@@ -1,0 +1,200 @@
+/* Holds a lock of libraftkv while it forks, frees things in callbacks or falls behind.
+ *
+ * Usage: library-holder ENDPOINTS SCENARIO */
+#include <errno.h>
+#include <poll.h>
+#include <raftkv.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define EXPECT(condition) expect(condition, #condition, __LINE__)
+
+enum { LONG_MS = 600000, SHORT_TTL_MS = 6000, BACKLOG = 60, CALLBACK_MS = SHORT_TTL_MS / BACKLOG };
+
+static const char *endpoints, *scenario;
+static struct raftkv_client *client;
+static int callbacks;
+
+static void expect(int holds, const char *condition, int line) {
+    if (holds)
+        return;
+    fprintf(stderr, "line %d: expected %s\n", line, condition);
+    abort();
+}
+
+static struct raftkv_lock *acquire(struct raftkv_session *session) {
+    struct raftkv_lock *lock = raftkv_lock_new(session, scenario, raftkv_text(""), NULL, NULL);
+
+    EXPECT(raftkv_lock_wait(lock, -1) == 0);
+    return lock;
+}
+
+static struct raftkv_session *long_session(void) {
+    return raftkv_session_new(client, LONG_MS, NULL, NULL);
+}
+
+static void put(struct raftkv_client *through, const char *key) {
+    EXPECT(raftkv_call(through, raftkv_put(raftkv_text(key), raftkv_text("")), NULL) == 0);
+}
+
+/* ---- fork ---- */
+
+static void wait_for_child(void) {
+    int status = -1;
+
+    EXPECT(wait(&status) > 0 && status == 0);
+}
+
+static void child_frees(void) {
+    struct raftkv_session *session = long_session();
+    struct raftkv_lock *lock = acquire(session);
+
+    for (int one_by_one = 0; one_by_one < 2; one_by_one++) {
+        if (fork() == 0) {
+            raftkv_lock_free(one_by_one ? lock : NULL);
+            raftkv_session_free(one_by_one ? session : NULL);
+            raftkv_client_free(client);
+            _exit(0);
+        }
+        wait_for_child();
+    }
+    put(client, "after-the-child");
+    EXPECT(raftkv_call(client, raftkv_renew_lease(raftkv_session_lease(session)), NULL) == 0);
+    EXPECT(raftkv_lock_get_state(lock) == RAFTKV_LOCK_HELD);
+    raftkv_session_free(session);
+}
+
+static void child_takes_over(void) {
+    acquire(long_session());
+    if (fork() != 0) {
+        wait_for_child();
+        _exit(0);
+    }
+    put(client, "in-the-child");
+}
+
+/* ---- freeing in callbacks ---- */
+
+static void free_session(void *data, struct raftkv_session *session, int state) {
+    (void)data;
+    (void)state;
+    raftkv_session_free(session);
+}
+
+static void free_lock(void *data, struct raftkv_lock *lock, int state) {
+    (void)data;
+    (void)state;
+    raftkv_lock_free(lock);
+}
+
+static void free_mirror(void *data, const struct raftkv_item *before,
+                        const struct raftkv_item *after) {
+    (void)before;
+    (void)after;
+    raftkv_mirror_free(*(struct raftkv_mirror **)data);
+}
+
+static void cancel_call(void *data, const struct raftkv_answer *answer) {
+    struct raftkv_pending **call = data;
+
+    (void)answer;
+    *call = raftkv_pending_cancel(*call);
+}
+
+static void free_client_with_unread_events(void *data, const struct raftkv_answer *answer) {
+    struct raftkv_client *writer;
+
+    (void)data;
+    (void)answer;
+    EXPECT(raftkv_client_new(&writer, endpoints) == 0);
+    put(writer, "unread");
+    put(writer, "unread");
+    raftkv_client_free(writer);
+    client = raftkv_client_free(client);
+}
+
+static void callbacks_free(void) {
+    struct raftkv_pending *call;
+    struct raftkv_mirror *mirror;
+
+    EXPECT(raftkv_session_wait(raftkv_session_new(client, LONG_MS, free_session, NULL)) ==
+           -ECANCELED);
+    EXPECT(raftkv_lock_wait(
+               raftkv_lock_new(long_session(), scenario, raftkv_text(""), free_lock, NULL), -1) ==
+           -ECANCELED);
+    mirror = raftkv_mirror_new(client, raftkv_prefix(scenario), free_mirror, &mirror);
+    EXPECT(raftkv_mirror_wait(mirror, -1) == -ECANCELED);
+    call = raftkv_call_async(client, raftkv_status(), cancel_call, &call);
+    while (call)
+        EXPECT(raftkv_client_wait(client, -1) == 0);
+    raftkv_call_async(client, raftkv_watch(raftkv_prefix("unread")), free_client_with_unread_events,
+                      NULL);
+    while (client)
+        raftkv_client_wait(client, -1);
+}
+
+/* ---- backlogs that take a whole TTL ---- */
+
+static void work(const struct raftkv_lock *lock) {
+    poll(NULL, 0, CALLBACK_MS);
+    EXPECT(raftkv_lock_get_state(lock) == RAFTKV_LOCK_HELD);
+    callbacks++;
+}
+
+static void on_answer(void *data, const struct raftkv_answer *answer) {
+    (void)answer;
+    work(data);
+}
+
+static void on_item(void *data, const struct raftkv_item *before, const struct raftkv_item *after) {
+    (void)before;
+    (void)after;
+    work(data);
+}
+
+static void slow_watches(void) {
+    struct raftkv_lock *lock = acquire(raftkv_session_new(client, SHORT_TTL_MS, NULL, NULL));
+
+    for (int i = 0; i < BACKLOG; i++)
+        raftkv_call_async(client, raftkv_watch(raftkv_prefix("quiet")), on_answer, lock);
+    while (callbacks < BACKLOG)
+        EXPECT(raftkv_client_wait(client, -1) == 0);
+}
+
+static void slow_mirror(void) {
+    struct raftkv_lock *lock;
+    char key[32];
+
+    for (int i = 0; i < BACKLOG; i++) {
+        snprintf(key, sizeof key, "backlog/%d", i);
+        put(client, key);
+    }
+    lock = acquire(raftkv_session_new(client, SHORT_TTL_MS, NULL, NULL));
+    EXPECT(raftkv_mirror_wait(raftkv_mirror_new(client, raftkv_prefix("backlog/"), on_item, lock),
+                              -1) == 0);
+    EXPECT(callbacks >= BACKLOG);
+}
+
+int main(int argc, char **argv) {
+    static const struct {
+        const char *name;
+        void (*run)(void);
+    } scenarios[] = {
+        {"child-frees", child_frees},       {"child-takes-over", child_takes_over},
+        {"callbacks-free", callbacks_free}, {"slow-watches", slow_watches},
+        {"slow-mirror", slow_mirror},
+    };
+    size_t i = 0;
+
+    EXPECT(argc == 3);
+    endpoints = argv[1];
+    scenario = argv[2];
+    while (strcmp(scenarios[i].name, scenario) != 0)
+        EXPECT(++i < sizeof scenarios / sizeof *scenarios);
+    EXPECT(raftkv_client_new(&client, endpoints) == 0);
+    scenarios[i].run();
+    raftkv_client_free(client);
+    return 0;
+}
