@@ -18,7 +18,7 @@ APART = ["test_service_manager.py", "test_space.py"]
 # These are about clients, and about requests that are refused before the daemon does anything.
 OTHER_THINGS = [
     "test_bad_input.py", "test_cli.py", "test_cli_keys.py", "test_cli_watch.py", "test_commands.py",
-    "test_completion.py", "test_jobs.py", "test_library.py", "test_pages.py",
+    "test_completion.py", "test_examples.py", "test_jobs.py", "test_library.py", "test_pages.py",
 ]  # fmt: skip
 
 
