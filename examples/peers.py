@@ -1,26 +1,50 @@
 #!/usr/bin/python3
-"""Says that this program is there, and prints which others are, each time that changes.
+"""Registers this program as a peer, and prints the list of peers whenever it changes.
 
 Usage: peers.py HOST:PORT ADDRESS
 
-It needs nothing of raftkv but its protocol. Make raftkv_pb2.py of it first:
+It speaks raftkv's protocol directly, and needs the packages python3-protobuf and protobuf-compiler.
 
-    protoc --proto_path=/usr/share/raftkv-client --python_out=. raftkv.proto
-
-The key peers/ADDRESS has a lease: when this program ends, or its machine, the key goes with it. The program
-ends when its node does; a service with Restart=always then begins again.
+The key peers/ADDRESS has a lease, so it disappears when this program or its machine stops. The program exits
+when its node stops; run it as a service with Restart=always.
 """
 
+import importlib.util
+import shutil
 import socket
 import struct
+import subprocess
 import sys
+import tempfile
 import time
+from pathlib import Path
 from typing import Optional
-
-import raftkv_pb2 as raftkv
 
 TTL = 3.0  # seconds
 PREFIX = b"peers/"
+
+
+def generate_protocol(directory: str) -> None:
+    """Writes raftkv_pb2.py. A real program does that at build time."""
+    if not shutil.which("protoc"):
+        sys.exit("peers.py: protoc was not found; install protobuf-compiler.")
+    here = Path(__file__).resolve().parent
+    places = [here / "../proto", here / "../../../raftkv-client", Path("/usr/share/raftkv-client")]
+    schemas = next((place for place in places if (place / "raftkv.proto").exists()), None)
+    if schemas is None:
+        sys.exit("peers.py: raftkv.proto was not found; install raftkv-client.")
+    subprocess.run(["protoc", f"--python_out={directory}", "raftkv.proto"], cwd=schemas, check=True)
+
+
+with tempfile.TemporaryDirectory() as generated:
+    if not importlib.util.find_spec("raftkv_pb2"):
+        generate_protocol(generated)
+    sys.path.append(generated)
+    try:
+        import raftkv_pb2 as raftkv
+    except ModuleNotFoundError as missing:
+        sys.exit(f"peers.py: {missing}; install python3-protobuf.")
+    sys.path.remove(generated)
 
 
 class Connection:
@@ -103,7 +127,7 @@ def follow(connection: Connection, lease: int, renewed: float) -> None:
             (peers.discard if event.kind == raftkv.EVENT_KIND_DELETE else peers.add)(event.item.key)
         if peers != before:
             print(*sorted(key[len(PREFIX) :].decode() for key in peers), flush=True)
-    raise RuntimeError("the lease has ended")
+    raise RuntimeError("the lease has expired")
 
 
 def main() -> None:

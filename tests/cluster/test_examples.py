@@ -3,6 +3,7 @@
 import pytest
 from cluster import run
 from documents import REPOSITORY
+from test_locks import Program
 
 STORE = REPOSITORY / "examples/store-with-token"
 
@@ -16,3 +17,9 @@ def test_the_store_refuses_a_malformed_token(tmp_path, token):
     highest.write_text(token)
     assert run(STORE, result, "8", input="lost").returncode == 2
     assert result.read_text() == "kept"
+
+
+def test_peers_runs_without_preparation(cluster, tmp_path):
+    words = [REPOSITORY / "examples/peers.py", cluster.nodes[0].client_address, "me"]
+    with Program(tmp_path, "peers", *words, PYTHONPATH="") as peers:
+        assert peers.lines(1)[0] == "me"

@@ -50,10 +50,8 @@ def test_programs_find_their_peers(cluster: Cluster, hosts: list[Host]) -> None:
 
     def start(number: int) -> None:
         host, node = hosts[number], cluster.nodes[number]
-        host.run("mkdir", "-p", "/run/peers")
-        host.run("protoc", "--proto_path=/usr/share/raftkv-client", "--python_out=/run/peers", "raftkv.proto")
         program = ["/usr/bin/python3", f"{EXAMPLES}/peers.py", node.client_address, host.name]
-        host.run("systemd-run", *unit, "--setenv=PYTHONPATH=/run/peers", *program)
+        host.run("systemd-run", *unit, *program)
 
     def sees(number: int, *names: str) -> None:
         last, said = " ".join(names), ["_SYSTEMD_UNIT=peers.service", "--lines=1"]
