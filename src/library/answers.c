@@ -240,7 +240,7 @@ static bool has_ended(const Raftkv__V1__Response *response, struct failure *ret)
     if (response->body_case != RAFTKV__V1__RESPONSE__BODY_RENEW_LEASES ||
         response->renew_leases->n_ended == 0)
         return false;
-    failure_set(ret, ERROR_NOT_FOUND, "There is no lease %" PRIu64 " any more.",
+    failure_set(ret, ERROR_NOT_FOUND, "Lease %" PRIu64 " does not exist.",
                 response->renew_leases->ended[0]);
     return true;
 }

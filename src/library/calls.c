@@ -103,11 +103,10 @@ static void refuse_too_much(struct raftkv_pending *call) {
         failure_set(&failure, ERROR_TOO_LARGE, "The request has %zu bytes; at most %d are allowed.",
                     call->size, REQUEST_SIZE_MAX - FRAME_HEAD_MAX);
     else
-        failure_set(
-            &failure, ERROR_BUSY,
-            "This client has %zu requests with %zu bytes under way; at most %d with %zu are "
-            "allowed.",
-            client->calls, client->calls_bytes, CALLS_MAX, CALLS_BYTES_MAX);
+        failure_set(&failure, ERROR_BUSY,
+                    "This client has %zu requests (%zu bytes) in flight; the limit is %d requests "
+                    "or %zu bytes.",
+                    client->calls, client->calls_bytes, CALLS_MAX, CALLS_BYTES_MAX);
     call_fail(call, &failure);
 }
 

@@ -75,7 +75,7 @@ int raftkv_call(struct raftkv_client *client, struct raftkv_request *request,
         return client_note_errno(client, -EDEADLK);
     }
     if (is_watch(request))
-        request_refuse(request, "A watch has many answers: raftkv_call_async() takes it.");
+        request_refuse(request, "A watch must be started with raftkv_call_async().");
     call = begin(client, request, (struct receiver){.take = take_answer, .data = &waiter});
     r = client_wait_until(client, is_answered, &waiter, -1);
     if (r < 0 && r != -ECANCELED && !waiter.done)

@@ -16,10 +16,11 @@ static void set_condition(struct raftkv_request *request, struct raftkv_bytes ke
     ProtobufCBinaryData own = is_put ? request->body.put.key : request->body.delete.key;
 
     if (*place)
-        request_refuse(request, "A put or a delete has one condition; a transaction has more.");
+        request_refuse(request,
+                       "A put or delete takes only one condition; use a transaction for more.");
     else if (keys_compare(bytes_of_field(own), key) != 0)
-        request_refuse(request, "The condition of a put or a delete is one for its own key; a "
-                                "transaction has others.");
+        request_refuse(request, "The condition of a put or delete must be on its own key; use a "
+                                "transaction for other keys.");
     *place = condition;
 }
 
@@ -79,7 +80,7 @@ void raftkv_request_if_number(struct raftkv_request *request, struct raftkv_byte
         condition->target_case = RAFTKV__V1__COMPARE__TARGET_VERSION;
         break;
     default:
-        request_refuse_setter(request, "if_number", "the numbers of enum raftkv_number");
+        request_refuse_setter(request, "if_number", "the values of enum raftkv_number");
         return;
     }
     condition->version = value; /* the three are one in memory */

@@ -161,7 +161,7 @@ static void fail_tls(struct connection *connection, const char *reason) {
 }
 
 static void refuse_answer(struct connection *connection, const char *reason) {
-    fail(connection, "gave an answer that is not one of raftkv", reason);
+    fail(connection, "sent an invalid response", reason);
 }
 
 /* Returns how many frames, or parts of them, can be written now. */
@@ -214,7 +214,7 @@ static void take_last_word(struct connection *connection, const Raftkv__V1__Resp
     struct failure failure;
 
     if (!response->error) {
-        refuse_answer(connection, "It belongs to no request.");
+        refuse_answer(connection, "It has no request id.");
         return;
     }
     failure_of(&failure, response->error);
@@ -239,7 +239,7 @@ static void take_response(struct connection *connection, const uint8_t *data, si
     if (call && call_answered(call, response))
         return;
     if (call)
-        refuse_answer(connection, "It belongs to another request.");
+        refuse_answer(connection, "It does not match the request.");
     else if (response->id == 0)
         take_last_word(connection, response);
     /* Otherwise nobody waits for it any more. */
@@ -281,7 +281,7 @@ bool connection_receive(struct connection *connection) {
     } else if (n == -EPROTO && connection->tls) {
         fail_tls(connection, tls_reason(connection->tls));
     } else if (n != -EAGAIN && n != -EINTR && in_handshake(connection)) {
-        fail_tls(connection, "the connection was closed within the handshake");
+        fail_tls(connection, "the connection was closed during the handshake");
     } else if (n != -EAGAIN && n != -EINTR) {
         fail(connection, "closed the connection before it answered", NULL);
     } else {
@@ -323,7 +323,7 @@ void connection_check_handshake(struct connection *connection, uint64_t now) {
     if (!in_handshake(connection))
         return;
     if (end <= now)
-        fail_tls(connection, "no answer to the handshake in time");
+        fail_tls(connection, "the handshake timed out");
     else
         loop_wake(&connection->client->loop, end);
 }
@@ -336,7 +336,8 @@ struct connection *connection_new(struct raftkv_client *client, int fd, const ch
     connection->source = (struct source){.fd = fd, .ready = on_ready};
     r = secure_begin(&connection->tls, &client->files, address, failure);
     if (r == 0 && loop_add(&client->loop, &connection->source, EPOLLIN) < 0)
-        r = failure_set(failure, ERROR_UNAVAILABLE, "%s: There are too many descriptors.", address);
+        r = failure_set(failure, ERROR_UNAVAILABLE,
+                        "%s: The connection cannot be added to the epoll set.", address);
     if (r != 0) {
         close(fd);
         tls_free(connection->tls);

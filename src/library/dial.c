@@ -165,7 +165,7 @@ void dial_woken(struct dial *dial) {
     }
     if (dial->until <= now)
         finish(dial, -1,
-               dial->looking.fd >= 0 ? "No name server has answered yet" : "It does not answer");
+               dial->looking.fd >= 0 ? "Name resolution timed out" : "Connection timed out");
     else if (dial->running == 0 && dial->looking.fd < 0)
         finish(dial, -1, dial->reason);
     else

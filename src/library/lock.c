@@ -300,7 +300,7 @@ static void check_session(struct raftkv_lock *lock) {
     if (!twin) {
         put_key(lock);
     } else if (!twin->freed) {
-        failure_set(&failure, ERROR_ALREADY_EXISTS, "The session has, or waits for, %s already.",
+        failure_set(&failure, ERROR_ALREADY_EXISTS, "The session already holds or waits for %s.",
                     lock->folder);
         lose(lock, &failure);
     }

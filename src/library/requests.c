@@ -47,7 +47,7 @@ void request_refuse(struct raftkv_request *request, const char *message) {
 }
 
 void request_refuse_setter(struct raftkv_request *request, const char *setter, const char *of) {
-    _cleanup_free_ char *message = xasprintf("raftkv_request_%s() is for %s.", setter, of);
+    _cleanup_free_ char *message = xasprintf("raftkv_request_%s() applies only to %s.", setter, of);
 
     request_refuse(request, message);
 }
@@ -234,7 +234,7 @@ static unsigned take_flags(struct raftkv_request *request, unsigned flags) {
 
 void raftkv_request_set_flags(struct raftkv_request *request, unsigned flags) {
     if (take_flags(request, flags))
-        request_refuse_setter(request, "set_flags", "the flags that the request knows");
+        request_refuse_setter(request, "set_flags", "the flags that this request supports");
 }
 
 void raftkv_request_set_timeout(struct raftkv_request *request, uint32_t milliseconds) {
@@ -282,7 +282,8 @@ void raftkv_request_set_continuation(struct raftkv_request *request,
     else if (request->message.body_case == BODY(LEASES) && continuation.size == sizeof *lease)
         memcpy(lease, continuation.data, sizeof *lease);
     else
-        request_refuse_setter(request, "set_continuation", "the same list as the page's");
+        request_refuse_setter(request, "set_continuation",
+                              "the kind of list that returned the continuation");
 }
 
 void raftkv_request_add_key(struct raftkv_request *request, struct raftkv_bytes key) {

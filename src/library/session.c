@@ -359,7 +359,7 @@ struct raftkv_session *raftkv_session_free(struct raftkv_session *session) {
     if (!session)
         return NULL;
     revoke(session);
-    failure_set(&freed, ERROR_SESSION_ENDED, "The program has ended the session.");
+    failure_set(&freed, ERROR_SESSION_ENDED, "The program freed the session.");
     end(session, &freed);
     LIST_REMOVE(session, entry);
     client_forget(session->client, session);

@@ -24,7 +24,8 @@ int client_note_errno(struct raftkv_client *client, int r) {
     const bool in_callback = r == -EDEADLK;
     const struct raftkv_failure failure = {
         .code = RAFTKV_ERROR_INTERNAL,
-        .message = in_callback ? "A callback of this client can't wait." : strerror(-r),
+        .message =
+            in_callback ? "A blocking function cannot be called from a callback." : strerror(-r),
     };
 
     client_note_failure(client, &failure);
@@ -34,7 +35,7 @@ int client_note_errno(struct raftkv_client *client, int r) {
 static int note_timeout(struct raftkv_client *client) {
     const struct raftkv_failure failure = {
         .code = RAFTKV_ERROR_TIMEOUT,
-        .message = "It did not happen within the time that the program waits.",
+        .message = "The wait timed out.",
     };
 
     return client_note_failure(client, &failure);

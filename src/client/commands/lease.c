@@ -42,7 +42,7 @@ static int renew(struct session *session, uint64_t lease) {
     if (status != 0)
         return status;
     if (response->renew_leases->n_ended > 0) {
-        failure_set(&failure, ERROR_NOT_FOUND, "There is no lease %" PRIu64 ".", lease);
+        failure_set(&failure, ERROR_NOT_FOUND, "Lease %" PRIu64 " does not exist.", lease);
         return report_failure(session->errors, &failure);
     }
     output_lease_renewed(&session->output, lease);
@@ -136,8 +136,8 @@ int run_lease(struct session *session, const struct arguments *arguments) {
 
     while (strcmp(action->name, arguments->positional[0]) != 0)
         if (++action == actions + sizeof actions / sizeof *actions)
-            return refuse(session, "lease takes grant SECONDS, renew ID, revoke ID, show ID, or "
-                                   "list.");
+            return refuse(session,
+                          "unknown lease action; expected grant, renew, revoke, show or list.");
     if (!action->argument != !argument) {
         fprintf(session->errors, "raftkvctl: Usage: raftkvctl lease %s%s%s\n", action->name,
                 action->argument ? " " : "", action->argument ? action->argument : "");
@@ -146,8 +146,9 @@ int run_lease(struct session *session, const struct arguments *arguments) {
     if (argument)
         number = action->run == grant ? time_parse(argument) : read_id(argument);
     if (argument && number == 0)
-        return refuse(session, action->run == grant
-                                   ? "lease grant takes seconds, or a time such as 90s or 2min."
-                                   : "The id of a lease is a whole number from 1.");
+        return refuse(session,
+                      action->run == grant
+                          ? "the TTL must be a number of seconds or a duration such as 2min."
+                          : "a lease id must be a positive integer.");
     return action->run(session, number);
 }
