@@ -12,14 +12,13 @@ libraftkv - use a raftkv cluster from C
 
 # DESCRIPTION
 
-*libraftkv* is a client of *raftkv*(7). It reaches a cluster over TCP through any of its nodes, and goes on at another one when a
-node fails. The comments in _raftkv.h_ are the reference of its functions; this page says how they belong together.
+*libraftkv* is the C client of *raftkv*(7). It connects over TCP to any node of a cluster, and fails over to another node when
+necessary. This page explains the concepts; _raftkv.h_ documents each function.
 
-A _client_ is made of the addresses of some nodes. It belongs to one thread at a time; clients share nothing, so that each
-thread can have one. It connects when there is something to do.
+A _client_ is created from a list of node addresses, and connects on first use.
 
-A _request_ is made by a function that is named for it, and changed by setters. Calling it frees it, so that it can be made where
-it is used. Bytes that are passed are copied.
+A _request_ is created by a function such as *raftkv_get*() and modified by setters, which copy the bytes passed to them.
+*raftkv_call*() sends the request, frees it, and waits for the answer.
 
 ```
 struct raftkv_client *client;
@@ -40,49 +39,69 @@ raftkv_client_free(client);
 
 # ERRORS
 
-*raftkv_call*() returns 0; a positive _enum raftkv_error_, which a message explains; or a negative _errno_, when the library is used in a
-way that can't work, or the system refuses it something.
+*raftkv_call*() and the functions that wait for a session, lock or mirror return:
 
-_outcome_unknown_ says that a write may or may not take effect: it was sent, and its node was lost before it answered. The library
-does not send such a write again. It does so with reads, with what has not been sent whole, with what a node has refused without
-doing it, and with writes of a session.
+0
+	Success.
 
-When memory runs out the process ends (*abort*(3)).
+A positive _enum raftkv_error_
+	The request failed. *raftkv_client_failure*() has the message.
 
-When no endpoint can be reached, requests fail at once, unless *raftkv_client_set_wait_for_nodes*() was called. What has begun waits for a
-node: watches, mirrors, sessions and locks go on when one is back.
+*-EDEADLK*
+	The function was called from a callback of the same client.
 
-# TLS
+*-ECANCELED*
+	A callback freed the client, or the object that the function was waiting for.
 
-A client speaks TLS with the nodes when its user has the files for that, in the same place as for *raftkvctl*(1), whose command
-*certificate* makes them. *raftkv_client_set_tls*() names other files, or none:
+Another negative _errno_
+	A system call failed.
+
+If _outcome_unknown_ is set, a write may or may not take effect: it was sent, but the node did not answer. The library does not
+retry such a write unless it belongs to a session. It does retry reads, requests that were not sent completely, and requests that
+a node refused for a temporary reason.
+
+If no endpoint can be reached, requests fail immediately, unless *raftkv_client_set_wait_for_nodes*() was called. Watches, mirrors,
+sessions and locks that have already started wait until a node is back.
+
+If memory runs out, the library calls *abort*(3).
+
+# TLS AND AUTHENTICATION
+
+By default, a client uses TLS if it finds the same files as *raftkvctl*(1); *raftkvctl certificate* creates them.
+*raftkv_client_set_tls*() selects other files, or turns TLS off:
 
 ```
 raftkv_client_set_tls(client, "/etc/shop/ca.crt", "/etc/shop/tls.crt", "/etc/shop/tls.key");
 ```
 
-They are read for each connection. So a certificate that was renewed is used from the next connection on.
+The files are read for each new connection, so a renewed certificate needs no restart.
 
-Where the cluster has roles, the user is the one whom the certificate names. *raftkv_client_set_user*() logs in with a password or
-a token instead, on each connection. Without TLS the library first checks that the node accepts passwords on that connection.
+If the cluster has roles, the certificate identifies the user. With *raftkv_client_set_user*(), the client instead logs in on each
+connection with a password or token. Without TLS, the library first checks that the node accepts passwords on that connection.
 If it does not, requests fail and the password is not sent.
 
-# IN AN EVENT LOOP
+# EVENT LOOPS
 
-*raftkv_client_descriptor*() gives a file descriptor, which stays the same. Whenever it is readable, call *raftkv_client_process*(). That is all
-that any event loop has to do: timers are behind the descriptor, too.
+*raftkv_client_descriptor*() returns a file descriptor that stays the same for the life of the client. Call *raftkv_client_process*()
+whenever it is readable. The descriptor also covers the library's timers.
 
-*raftkv_call_async*() carries a request out without waiting, and calls a function with its answer. Requests that are under way
-together go to the node together, and may take effect in any order. A callback may begin further requests and free whatever
-it likes, but not wait.
+*raftkv_call_async*() sends a request without waiting, and passes the answer to a callback. Concurrent requests are sent in batches
+and may take effect in any order. A callback may start or cancel requests, and free any session, lock or mirror, or the client
+itself. It must not call a function that waits.
 
-The library starts no threads, with one exception: the name of a host, where it is no address, is looked up in a thread that
-ends with the look-up and gets no signals.
+# THREADS AND FORK
+
+Only one thread at a time may use a client. Clients share no state, so each thread can have its own. The library starts a thread
+only to resolve a host name. That thread blocks all signals and exits after the lookup.
+
+After *fork*(2), only one of the two processes may go on using a client. If that is the parent, the child may free its copy, for
+example in an *atexit*(3) handler: the parent keeps its connections, sessions and locks. If it is the child, as in a daemon, the
+parent must exit without freeing the client.
 
 # WATCHES AND MIRRORS
 
-*raftkv_watch*() with *raftkv_call_async*() calls a function with every change of some keys, in order, none left out and none twice. A mirror does
-more of the work: it keeps an exact copy of a range in memory.
+Pass *raftkv_watch*() to *raftkv_call_async*() to receive every change of a set of keys, in order and exactly once. A _mirror_
+builds on a watch and keeps an exact copy of a range in memory:
 
 ```
 struct raftkv_mirror *rooms = raftkv_mirror_new(client, raftkv_prefix("rooms/"), NULL, NULL);
@@ -93,18 +112,28 @@ if (raftkv_mirror_wait(rooms, -1) == 0)
 		printf("%.*s\\n", (int)item->key.size, (const char *)item->key.data);
 ```
 
+While the node has no leader, changes may be delayed. *raftkv_answer_no_leader*() and *raftkv_mirror_no_leader*() report this.
+
 # SESSIONS
 
-A session is a lease that the client renews. Keys that were put with it are deleted when the session ends: because the program has
-ended it, or has not reached the cluster for the time to live. After five sixths of that its state is _RAFTKV_SESSION_UNSURE_: what
-only one program may do has to stop before other clients see the session as ended.
+A session is a lease that the client renews automatically. Keys attached to it are deleted when the program frees the session, or
+when it has not been renewed for its time to live (TTL). After five sixths of the TTL, its state becomes _RAFTKV_SESSION_UNSURE_.
+This leaves the program time to stop exclusive work before the lease expires.
 
-A write of a session takes effect once, however often it has to be sent. So its outcome is known as soon as any node answers.
+A write that belongs to a session takes effect at most once, however often it is retried. Its outcome is therefore known as soon
+as any node answers.
+
+Sessions are renewed only while the program is inside the library. Keep each callback, and each pause between calls of
+*raftkv_client_process*(), well below a third of the TTL.
+
+A backlog of events or answers does not endanger a session: the library repeats an overdue renewal over a second connection,
+between callbacks. It may wait for that renewal for a quarter of the time that the last callback took, up to 250 ms.
 
 # LOCKS AND ELECTIONS
 
-A session can wait for any number of locks, and has each of them until it gives it back or ends. Whoever came first is the
-next to get a lock. Programs that use this library and *raftkvctl lock* can wait for the same one.
+A session can hold or wait for any number of locks. A lock is held until it is freed or its session ends. Waiters are served in
+order of arrival. The lock "locks/printer" is the one that *raftkvctl lock printer* takes. Names form no hierarchy: "locks/db" and
+"locks/db/users" are independent.
 
 ```
 struct raftkv_session *session = raftkv_session_new(client, 10000, NULL, NULL);
@@ -115,24 +144,25 @@ if (raftkv_lock_wait(lock, -1) == 0)
 raftkv_lock_free(lock);
 ```
 
-A program has to stop what it does with a lock as soon as the lock's state is _RAFTKV_LOCK_UNSURE_. Each holder has a
-higher token than the one before it: a store that refuses lower tokens than it has seen is safe from a holder that was suspended.
+Stop the protected work as soon as the lock's state is no longer _RAFTKV_LOCK_HELD_. Each holder has a higher fencing token than
+the previous one. A store that refuses tokens lower than the highest it has seen is safe even from a holder that was suspended.
 
-An election is a lock whose holder is elected: _/usr/share/doc/libraftkv-dev/examples/leader.c_ is a service that elects its leader.
+An election is a lock named "elections/NAME", whose holder is the elected candidate. For an example, see
+_/usr/share/doc/libraftkv-dev/examples/leader.c_.
 
 # OTHER REQUESTS
 
-*raftkv_encoded_request*() sends any message of the client protocol, _/usr/share/libraftkv-dev/raftkv.proto_: changes of the membership, backups,
-statistics and what else has no function here. A program encodes it with the protobuf library of its choice.
+*raftkv_encoded_request*() sends any request of the client protocol, including those that have no function of their own, such as
+membership changes, backups and statistics. Encode it with any protobuf library, using _/usr/share/libraftkv-dev/raftkv.proto_.
 
 # ENVIRONMENT
 
 _RAFTKV_ENDPOINTS_
-	The nodes, as _HOST:PORT,HOST:PORT_, where a program names none. Default: _127.0.0.1:4711_.
+	The nodes, as _HOST:PORT,HOST:PORT_, if the program specifies none. Default: _127.0.0.1:4711_.
 
 _RAFTKV_TLS_
-	The directory with the files for TLS, _ca.crt_, _tls.crt_ and _tls.key_, where a program names none, or _no_. Default:
-	_~/.config/raftkv_, or else _/etc/raftkv/client_, if there is a _ca.crt_.
+	The directory that contains _ca.crt_, _tls.crt_ and _tls.key_, if the program specifies no files; _no_ turns TLS off.
+	Default: the first of _~/.config/raftkv_ and _/etc/raftkv/client_ that contains _ca.crt_.
 
 # SEE ALSO
 

@@ -111,7 +111,8 @@ struct raftkv_client;
  */
 int raftkv_client_new(struct raftkv_client **ret, const char *endpoints) RAFTKV_USE_RESULT;
 /* Frees it, with its sessions, mirrors and calls under way, whose callbacks are not called any
- * more. Takes NULL; returns NULL. */
+ * more. In a forked child that has not used the client, the parent's sessions are not affected.
+ * Takes NULL; returns NULL. */
 struct raftkv_client *raftkv_client_free(struct raftkv_client *client);
 
 /* How long a request may take in all, on however many nodes; 20000 ms unless set. */
@@ -274,8 +275,8 @@ struct raftkv_pending;
 /*
  * Carries out a request and waits for its answer. Meanwhile callbacks of other calls may come.
  * Returns 0 and the answer, unless `ret` is NULL; an enum raftkv_error, which
- * raftkv_client_failure() explains; or -EDEADLK in a callback of this client. Frees the request in
- * any case.
+ * raftkv_client_failure() explains; -EDEADLK in a callback of this client; or -ECANCELED if a
+ * callback has freed the client or the object waited for. Frees the request in any case.
  */
 int raftkv_call(struct raftkv_client *client, struct raftkv_request *request,
                 struct raftkv_answer **ret);
@@ -479,8 +480,8 @@ const struct raftkv_item *raftkv_mirror_get(const struct raftkv_mirror *mirror,
 /* The first one behind this key; of an empty key: the first one. */
 const struct raftkv_item *raftkv_mirror_next(const struct raftkv_mirror *mirror,
                                              struct raftkv_bytes key);
-/* The one that was created first. With a mirror of "elections/NAME/" that is the key of who is
- * elected. */
+/* The one that was created first. With a mirror of "elections/NAME/" that is the elected candidate;
+ * the keys of "elections/NAME/OTHER" are skipped. */
 const struct raftkv_item *raftkv_mirror_oldest(const struct raftkv_mirror *mirror);
 /* Why it can't be continued; NULL: it can. */
 const struct raftkv_failure *raftkv_mirror_failure(const struct raftkv_mirror *mirror);
