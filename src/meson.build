@@ -15,6 +15,7 @@ node_dependencies = [libraft, libdb, libprotobuf_c, threads]
 # Tools for the directory of a stopped node.
 subdir('offline')
 
+subdir('certificates')
 subdir('tls')
 subdir('net')
 subdir('peer')
@@ -22,6 +23,5 @@ subdir('api/native')
 subdir('dictionary')
 subdir('api/dbus')
 subdir('daemon')
-subdir('certificates')
 subdir('library')
 subdir('client')

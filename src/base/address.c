@@ -22,6 +22,19 @@ bool member_name_valid(const char *name) {
     return true;
 }
 
+bool member_name_of_host(const char *host, char ret[static MEMBER_NAME_MAX + 1]) {
+    size_t length = 0;
+
+    if (host[0] == '-' || host[0] == '.')
+        return false;
+    if (isdigit((unsigned char)host[0]))
+        ret[length++] = '_';
+    for (; *host && length < MEMBER_NAME_MAX; host++)
+        ret[length++] = *host == '-' || *host == '.' ? '_' : *host;
+    ret[length] = 0;
+    return !*host && member_name_valid(ret);
+}
+
 static int parse_port(const char *text, unsigned *ret_port) {
     unsigned port = 0;
 

@@ -3,9 +3,14 @@
 
 #include <stdbool.h>
 
+#include "base/limits.h"
+
 /* Whether this can be a member's name: [A-Za-z_][A-Za-z0-9_]*, at most MEMBER_NAME_MAX characters
  * (D-Bus, too, takes it). */
 bool member_name_valid(const char *name);
+/* The member name for the common name of a certificate, which may be a host name: "-" and "."
+ * become "_", and a leading digit gets "_" before it. False if the result is not a valid name. */
+bool member_name_of_host(const char *host, char ret[static MEMBER_NAME_MAX + 1]);
 
 /*
  * Splits HOST:PORT, where HOST is a DNS name, an IPv4 address, or an IPv6 address in brackets, and

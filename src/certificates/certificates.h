@@ -1,5 +1,5 @@
 /*
- * certificates: keys, requests and X.509 certificates of authorities, nodes and users, for mutual
+ * certificates: creates, parses and verifies keys, requests, X.509 certificates and CRLs for mutual
  * TLS. It opens no file and no connection. It may use base and OpenSSL's libcrypto.
  *
  * Functions return 0, a positive enum error_code, or, when OpenSSL itself fails, a negative errno.
@@ -26,6 +26,7 @@ enum certificate_kind {
 enum {
     CERTIFICATE_NAME_MAX = 64, /* characters of a common name (RFC 5280, appendix A) */
     CERTIFICATE_DAYS_MAX = 36500,
+    CERTIFICATE_FILE_MAX = 8 * 1024 * 1024, /* bytes */
 };
 
 /* Whom a certificate is for. */
@@ -36,6 +37,8 @@ struct identity {
 };
 
 void identity_deinit(struct identity *identity);
+/* Whether both have the same name. A node may go by its host name or its member name. */
+bool identity_same_name(const struct identity *a, const struct identity *b);
 
 /*
  * Checks the name, and the addresses of a node, to which it adds localhost, 127.0.0.1 and ::1 where
@@ -51,10 +54,27 @@ struct certificate_summary {
 };
 
 void certificate_summary_deinit(struct certificate_summary *summary);
-void certificate_summarize(const X509 *certificate, struct certificate_summary *ret);
+void certificate_summarize(X509 *certificate, struct certificate_summary *ret);
 void certificate_summarize_request(const X509_REQ *request, struct certificate_summary *ret);
 /* Whether less than a tenth of its life is left. */
 bool certificate_ends_soon(const struct certificate_summary *summary, int64_t now);
+/* When the last tenth of a lifetime starts. */
+int64_t certificate_warn_from(int64_t end, int64_t lifetime);
+/* Seconds since 1970; 0 for an invalid time. */
+int64_t certificate_seconds(const ASN1_TIME *time);
+/* Whether it names serverAuth. OpenSSL accepts a certificate without extended key usages for any
+ * purpose, which would let such a user act as a node. */
+bool certificate_is_of_node(X509 *certificate);
+bool certificates_contain(const STACK_OF(X509) * list, const X509 *wanted);
+
+struct certificate_text {
+    char text[CERTIFICATE_NAME_MAX + 1];
+};
+
+/* A subject or issuer for a message, with control characters escaped. */
+struct certificate_text certificate_label(const X509_NAME *name);
+/* In the format of RFC 3339, whose first 10 characters are the date. */
+struct certificate_text certificate_time(int64_t seconds);
 
 struct authority {
     X509 *certificate;
@@ -79,28 +99,41 @@ int certificate_new(const struct identity *identity, EVP_PKEY *key,
                     const struct authority *authority, unsigned days, X509 **ret,
                     struct failure *failure);
 
+/* Creates a CRL with the entries of `previous` (may be NULL) and these certificates. It is valid
+ * for as long as the CA. */
+int crl_new(const struct authority *authority, X509_CRL *previous, STACK_OF(X509) * certificates,
+            X509_CRL **ret, struct failure *failure);
+
+/* Reads to the end of the file. Returns 0 or a negative errno: -EFBIG above CERTIFICATE_FILE_MAX.
+ */
+int certificate_text_read(int fd, struct buffer *text);
+/* Returns `code`. Unless that is 0, puts the path before the message of the failure. */
+int in_file(const char *path, int code, struct failure *failure);
+
 /*
- * Reads everything of a kind in a PEM text, and leaves the rest out. There may be no certificate at
- * all in the list, and no request or key (NULL). InvalidArgument: one is damaged, or a key is
- * encrypted.
+ * These parse the PEM blocks of one kind and skip the others. The list may be empty and the request
+ * NULL. InvalidArgument: a block is damaged, or the key is missing or encrypted.
  */
 int certificates_from_pem(struct bytes text, STACK_OF(X509) * *ret, struct failure *failure);
 int certificate_request_from_pem(struct bytes text, X509_REQ **ret, struct failure *failure);
 int certificate_key_from_pem(struct bytes text, EVP_PKEY **ret, struct failure *failure);
+/* Appends to *list, which may start as NULL. */
+int crls_from_pem(struct bytes text, STACK_OF(X509_CRL) * *list, struct failure *failure);
+/* The same for a file of CRLs, which must have at least one and may be in DER format. */
+int crls_parse_file(struct bytes text, STACK_OF(X509_CRL) * *list, struct failure *failure);
 
 /* Append the PEM form. */
 void certificate_to_pem(X509 *certificate, struct buffer *buffer);
 void certificate_request_to_pem(X509_REQ *request, struct buffer *buffer);
+void crl_to_pem(X509_CRL *crl, struct buffer *buffer);
 void certificate_key_to_pem(EVP_PKEY *key, struct buffer *buffer);
-
-/* Whether a certificate leads to one of the authorities, by others in between if need be. */
-int certificate_verify(X509 *certificate, STACK_OF(X509) * between, STACK_OF(X509) * authorities,
-                       struct failure *failure);
 
 /* For _cleanup_(). */
 void certificate_free(X509 **certificate);
 void certificates_free(STACK_OF(X509) * *certificates);
 void certificate_request_free(X509_REQ **request);
 void certificate_key_free(EVP_PKEY **key);
+void crl_free(X509_CRL **crl);
+void crls_free(STACK_OF(X509_CRL) * *crls);
 /* Frees the buffer, and leaves no key in the memory. */
 void secret_buffer_deinit(struct buffer *buffer);

@@ -13,6 +13,15 @@ void identity_deinit(struct identity *identity) {
     *identity = (struct identity){0};
 }
 
+bool identity_same_name(const struct identity *a, const struct identity *b) {
+    char first[MEMBER_NAME_MAX + 1], second[MEMBER_NAME_MAX + 1];
+
+    if (a->kind != CERTIFICATE_NODE || b->kind != CERTIFICATE_NODE)
+        return strcmp(a->name, b->name) == 0;
+    return member_name_of_host(a->name, first) && member_name_of_host(b->name, second) &&
+           strcmp(first, second) == 0;
+}
+
 static bool user_name_valid(const char *name) {
     size_t length = strlen(name);
 
@@ -36,10 +45,11 @@ static bool authority_name_valid(const char *name) {
 
 static int check_name(const struct identity *identity, struct failure *failure) {
     const char *name = identity->name;
+    char member[MEMBER_NAME_MAX + 1];
 
     switch (identity->kind) {
     case CERTIFICATE_NODE:
-        if (member_name_valid(name))
+        if (member_name_of_host(name, member))
             return 0;
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "\"%.80s\" is no name of a node: letters, digits and _, at most %d, the "

@@ -1,10 +1,11 @@
-/* Makes keys, requests and certificates. */
+/* Makes keys, requests, certificates and CRLs. */
 #include <errno.h>
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <string.h>
 
 #include "certificates/certificates.h"
+#include "certificates/crl.h"
 
 enum {
     CLOCKS_DIFFER_S = 3600,  /* a certificate is good on machines whose clocks are behind by this */
@@ -193,5 +194,77 @@ int certificate_new(const struct identity *identity, EVP_PKEY *key,
         !X509_sign(certificate, signer, hash_for(signer)))
         return could_not("certificate", failure);
     *ret = TAKE(certificate);
+    return 0;
+}
+
+/* ---- CRLs ---- */
+
+/* Takes ownership of the entry, which may be NULL. */
+static bool add_entry(X509_CRL *crl, X509_REVOKED *entry) {
+    if (entry && X509_CRL_add0_revoked(crl, entry))
+        return true;
+    X509_REVOKED_free(entry);
+    return false;
+}
+
+static bool set_entries(X509_CRL *crl, X509_CRL *previous, STACK_OF(X509) * certificates,
+                        ASN1_TIME *now) {
+    STACK_OF(X509_REVOKED) *entries = previous ? X509_CRL_get_REVOKED(previous) : NULL;
+
+    for (int i = 0; i < sk_X509_REVOKED_num(entries); i++)
+        if (!add_entry(crl, X509_REVOKED_dup(sk_X509_REVOKED_value(entries, i))))
+            return false;
+    for (int i = 0; i < sk_X509_num(certificates); i++) {
+        X509 *certificate = sk_X509_value(certificates, i);
+        X509_REVOKED *entry;
+
+        if (previous && crl_lists(previous, certificate))
+            continue;
+        entry = X509_REVOKED_new();
+        if (!add_entry(crl, entry) || !X509_REVOKED_set_revocationDate(entry, now) ||
+            !X509_REVOKED_set_serialNumber(entry, X509_get_serialNumber(certificate)))
+            return false;
+    }
+    return X509_CRL_sort(crl);
+}
+
+static bool set_crl_number(X509_CRL *crl, const X509_CRL *previous) {
+    ASN1_INTEGER *last =
+        previous ? X509_CRL_get_ext_d2i(previous, NID_crl_number, NULL, NULL) : NULL;
+    BIGNUM *number = last ? ASN1_INTEGER_to_BN(last, NULL) : BN_new();
+    ASN1_INTEGER *next = number && BN_add_word(number, 1) ? BN_to_ASN1_INTEGER(number, NULL) : NULL;
+    bool set = next && X509_CRL_add1_ext_i2d(crl, NID_crl_number, next, 0, 0) == 1;
+
+    ASN1_INTEGER_free(last);
+    ASN1_INTEGER_free(next);
+    BN_free(number);
+    return set;
+}
+
+static bool set_crl_issuer(X509_CRL *crl, X509 *issuer) {
+    _cleanup_(extensions_free) STACK_OF(X509_EXTENSION) *extensions = NULL;
+    X509V3_CTX context;
+
+    X509V3_set_ctx(&context, issuer, NULL, NULL, crl, 0);
+    return X509_CRL_set_issuer_name(crl, X509_get_subject_name(issuer)) &&
+           add_extension(&extensions, &context, NID_authority_key_identifier, "keyid,issuer") &&
+           X509_CRL_add_ext(crl, sk_X509_EXTENSION_value(extensions, 0), -1);
+}
+
+int crl_new(const struct authority *authority, X509_CRL *previous, STACK_OF(X509) * certificates,
+            X509_CRL **ret, struct failure *failure) {
+    _cleanup_(crl_free) X509_CRL *crl = X509_CRL_new();
+    ASN1_TIME *now = X509_gmtime_adj(NULL, 0);
+    bool made = crl && now && X509_CRL_set_version(crl, X509_CRL_VERSION_2) &&
+                set_crl_issuer(crl, authority->certificate) && set_crl_number(crl, previous) &&
+                X509_CRL_set1_lastUpdate(crl, now) &&
+                X509_CRL_set1_nextUpdate(crl, X509_get0_notAfter(authority->certificate)) &&
+                set_entries(crl, previous, certificates, now) &&
+                X509_CRL_sign(crl, authority->key, hash_for(authority->key));
+
+    ASN1_TIME_free(now);
+    if (!made)
+        return could_not("CRL", failure);
+    *ret = TAKE(crl);
     return 0;
 }

@@ -1,6 +1,6 @@
 lib_certificates = static_library(
   'certificates',
-  ['identity.c', 'make.c', 'read.c'],
+  ['crl.c', 'identity.c', 'make.c', 'pem.c', 'read.c', 'trust.c'],
   dependencies: openssl,
   include_directories: includes,
 )

@@ -1,12 +1,11 @@
-/* Reads and checks certificates, requests and keys, and what they say. */
+/* Reads names, purposes and dates from certificates and requests. */
 #include <arpa/inet.h>
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <string.h>
 #include <time.h>
 
-#include "base/check.h"
+#include "base/escape.h"
 #include "certificates/certificates.h"
 
 void certificate_free(X509 **certificate) {
@@ -31,112 +30,19 @@ void secret_buffer_deinit(struct buffer *buffer) {
     buffer_deinit(buffer);
 }
 
-/* ---- PEM ---- */
-
-static BIO *reader_of(struct bytes text) {
-    BIO *reader = BIO_new_mem_buf(text.size > 0 ? (const void *)text.data : "", (int)text.size);
-
-    check(reader);
-    return reader;
+void crl_free(X509_CRL **crl) {
+    X509_CRL_free(*crl);
 }
 
-/* No more of a kind is how each list ends. Everything else is a damaged one. */
-static int check_end(const char *what, struct failure *failure) {
-    unsigned long error = ERR_peek_last_error();
-
-    ERR_clear_error();
-    if (error == 0 ||
-        (ERR_GET_LIB(error) == ERR_LIB_PEM && ERR_GET_REASON(error) == PEM_R_NO_START_LINE))
-        return 0;
-    return failure_set(failure, ERROR_INVALID_ARGUMENT, "The %s in it is damaged.", what);
+void crls_free(STACK_OF(X509_CRL) * *crls) {
+    sk_X509_CRL_pop_free(*crls, X509_CRL_free);
 }
 
-int certificates_from_pem(struct bytes text, STACK_OF(X509) * *ret, struct failure *failure) {
-    _cleanup_(certificates_free) STACK_OF(X509) *found = sk_X509_new_null();
-    BIO *reader = reader_of(text);
-    X509 *certificate;
-    int r;
-
-    check(found);
-    ERR_clear_error();
-    while ((certificate = PEM_read_bio_X509(reader, NULL, NULL, NULL)))
-        check(sk_X509_push(found, certificate) > 0);
-    BIO_free(reader);
-    r = check_end("certificate", failure);
-    if (r == 0)
-        *ret = TAKE(found);
-    return r;
-}
-
-int certificate_request_from_pem(struct bytes text, X509_REQ **ret, struct failure *failure) {
-    BIO *reader = reader_of(text);
-    X509_REQ *request;
-
-    ERR_clear_error();
-    request = PEM_read_bio_X509_REQ(reader, NULL, NULL, NULL);
-    BIO_free(reader);
-    if (!request && check_end("request", failure) != 0)
-        return ERROR_INVALID_ARGUMENT;
-    *ret = request;
-    return 0;
-}
-
-/* OpenSSL would ask on the terminal. */
-static int know_no_password(char *buffer, int size, int writing, void *data) {
-    (void)buffer;
-    (void)size;
-    (void)writing;
-    *(bool *)data = true;
-    return -1;
-}
-
-int certificate_key_from_pem(struct bytes text, EVP_PKEY **ret, struct failure *failure) {
-    BIO *reader = reader_of(text);
-    bool encrypted = false;
-    EVP_PKEY *key;
-
-    ERR_clear_error();
-    key = PEM_read_bio_PrivateKey(reader, NULL, know_no_password, &encrypted);
-    BIO_free(reader);
-    if (encrypted) {
-        ERR_clear_error();
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The key is encrypted; \"openssl pkey\" can decrypt it.");
-    }
-    if (!key && check_end("key", failure) != 0)
-        return ERROR_INVALID_ARGUMENT;
-    *ret = key;
-    return 0;
-}
-
-/* Moves what was written to memory. */
-static void take_written(BIO *writer, struct buffer *buffer) {
-    char *text;
-    long size = BIO_get_mem_data(writer, &text);
-
-    buffer_append(buffer, text, (size_t)size);
-    BIO_free(writer);
-}
-
-void certificate_to_pem(X509 *certificate, struct buffer *buffer) {
-    BIO *writer = BIO_new(BIO_s_mem());
-
-    check(writer && PEM_write_bio_X509(writer, certificate));
-    take_written(writer, buffer);
-}
-
-void certificate_request_to_pem(X509_REQ *request, struct buffer *buffer) {
-    BIO *writer = BIO_new(BIO_s_mem());
-
-    check(writer && PEM_write_bio_X509_REQ(writer, request));
-    take_written(writer, buffer);
-}
-
-void certificate_key_to_pem(EVP_PKEY *key, struct buffer *buffer) {
-    BIO *writer = BIO_new(BIO_s_secmem());
-
-    check(writer && PEM_write_bio_PrivateKey(writer, key, NULL, NULL, 0, NULL, NULL));
-    take_written(writer, buffer);
+bool certificates_contain(const STACK_OF(X509) * list, const X509 *wanted) {
+    for (int i = 0; i < sk_X509_num(list); i++)
+        if (X509_cmp(sk_X509_value(list, i), wanted) == 0)
+            return true;
+    return false;
 }
 
 /* ---- what they say ---- */
@@ -203,7 +109,7 @@ static enum certificate_kind read_kind(const STACK_OF(X509_EXTENSION) * extensio
     return server ? CERTIFICATE_NODE : CERTIFICATE_USER;
 }
 
-static int64_t seconds_of(const ASN1_TIME *time) {
+int64_t certificate_seconds(const ASN1_TIME *time) {
     struct tm parts;
 
     return ASN1_TIME_to_tm(time, &parts) ? (int64_t)timegm(&parts) : 0;
@@ -214,21 +120,18 @@ void certificate_summary_deinit(struct certificate_summary *summary) {
     free(TAKE(summary->issuer));
 }
 
-void certificate_summarize(const X509 *certificate, struct certificate_summary *ret) {
+void certificate_summarize(X509 *certificate, struct certificate_summary *ret) {
     const STACK_OF(X509_EXTENSION) *extensions = X509_get0_extensions(certificate);
-    X509 *copy = X509_dup(certificate); /* what OpenSSL notes of its extensions goes there */
 
-    check(copy);
     *ret = (struct certificate_summary){
-        .identity = {.kind =
-                         X509_check_ca(copy) == 1 ? CERTIFICATE_AUTHORITY : read_kind(extensions),
+        .identity = {.kind = X509_check_ca(certificate) == 1 ? CERTIFICATE_AUTHORITY
+                                                             : read_kind(extensions),
                      .name = common_name(X509_get_subject_name(certificate)),
                      .addresses = read_addresses(extensions)},
         .issuer = common_name(X509_get_issuer_name(certificate)),
-        .from = seconds_of(X509_get0_notBefore(certificate)),
-        .until = seconds_of(X509_get0_notAfter(certificate)),
+        .from = certificate_seconds(X509_get0_notBefore(certificate)),
+        .until = certificate_seconds(X509_get0_notAfter(certificate)),
     };
-    X509_free(copy);
     ERR_clear_error();
 }
 
@@ -246,24 +149,36 @@ void certificate_summarize_request(const X509_REQ *request, struct certificate_s
     ERR_clear_error();
 }
 
-bool certificate_ends_soon(const struct certificate_summary *summary, int64_t now) {
-    return summary->issuer && summary->until - now < (summary->until - summary->from) / 10;
+int64_t certificate_warn_from(int64_t end, int64_t lifetime) {
+    return end - lifetime / 10;
 }
 
-int certificate_verify(X509 *certificate, STACK_OF(X509) * between, STACK_OF(X509) * authorities,
-                       struct failure *failure) {
-    X509_STORE_CTX *context = X509_STORE_CTX_new();
-    X509_STORE *store = X509_STORE_new();
-    int r = 0;
+bool certificate_ends_soon(const struct certificate_summary *summary, int64_t now) {
+    return summary->issuer &&
+           now > certificate_warn_from(summary->until, summary->until - summary->from);
+}
 
-    check(context && store && X509_STORE_CTX_init(context, store, certificate, between));
-    X509_STORE_CTX_set0_trusted_stack(context, authorities);
-    if (X509_verify_cert(context) != 1)
-        r = failure_set(failure, ERROR_INVALID_ARGUMENT,
-                        "The certificate does not lead to an authority that is trusted here: %s.",
-                        X509_verify_cert_error_string(X509_STORE_CTX_get_error(context)));
-    X509_STORE_CTX_free(context);
-    X509_STORE_free(store);
-    ERR_clear_error();
-    return r;
+bool certificate_is_of_node(X509 *certificate) {
+    return (X509_get_extension_flags(certificate) & EXFLAG_XKUSAGE) &&
+           (X509_get_extended_key_usage(certificate) & XKU_SSL_SERVER);
+}
+
+struct certificate_text certificate_label(const X509_NAME *name) {
+    _cleanup_free_ char *common = common_name(name);
+    struct certificate_text label = {""};
+
+    if (common[0])
+        escape_line(label.text, sizeof label.text, common);
+    else
+        X509_NAME_oneline(name, label.text, sizeof label.text);
+    return label;
+}
+
+struct certificate_text certificate_time(int64_t seconds) {
+    struct certificate_text date;
+    struct tm parts = {0};
+
+    gmtime_r(&(time_t){seconds}, &parts);
+    strftime(date.text, sizeof date.text, "%Y-%m-%dT%H:%M:%SZ", &parts);
+    return date;
 }

@@ -3,8 +3,11 @@ lib_client = static_library(
   [
     'certificates/certificate.c',
     'certificates/certificate_files.c',
+    'certificates/certificate_install.c',
     'certificates/certificate_request.c',
+    'certificates/certificate_revoke.c',
     'certificates/certificate_show.c',
+    'certificates/issuer.c',
     'commands.c',
     'commands/access.c',
     'commands/backup.c',

@@ -4,14 +4,21 @@
 #include <inttypes.h>
 #include <libgen.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "base/check.h"
 #include "base/journal.h"
 #include "base/memory.h"
+#include "tls/expiry.h"
+#include "tls/validate.h"
 
-enum { WARN_DAYS = 14, DAY = 24 * 3600 };
+enum {
+    DAY = 24 * 3600,
+    /* The last tenth of a CA can be a year, during which the alarm would hide a missed renewal. */
+    ALARM_MAX = 90 * DAY,
+};
 
 struct place {
     char *path;
@@ -50,7 +57,8 @@ static struct place find(const char *set, const char *name, const struct options
     return place;
 }
 
-bool certificates_are_hidden(void) {
+/* systemd 252 does not show credentials to the commands of ExecReload=. */
+static bool credentials_are_hidden(void) {
     const char *credentials = getenv("CREDENTIALS_DIRECTORY");
 
     return credentials && access(credentials, R_OK | X_OK) < 0;
@@ -68,35 +76,58 @@ static bool is_plain(const struct place *certificate, const struct place *key,
     return true;
 }
 
-static int check_use(const struct options *options, const char *path,
-                     const struct tls_credentials *credentials, struct failure *failure) {
-    const char *name = tls_credentials_name(credentials);
+/* All that exist apply. A credential must not hide a file, as only a file can change at a reload.
+ */
+struct crl_paths {
+    char *configured; /* RevocationList=, or else next to Authority= */
+    char *credential;
+    char *usual;
+};
 
-    if (strcmp(name, options->name) != 0)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "%.300s is the certificate of '%s', and this node is %s.", path, name,
-                           options->name);
-    if (!tls_credentials_of_node(credentials))
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "%.300s is not the certificate of a node: its extended key usage has to "
-                           "name serverAuth.",
-                           path);
-    return 0;
+static void free_crl_paths(struct crl_paths *paths) {
+    free(paths->configured);
+    free(paths->credential);
+    free(paths->usual);
 }
 
-int certificates_load(const struct options *options, const char *file, struct tls_credentials **ret,
-                      struct failure *failure) {
+static char *find_crl(const char *directory) {
+    _cleanup_free_ char *path = xasprintf("%s/ca.crl", directory);
+    struct stat ignored;
+
+    /* A dangling symbolic link is an error, not the absence of a CRL. */
+    return lstat(path, &ignored) == 0 ? TAKE(path) : NULL;
+}
+
+static struct crl_paths find_crls(const struct options *options, const char *file) {
+    const char *credentials = getenv("CREDENTIALS_DIRECTORY");
+    _cleanup_free_ char *copy = xstrdup(file), *authority = xstrdup(options->tls_authority);
+    _cleanup_free_ char *directory = xasprintf("%s/%s", dirname(copy), options->name);
+    struct crl_paths paths = {.credential = credentials ? find_crl(credentials) : NULL,
+                              .usual = find_crl(directory)};
+
+    if (options->tls_revocation_list[0])
+        paths.configured = xstrdup(options->tls_revocation_list);
+    else if (authority[0])
+        paths.configured = find_crl(dirname(authority));
+    if (paths.configured && paths.usual && strcmp(paths.configured, paths.usual) == 0)
+        free(TAKE(paths.usual));
+    return paths;
+}
+
+/* *ret is NULL if the node has no TLS files. */
+static int load(const struct options *options, const char *file, struct tls_credentials **ret,
+                struct failure *failure) {
     _cleanup_(free_place) struct place certificate =
         find(options->tls_certificate, "tls.crt", options, file);
     _cleanup_(free_place) struct place key = find(options->tls_key, "tls.key", options, file);
     _cleanup_(free_place) struct place authority =
         find(options->tls_authority, "ca.crt", options, file);
-    const struct tls_files files = {certificate.path, key.path, authority.path};
+    _cleanup_(free_crl_paths) struct crl_paths crls = find_crls(options, file);
+    const struct tls_files files = {
+        certificate.path, key.path, authority.path, {crls.configured, crls.credential, crls.usual}};
     const struct place *missing = !certificate.is_there ? &certificate
                                   : !key.is_there       ? &key
                                                         : &authority;
-    struct tls_credentials *credentials;
-    int r;
 
     if (options->tls_required && !missing->is_there)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
@@ -112,67 +143,134 @@ int certificates_load(const struct options *options, const char *file, struct tl
                            "%.300s is missing. TLS needs a certificate, its key and an authority; "
                            "without all three a node speaks no TLS.",
                            missing->path);
-    r = tls_credentials_load(&credentials, &files, failure);
+    return tls_credentials_load(ret, &files, failure);
+}
+
+/* ---- validation ---- */
+
+static void log_warning(const char *message) {
+    journal(LOG_WARNING, "%s", message);
+}
+
+/* A verdict up to `tolerated` is a warning, a worse one an error. */
+static int validate(const struct tls_credentials *credentials,
+                    const struct tls_credentials *current, const char *name,
+                    enum tls_verdict tolerated, struct failure *failure) {
+    enum tls_verdict verdict = tls_validate(credentials, name, failure);
+    /* A CRL must take effect even if it lists the certificate that is already in use. */
+    bool just_revoked =
+        verdict == TLS_REVOKED && current && tls_credentials_same_chain(credentials, current);
+
+    if (verdict == TLS_UNUSABLE || (verdict > tolerated && !just_revoked))
+        return ERROR_INVALID_ARGUMENT;
+    if (verdict != TLS_VALID)
+        log_warning(failure->message);
+    tls_review_crls(credentials, current, log_warning);
+    return 0;
+}
+
+int certificates_check(const struct options *options, const char *file, struct failure *failure) {
+    _cleanup_(tls_credentials_freep) struct tls_credentials *credentials = NULL;
+    int r = credentials_are_hidden() ? 0 : load(options, file, &credentials, failure);
+
+    if (r != 0 || !credentials)
+        return r;
+    return validate(credentials, NULL, options->name, TLS_REVOKED, failure);
+}
+
+/* The clock may be wrong at boot, and D-Bus needs no certificate: dates never prevent a start. */
+int certificates_open(struct certificates *certificates, const struct options *options,
+                      const char *file, struct failure *failure) {
+    int r = load(options, file, &certificates->credentials, failure);
+
+    if (r != 0 || !certificates->credentials)
+        return r;
+    return validate(certificates->credentials, NULL, options->name, TLS_OUT_OF_DATE, failure);
+}
+
+int certificates_reread(const struct certificates *certificates, const struct options *options,
+                        const char *file, struct tls_credentials **ret, struct failure *failure) {
+    _cleanup_(tls_credentials_freep) struct tls_credentials *newer = NULL;
+    const struct tls_credentials *current = certificates->credentials;
+    int r = load(options, file, &newer, failure);
+
     if (r != 0)
         return r;
-    r = check_use(options, certificate.path, credentials, failure);
+    if (!current) {
+        if (newer)
+            log_warning("This node now has a certificate. Restart it to enable TLS.");
+        *ret = NULL;
+        return 0;
+    }
+    if (!newer)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT, "The TLS files have been removed.");
+    r = validate(newer, current, options->name, tls_validate(current, options->name, NULL),
+                 failure);
     if (r == 0)
-        *ret = credentials;
-    else
-        tls_credentials_free(credentials);
+        *ret = TAKE(newer);
     return r;
 }
 
-/* ---- of a node that runs ---- */
+/* ---- expiry ---- */
 
-static void warn(int64_t end, int64_t left) {
+struct survey {
+    int64_t now;
+    int64_t next; /* when to check again */
+    bool alarm;
+};
+
+static bool has_passed(struct survey *survey, int64_t time) {
+    if (time > survey->now && time < survey->next)
+        survey->next = time;
+    return time <= survey->now;
+}
+
+static void check_expiry(void *data, const struct tls_expiry *expiry) {
+    static const struct {
+        const char *subject, *advice;
+        bool vital; /* the node cannot be reached without it */
+    } kinds[] = {
+        [TLS_OWN_CERTIFICATE] = {"certificate of node", "Renew it", true},
+        [TLS_ISSUING_CA] = {"certificate of the issuing CA", "Replace it", true},
+        [TLS_OTHER_CA] = {"certificate of the trusted CA", "Replace or remove it", false},
+        [TLS_CRL] = {"CRL of", "It stays in force. Install a current one", false},
+    };
     struct journal_event event = JOURNAL_EVENT(MESSAGE_CERTIFICATE_ENDS);
-    char text[32];
-    struct tm tm;
+    struct survey *survey = data;
+    bool expired = has_passed(survey, expiry->end), vital = kinds[expiry->kind].vital;
 
-    strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S UTC", gmtime_r(&(time_t){end}, &tm));
-    journal_field(&event, "RAFTKV_CERTIFICATE_ENDS=%" PRId64, end);
-    if (left > 0)
-        journal_with(LOG_WARNING, event.fields,
-                     "The certificate of this node ends on %s, in %" PRId64
-                     " days. Write a new one in its place, and reload the node.",
-                     text, left / DAY);
-    else
-        journal_with(LOG_ERR, event.fields,
-                     "The certificate of this node ended on %s: no other node and no client "
-                     "connects to it any more. Write a new one in its place, and reload the node.",
-                     text);
+    if (!has_passed(survey, expiry->warn_from))
+        return;
+    survey->alarm |= vital && expiry->end - survey->now <= ALARM_MAX;
+    journal_field(&event, "RAFTKV_CERTIFICATE_ENDS=%" PRId64, expiry->end);
+    journal_with(expired && vital ? LOG_ERR : LOG_WARNING, event.fields,
+                 "The %s '%s' %s at %s. %s and reload the node.", kinds[expiry->kind].subject,
+                 expiry->name, expired ? "expired" : "expires", expiry->date,
+                 kinds[expiry->kind].advice);
 }
 
-static void look(const struct certificates *certificates) {
-    int64_t end = tls_credentials_end(certificates->credentials), left = end - time(NULL);
+static void check_expiries(uv_timer_t *timer) {
+    struct certificates *certificates = timer->data;
+    int64_t now = time(NULL);
+    struct survey survey = {.now = now, .next = now + DAY};
 
-    if (left < WARN_DAYS * DAY)
-        warn(end, left);
-    service_set_alarm(certificates->service, left < WARN_DAYS * DAY ? "certificate-ends" : NULL);
+    tls_visit_expiries(certificates->credentials, check_expiry, &survey);
+    service_set_alarm(certificates->service, survey.alarm ? "certificate-ends" : NULL);
+    check(uv_timer_start(timer, check_expiries, (uint64_t)(survey.next - now) * 1000, 0) == 0);
 }
 
-static void on_day(uv_timer_t *timer) {
-    look(timer->data);
-}
+/* ---- a running node ---- */
 
 void certificates_init(struct certificates *certificates, uv_loop_t *loop) {
     *certificates = (struct certificates){0};
-    check(uv_timer_init(loop, &certificates->daily) == 0);
-    certificates->daily.data = certificates;
-}
-
-int certificates_open(struct certificates *certificates, const struct options *options,
-                      const char *file, struct failure *failure) {
-    return certificates_load(options, file, &certificates->credentials, failure);
+    check(uv_timer_init(loop, &certificates->timer) == 0);
+    certificates->timer.data = certificates;
 }
 
 void certificates_watch(struct certificates *certificates, struct service *service) {
     certificates->service = service;
-    if (!certificates->credentials)
-        return;
-    look(certificates);
-    check(uv_timer_start(&certificates->daily, on_day, DAY * 1000, DAY * 1000) == 0);
+    if (certificates->credentials)
+        check_expiries(&certificates->timer);
 }
 
 struct secure_rules certificates_rules(const struct certificates *certificates,
@@ -188,10 +286,10 @@ void certificates_replace(struct certificates *certificates, struct tls_credenti
     tls_credentials_free(certificates->credentials);
     certificates->credentials = credentials;
     if (credentials)
-        look(certificates);
+        check_expiries(&certificates->timer);
 }
 
 void certificates_close(struct certificates *certificates) {
     certificates->credentials = tls_credentials_free(certificates->credentials);
-    uv_close((uv_handle_t *)&certificates->daily, NULL);
+    uv_close((uv_handle_t *)&certificates->timer, NULL);
 }

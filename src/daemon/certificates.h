@@ -10,29 +10,26 @@
 struct certificates {
     struct tls_credentials *credentials; /* NULL: this node speaks no TLS */
     struct service *service;
-    uv_timer_t daily;
+    uv_timer_t timer; /* of the next expiry check */
 };
 
 /*
- * Loads the files that the options name, and the others from $CREDENTIALS_DIRECTORY, or else from
- * the directory with the node's name beside its configuration `file`. *ret is NULL when there are
- * none. Returns 0, or ERROR_INVALID_ARGUMENT with a failure that says what is wrong with which
- * file.
+ * The next three load and validate the files that the options name. The others are taken from
+ * $CREDENTIALS_DIRECTORY, or else from the directory with the node's name next to its configuration
+ * `file`. They log warnings, and return 0 or ERROR_INVALID_ARGUMENT with a failure.
  */
-int certificates_load(const struct options *options, const char *file, struct tls_credentials **ret,
-                      struct failure *failure);
 
-/* Whether some of them are credentials that only the node itself can read: systemd 252 shows none
- * to the commands of ExecReload=. */
-bool certificates_are_hidden(void);
-
-/* Those of a node that runs. */
-void certificates_init(struct certificates *certificates, uv_loop_t *loop);
-/* Loads them, as certificates_load() does. */
+/* For --check-config. */
+int certificates_check(const struct options *options, const char *file, struct failure *failure);
+/* For the start, after certificates_init(). */
 int certificates_open(struct certificates *certificates, const struct options *options,
                       const char *file, struct failure *failure);
-/* Says in the journal and the status of this node, from now on each day, that the certificate ends
- * soon. */
+/* For a reload: refuses files that are worse than those in use. *ret is NULL without TLS. */
+int certificates_reread(const struct certificates *certificates, const struct options *options,
+                        const char *file, struct tls_credentials **ret, struct failure *failure);
+
+void certificates_init(struct certificates *certificates, uv_loop_t *loop);
+/* Starts the daily expiry warnings and the alarm. */
 void certificates_watch(struct certificates *certificates, struct service *service);
 /* What the doors are to do. */
 struct secure_rules certificates_rules(const struct certificates *certificates,

@@ -490,7 +490,6 @@ static int open_bus(struct daemon *daemon) {
 
 /* ---- reloading ---- */
 
-/* Connections that are open keep the certificates that they began with. */
 static void take_over_certificates(struct daemon *daemon, struct tls_credentials *credentials) {
     struct certificates newer = {.credentials = credentials};
     struct secure_rules rules = certificates_rules(&newer, daemon->options);
@@ -500,14 +499,10 @@ static void take_over_certificates(struct daemon *daemon, struct tls_credentials
     certificates_replace(&daemon->certificates, credentials);
 }
 
-static void free_credentials(struct tls_credentials **credentials) {
-    tls_credentials_free(*credentials);
-}
-
 static void told_to_reload(uv_signal_t *handle, int number) {
     struct daemon *daemon = handle->data;
     const struct options *options = daemon->options;
-    _cleanup_(free_credentials) struct tls_credentials *credentials = NULL;
+    _cleanup_(tls_credentials_freep) struct tls_credentials *credentials = NULL;
     struct node_options limits;
 
     (void)number;

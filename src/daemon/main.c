@@ -44,18 +44,15 @@ static void print_value(void *data, const struct option_key *key, const struct o
 }
 
 static int check_configuration(const struct arguments *arguments, const char *file) {
-    struct tls_credentials *credentials = NULL;
     struct failure failure;
     struct options options;
 
     if (options_load_from(&options, arguments->name, file, report, NULL, print_value) != 0)
         return EX_CONFIG;
-    if (!certificates_are_hidden() &&
-        certificates_load(&options, file, &credentials, &failure) != 0) {
+    if (certificates_check(&options, file, &failure) != 0) {
         journal(LOG_ERR, "%s", failure.message);
         return EX_CONFIG;
     }
-    tls_credentials_free(credentials);
     printf("%s: the configuration of %s is valid\n", file, options.name);
     return EXIT_SUCCESS;
 }

@@ -43,6 +43,7 @@ struct options {
         tls_certificate[PATH_MAX]; /* these three: empty: where they are looked for by themselves */
     char tls_key[PATH_MAX];
     char tls_authority[PATH_MAX];
+    char tls_revocation_list[PATH_MAX];
     uint64_t client_certificates; /* enum tls_demand */
     bool allow_plain;
     bool tls_required;
@@ -90,6 +91,7 @@ enum {
     KEY_TLS_CERTIFICATE,
     KEY_TLS_KEY,
     KEY_TLS_AUTHORITY,
+    KEY_TLS_REVOCATION_LIST,
     KEY_TLS_CLIENT_CERTIFICATES,
     KEY_TLS_ALLOW_PLAIN,
     KEY_TLS_REQUIRED,

@@ -43,22 +43,11 @@ bool reload_options(struct options *options, const char *file, option_report rep
 bool reload_certificates(const struct certificates *certificates, const struct options *options,
                          const char *file, struct tls_credentials **ret) {
     struct journal_event refused = JOURNAL_EVENT(MESSAGE_NODE_NOT_RELOADED);
-    struct tls_credentials *newer = NULL;
     struct failure failure;
-    int r = certificates_load(options, file, &newer, &failure);
 
-    if (r == 0 && certificates->credentials && !newer)
-        r = failure_set(&failure, ERROR_INVALID_ARGUMENT, "The files of TLS are gone.");
-    if (r != 0) {
-        journal_with(LOG_ERR, refused.fields, "%s The node goes on with what it has.",
-                     failure.message);
-        return false;
-    }
-    if (newer && !certificates->credentials) {
-        journal(LOG_WARNING, "There is a certificate now; this node speaks TLS when it is "
-                             "restarted.");
-        newer = tls_credentials_free(newer);
-    }
-    *ret = newer;
-    return true;
+    if (certificates_reread(certificates, options, file, ret, &failure) == 0)
+        return true;
+    journal_with(LOG_ERR, refused.fields,
+                 "%s The node keeps its current certificates and settings.", failure.message);
+    return false;
 }

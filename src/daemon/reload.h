@@ -14,7 +14,7 @@
 bool reload_options(struct options *options, const char *file, option_report report);
 
 /*
- * Reads the files of TLS again, for connections from now on: *ret is NULL for a node that speaks
+ * Reads the files of TLS again: *ret is NULL for a node that speaks
  * none. With anything wrong in them, says so and returns false.
  */
 bool reload_certificates(const struct certificates *certificates, const struct options *options,

@@ -95,7 +95,9 @@ int hello_get_identity(const Raftkv__V1__Identity *message, struct identity *ret
 
 int hello_check_certificate(const char *name, const struct identity *identity,
                             struct failure *failure) {
-    if (!name || strcmp(name, identity->name) == 0)
+    char member[MEMBER_NAME_MAX + 1];
+
+    if (!name || (member_name_of_host(name, member) && strcmp(member, identity->name) == 0))
         return 0;
     return failure_set(failure, ERROR_UNAUTHENTICATED,
                        "'%s' has shown a certificate that is not for this name.", identity->name);

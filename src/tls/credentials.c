@@ -1,174 +1,87 @@
-#include <errno.h>
-#include <fcntl.h>
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/x509v3.h>
-#include <string.h>
-#include <sys/stat.h>
-#include <time.h>
-#include <unistd.h>
 
 #include "base/check.h"
+#include "certificates/crl.h"
 #include "tls/private.h"
 
 enum { CHAIN_BYTES_MAX = 32 * 1024 }; /* of the other side's certificates */
 
-static void free_bio(BIO **bio) {
-    BIO_free(*bio);
+/* OpenSSL parses these parts only when it needs them. Returns NULL if they are intact. */
+static const char *find_damage(X509 *certificate) {
+    if (!ASN1_TIME_check(X509_get0_notBefore(certificate)) ||
+        !ASN1_TIME_check(X509_get0_notAfter(certificate)))
+        return "it has an invalid date";
+    if (!X509_get0_pubkey(certificate))
+        return "it has an invalid public key";
+    if (X509_get_extension_flags(certificate) & EXFLAG_INVALID)
+        return "it has an invalid extension";
+    return NULL;
 }
 
-static void free_certificate(X509 **certificate) {
-    X509_free(*certificate);
+static int refuse(const char *path, int index, const X509 *certificate, const char *reason,
+                  struct failure *failure) {
+    return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                       "%.250s: Certificate number %d ('%s') cannot be used: %s.", path, index + 1,
+                       certificate_label(X509_get_subject_name(certificate)).text, reason);
 }
 
-static void free_key(EVP_PKEY **key) {
-    EVP_PKEY_free(*key);
-}
+/* OpenSSL uses its store only to complete a certificate that comes without intermediate CAs. */
+static int use_authorities(SSL_CTX *context, STACK_OF(X509) * authorities, const char *path,
+                           struct failure *failure) {
+    for (int i = 0; i < sk_X509_num(authorities); i++) {
+        X509 *authority = sk_X509_value(authorities, i);
+        const char *reason = find_damage(authority);
 
-/* OpenSSL's own words for what went wrong last: they hold nothing of a file. */
-static const char *last_error(void) {
-    const char *reason = ERR_reason_error_string(ERR_peek_last_error());
-
-    ERR_clear_error();
-    return reason ? reason : "unknown error";
-}
-
-static int open_file(const char *path, bool secret, BIO **ret, struct failure *failure) {
-    struct stat status;
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-
-    if (fd < 0)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT, "%.300s can't be read: %s.", path,
-                           strerror(errno));
-    if (secret && fstat(fd, &status) == 0 && (status.st_mode & S_IROTH)) {
-        close(fd);
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "%.300s holds a key that every user can read; allow only its owner and "
-                           "its group to: chmod o= %.100s",
-                           path, path);
+        if (!reason && X509_check_ca(authority) <= 0)
+            reason = "it is not a CA certificate";
+        if (!reason && X509_STORE_add_cert(SSL_CTX_get_cert_store(context), authority) != 1)
+            reason = tls_explain_unusable();
+        if (reason)
+            return refuse(path, i, authority, reason, failure);
     }
-    *ret = BIO_new_fd(fd, BIO_CLOSE);
-    check(*ret);
     return 0;
 }
 
-/* Without it OpenSSL asks for the passphrase on the terminal. */
-static int no_passphrase(char *buffer, int size, int writing, void *data) {
-    (void)buffer;
-    (void)size;
-    (void)writing;
-    *(bool *)data = true;
-    return -1;
-}
+static int use_chain(SSL_CTX *context, const struct tls_contents *contents,
+                     const struct tls_files *files, struct failure *failure) {
+    for (int i = 0; i < sk_X509_num(contents->chain); i++) {
+        X509 *certificate = sk_X509_value(contents->chain, i);
+        const char *reason = find_damage(certificate);
 
-/* ---- whom it trusts ---- */
-
-static int load_authority(SSL_CTX *context, const char *path, struct failure *failure) {
-    _cleanup_(free_bio) BIO *file = NULL;
-    X509 *certificate;
-    int r = open_file(path, false, &file, failure), count = 0;
-
-    if (r != 0)
-        return r;
-    for (; (certificate = PEM_read_bio_X509(file, NULL, NULL, NULL)); count++) {
-        bool is_authority = X509_check_ca(certificate) > 0;
-
-        check(X509_STORE_add_cert(SSL_CTX_get_cert_store(context), certificate) == 1);
-        X509_free(certificate);
-        if (!is_authority)
-            return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                               "%.300s holds a certificate that is not that of an authority.",
-                               path);
+        if (!reason && (i == 0 ? SSL_CTX_use_certificate(context, certificate)
+                               : SSL_CTX_add1_chain_cert(context, certificate)) != 1)
+            reason = tls_explain_unusable();
+        if (reason)
+            return refuse(files->certificate, i, certificate, reason, failure);
     }
-    ERR_clear_error(); /* of the end of the file */
-    return count > 0 ? 0
-                     : failure_set(failure, ERROR_INVALID_ARGUMENT,
-                                   "%.300s holds no certificate in PEM.", path);
-}
-
-/* ---- what it shows ---- */
-
-void tls_common_name(X509 *certificate, char ret[static TLS_NAME_MAX + 1]) {
-    X509_NAME *subject = X509_get_subject_name(certificate);
-    int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1), size;
-    unsigned char *text = NULL;
-
-    ret[0] = 0;
-    if (at < 0 || X509_NAME_get_index_by_NID(subject, NID_commonName, at) >= 0)
-        return;
-    size = ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
-    if (size > 0 && size <= TLS_NAME_MAX && !memchr(text, 0, (size_t)size)) {
-        memcpy(ret, text, (size_t)size);
-        ret[size] = 0;
-    }
-    OPENSSL_free(text);
-    ERR_clear_error();
-}
-
-bool tls_is_of_node(X509 *certificate) {
-    return (X509_get_extension_flags(certificate) & EXFLAG_XKUSAGE) &&
-           (X509_get_extended_key_usage(certificate) & XKU_SSL_SERVER);
-}
-
-static int64_t end_of(const X509 *certificate) {
-    struct tm end = {0};
-
-    check(ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) == 1);
-    return timegm(&end);
-}
-
-static int load_certificate(struct tls_credentials *credentials, const char *path,
-                            struct failure *failure) {
-    _cleanup_(free_bio) BIO *file = NULL;
-    _cleanup_(free_certificate) X509 *own = NULL;
-    X509 *next;
-    int r = open_file(path, false, &file, failure);
-
-    if (r != 0)
-        return r;
-    own = PEM_read_bio_X509(file, NULL, NULL, NULL);
-    if (!own) {
-        ERR_clear_error();
-        return failure_set(failure, ERROR_INVALID_ARGUMENT, "%.300s holds no certificate in PEM.",
-                           path);
-    }
-    if (SSL_CTX_use_certificate(credentials->context, own) != 1)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT, "%.300s can't be used: %s.", path,
-                           last_error());
-    while ((next = PEM_read_bio_X509(file, NULL, NULL, NULL)))
-        check(SSL_CTX_add0_chain_cert(credentials->context, next) == 1);
-    ERR_clear_error();
-    tls_common_name(own, credentials->name);
-    credentials->end = end_of(own);
-    credentials->of_node = tls_is_of_node(own);
-    return 0;
-}
-
-static int load_key(SSL_CTX *context, const struct tls_files *files, struct failure *failure) {
-    _cleanup_(free_bio) BIO *file = NULL;
-    _cleanup_(free_key) EVP_PKEY *key = NULL;
-    bool has_passphrase = false;
-    int r = open_file(files->key, true, &file, failure);
-
-    if (r != 0)
-        return r;
-    key = PEM_read_bio_PrivateKey(file, NULL, no_passphrase, &has_passphrase);
-    if (!key) {
-        ERR_clear_error();
-        return failure_set(failure, ERROR_INVALID_ARGUMENT, "%.300s holds %s.", files->key,
-                           has_passphrase ? "a key with a passphrase, which nobody could type in"
-                                          : "no private key in PEM");
-    }
-    if (X509_check_private_key(SSL_CTX_get0_certificate(context), key) == 1 &&
-        SSL_CTX_use_PrivateKey(context, key) == 1)
+    if (X509_check_private_key(sk_X509_value(contents->chain, 0), contents->key) == 1 &&
+        SSL_CTX_use_PrivateKey(context, contents->key) == 1)
         return 0;
-    ERR_clear_error();
     return failure_set(failure, ERROR_INVALID_ARGUMENT,
                        "The key in %.200s does not belong to the certificate in %.200s.",
                        files->key, files->certificate);
 }
 
-/* ---- all of it ---- */
+static bool has_issuer(const struct tls_contents *contents, X509_CRL *crl,
+                       bool (*test)(X509_CRL *, X509 *)) {
+    return crl_has_issuer(crl, contents->trust.authorities, test) ||
+           crl_has_issuer(crl, contents->chain, test);
+}
+
+/* A CRL with a bad signature would silently revoke nothing. */
+static int check_crls(const struct tls_contents *contents, struct failure *failure) {
+    for (int i = 0; i < sk_X509_CRL_num(contents->trust.crls); i++) {
+        X509_CRL *crl = sk_X509_CRL_value(contents->trust.crls, i);
+
+        if (has_issuer(contents, crl, crl_names_issuer) &&
+            !has_issuer(contents, crl, crl_is_signed_by))
+            return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                               "The CRL of '%s' has a signature that does not match that CA.",
+                               certificate_label(X509_CRL_get_issuer(crl)).text);
+    }
+    return 0;
+}
 
 static SSL_CTX *new_context(void) {
     SSL_CTX *context = SSL_CTX_new(TLS_method());
@@ -183,43 +96,62 @@ static SSL_CTX *new_context(void) {
     /* An idle connection holds no buffers. */
     SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
     SSL_CTX_set_max_cert_list(context, CHAIN_BYTES_MAX);
+    SSL_CTX_set_cert_verify_callback(context, tls_verify_handshake, NULL);
     return context;
+}
+
+int tls_credentials_new(struct tls_credentials **ret, const struct tls_contents *contents,
+                        const struct tls_files *files, struct failure *failure) {
+    _cleanup_(tls_credentials_freep) struct tls_credentials *credentials =
+        xcalloc(1, sizeof *credentials);
+    int r;
+
+    credentials->context = new_context();
+    r = use_authorities(credentials->context, contents->trust.authorities, files->authority,
+                        failure);
+    if (r == 0 && contents->chain)
+        r = use_chain(credentials->context, contents, files, failure);
+    if (r == 0)
+        r = check_crls(contents, failure);
+    ERR_clear_error();
+    if (r != 0)
+        return r;
+    credentials->trust = trust_copy(&contents->trust);
+    credentials->authority_path = xstrdup(files->authority);
+    if (contents->chain) {
+        credentials->chain = X509_chain_up_ref(contents->chain);
+        check(credentials->chain);
+        credentials->certificate_path = xstrdup(files->certificate);
+    }
+    *ret = TAKE(credentials);
+    return 0;
 }
 
 int tls_credentials_load(struct tls_credentials **ret, const struct tls_files *files,
                          struct failure *failure) {
-    struct tls_credentials *credentials = xcalloc(1, sizeof *credentials);
-    int r;
+    _cleanup_(tls_contents_deinit) struct tls_contents contents = {0};
+    int r = tls_contents_read(&contents, files, failure);
 
-    credentials->context = new_context();
-    credentials->end = INT64_MAX;
-    r = load_authority(credentials->context, files->authority, failure);
-    if (r == 0 && files->certificate)
-        r = load_certificate(credentials, files->certificate, failure);
-    if (r == 0 && files->certificate)
-        r = load_key(credentials->context, files, failure);
-    if (r == 0)
-        *ret = credentials;
-    else
-        tls_credentials_free(credentials);
-    return r;
+    return r != 0 ? r : tls_credentials_new(ret, &contents, files, failure);
 }
 
 struct tls_credentials *tls_credentials_free(struct tls_credentials *credentials) {
-    if (credentials)
-        SSL_CTX_free(credentials->context);
+    if (!credentials)
+        return NULL;
+    SSL_CTX_free(credentials->context);
+    certificates_free(&credentials->chain);
+    trust_deinit(&credentials->trust);
+    free(credentials->certificate_path);
+    free(credentials->authority_path);
     free(credentials);
     return NULL;
 }
 
-const char *tls_credentials_name(const struct tls_credentials *credentials) {
-    return credentials->name;
-}
-
-bool tls_credentials_of_node(const struct tls_credentials *credentials) {
-    return credentials->of_node;
-}
-
-int64_t tls_credentials_end(const struct tls_credentials *credentials) {
-    return credentials->end;
+bool tls_credentials_same_chain(const struct tls_credentials *a, const struct tls_credentials *b) {
+    if (sk_X509_num(a->chain) != sk_X509_num(b->chain))
+        return false;
+    for (int i = 0; i < sk_X509_num(a->chain); i++)
+        if (X509_cmp(sk_X509_value(a->chain, i), sk_X509_value(b->chain, i)) != 0)
+            return false;
+    return true;
 }

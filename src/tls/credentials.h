@@ -1,33 +1,38 @@
-/* credentials: what a node or a user shows of itself, and whom it trusts. */
+/* credentials: the certificate and key of a node or user, and the CAs and CRLs that it uses. */
 #pragma once
 
 #include <stdint.h>
 
 #include "base/error.h"
 
-enum { TLS_NAME_MAX = 64 }; /* characters of a common name (RFC 5280) */
+enum {
+    TLS_NAME_MAX = 64, /* characters of a common name (RFC 5280) */
+    TLS_CRL_FILES_MAX = 3,
+};
 
-/* PEM, all of them. */
 struct tls_files {
-    const char *certificate; /* with the chain behind it; NULL, and no key: shows none */
+    const char *certificate; /* followed by its intermediate CAs; NULL: none, and no key */
     const char *key;
-    const char *authority; /* one or more */
+    const char *authority;               /* one or more CAs, and optionally CRLs */
+    const char *crls[TLS_CRL_FILES_MAX]; /* each may be NULL */
 };
 
 struct tls_credentials;
 
 /*
- * Reads the files. Returns 0, or ERROR_INVALID_ARGUMENT with a failure that says what is wrong with
- * which file; so it is a failure if others than owner and group may read the key.
+ * Reads and parses the files. Returns 0, or ERROR_INVALID_ARGUMENT with a failure that names the
+ * file and the cause. A key that every user can read is refused. The more expensive checks are in
+ * validate.h, because a client loads its files for each connection.
  */
 int tls_credentials_load(struct tls_credentials **ret, const struct tls_files *files,
                          struct failure *failure);
-/* Sessions that began with them go on. Takes NULL; returns NULL. */
+/* Sessions that were started with them continue. Takes NULL; returns NULL. */
 struct tls_credentials *tls_credentials_free(struct tls_credentials *credentials);
 
-/* The common name of the own certificate; empty without one. */
-const char *tls_credentials_name(const struct tls_credentials *credentials);
-/* Whether it is the certificate of a node, and not only of a user. */
-bool tls_credentials_of_node(const struct tls_credentials *credentials);
-/* When the own certificate ends, in seconds since 1970; INT64_MAX without one. */
-int64_t tls_credentials_end(const struct tls_credentials *credentials);
+/* For _cleanup_(). */
+static inline void tls_credentials_freep(struct tls_credentials **credentials) {
+    tls_credentials_free(*credentials);
+}
+
+/* Whether both present the same certificate with the same intermediate CAs. */
+bool tls_credentials_same_chain(const struct tls_credentials *a, const struct tls_credentials *b);

@@ -1,6 +1,7 @@
 lib_tls = static_library(
   'tls',
-  ['credentials.c', 'reasons.c', 'tls.c', 'user.c'],
+  ['contents.c', 'credentials.c', 'expiry.c', 'reasons.c', 'tls.c', 'user.c', 'validate.c'],
+  link_with: lib_certificates,
   dependencies: [openssl, threads],
   include_directories: includes,
 )

@@ -3,17 +3,21 @@
 
 #include <openssl/ssl.h>
 
+#include "tls/contents.h"
 #include "tls/tls.h"
 
 struct tls_credentials {
     SSL_CTX *context;
-    char name[TLS_NAME_MAX + 1];
-    bool of_node;
-    int64_t end;
+    STACK_OF(X509) * chain; /* NULL: no certificate */
+    struct trust trust;
+    char *certificate_path, *authority_path; /* for messages */
 };
 
 /* The only common name of a certificate, if it is plain text that fits; else ret is empty. */
 void tls_common_name(X509 *certificate, char ret[static TLS_NAME_MAX + 1]);
+
+/* The verification callback of every context. */
+int tls_verify_handshake(X509_STORE_CTX *context, void *unused);
 
 struct tls_failure {
     const char *reason; /* NULL: none */
@@ -22,7 +26,7 @@ struct tls_failure {
 
 /* Why the session has just failed; clears OpenSSL's queue of errors. */
 struct tls_failure tls_explain(SSL *ssl, enum tls_role role);
-
-/* Whether it names serverAuth. OpenSSL takes one that names no usage for all, so that a user who
- * has such a one could be a node. */
-bool tls_is_of_node(X509 *certificate);
+/* The reason for an X509_V_ERR_ code about the other side's certificate. */
+const char *tls_explain_certificate(long error, enum tls_role role);
+/* Why OpenSSL has just refused one of our own certificates; clears its queue of errors. */
+const char *tls_explain_unusable(void);

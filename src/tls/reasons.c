@@ -3,18 +3,15 @@
 
 #include "tls/private.h"
 
-static const char *of_certificate(long error, enum tls_role role) {
+const char *tls_explain_certificate(long error, enum tls_role role) {
     switch (error) {
     case X509_V_ERR_CERT_HAS_EXPIRED:
         return "the certificate of the other side has ended";
     case X509_V_ERR_CERT_NOT_YET_VALID:
         return "the certificate of the other side is not valid yet; are both clocks right?";
-    case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
-    case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
-    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
-    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
-    case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
-    case X509_V_ERR_CERT_SIGNATURE_FAILURE:
+    case X509_V_ERR_CERT_REVOKED:
+        return "the certificate of the other side has been revoked";
+    case TRUST_UNKNOWN_ISSUER:
         return "the certificate of the other side is from an authority that is not trusted here";
     case X509_V_ERR_INVALID_PURPOSE:
         return role == TLS_ACCEPTS_CLIENT
@@ -34,6 +31,9 @@ static struct tls_failure of_alert(int alert) {
     case SSL_AD_CERTIFICATE_EXPIRED:
         return (struct tls_failure){
             "the other side says that the certificate shown to it has ended", true};
+    case SSL_AD_CERTIFICATE_REVOKED:
+        return (struct tls_failure){"the other side reports that our certificate has been revoked",
+                                    true};
     case SSL_AD_UNKNOWN_CA:
         return (struct tls_failure){
             "the other side does not trust the authority of the certificate shown to it", true};
@@ -42,7 +42,6 @@ static struct tls_failure of_alert(int alert) {
     case SSL_AD_BAD_CERTIFICATE:
     case SSL_AD_UNSUPPORTED_CERTIFICATE:
     case SSL_AD_CERTIFICATE_UNKNOWN:
-    case SSL_AD_CERTIFICATE_REVOKED:
         return (struct tls_failure){"the other side does not accept the certificate shown to it",
                                     true};
     case SSL_AD_PROTOCOL_VERSION:
@@ -89,8 +88,31 @@ struct tls_failure tls_explain(SSL *ssl, enum tls_role role) {
     if (ERR_GET_LIB(error) != ERR_LIB_SSL)
         return (struct tls_failure){"what came was damaged or forged", false};
     if (reason == SSL_R_CERTIFICATE_VERIFY_FAILED)
-        return (struct tls_failure){of_certificate(SSL_get_verify_result(ssl), role), false};
+        return (struct tls_failure){tls_explain_certificate(SSL_get_verify_result(ssl), role),
+                                    false};
     if (reason >= SSL_AD_REASON_OFFSET && reason < SSL_AD_REASON_OFFSET + 256)
         return of_alert(reason - SSL_AD_REASON_OFFSET);
     return (struct tls_failure){of_error(reason), false};
+}
+
+const char *tls_explain_unusable(void) {
+    unsigned long error = ERR_peek_last_error();
+    const char *text = ERR_reason_error_string(error);
+
+    ERR_clear_error();
+    switch (ERR_GET_LIB(error) == ERR_LIB_SSL ? ERR_GET_REASON(error) : 0) {
+    case SSL_R_CA_MD_TOO_WEAK:
+        return "it relies on a signature with a weak hash, such as SHA-1";
+    case SSL_R_EE_KEY_TOO_SMALL:
+    case SSL_R_CA_KEY_TOO_SMALL:
+        return "it relies on a key that is too short";
+    case SSL_R_EXCESSIVE_MESSAGE_SIZE:
+        return "its chain is larger than 32 KiB";
+    case SSL_R_UNKNOWN_CERTIFICATE_TYPE:
+    case SSL_R_UNSUPPORTED_PROTOCOL: /* no key is left for TLS 1.3 */
+    case SSL_R_NO_SUITABLE_SIGNATURE_ALGORITHM:
+        return "TLS 1.3 does not support its key type; use RSA, P-256, P-384, P-521 or Ed25519";
+    default:
+        return text ? text : "OpenSSL rejects it";
+    }
 }

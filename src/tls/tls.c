@@ -17,6 +17,7 @@ enum {
 struct tls {
     SSL *ssl;
     enum tls_role role;
+    struct trust trust; /* until the handshake is done */
     struct bytes input; /* not read by OpenSSL yet, within tls_receive() */
     struct buffer output;
     struct tls_failure failure;
@@ -77,19 +78,68 @@ static BIO *new_bio(struct tls *tls) {
     return bio;
 }
 
+/* ---- the other side's certificate ---- */
+
+void tls_common_name(X509 *certificate, char ret[static TLS_NAME_MAX + 1]) {
+    X509_NAME *subject = X509_get_subject_name(certificate);
+    int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1), size;
+    unsigned char *text = NULL;
+
+    ret[0] = 0;
+    if (at < 0 || X509_NAME_get_index_by_NID(subject, NID_commonName, at) >= 0)
+        return;
+    size = ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
+    if (size > 0 && size <= TLS_NAME_MAX && !memchr(text, 0, (size_t)size)) {
+        memcpy(ret, text, (size_t)size);
+        ret[size] = 0;
+    }
+    OPENSSL_free(text);
+    ERR_clear_error();
+}
+
+static int verify(const struct tls *tls, const struct trust *trust, X509 *certificate,
+                  STACK_OF(X509) * intermediates) {
+    int error = trust_verify(trust, certificate, intermediates, SSL_get0_param(tls->ssl), NULL);
+
+    if (error == X509_V_OK && tls->role != TLS_ACCEPTS_CLIENT &&
+        !certificate_is_of_node(certificate))
+        return X509_V_ERR_INVALID_PURPOSE;
+    return error;
+}
+
+int tls_verify_handshake(X509_STORE_CTX *context, void *unused) {
+    SSL *ssl = X509_STORE_CTX_get_ex_data(context, SSL_get_ex_data_X509_STORE_CTX_idx());
+    const struct tls *tls = SSL_get_app_data(ssl); /* NULL in the trial of tls_validate() */
+    int error = tls ? verify(tls, &tls->trust, X509_STORE_CTX_get0_cert(context),
+                             X509_STORE_CTX_get0_untrusted(context))
+                    : X509_V_ERR_UNSPECIFIED;
+
+    (void)unused;
+    X509_STORE_CTX_set_error(context, error);
+    return error == X509_V_OK;
+}
+
+const char *tls_recheck(struct tls *tls, const struct tls_credentials *credentials,
+                        enum tls_demand demand) {
+    X509 *certificate = SSL_get0_peer_certificate(tls->ssl);
+    int error;
+
+    if (!certificate)
+        return demand == TLS_REQUIRES_CERTIFICATE ? "a client certificate is now required" : NULL;
+    /* After a missed renewal, the reload that repairs one node must not cut it off from the rest.
+     */
+    if (tls->role != TLS_ACCEPTS_CLIENT)
+        X509_VERIFY_PARAM_set_flags(SSL_get0_param(tls->ssl), X509_V_FLAG_NO_CHECK_TIME);
+    error = verify(tls, &credentials->trust, certificate, SSL_get_peer_cert_chain(tls->ssl));
+    return error == X509_V_OK ? NULL : tls_explain_certificate(error, tls->role);
+}
+
 /* ---- beginning and end ---- */
 
 static int verify_mode(const struct tls_options *options) {
     if (options->role != TLS_ACCEPTS_CLIENT || options->demand == TLS_REQUIRES_CERTIFICATE)
         return SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
     return options->demand == TLS_ALLOWS_CERTIFICATE ? SSL_VERIFY_PEER : SSL_VERIFY_NONE;
-}
-
-static int verify_node(int verified, X509_STORE_CTX *context) {
-    if (!verified || tls_is_of_node(X509_STORE_CTX_get0_cert(context)))
-        return verified;
-    X509_STORE_CTX_set_error(context, X509_V_ERR_INVALID_PURPOSE);
-    return 0;
 }
 
 /* Only the alternative names count, not the common name. */
@@ -99,7 +149,7 @@ static void expect_host(SSL *ssl, const char *host) {
     ERR_clear_error();
     SSL_set_hostflags(ssl, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
     check(SSL_set1_host(ssl, host) == 1);
-    check(SSL_set_tlsext_host_name(ssl, without_const(host)) == 1);
+    SSL_set_tlsext_host_name(ssl, without_const(host)); /* optional; fails above 255 bytes */
 }
 
 struct tls *tls_new(const struct tls_credentials *credentials, const struct tls_options *options) {
@@ -110,11 +160,13 @@ struct tls *tls_new(const struct tls_credentials *credentials, const struct tls_
     tls->ssl = SSL_new(credentials->context);
     check(tls->ssl);
     SSL_set_bio(tls->ssl, bio, bio);
-    SSL_set_verify(tls->ssl, verify_mode(options),
-                   options->role == TLS_ACCEPTS_CLIENT ? NULL : verify_node);
-    /* Otherwise any user could be a node. */
-    if (options->role == TLS_ACCEPTS_NODE)
-        check(SSL_set_purpose(tls->ssl, X509_PURPOSE_SSL_SERVER) == 1);
+    tls->trust = trust_copy(&credentials->trust);
+    check(SSL_set_app_data(tls->ssl, tls) == 1);
+    SSL_set_verify(tls->ssl, verify_mode(options), NULL);
+    check(SSL_set_purpose(tls->ssl, options->role == TLS_ACCEPTS_CLIENT
+                                        ? X509_PURPOSE_SSL_CLIENT
+                                        : X509_PURPOSE_SSL_SERVER) == 1);
+    X509_VERIFY_PARAM_set_auth_level(SSL_get0_param(tls->ssl), SSL_get_security_level(tls->ssl));
     if (options->role == TLS_DIALS_HOST)
         expect_host(tls->ssl, options->host);
     if (options->role == TLS_ACCEPTS_CLIENT || options->role == TLS_ACCEPTS_NODE) {
@@ -131,6 +183,7 @@ struct tls *tls_free(struct tls *tls) {
     if (!tls)
         return NULL;
     SSL_free(tls->ssl);
+    trust_deinit(&tls->trust);
     buffer_deinit(&tls->output);
     free(tls);
     return NULL;
@@ -144,6 +197,7 @@ static void note_peer(struct tls *tls) {
     if (tls->greeted || !SSL_is_init_finished(tls->ssl))
         return;
     tls->greeted = true;
+    trust_deinit(&tls->trust);
     certificate = SSL_get0_peer_certificate(tls->ssl);
     if (certificate)
         tls_common_name(certificate, tls->peer_name);

@@ -1,7 +1,7 @@
 /*
  * tls: TLS 1.3 by OpenSSL, as a machine that takes bytes and gives bytes: what is read from and
  * written to sockets, when, and what the journal hears of it are the business of others. No secret
- * gets into a failure or a reason. May use base and OpenSSL.
+ * gets into a failure or a reason. May use base, certificates and OpenSSL.
  *
  * A connection has a session; all sessions share the credentials that they begin with.
  */
@@ -68,6 +68,11 @@ bool tls_is_refused(const struct tls *tls);
 /* The common name in the certificate of the other side; empty: it has shown none, it has no single
  * name, or the handshake is not done. */
 const char *tls_peer_name(const struct tls *tls);
+
+/* Verifies the other side of an open session again, against new credentials. Returns NULL if it is
+ * still trusted, or a reason like tls_reason(). The expiry of a node certificate is ignored. */
+const char *tls_recheck(struct tls *tls, const struct tls_credentials *credentials,
+                        enum tls_demand demand);
 
 /* Whether this can be the first byte of somebody who speaks TLS. A frame of raftkv never begins
  * with it: its length would be above all limits. */

@@ -23,7 +23,8 @@ static int load(const char *directory, struct tls_credentials **ret, struct fail
     _cleanup_free_ char *authority = xasprintf("%s/ca.crt", directory);
     _cleanup_free_ char *certificate = xasprintf("%s/tls.crt", directory);
     _cleanup_free_ char *key = xasprintf("%s/tls.key", directory);
-    struct tls_files files = {.authority = authority};
+    _cleanup_free_ char *crl = xasprintf("%s/ca.crl", directory);
+    struct tls_files files = {.authority = authority, .crls = {exists(crl) ? crl : NULL}};
 
     /* A key alone waits for its certificate, which somebody else signs. */
     if (exists(certificate)) {

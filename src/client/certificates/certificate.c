@@ -6,7 +6,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/check.h"
+#include "client/certificates/issuer.h"
 
 enum { DAYS_OF_AUTHORITY = 3650, DAYS_DEFAULT = 365 };
 
@@ -33,7 +33,7 @@ int certificate_key_save(struct certificate_task *task, const char *directory,
 }
 
 int certificate_save(struct certificate_task *task, const char *directory, X509 *certificate,
-                     STACK_OF(X509) * between, STACK_OF(X509) * authorities, bool replace) {
+                     STACK_OF(X509) * between, const struct trust *trust, bool replace) {
     _cleanup_(certificate_summary_deinit) struct certificate_summary summary;
     _cleanup_free_ char *path = certificate_path(directory, FILE_CERTIFICATE);
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
@@ -42,7 +42,9 @@ int certificate_save(struct certificate_task *task, const char *directory, X509 
 
     certificate_summarize(certificate, &summary);
     kind = summary.identity.kind;
-    r = authorities_add(directory, kind, authorities, &task->failure);
+    r = authorities_add(directory, kind, trust->authorities, &task->failure);
+    if (r == 0)
+        r = crls_add(directory, kind, trust->crls, &task->failure);
     if (r != 0)
         return r;
     certificate_to_pem(certificate, &text);
@@ -94,26 +96,19 @@ static int make_authority(struct certificate_task *task) {
 
 /* ---- node, user, renew ---- */
 
-/* Signs the owner of a key, and saves the certificate. */
-static int sign_and_save(struct certificate_task *task, const struct authority *authority,
+static int sign_and_save(struct certificate_task *task, struct issuer *issuer,
                          const struct identity *identity, const char *directory, EVP_PKEY *key,
                          bool replace) {
     _cleanup_(certificate_free) X509 *certificate = NULL;
-    STACK_OF(X509) * authorities;
-    int r = certificate_new(identity, key, authority, certificate_days(task->arguments),
-                            &certificate, &task->failure);
+    int r = issuer_sign(issuer, identity, key, certificate_days(task->arguments), &certificate,
+                        &task->failure);
 
-    if (r != 0)
-        return r;
-    authorities = sk_X509_new_null();
-    check(authorities && sk_X509_push(authorities, authority->certificate) > 0);
-    r = certificate_save(task, directory, certificate, NULL, authorities, replace);
-    sk_X509_free(authorities);
-    return r;
+    return r != 0 ? r
+                  : certificate_save(task, directory, certificate, NULL, &issuer->trust, replace);
 }
 
 static int make_for(struct certificate_task *task, enum certificate_kind kind) {
-    _cleanup_(authority_deinit) struct authority authority = {0};
+    _cleanup_(issuer_close) struct issuer issuer = ISSUER_NULL;
     _cleanup_(identity_deinit) struct identity identity = {0};
     _cleanup_(certificate_key_free) EVP_PKEY *key = NULL;
     _cleanup_free_ char *directory = NULL;
@@ -123,7 +118,8 @@ static int make_for(struct certificate_task *task, enum certificate_kind kind) {
     if (r == 0)
         r = certificate_directory(arguments, &identity, &directory, &task->failure);
     if (r == 0)
-        r = authority_load(authority_directory(arguments), &authority, &task->failure);
+        r = issuer_open(&issuer, authority_directory(arguments), task->session->errors,
+                        &task->failure);
     if (r == 0 && !arguments->force)
         r = certificate_file_refuse(directory, FILE_CERTIFICATE, &task->failure);
     if (r == 0)
@@ -132,7 +128,7 @@ static int make_for(struct certificate_task *task, enum certificate_kind kind) {
         r = certificate_key_save(task, directory, FILE_KEY, kind, key);
     if (r != 0)
         return r;
-    return sign_and_save(task, &authority, &identity, directory, key, arguments->force);
+    return sign_and_save(task, &issuer, &identity, directory, key, arguments->force);
 }
 
 static int make_node(struct certificate_task *task) {
@@ -158,7 +154,7 @@ static int load_first(const char *path, X509 **ret, struct failure *failure) {
  */
 static int renew(struct certificate_task *task) {
     _cleanup_(certificate_summary_deinit) struct certificate_summary old = {0};
-    _cleanup_(authority_deinit) struct authority authority = {0};
+    _cleanup_(issuer_close) struct issuer issuer = ISSUER_NULL;
     _cleanup_(identity_deinit) struct identity owner = {0};
     _cleanup_(certificate_free) X509 *certificate = NULL;
     _cleanup_free_ char *directory = NULL, *path = NULL;
@@ -177,16 +173,17 @@ static int renew(struct certificate_task *task) {
     if (r != 0)
         return r;
     certificate_summarize(certificate, &old);
-    if (node && strcmp(node, old.identity.name) != 0)
+    if (node && !identity_same_name(&old.identity, &owner))
         return failure_set(&task->failure, ERROR_INVALID_ARGUMENT,
                            "The certificate in %s is not that of %s.", path, node);
     r = identity_check(&old.identity, &task->failure);
     if (r != 0)
         return in_file(path, r, &task->failure);
-    r = authority_load(authority_directory(task->arguments), &authority, &task->failure);
+    r = issuer_open(&issuer, authority_directory(task->arguments), task->session->errors,
+                    &task->failure);
     if (r != 0)
         return r;
-    return sign_and_save(task, &authority, &old.identity, directory, X509_get0_pubkey(certificate),
+    return sign_and_save(task, &issuer, &old.identity, directory, X509_get0_pubkey(certificate),
                          true);
 }
 
@@ -225,6 +222,8 @@ static int show(struct certificate_task *task) {
     int r = 0;
 
     certificate_list_begin(&list, &task->session->output, task->session->errors);
+    if (task->count == 0)
+        r = show_file(&list, "-", &task->failure);
     for (int i = 0; i < task->count && r == 0; i++)
         r = show_file(&list, task->words[i], &task->failure);
     certificate_list_end(&list);
@@ -251,7 +250,9 @@ static const struct action {
     {"sign", "[FILE]", 0, 1, MAKES, certificate_sign},
     {"install", "[FILE]", 0, 1, PLACES, certificate_install},
     {"renew", "[NODE]", 0, 1, MAKES | OPTION_BIT(OPTION_DIRECTORY), renew},
-    {"show", "FILE...", 1, INT_MAX, 0, show},
+    {"revoke", "[FILE | node NAME | user NAME]", 0, 2, OPTION_BIT(OPTION_AUTHORITY),
+     certificate_revoke},
+    {"show", "[FILE...]", 0, INT_MAX, 0, show},
 };
 
 /* An option that this action has no use for is a mistake. Returns its name. */
@@ -301,7 +302,7 @@ int run_certificate(struct session *session, const struct arguments *arguments) 
     while (strcmp(action->name, arguments->positional[0]) != 0)
         if (++action == actions + sizeof actions / sizeof *actions) {
             fputs("raftkvctl: certificate takes authority, node, user, request, sign, install, "
-                  "renew or show.\n",
+                  "renew, revoke or show.\n",
                   session->errors);
             return EXIT_STATUS_USAGE;
         }

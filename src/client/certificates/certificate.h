@@ -1,7 +1,7 @@
 /* The parts of the command certificate. */
 #pragma once
 
-#include "certificates/certificates.h"
+#include "certificates/trust.h"
 #include "client/certificates/certificate_files.h"
 #include "client/commands.h"
 
@@ -22,7 +22,7 @@ void certificate_list_add(struct certificate_list *list, const char *path,
 void certificate_list_end(struct certificate_list *list);
 /* One certificate as a whole list. */
 void certificate_show(const struct output *output, FILE *warnings, const char *path,
-                      const X509 *certificate);
+                      X509 *certificate);
 
 /*
  * What the actions have in common. `words` are the arguments behind the name of the action. They
@@ -41,9 +41,9 @@ int certificate_identity(struct certificate_task *task, enum certificate_kind ki
                          const char *name, struct identity *ret);
 /* For --days=, or so long as it is without. */
 unsigned certificate_days(const struct arguments *arguments);
-/* Puts a certificate where its owner finds it, with the authority that has signed it. */
+/* Puts a certificate where its owner finds it, and adds these CAs and CRLs. */
 int certificate_save(struct certificate_task *task, const char *directory, X509 *certificate,
-                     STACK_OF(X509) * between, STACK_OF(X509) * authorities, bool replace);
+                     STACK_OF(X509) * between, const struct trust *trust, bool replace);
 /* Writes a new key. */
 int certificate_key_save(struct certificate_task *task, const char *directory,
                          enum certificate_file file, enum certificate_kind kind, EVP_PKEY *key);
@@ -51,4 +51,9 @@ int certificate_key_save(struct certificate_task *task, const char *directory,
 /* certificate_request.c */
 int certificate_request(struct certificate_task *task);
 int certificate_sign(struct certificate_task *task);
+
+/* certificate_install.c */
 int certificate_install(struct certificate_task *task);
+
+/* certificate_revoke.c */
+int certificate_revoke(struct certificate_task *task);

@@ -7,35 +7,27 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/address.h"
 #include "base/check.h"
+#include "certificates/crl.h"
 #include "tls/user.h"
 
 #define CONFIGURATION "/etc/raftkv"
 #define AUTHORITY "authority" /* a folder in it */
 #define DAEMON_GROUP "raftkv"
 
-enum { TEXT_MAX = 1024 * 1024 };
-
 static int say_errno(const char *path, int error, struct failure *failure) {
     failure_set(failure, ERROR_INTERNAL, "%s: %s", path, strerror(error));
     return -error;
-}
-
-int in_file(const char *path, int code, struct failure *failure) {
-    _cleanup_free_ char *message = xstrdup(failure->message);
-
-    failure_set(failure, failure->code, "%s: %s", path, message);
-    return code;
 }
 
 /* ---- where they are ---- */
 
 char *certificate_path(const char *directory, enum certificate_file file) {
     static const char *const names[] = {
-        [FILE_AUTHORITIES] = "ca.crt",
-        [FILE_CERTIFICATE] = "tls.crt",
-        [FILE_KEY] = "tls.key",
-        [FILE_AUTHORITY_KEY] = "ca.key",
+        [FILE_AUTHORITIES] = "ca.crt", [FILE_CERTIFICATE] = "tls.crt",
+        [FILE_KEY] = "tls.key",        [FILE_AUTHORITY_KEY] = "ca.key",
+        [FILE_CRLS] = "ca.crl",        [FILE_ISSUED] = "issued.crt",
     };
 
     return xasprintf("%s/%s", directory, names[file]);
@@ -57,6 +49,8 @@ static int directory_of_user(char **ret, struct failure *failure) {
 
 int certificate_directory(const struct arguments *arguments, const struct identity *identity,
                           char **ret, struct failure *failure) {
+    char member[MEMBER_NAME_MAX + 1];
+
     if (arguments->directory) {
         *ret = xstrdup(arguments->directory);
         return 0;
@@ -73,7 +67,8 @@ int certificate_directory(const struct arguments *arguments, const struct identi
                            CONFIGURATION "/%s is not for a node; choose another name, or a place "
                                          "with --directory=.",
                            identity->name);
-    *ret = xasprintf(CONFIGURATION "/%s", identity->name);
+    check(member_name_of_host(identity->name, member)); /* identity_check() has passed */
+    *ret = xasprintf(CONFIGURATION "/%s", member);
     return 0;
 }
 
@@ -83,28 +78,13 @@ const char *authority_directory(const struct arguments *arguments) {
 
 /* ---- reading ---- */
 
-static int read_all(int fd, struct buffer *buffer) {
-    for (;;) {
-        ssize_t n = read(fd, buffer_reserve(buffer, 4096), 4096);
-
-        if (n == 0)
-            return 0;
-        if (n < 0 && errno != EINTR)
-            return -errno;
-        if (n > 0)
-            buffer->size += (size_t)n;
-        if (buffer->size > TEXT_MAX)
-            return -EFBIG;
-    }
-}
-
 int certificate_file_read(const char *path, struct buffer *ret, struct failure *failure) {
     bool is_standard = strcmp(path, "-") == 0;
     int fd = is_standard ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC), r;
 
     if (fd < 0)
         return say_errno(path, errno, failure);
-    r = read_all(fd, ret);
+    r = certificate_text_read(fd, ret);
     if (!is_standard)
         close(fd);
     return r < 0 ? say_errno(is_standard ? "standard input" : path, -r, failure) : 0;
@@ -120,7 +100,32 @@ int certificates_load(const char *path, STACK_OF(X509) * *ret, struct buffer *re
             return r;
     }
     r = certificates_from_pem((struct bytes){ret_text->data, ret_text->size}, ret, failure);
-    return r != 0 ? in_file(path, r, failure) : 0;
+    return in_file(path, r, failure);
+}
+
+int certificate_key_load(const char *directory, EVP_PKEY **ret, struct failure *failure) {
+    _cleanup_free_ char *path = certificate_path(directory, FILE_KEY);
+    _cleanup_(secret_buffer_deinit) struct buffer text = BUFFER_NULL;
+    int r;
+
+    if (access(path, F_OK) < 0 && errno == ENOENT)
+        return failure_set(failure, ERROR_NOT_FOUND,
+                           "There is no %s; \"raftkvctl certificate request\" makes it.", path);
+    r = certificate_file_read(path, &text, failure);
+    if (r != 0)
+        return r;
+    return in_file(path, certificate_key_from_pem(buffer_bytes(&text), ret, failure), failure);
+}
+
+int crls_load(const char *directory, STACK_OF(X509_CRL) * *list, struct failure *failure) {
+    _cleanup_free_ char *path = certificate_path(directory, FILE_CRLS);
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
+    int r;
+
+    if (access(path, F_OK) < 0 && errno == ENOENT)
+        return 0;
+    r = certificate_file_read(path, &text, failure);
+    return r != 0 ? r : in_file(path, crls_parse_file(buffer_bytes(&text), list, failure), failure);
 }
 
 int authority_load(const char *directory, struct authority *ret, struct failure *failure) {
@@ -147,9 +152,8 @@ int authority_load(const char *directory, struct authority *ret, struct failure 
     if (r != 0)
         return r;
     authority.certificate = sk_X509_shift(certificates);
-    if (!authority.key || !authority.certificate)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT, "%s holds no %s.",
-                           authority.key ? path : key_path, authority.key ? "certificate" : "key");
+    if (!authority.certificate)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT, "%s contains no certificate.", path);
     r = authority_check(&authority, failure);
     if (r != 0)
         return in_file(path, r, failure);
@@ -265,13 +269,6 @@ int certificate_file_write(const char *directory, enum certificate_file file,
     return r < 0 ? say_errno(path, -r, failure) : 0;
 }
 
-static bool has_certificate(const STACK_OF(X509) * list, const X509 *wanted) {
-    for (int i = 0; i < sk_X509_num(list); i++)
-        if (X509_cmp(sk_X509_value(list, i), wanted) == 0)
-            return true;
-    return false;
-}
-
 /* What is in the file stays as it is, comments too. */
 int authorities_add(const char *directory, enum certificate_kind kind, STACK_OF(X509) * authorities,
                     struct failure *failure) {
@@ -286,9 +283,24 @@ int authorities_add(const char *directory, enum certificate_kind kind, STACK_OF(
     if (text.size > 0 && text.data[text.size - 1] != '\n')
         buffer_append(&text, "\n", 1);
     for (int i = 0; i < sk_X509_num(authorities); i++)
-        if (!has_certificate(known, sk_X509_value(authorities, i)))
+        if (!certificates_contain(known, sk_X509_value(authorities, i)))
             certificate_to_pem(sk_X509_value(authorities, i), &text);
     if (text.size <= before + 1)
         return 0;
     return certificate_file_write(directory, FILE_AUTHORITIES, kind, &text, true, failure);
+}
+
+int crls_add(const char *directory, enum certificate_kind kind, STACK_OF(X509_CRL) * crls,
+             struct failure *failure) {
+    _cleanup_(crls_free) STACK_OF(X509_CRL) *known = NULL;
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
+    int r = crls_load(directory, &known, failure);
+
+    if (r != 0 || sk_X509_CRL_num(crls) <= 0)
+        return r;
+    for (int i = 0; i < sk_X509_CRL_num(crls); i++)
+        crls_merge(&known, sk_X509_CRL_value(crls, i));
+    for (int i = 0; i < sk_X509_CRL_num(known); i++)
+        crl_to_pem(sk_X509_CRL_value(known, i), &text);
+    return certificate_file_write(directory, FILE_CRLS, kind, &text, true, failure);
 }

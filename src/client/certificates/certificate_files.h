@@ -14,6 +14,8 @@ enum certificate_file {
     FILE_CERTIFICATE,   /* tls.crt, with the chain behind it */
     FILE_KEY,           /* tls.key */
     FILE_AUTHORITY_KEY, /* ca.key */
+    FILE_CRLS,          /* ca.crl */
+    FILE_ISSUED,        /* issued.crt: the certificates that a CA has issued */
 };
 
 char *certificate_path(const char *directory, enum certificate_file file);
@@ -29,9 +31,11 @@ const char *authority_directory(const struct arguments *arguments);
 
 /* Reads a whole file, or for "-" standard input. The failure names it. */
 int certificate_file_read(const char *path, struct buffer *ret, struct failure *failure);
-/* For what was wrong with the text of a file: puts its path before the message. */
-int in_file(const char *path, int code, struct failure *failure);
 
+/* Loads tls.key. NotFound: it does not exist. */
+int certificate_key_load(const char *directory, EVP_PKEY **ret, struct failure *failure);
+/* Appends the CRLs in ca.crl, if that exists, to *list. */
+int crls_load(const char *directory, STACK_OF(X509_CRL) * *list, struct failure *failure);
 int authority_load(const char *directory, struct authority *ret, struct failure *failure);
 /* The certificates in a file, and its text; both are empty when there is none of this name. */
 int certificates_load(const char *path, STACK_OF(X509) * *ret, struct buffer *ret_text,
@@ -51,3 +55,6 @@ int certificate_file_refuse(const char *directory, enum certificate_file file,
 /* Adds those authorities to ca.crt that are not in it. */
 int authorities_add(const char *directory, enum certificate_kind kind, STACK_OF(X509) * authorities,
                     struct failure *failure);
+/* Adds CRLs to ca.crl, where they replace their earlier issues. */
+int crls_add(const char *directory, enum certificate_kind kind, STACK_OF(X509_CRL) * crls,
+             struct failure *failure);

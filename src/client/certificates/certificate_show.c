@@ -19,22 +19,10 @@ static const char *kind_word(enum certificate_kind kind) {
     }
 }
 
-/* RFC 3339, of which the first 10 characters are the date. */
-static char *time_text(int64_t seconds) {
-    time_t time = (time_t)seconds;
-    struct tm parts;
-    char text[64];
-
-    gmtime_r(&time, &parts);
-    strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &parts);
-    return xstrdup(text);
-}
-
 static void json_add_time(struct json_object *object, const char *name, bool known,
                           int64_t seconds) {
-    _cleanup_free_ char *text = time_text(seconds);
-
-    json_object_object_add(object, name, known ? json_object_new_string(text) : NULL);
+    json_object_object_add(object, name,
+                           known ? json_object_new_string(certificate_time(seconds).text) : NULL);
 }
 
 static struct json_object *json_addresses(const char *addresses) {
@@ -69,12 +57,12 @@ static struct json_object *json_certificate(const char *path,
 static void add_row(struct table *table, const char *path,
                     const struct certificate_summary *summary) {
     const struct identity *identity = &summary->identity;
-    _cleanup_free_ char *until = time_text(summary->until);
+    struct certificate_text until = certificate_time(summary->until);
 
     table_add(table, text_cell(path ? path : ""));
     table_add_format(table, "%s%s", kind_word(identity->kind), summary->issuer ? "" : " (request)");
     table_add(table, text_cell(identity->name));
-    table_add_format(table, "%.10s", summary->issuer ? until : "-");
+    table_add_format(table, "%.10s", summary->issuer ? until.text : "-");
     table_add(table, text_cell(summary->issuer ? summary->issuer : ""));
     table_add(table, text_cell(identity->addresses));
 }
@@ -102,10 +90,10 @@ void certificate_list_add(struct certificate_list *list, const char *path,
         json_object_array_add(list->shown, json_certificate(path, summary));
     if (certificate_ends_soon(summary, now)) {
         _cleanup_free_ char *name = text_cell(summary->identity.name);
-        _cleanup_free_ char *until = time_text(summary->until);
 
         fprintf(list->warnings, "raftkvctl: The certificate of %s %s %s.\n", name,
-                summary->until <= now ? "has ended at" : "ends soon, at", until);
+                summary->until <= now ? "expired at" : "expires at",
+                certificate_time(summary->until).text);
     }
 }
 
@@ -123,7 +111,7 @@ void certificate_list_end(struct certificate_list *list) {
 }
 
 void certificate_show(const struct output *output, FILE *warnings, const char *path,
-                      const X509 *certificate) {
+                      X509 *certificate) {
     _cleanup_(certificate_summary_deinit) struct certificate_summary summary;
     struct certificate_list list;
 

@@ -1,0 +1,16 @@
+/* crl: questions about certificate revocation lists (RFC 5280, section 5). */
+#pragma once
+
+#include "certificates/certificates.h"
+
+/* Whether the CRL has the certificate's issuer name and serial number. */
+bool crl_lists(X509_CRL *crl, X509 *certificate);
+/* Whether the CRL claims to come from this CA, by name and key identifier. */
+bool crl_names_issuer(X509_CRL *crl, X509 *authority);
+bool crl_is_signed_by(X509_CRL *crl, X509 *authority);
+/* Whether any of the CAs passes one of these two tests. */
+bool crl_has_issuer(X509_CRL *crl, STACK_OF(X509) * authorities, bool (*test)(X509_CRL *, X509 *));
+/* Whether the list has `other` itself or a later issue of it. */
+bool crls_supersede(STACK_OF(X509_CRL) * list, X509_CRL *other);
+/* Adds a reference to `crl` to *list (may be NULL), keeping only the latest issue of it. */
+void crls_merge(STACK_OF(X509_CRL) * *list, X509_CRL *crl);

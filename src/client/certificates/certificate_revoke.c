@@ -1,0 +1,111 @@
+/* raftkvctl certificate revoke: adds certificates to the CRL of their CA. */
+#include <openssl/x509v3.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "client/certificates/certificate.h"
+#include "client/certificates/issuer.h"
+
+static int select_by_name(struct certificate_task *task, const struct issuer *issuer,
+                          STACK_OF(X509) * selected) {
+    const char *kind = task->words[0];
+    const struct identity wanted = {.kind = strcmp(kind, "node") == 0 ? CERTIFICATE_NODE
+                                                                      : CERTIFICATE_USER,
+                                    .name = task->words[1]};
+
+    if (wanted.kind == CERTIFICATE_USER && strcmp(kind, "user") != 0)
+        return failure_set(&task->failure, ERROR_INVALID_ARGUMENT,
+                           "revoke takes one file, \"node NAME\" or \"user NAME\".");
+    for (int i = 0; i < sk_X509_num(issuer->issued); i++) {
+        _cleanup_(certificate_summary_deinit) struct certificate_summary summary;
+        X509 *certificate = sk_X509_value(issuer->issued, i);
+
+        certificate_summarize(certificate, &summary);
+        if (summary.identity.kind == wanted.kind &&
+            identity_same_name(&summary.identity, &wanted) &&
+            issuer_has_signed(issuer, certificate))
+            check(X509_add_cert(selected, certificate, X509_ADD_FLAG_UP_REF));
+    }
+    if (sk_X509_num(selected) > 0)
+        return 0;
+    return failure_set(
+        &task->failure, ERROR_NOT_FOUND,
+        "The CA in %s has no record of a certificate for %s %s. Give the certificate file instead.",
+        issuer->directory, kind, wanted.name);
+}
+
+/* CAs after the first certificate are its chain, and are not revoked. */
+static int select_from_text(struct bytes text, const struct issuer *issuer,
+                            STACK_OF(X509) * selected, struct failure *failure) {
+    _cleanup_(certificates_free) STACK_OF(X509) *found = NULL;
+    int r = certificates_from_pem(text, &found, failure);
+
+    if (r != 0)
+        return r;
+    if (sk_X509_num(found) == 0)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT, "There is no certificate to revoke.");
+    for (int i = 0; i < sk_X509_num(found); i++) {
+        X509 *certificate = sk_X509_value(found, i);
+
+        if (i > 0 && X509_check_ca(certificate) > 0)
+            continue;
+        if (X509_cmp(certificate, issuer->authority.certificate) == 0)
+            return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                               "A CA cannot revoke itself. Remove it from each ca.crt instead.");
+        if (!issuer_has_signed(issuer, certificate))
+            return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                               "The certificate of '%s' was not issued by the CA in %s.",
+                               certificate_label(X509_get_subject_name(certificate)).text,
+                               issuer->directory);
+        check(X509_add_cert(selected, certificate, X509_ADD_FLAG_UP_REF | X509_ADD_FLAG_NO_DUP));
+    }
+    return 0;
+}
+
+static void report(struct session *session, const struct issuer *issuer, STACK_OF(X509) * revoked) {
+    _cleanup_free_ char *path = certificate_path(issuer->directory, FILE_CRLS);
+    struct certificate_list list;
+    bool key_still_valid = false;
+
+    certificate_list_begin(&list, &session->output, session->errors);
+    for (int i = 0; i < sk_X509_num(revoked); i++) {
+        _cleanup_(certificate_summary_deinit) struct certificate_summary summary;
+        X509 *certificate = sk_X509_value(revoked, i);
+
+        certificate_summarize(certificate, &summary);
+        certificate_list_add(&list, path, &summary);
+        key_still_valid |= issuer_count(issuer, X509_get0_pubkey(certificate), false) > 0;
+    }
+    certificate_list_end(&list);
+    if (key_still_valid)
+        fputs("raftkvctl: Another certificate for the same key is not revoked. If the key was "
+              "stolen, use \"revoke node NAME\" or \"revoke user NAME\".\n",
+              session->errors);
+    fprintf(session->errors,
+            "raftkvctl: To apply the revocation, copy %s next to the ca.crt of each node and "
+            "reload the nodes.\n",
+            path);
+}
+
+int certificate_revoke(struct certificate_task *task) {
+    _cleanup_(certificates_free) STACK_OF(X509) *selected = sk_X509_new_null();
+    _cleanup_(secret_buffer_deinit) struct buffer text = BUFFER_NULL;
+    _cleanup_(issuer_close) struct issuer issuer = ISSUER_NULL;
+    bool by_name = task->count == 2;
+    int r = 0;
+
+    /* Standard input may take long, so it is read before the CA is locked. */
+    if (!by_name)
+        r = certificate_file_read(task->count > 0 ? task->words[0] : "-", &text, &task->failure);
+    if (r == 0)
+        r = issuer_open(&issuer, authority_directory(task->arguments), task->session->errors,
+                        &task->failure);
+    if (r == 0)
+        r = by_name ? select_by_name(task, &issuer, selected)
+                    : select_from_text(buffer_bytes(&text), &issuer, selected, &task->failure);
+    if (r == 0)
+        r = issuer_revoke(&issuer, selected, &task->failure);
+    if (r == 0)
+        report(task->session, &issuer, selected);
+    return r;
+}

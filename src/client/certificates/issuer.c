@@ -1,0 +1,151 @@
+#include "client/certificates/issuer.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "certificates/crl.h"
+#include "client/certificates/certificate_files.h"
+
+/* Otherwise one of two simultaneous revocations would be lost. */
+static int lock_directory(struct issuer *issuer, struct failure *failure) {
+    int error;
+
+    issuer->lock = open(issuer->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (issuer->lock >= 0 && flock(issuer->lock, LOCK_EX) == 0)
+        return 0;
+    error = errno;
+    failure_set(failure, ERROR_INTERNAL, "Cannot lock %s: %s.", issuer->directory, strerror(error));
+    return -error;
+}
+
+/* The file may also have the CRL of a CA that was replaced with --force. */
+static int load_crl(struct issuer *issuer, struct failure *failure) {
+    _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;
+    int r = crls_load(issuer->directory, &crls, failure);
+
+    for (int i = 0; r == 0 && i < sk_X509_CRL_num(crls); i++) {
+        X509_CRL *crl = sk_X509_CRL_value(crls, i);
+
+        if (crl_is_signed_by(crl, issuer->authority.certificate))
+            crls_merge(&issuer->trust.crls, crl);
+        else if (crl_names_issuer(crl, issuer->authority.certificate))
+            r = failure_set(failure, ERROR_INVALID_ARGUMENT,
+                            "The CRL in %s has a signature that does not match the CA.",
+                            issuer->directory);
+    }
+    return r;
+}
+
+int issuer_open(struct issuer *issuer, const char *directory, FILE *warnings,
+                struct failure *failure) {
+    _cleanup_free_ char *path = certificate_path(directory, FILE_ISSUED);
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
+    int r = authority_load(directory, &issuer->authority, failure);
+
+    if (r != 0)
+        return r;
+    issuer->directory = directory;
+    issuer->warnings = warnings;
+    issuer->trust.authorities = sk_X509_new_null();
+    check(X509_add_cert(issuer->trust.authorities, issuer->authority.certificate,
+                        X509_ADD_FLAG_UP_REF));
+    r = lock_directory(issuer, failure);
+    if (r == 0)
+        r = load_crl(issuer, failure);
+    return r != 0 ? r : certificates_load(path, &issuer->issued, &text, failure);
+}
+
+void issuer_close(struct issuer *issuer) {
+    if (issuer->lock >= 0)
+        close(issuer->lock);
+    authority_deinit(&issuer->authority);
+    trust_deinit(&issuer->trust);
+    certificates_free(&issuer->issued);
+}
+
+X509_CRL *issuer_crl(const struct issuer *issuer) {
+    return sk_X509_CRL_value(issuer->trust.crls, sk_X509_CRL_num(issuer->trust.crls) - 1);
+}
+
+bool issuer_has_signed(const struct issuer *issuer, X509 *certificate) {
+    return X509_verify(certificate, issuer->authority.key) == 1;
+}
+
+static bool is_revoked(const struct issuer *issuer, X509 *certificate) {
+    return issuer_crl(issuer) && crl_lists(issuer_crl(issuer), certificate);
+}
+
+int issuer_count(const struct issuer *issuer, const EVP_PKEY *key, bool revoked) {
+    int count = 0;
+
+    for (int i = 0; i < sk_X509_num(issuer->issued); i++) {
+        X509 *certificate = sk_X509_value(issuer->issued, i);
+        const EVP_PKEY *other = X509_get0_pubkey(certificate);
+
+        count += key && other && EVP_PKEY_eq(key, other) == 1 &&
+                 is_revoked(issuer, certificate) == revoked;
+    }
+    return count;
+}
+
+/* Failure is only a warning, so that a CA on read-only media can sign. */
+static void save_issued(const struct issuer *issuer) {
+    enum { KEPT_DAYS = 30 }; /* after expiry, as a link between nodes can outlive its certificate */
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
+    int64_t oldest = time(NULL) - KEPT_DAYS * 24 * 3600;
+    struct failure failure;
+    int r;
+
+    for (int i = 0; i < sk_X509_num(issuer->issued); i++) {
+        X509 *certificate = sk_X509_value(issuer->issued, i);
+
+        if (certificate_seconds(X509_get0_notAfter(certificate)) > oldest ||
+            is_revoked(issuer, certificate))
+            certificate_to_pem(certificate, &text);
+    }
+    if (text.size > CERTIFICATE_FILE_MAX)
+        r = failure_set(&failure, ERROR_TOO_LARGE, "issued.crt is full");
+    else
+        r = certificate_file_write(issuer->directory, FILE_ISSUED, CERTIFICATE_AUTHORITY, &text,
+                                   true, &failure);
+    if (r != 0)
+        fprintf(issuer->warnings,
+                "raftkvctl: The CA cannot record the certificate (%s). Keep a copy in case you "
+                "need to revoke it.\n",
+                failure.message);
+}
+
+int issuer_sign(struct issuer *issuer, const struct identity *identity, EVP_PKEY *key,
+                unsigned days, X509 **ret, struct failure *failure) {
+    int r;
+
+    if (issuer_count(issuer, key, true) > 0 && issuer_count(issuer, key, false) == 0)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The certificate for this key has been revoked. Remove tls.key and "
+                           "tls.crt, and create new ones.");
+    r = certificate_new(identity, key, &issuer->authority, days, ret, failure);
+    if (r != 0)
+        return r;
+    check(X509_add_cert(issuer->issued, *ret, X509_ADD_FLAG_UP_REF));
+    save_issued(issuer);
+    return 0;
+}
+
+int issuer_revoke(struct issuer *issuer, STACK_OF(X509) * certificates, struct failure *failure) {
+    _cleanup_(crl_free) X509_CRL *crl = NULL;
+    int r = crl_new(&issuer->authority, issuer_crl(issuer), certificates, &crl, failure);
+
+    if (r != 0)
+        return r;
+    crls_merge(&issuer->trust.crls, crl);
+    r = crls_add(issuer->directory, CERTIFICATE_AUTHORITY, issuer->trust.crls, failure);
+    if (r != 0)
+        return r;
+    check(
+        X509_add_certs(issuer->issued, certificates, X509_ADD_FLAG_UP_REF | X509_ADD_FLAG_NO_DUP));
+    save_issued(issuer);
+    return 0;
+}

@@ -1,0 +1,38 @@
+/*
+ * issuer: the directory of a CA, locked while it signs or revokes. The CA keeps a copy of what it
+ * issues, because the owner of a stolen certificate may not have it any more. Functions return as
+ * those of certificate_files.h do.
+ */
+#pragma once
+
+#include <stdio.h>
+
+#include "certificates/trust.h"
+
+struct issuer {
+    const char *directory;
+    FILE *warnings;
+    int lock;
+    struct authority authority;
+    struct trust trust; /* the CA and its CRL, if it has one */
+    STACK_OF(X509) * issued;
+};
+
+#define ISSUER_NULL ((struct issuer){.lock = -1})
+
+/* Needs issuer_close() even after a failure. */
+int issuer_open(struct issuer *issuer, const char *directory, FILE *warnings,
+                struct failure *failure);
+void issuer_close(struct issuer *issuer);
+
+/* NULL: nothing has been revoked. */
+X509_CRL *issuer_crl(const struct issuer *issuer);
+bool issuer_has_signed(const struct issuer *issuer, X509 *certificate);
+/* Counts the recorded certificates for this key that are revoked, or those that are not. */
+int issuer_count(const struct issuer *issuer, const EVP_PKEY *key, bool revoked);
+
+/* Issues and records a certificate. Refuses a key whose certificates have all been revoked. */
+int issuer_sign(struct issuer *issuer, const struct identity *identity, EVP_PKEY *key,
+                unsigned days, X509 **ret, struct failure *failure);
+/* Adds certificates of this CA to its ca.crl. */
+int issuer_revoke(struct issuer *issuer, STACK_OF(X509) * certificates, struct failure *failure);

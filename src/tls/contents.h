@@ -1,0 +1,23 @@
+/* contents: the parsed TLS files. They can also be assembled in memory, to validate them before
+ * they are written. */
+#pragma once
+
+#include "certificates/trust.h"
+#include "tls/credentials.h"
+
+struct tls_contents {
+    STACK_OF(X509) * chain; /* the certificate, then its intermediate CAs; NULL: none */
+    EVP_PKEY *key;
+    struct trust trust;
+};
+
+/* Fills zero-initialized contents, which need tls_contents_deinit() even after a failure. Fails as
+ * tls_credentials_load() does. */
+int tls_contents_read(struct tls_contents *contents, const struct tls_files *files,
+                      struct failure *failure);
+void tls_contents_deinit(struct tls_contents *contents);
+
+/* As tls_credentials_load(), from contents that remain the caller's. `files` is only for messages.
+ */
+int tls_credentials_new(struct tls_credentials **ret, const struct tls_contents *contents,
+                        const struct tls_files *files, struct failure *failure);

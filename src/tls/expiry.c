@@ -1,0 +1,54 @@
+#include "tls/expiry.h"
+
+#include "tls/private.h"
+
+struct visitor {
+    tls_expiry_cb visit;
+    void *data;
+};
+
+static int64_t lifetime_of(const X509 *certificate) {
+    return certificate_seconds(X509_get0_notAfter(certificate)) -
+           certificate_seconds(X509_get0_notBefore(certificate));
+}
+
+static void report(struct visitor visitor, enum tls_expiring kind, const X509_NAME *name,
+                   const ASN1_TIME *until, int64_t lifetime) {
+    int64_t end = certificate_seconds(until);
+    struct certificate_text label = certificate_label(name), date = certificate_time(end);
+
+    visitor.visit(visitor.data, &(struct tls_expiry){kind, label.text, date.text,
+                                                     certificate_warn_from(end, lifetime), end});
+}
+
+static void report_certificate(struct visitor visitor, enum tls_expiring kind,
+                               const X509 *certificate, int64_t lifetime_min) {
+    int64_t lifetime = lifetime_of(certificate);
+
+    report(visitor, kind, X509_get_subject_name(certificate), X509_get0_notAfter(certificate),
+           lifetime > lifetime_min ? lifetime : lifetime_min);
+}
+
+void tls_visit_expiries(const struct tls_credentials *credentials, tls_expiry_cb visit,
+                        void *data) {
+    _cleanup_(certificates_free) STACK_OF(X509) *path = NULL;
+    const struct trust *trust = &credentials->trust;
+    const struct visitor visitor = {visit, data};
+    X509 *own = sk_X509_value(credentials->chain, 0);
+
+    trust_verify(trust, own, credentials->chain, NULL, &path);
+    report_certificate(visitor, TLS_OWN_CERTIFICATE, own, 0);
+    /* A certificate stops working with its issuer, so the issuer needs at least as much notice. */
+    for (int i = 1; i < sk_X509_num(path); i++)
+        report_certificate(visitor, TLS_ISSUING_CA, sk_X509_value(path, i), lifetime_of(own));
+    for (int i = 0; i < sk_X509_num(trust->authorities); i++)
+        if (!certificates_contain(path, sk_X509_value(trust->authorities, i)))
+            report_certificate(visitor, TLS_OTHER_CA, sk_X509_value(trust->authorities, i), 0);
+    for (int i = 0; i < sk_X509_CRL_num(trust->crls); i++) {
+        const X509_CRL *crl = sk_X509_CRL_value(trust->crls, i);
+
+        /* An expired CRL stays in force, so it needs no advance notice. */
+        if (X509_CRL_get0_nextUpdate(crl))
+            report(visitor, TLS_CRL, X509_CRL_get_issuer(crl), X509_CRL_get0_nextUpdate(crl), 0);
+    }
+}

@@ -1,0 +1,23 @@
+/* expiry: when the certificates and CRLs of a set of credentials expire. */
+#pragma once
+
+#include "tls/credentials.h"
+
+enum tls_expiring {
+    TLS_OWN_CERTIFICATE,
+    TLS_ISSUING_CA, /* on the path from that certificate to its trust anchor */
+    TLS_OTHER_CA,
+    TLS_CRL,
+};
+
+struct tls_expiry {
+    enum tls_expiring kind;
+    const char *name;       /* of the subject; for a CRL, of the issuer */
+    const char *date;       /* `end` as text */
+    int64_t warn_from, end; /* seconds since 1970 */
+};
+
+typedef void (*tls_expiry_cb)(void *data, const struct tls_expiry *expiry);
+
+/* Calls visit() for each of them. The credentials must include a certificate. */
+void tls_visit_expiries(const struct tls_credentials *credentials, tls_expiry_cb visit, void *data);

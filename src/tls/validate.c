@@ -1,0 +1,193 @@
+#include "tls/validate.h"
+
+#include <openssl/err.h>
+#include <openssl/x509v3.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/address.h"
+#include "base/check.h"
+#include "certificates/crl.h"
+#include "tls/private.h"
+
+static int check_node(const struct tls_credentials *credentials, const char *node,
+                      struct failure *failure) {
+    X509 *own = sk_X509_value(credentials->chain, 0);
+    const char *path = credentials->certificate_path;
+    char common_name[TLS_NAME_MAX + 1], name[MEMBER_NAME_MAX + 1];
+
+    tls_common_name(own, common_name);
+    if (!member_name_of_host(common_name, name))
+        return failure_set(
+            failure, ERROR_INVALID_ARGUMENT,
+            "%.300s: The certificate must have exactly one common name, that of node %s.", path,
+            node);
+    if (strcmp(name, node) != 0)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "%.200s is the certificate of '%s', and this node is %s. Only a node "
+                           "named %s can use it.",
+                           path, common_name, node, name);
+    if (!certificate_is_of_node(own))
+        return failure_set(
+            failure, ERROR_INVALID_ARGUMENT,
+            "%.300s is not a node certificate: its extended key usage must include serverAuth.",
+            path);
+    return 0;
+}
+
+/* Path validation ignores the signature of a root, but it reveals damage to the root's key. */
+static int check_roots(const struct tls_credentials *credentials, struct failure *failure) {
+    for (int i = 0; i < sk_X509_num(credentials->trust.authorities); i++) {
+        X509 *root = sk_X509_value(credentials->trust.authorities, i);
+
+        if (X509_self_signed(root, 0) == 1 && X509_self_signed(root, 1) != 1)
+            return failure_set(
+                failure, ERROR_INVALID_ARGUMENT,
+                "%.300s: Certificate number %d is damaged: its signature is invalid.",
+                credentials->authority_path, i + 1);
+    }
+    return 0;
+}
+
+/* Only a handshake shows whether TLS 1.3 can use the key and carry the chain. This one runs in
+ * memory and verifies nothing. */
+static int check_handshake(const struct tls_credentials *credentials, struct failure *failure) {
+    enum { ROUNDS = 8 };
+    SSL *client = SSL_new(credentials->context), *server = SSL_new(credentials->context);
+    BIO *client_end, *server_end;
+    bool done = false;
+
+    check(client && server && BIO_new_bio_pair(&client_end, 0, &server_end, 0));
+    SSL_set_bio(client, client_end, client_end);
+    SSL_set_bio(server, server_end, server_end);
+    SSL_set_connect_state(client);
+    SSL_set_accept_state(server);
+    for (int i = 0; i < 2 * ROUNDS && !done; i++) {
+        SSL *side = i % 2 == 0 ? client : server;
+        int r = SSL_do_handshake(side);
+
+        if (SSL_get_error(side, r) == SSL_ERROR_SSL)
+            break;
+        done = r == 1;
+    }
+    if (!done)
+        failure_set(failure, ERROR_INVALID_ARGUMENT, "%.300s: The certificate cannot be used: %s.",
+                    credentials->certificate_path, tls_explain_unusable());
+    SSL_free(client);
+    SSL_free(server);
+    return done ? 0 : ERROR_INVALID_ARGUMENT;
+}
+
+static int check_dates(const char *file, STACK_OF(X509) * path, struct failure *failure) {
+    int64_t now = time(NULL);
+
+    for (int i = 0; i < sk_X509_num(path); i++) {
+        const X509 *certificate = sk_X509_value(path, i);
+        int64_t from = certificate_seconds(X509_get0_notBefore(certificate));
+        int64_t until = certificate_seconds(X509_get0_notAfter(certificate));
+
+        if (now < from || now >= until)
+            return failure_set(failure, ERROR_INVALID_ARGUMENT, "%.200s: The %s '%s' %s %s.", file,
+                               i == 0 ? "certificate" : "issuing CA",
+                               certificate_label(X509_get_subject_name(certificate)).text,
+                               now < from ? "is not valid before" : "expired at",
+                               certificate_time(now < from ? from : until).text);
+    }
+    return 0;
+}
+
+static enum tls_verdict check_path(const struct tls_credentials *credentials, int purpose,
+                                   struct failure *failure) {
+    _cleanup_(certificates_free) STACK_OF(X509) *path = NULL;
+    X509_VERIFY_PARAM *parameters = X509_VERIFY_PARAM_new();
+    const char *file = credentials->certificate_path;
+    int error;
+
+    check(parameters && X509_VERIFY_PARAM_set_purpose(parameters, purpose));
+    X509_VERIFY_PARAM_set_auth_level(parameters, SSL_CTX_get_security_level(credentials->context));
+    error = trust_verify(&credentials->trust, sk_X509_value(credentials->chain, 0),
+                         credentials->chain, parameters, &path);
+    X509_VERIFY_PARAM_free(parameters);
+    if (error == X509_V_OK)
+        return TLS_VALID;
+    if (check_dates(file, path, failure) != 0)
+        return TLS_OUT_OF_DATE;
+    if (error == TRUST_UNKNOWN_ISSUER) {
+        const X509 *last = sk_X509_value(path, sk_X509_num(path) - 1);
+
+        failure_set(failure, ERROR_INVALID_ARGUMENT,
+                    "%.150s: The certificate chain does not lead to a CA in %.150s: the issuer "
+                    "'%s' is missing.",
+                    file, credentials->authority_path,
+                    certificate_label(X509_get_issuer_name(last)).text);
+        return TLS_UNTRUSTED;
+    }
+    failure_set(failure, ERROR_INVALID_ARGUMENT, "%.300s: The certificate chain is invalid: %s.",
+                file, X509_verify_cert_error_string(error));
+    return error == X509_V_ERR_CERT_REVOKED ? TLS_REVOKED : TLS_UNUSABLE;
+}
+
+static enum tls_verdict check_addresses(const struct tls_credentials *credentials,
+                                        struct failure *failure) {
+    _cleanup_(certificate_summary_deinit) struct certificate_summary summary;
+
+    certificate_summarize(sk_X509_value(credentials->chain, 0), &summary);
+    if (summary.identity.addresses[0])
+        return TLS_VALID;
+    failure_set(failure, ERROR_INVALID_ARGUMENT,
+                "%.300s: The certificate has no subject alternative name, so clients reject it.",
+                credentials->certificate_path);
+    return TLS_NO_ADDRESSES;
+}
+
+enum tls_verdict tls_validate(const struct tls_credentials *credentials, const char *node,
+                              struct failure *failure) {
+    enum tls_verdict verdict;
+
+    if ((node && check_node(credentials, node, failure) != 0) ||
+        check_roots(credentials, failure) != 0 || check_handshake(credentials, failure) != 0) {
+        ERR_clear_error();
+        return TLS_UNUSABLE;
+    }
+    verdict =
+        check_path(credentials, node ? X509_PURPOSE_SSL_SERVER : X509_PURPOSE_SSL_CLIENT, failure);
+    return verdict == TLS_VALID && node ? check_addresses(credentials, failure) : verdict;
+}
+
+/* ---- CRLs ---- */
+
+static bool knows_issuer(const struct tls_credentials *credentials, X509_CRL *crl) {
+    return crl_has_issuer(crl, credentials->trust.authorities, crl_names_issuer) ||
+           crl_has_issuer(crl, credentials->chain, crl_names_issuer);
+}
+
+static void warn_about(const X509_CRL *crl, const char *problem,
+                       void (*warn)(const char *message)) {
+    _cleanup_free_ char *message =
+        xasprintf("The CRL of '%s' %s", certificate_label(X509_CRL_get_issuer(crl)).text, problem);
+
+    warn(message);
+}
+
+void tls_review_crls(const struct tls_credentials *credentials,
+                     const struct tls_credentials *previous, void (*warn)(const char *message)) {
+    for (int i = 0; i < sk_X509_CRL_num(credentials->trust.crls); i++) {
+        X509_CRL *crl = sk_X509_CRL_value(credentials->trust.crls, i);
+
+        if (!knows_issuer(credentials, crl))
+            warn_about(crl,
+                       "comes from a CA that this node does not know. It affects only certificates "
+                       "of that CA.",
+                       warn);
+    }
+    for (int i = 0; previous && i < sk_X509_CRL_num(previous->trust.crls); i++) {
+        X509_CRL *crl = sk_X509_CRL_value(previous->trust.crls, i);
+        bool issuer_removed = knows_issuer(previous, crl) && !knows_issuer(credentials, crl);
+
+        if (!issuer_removed && !crls_supersede(credentials->trust.crls, crl))
+            warn_about(crl,
+                       "was removed or replaced by an older one. Revoked certificates may be "
+                       "accepted again.",
+                       warn);
+    }
+}

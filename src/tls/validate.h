@@ -1,0 +1,26 @@
+/* validate: whether others can connect with a set of credentials. Start, reload, --check-config and
+ * "raftkvctl certificate install" all use this. */
+#pragma once
+
+#include "tls/credentials.h"
+
+/* In order of severity. All but the last depend on the clock or on the other side's files, so the
+ * caller decides between a warning and an error. */
+enum tls_verdict {
+    TLS_VALID,
+    TLS_NO_ADDRESSES, /* nodes can connect, clients cannot */
+    TLS_UNTRUSTED,    /* rejected by those who have the same CAs */
+    TLS_REVOKED,
+    TLS_OUT_OF_DATE, /* expired, or not valid yet */
+    TLS_UNUSABLE,
+};
+
+/* Validates credentials that include a certificate, for the node with this name or, with NULL, for
+ * a user. Unless they are valid, the failure names the file and the cause. */
+enum tls_verdict tls_validate(const struct tls_credentials *credentials, const char *node,
+                              struct failure *failure);
+
+/* Calls warn() for each CRL whose issuer is unknown, and for each CRL of `previous` (may be NULL)
+ * that is now missing or older. */
+void tls_review_crls(const struct tls_credentials *credentials,
+                     const struct tls_credentials *previous, void (*warn)(const char *message));
