@@ -23,6 +23,9 @@ struct connection_events {
     /* It has no TLS where that is required, or no session of TLS came about or went on. The owner
      * may send a last word, and has to call connection_finish() or connection_close(). */
     void (*refused)(struct connection *connection, const char *reason);
+    /* After a reload, the other side would no longer pass a handshake. The owner must accept no
+     * further input from it, and finish or close the connection soon. */
+    void (*distrusted)(struct connection *connection, const char *reason);
     /* Something was written, or connection_touch() was called: time to add output or to resume.
      * May be NULL. */
     void (*turn)(struct connection *connection);

@@ -7,6 +7,7 @@ lib_net = static_library(
     'listen.c',
     'lookup.c',
     'network.c',
+    'recheck.c',
     'secure.c',
     'send_queue.c',
   ],

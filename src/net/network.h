@@ -49,6 +49,8 @@ struct network {
     struct buffer plain;       /* what they say, where they are TLS */
     struct secure_rules rules; /* the owner sets them */
     struct handshakes handshakes;
+    LIST_HEAD(, secure) to_recheck; /* see recheck.h */
+    struct turn_task recheck_task;
     /* Bytes of frames that are not complete yet, over all connections; above held_max overfull()
      * has to drop some. */
     size_t held;

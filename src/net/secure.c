@@ -2,6 +2,7 @@
 
 #include "base/limits.h"
 #include "net/connection.h"
+#include "net/recheck.h"
 
 enum {
     READ_SIZE = 4096,          /* at once, of who has not shown yet who he is */
@@ -117,6 +118,7 @@ void secure_dial(struct connection *c) {
 
 void secure_close(struct connection *c) {
     stop_counting(c);
+    recheck_cancel(c);
     c->secure.tls = tls_free(c->secure.tls);
     buffer_deinit(&c->secure.waiting);
 }
@@ -184,6 +186,8 @@ enum secure_result secure_receive(struct connection *c, const uint8_t **data, si
     if (secure->state == SECURE_GREETING && tls_is_open(secure->tls)) {
         secure->state = SECURE_OPEN;
         stop_counting(c);
+        if (!recheck_after_handshake(c))
+            return SECURE_NOTHING;
     }
     *data = plain->data;
     *size = plain->size;

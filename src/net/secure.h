@@ -36,6 +36,8 @@ struct secure {
     uint64_t since;            /* when it came there */
     struct buffer waiting;     /* was received, and is looked at when others had their turn */
     bool refused;              /* nothing more is taken from it */
+    enum { RECHECK_NONE, RECHECK_QUEUED, RECHECK_AFTER_HANDSHAKE } recheck;
+    LIST_ENTRY(secure) recheck_entry; /* of network->to_recheck */
 };
 
 /* What the network of a door accepts, and shows when it dials. */

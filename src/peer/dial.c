@@ -62,6 +62,7 @@ struct dial {
     bool failed[HOST_ADDRESSES_MAX];
     bool plain[HOST_ADDRESSES_MAX]; /* speaks no TLS, and need not */
     struct attempt *greeted;        /* the one that hello was said to */
+    void (*finished)(void *data);   /* after dial_finish() */
 };
 
 static void move(struct dial *dial, enum state state) {
@@ -298,6 +299,15 @@ static void on_refused(struct connection *connection, const char *reason) {
     fail_attempt(attempt, &failure);
 }
 
+static void on_distrusted(struct connection *connection, const char *reason) {
+    const struct dial *dial = container_of(connection, struct attempt, connection)->dial;
+
+    if (dial->state == STATE_UP)
+        dial->options.distrusted(dial->options.data);
+    else
+        on_refused(connection, reason);
+}
+
 static void on_ended(struct connection *connection, int status) {
     struct attempt *attempt = container_of(connection, struct attempt, connection);
 
@@ -315,7 +325,16 @@ static void on_ended(struct connection *connection, int status) {
 }
 
 static void on_closed(struct connection *connection) {
-    free(container_of(connection, struct attempt, connection));
+    struct attempt *attempt = container_of(connection, struct attempt, connection);
+
+    if (attempt->dial) {
+        void (*finished)(void *data) = attempt->dial->finished;
+        void *data = attempt->dial->options.data;
+
+        dial_close(attempt->dial);
+        finished(data);
+    }
+    free(attempt);
 }
 
 static const struct connection_events events = {
@@ -323,6 +342,7 @@ static const struct connection_events events = {
     .too_large = on_too_large,
     .damaged = on_damaged,
     .refused = on_refused,
+    .distrusted = on_distrusted,
     .turn = on_turn,
     .ended = on_ended,
     .closed = on_closed,
@@ -498,4 +518,9 @@ struct dial *dial_start(const struct dial_options *options) {
 
 struct connection *dial_connection(struct dial *dial) {
     return &dial->greeted->connection;
+}
+
+void dial_finish(struct dial *dial, void (*finished)(void *data)) {
+    dial->finished = finished;
+    connection_finish(dial_connection(dial));
 }

@@ -29,6 +29,8 @@ struct dial_options {
      * failure names the address and the reason. The dial is gone. Never called within dial_start().
      */
     void (*failed)(void *data, const struct failure *failure);
+    /* As events->distrusted() of a connection. Needed if the dial stays open after up(). */
+    void (*distrusted)(void *data);
     void *data;
 };
 
@@ -37,3 +39,6 @@ struct dial *dial_start(const struct dial_options *options);
 struct dial *dial_close(struct dial *dial);
 /* Of a dial that is up. */
 struct connection *dial_connection(struct dial *dial);
+/* Closes a dial that is up, as connection_finish() does. When finished() is called, the dial is
+ * gone, and a receiver that is alive has read everything. */
+void dial_finish(struct dial *dial, void (*finished)(void *data));

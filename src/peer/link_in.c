@@ -278,6 +278,16 @@ static void on_refused(struct connection *connection, const char *reason) {
         refuse(link, &failure);
 }
 
+/* In an orderly rotation the sender has replaced the link before this can happen. */
+static void on_distrusted(struct connection *connection, const char *reason) {
+    struct link_in *link = container_of(connection, struct link_in, connection);
+
+    complain_of(link, "Closed the link from %s: %s.", link->address, reason);
+    if (link->state == LINK_IN_UP)
+        links_incoming_distrusted(link->links, link->member_id);
+    link_in_close(link);
+}
+
 static void on_ended(struct connection *connection, int status) {
     (void)status;
     link_in_close(container_of(connection, struct link_in, connection));
@@ -299,6 +309,7 @@ static const struct connection_events events = {
     .too_large = on_too_large,
     .damaged = on_damaged,
     .refused = on_refused,
+    .distrusted = on_distrusted,
     .ended = on_ended,
     .closed = on_closed,
 };

@@ -24,7 +24,10 @@ static const bool allowed[][LINK_OUT_CLOSED + 1] = {
     [LINK_OUT_WAITING] = {[LINK_OUT_DIALLING] = true, [LINK_OUT_CLOSED] = true},
     [LINK_OUT_DIALLING] =
         {[LINK_OUT_UP] = true, [LINK_OUT_WAITING] = true, [LINK_OUT_CLOSED] = true},
-    [LINK_OUT_UP] = {[LINK_OUT_WAITING] = true, [LINK_OUT_CLOSED] = true},
+    [LINK_OUT_RENEWING] =
+        {[LINK_OUT_UP] = true, [LINK_OUT_WAITING] = true, [LINK_OUT_CLOSED] = true},
+    [LINK_OUT_UP] =
+        {[LINK_OUT_RENEWING] = true, [LINK_OUT_WAITING] = true, [LINK_OUT_CLOSED] = true},
     [LINK_OUT_CLOSED] = {false},
 };
 
@@ -51,6 +54,7 @@ static struct link_line *other_line(struct link_out *link) {
 static void stop_watching(struct link_out *link) {
     deadline_stop(&link->watch);
     link->spare = dial_close(link->spare);
+    link->probe = dial_close(link->probe);
 }
 
 /* What was queued for a link that broke is lost with it: raft repeats what matters. */
@@ -144,7 +148,17 @@ static void take_spare(struct link_out *link, const struct identity *identity) {
     link->dial = TAKE(link->spare);
     link->line = other_line(link);
     link->up_since = uv_now(link->links->network.loop);
+    link->incarnation = identity->incarnation;
     link_queue_clear(&link->queue);
+}
+
+static void resume_sending(struct link_out *link, const struct identity *identity) {
+    /* Messages for an earlier run of the member must not reach this one. */
+    if (identity->incarnation != link->incarnation)
+        link_queue_clear(&link->queue);
+    link_queue_rewind(&link->queue);
+    connection_touch(dial_connection(link->dial));
+    journal(LOG_INFO, "Renewed the link to '%s' with the current certificates.", identity->name);
 }
 
 static void on_up(void *data, const struct identity *identity,
@@ -165,7 +179,10 @@ static void on_up(void *data, const struct identity *identity,
         fail(link, &failure);
         return;
     }
+    if (link->state == LINK_OUT_RENEWING)
+        resume_sending(link, identity);
     move(link, LINK_OUT_UP);
+    link->incarnation = identity->incarnation;
     link->up_since = uv_now(link->links->network.loop);
     deadline_start(&link->links->network, &link->watch, WATCH_MS);
     if (link->last_failure[0]) {
@@ -207,6 +224,10 @@ static void on_turn(void *data, struct connection *connection) {
         connection_end_turns(connection);
 }
 
+static void on_distrusted(void *data) {
+    link_out_renew(((struct link_line *)data)->link);
+}
+
 static struct dial *start_dial(struct link_out *link, struct link_line *line) {
     struct links *links = link->links;
     struct dial_options options = {
@@ -219,6 +240,7 @@ static struct dial *start_dial(struct link_out *link, struct link_line *line) {
         .up = on_up,
         .turn = on_turn,
         .failed = on_failed,
+        .distrusted = on_distrusted,
         .data = line,
     };
 
@@ -228,7 +250,64 @@ static struct dial *start_dial(struct link_out *link, struct link_line *line) {
 static void dial(struct link_out *link) {
     deadline_stop(&link->deadline);
     move(link, LINK_OUT_DIALLING);
+    link->outdated = false;
     link->dial = start_dial(link, link->line);
+}
+
+static void on_drained(void *data) {
+    struct link_out *link = ((struct link_line *)data)->link;
+
+    link->outdated = false;
+    link->dial = start_dial(link, link->line);
+}
+
+void link_out_renew(struct link_out *link) {
+    if (link->state != LINK_OUT_UP)
+        return;
+    move(link, LINK_OUT_RENEWING);
+    stop_watching(link);
+    dial_finish(link->dial, on_drained);
+}
+
+static void on_probe_accepted(void *data, const struct identity *identity,
+                              const struct announce_reply *announced) {
+    (void)identity;
+    (void)announced;
+    link_out_renew(data);
+}
+
+static void on_probe_failed(void *data, const struct failure *failure) {
+    struct link_out *link = data;
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_PEER_UNREACHABLE);
+
+    link->probe = NULL;
+    add_fields(link, &event);
+    complain(&link->links->complaints, uv_now(link->links->network.loop), &event,
+             "The link to member %016" PRIx64 " still uses the previous certificate: %s",
+             link->peer.member_id, failure->message);
+}
+
+static void start_probe(struct link_out *link) {
+    struct links *links = link->links;
+
+    dial_close(link->probe);
+    link->probe_since = uv_now(links->network.loop);
+    link->probe = dial_start(&(struct dial_options){
+        .network = &links->network,
+        .address = link->peer.address,
+        .self = links->handler.identity(links->handler.data),
+        .purpose = RAFTKV__V1__LINK_PURPOSE__LINK_PURPOSE_IDENTIFY,
+        .timeout_ms = HELLO_TIMEOUT_MS,
+        .up = on_probe_accepted,
+        .failed = on_probe_failed,
+        .data = link,
+    });
+}
+
+void link_out_certificate_changed(struct link_out *link) {
+    link->outdated = true;
+    if (link->state == LINK_OUT_UP)
+        start_probe(link);
 }
 
 /*
@@ -241,6 +320,8 @@ static void on_watch(struct deadline *deadline) {
     uint64_t now = uv_now(link->links->network.loop);
 
     deadline_start(&link->links->network, deadline, WATCH_MS);
+    if (link->outdated && !link->probe && now - link->probe_since >= BACKOFF_MAX_MS)
+        start_probe(link);
     if (!connection_unanswered(dial_connection(link->dial))) {
         link->spare = dial_close(link->spare);
         return;
@@ -297,12 +378,13 @@ struct link_out *link_out_new(struct links *links, const struct peer *peer, bool
 
 void link_out_send(struct link_out *link, bool urgent, uint8_t *message, size_t size) {
     link->last_used = uv_now(link->links->network.loop);
-    if (link->state != LINK_OUT_UP) {
+    if (!link_out_is_linked(link)) {
         free(message);
         return;
     }
     link_queue_push(&link->queue, urgent, message, size);
-    connection_touch(dial_connection(link->dial));
+    if (link->state == LINK_OUT_UP)
+        connection_touch(dial_connection(link->dial));
 }
 
 void link_out_move(struct link_out *link, const char *address) {

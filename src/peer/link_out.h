@@ -11,7 +11,13 @@
 struct links;
 struct dial;
 
-enum link_out_state { LINK_OUT_WAITING, LINK_OUT_DIALLING, LINK_OUT_UP, LINK_OUT_CLOSED };
+enum link_out_state {
+    LINK_OUT_WAITING,
+    LINK_OUT_DIALLING,
+    LINK_OUT_UP,
+    LINK_OUT_RENEWING, /* between two connections; messages are queued */
+    LINK_OUT_CLOSED,
+};
 
 /* What a dial reports to: the link, and as which of its two. */
 struct link_line {
@@ -32,6 +38,10 @@ struct link_out {
     struct deadline watch;            /* while up: of the next look whether it is silent */
     struct dial *spare;               /* dialled beside a silent one */
     uint64_t spare_since;
+    bool outdated;      /* this node has a newer certificate than the connection */
+    struct dial *probe; /* finds out whether the member accepts that certificate */
+    uint64_t probe_since;
+    uint64_t incarnation; /* of the member, at its last welcome */
     struct link_queue queue;
     struct deadline deadline; /* while waiting: of the next attempt */
     unsigned failures;        /* in a row */
@@ -53,5 +63,19 @@ void link_out_configure(struct link_out *link, const char *address);
 void link_out_move(struct link_out *link, const char *address);
 /* The member was heard of: if it was only not reachable, tries again soon. */
 void link_out_hurry(struct link_out *link);
+/*
+ * Replaces the connection of a link that is up, to get a new TLS handshake. No message is lost or
+ * reordered: the old connection is drained and closed before the new one is opened, because the
+ * receiver drops a member's old link when it welcomes a new one.
+ */
+void link_out_renew(struct link_out *link);
+/* Renews the link as soon as the member accepts this node's new certificate. The member can then
+ * stop trusting the old one without breaking the link. */
+void link_out_certificate_changed(struct link_out *link);
+
+static inline bool link_out_is_linked(const struct link_out *link) {
+    return link->state == LINK_OUT_UP || link->state == LINK_OUT_RENEWING;
+}
+
 /* Takes NULL; returns NULL. */
 struct link_out *link_out_close(struct link_out *link);

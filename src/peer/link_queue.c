@@ -111,6 +111,16 @@ void link_queue_advance(struct link_queue *queue, const struct link_fragment *fr
         drop_first(stream);
 }
 
+static void stream_rewind(struct link_stream *stream) {
+    stream->size += stream->offset;
+    stream->offset = 0;
+}
+
+void link_queue_rewind(struct link_queue *queue) {
+    stream_rewind(&queue->urgent);
+    stream_rewind(&queue->bulk);
+}
+
 static void stream_clear(struct link_stream *stream) {
     while (!STAILQ_EMPTY(&stream->messages))
         drop_first(stream);

@@ -38,4 +38,6 @@ bool link_queue_push(struct link_queue *queue, bool urgent, uint8_t *message, si
  * link_queue_advance(), which takes it off. */
 bool link_queue_peek(const struct link_queue *queue, struct link_fragment *ret);
 void link_queue_advance(struct link_queue *queue, const struct link_fragment *fragment);
+/* For a new connection: partly sent messages start over. */
+void link_queue_rewind(struct link_queue *queue);
 void link_queue_clear(struct link_queue *queue);

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "net/recheck.h"
 #include "peer/dial.h"
 #include "peer/links_private.h"
 
@@ -86,15 +87,17 @@ void links_send(struct links *links, uint64_t member_id, bool urgent, uint8_t *m
 size_t links_backlog(const struct links *links, uint64_t member_id) {
     const struct link_out *link = find_outgoing(links, member_id);
 
-    if (!link || link->state != LINK_OUT_UP)
+    if (!link)
         return 0;
+    if (link->state != LINK_OUT_UP)
+        return link->queue.bulk.size;
     return link->queue.bulk.size + connection_pending(dial_connection(link->dial));
 }
 
 bool links_linked(const struct links *links, uint64_t member_id) {
     const struct link_out *link = find_outgoing(links, member_id);
 
-    return link && link->state == LINK_OUT_UP;
+    return link && link_out_is_linked(link);
 }
 
 bool links_hears(const struct links *links, uint64_t member_id) {
@@ -148,7 +151,7 @@ void links_incoming_up(struct links *links, struct link_in *link) {
         link_in_close(older);
     if (!outgoing)
         dial_back(links, link);
-    else if ((outgoing->learned || outgoing->state != LINK_OUT_UP) &&
+    else if ((outgoing->learned || !link_out_is_linked(outgoing)) &&
              strcmp(outgoing->peer.address, link->peer_address) != 0)
         link_out_move(outgoing, link->peer_address); /* it is there now, as far as it knows */
     else
@@ -160,6 +163,13 @@ void links_incoming_gone(struct links *links, uint64_t member_id) {
 
     if (outgoing && outgoing->learned && !find_incoming(links, member_id, NULL))
         link_out_close(outgoing);
+}
+
+void links_incoming_distrusted(struct links *links, uint64_t member_id) {
+    struct link_out *outgoing = find_outgoing(links, member_id);
+
+    if (outgoing)
+        link_out_renew(outgoing);
 }
 
 /* ---- questions ---- */
@@ -269,8 +279,16 @@ int links_open(struct links **ret, const struct links_options *options, struct f
 }
 
 void links_set_rules(struct links *links, const struct secure_rules *rules) {
+    const struct tls_credentials *before = links->network.rules.credentials;
+    struct link_out *link;
+
     links->network.rules = *rules;
     links->network.rules.nodes = true;
+    recheck_all(&links->network);
+    if (!before || tls_credentials_same_chain(before, rules->credentials))
+        return;
+    LIST_FOREACH(link, &links->outgoing, entry)
+    link_out_certificate_changed(link);
 }
 
 unsigned links_port(const struct links *links) {

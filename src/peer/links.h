@@ -41,7 +41,7 @@ struct links_options {
 
 /* Listens. ERROR_UNAVAILABLE with a failure that names the address and the reason. */
 int links_open(struct links **ret, const struct links_options *options, struct failure *failure);
-/* For connections from now on. Before old credentials are freed. */
+/* Also applies to open links. Call it before the old credentials are freed. */
 void links_set_rules(struct links *links, const struct secure_rules *rules);
 /* Whether it listens on loopback only, where no other machine reaches it. */
 bool links_only_local(const struct links *links);

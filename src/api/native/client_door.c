@@ -6,6 +6,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/message_ids.h"
+#include "net/recheck.h"
 #include "api/native/client_door_private.h"
 
 enum {
@@ -146,6 +147,7 @@ int client_door_open(struct client_door **ret, const struct client_door_options 
 
 void client_door_set_rules(struct client_door *door, const struct secure_rules *rules) {
     door->sessions.network.rules = *rules;
+    recheck_all(&door->sessions.network);
 }
 
 bool client_door_only_local(const struct client_door *door) {

@@ -35,7 +35,7 @@ int client_door_open(struct client_door **ret, const struct client_door_options 
 /* Takes over the two limits of the options. Connections that are open stay. */
 void client_door_set_limits(struct client_door *door, unsigned max_connections,
                             unsigned max_in_flight);
-/* For connections from now on. Before old credentials are freed. */
+/* Also applies to open connections. Before old credentials are freed. */
 void client_door_set_rules(struct client_door *door, const struct secure_rules *rules);
 /* Whether it listens on loopback only, where no other machine reaches it. */
 bool client_door_only_local(const struct client_door *door);

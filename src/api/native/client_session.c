@@ -10,6 +10,7 @@
 
 enum {
     DEAD_AFTER_S = 120,
+    GRACE_MS = 5000, /* for the requests in flight of a client that is no longer trusted */
     TURN_WATCH_KEYS_MAX = 2048, /* indexed for one connection before others get their turn */
     WAITING_BYTES_MAX = 8 * 1024 * 1024, /* of requests that wait for room for their responses */
 };
@@ -51,6 +52,7 @@ static void end(struct client_session *session) {
     if (session->ended)
         return;
     session->ended = true;
+    deadline_stop(&session->grace);
     LIST_REMOVE(session, entry);
     session->watcher = watcher_free(session->watcher);
     cancel_requests(session);
@@ -110,7 +112,7 @@ static bool takes_responses(struct flow *flow) {
 
 /* A client that has read all its responses may always send requests: most responses are small. */
 static bool has_too_much(struct client_session *session) {
-    return session->in_flight >= session->sessions->max_in_flight ||
+    return session->grace.active || session->in_flight >= session->sessions->max_in_flight ||
            session->flow.waiting_bytes > WAITING_BYTES_MAX ||
            session->watch_keys >= TURN_WATCH_KEYS_MAX ||
            (connection_pending(&session->connection) > 0 && !has_room(session, CLIENT_OUTPUT_MAX));
@@ -305,9 +307,33 @@ static void on_refused(struct connection *connection, const char *reason) {
                           "The connection is plain, and this port requires TLS; nothing happened.");
 }
 
+static void on_grace_over(struct deadline *deadline) {
+    client_session_close(container_of(deadline, struct client_session, grace));
+}
+
+/* Requests in flight are still answered, so that a client with a new certificate loses nothing. */
+static void on_distrusted(struct connection *connection, const char *reason) {
+    struct client_session *session = container_of(connection, struct client_session, connection);
+
+    if (session->grace.active)
+        return;
+    complain_of(session, reason);
+    session->watcher = watcher_free(session->watcher);
+    session->grace.passed = on_grace_over;
+    deadline_start(connection->network, &session->grace, GRACE_MS);
+    connection_pause(connection);
+    connection_touch(connection);
+}
+
 static void on_turn(struct connection *connection) {
     struct client_session *session = container_of(connection, struct client_session, connection);
 
+    if (session->grace.active && session->in_flight == 0) {
+        client_session_reject(session, ERROR_UNAVAILABLE,
+                              "The node no longer trusts this connection. Reconnect with a valid "
+                              "certificate; unanswered requests were not executed.");
+        return;
+    }
     session->watch_keys = 0;
     if (!has_too_much(session))
         connection_resume(connection);
@@ -333,6 +359,7 @@ static const struct connection_events events = {
     .frame = on_frame,
     .too_large = on_too_large,
     .refused = on_refused,
+    .distrusted = on_distrusted,
     .turn = on_turn,
     .ended = on_ended,
     .closed = on_closed,
