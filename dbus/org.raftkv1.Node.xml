@@ -333,7 +333,7 @@
     <!--
         Alarm: what is wrong with the node: "no-space" while its disk has less free space than ReserveBytes= says, or
         something could not be written for want of space, which ends by itself when there is space; "certificate-ends" when
-        its certificate for TLS ends within 14 days, or has ended; otherwise empty.
+        its certificate for TLS or a CA in its chain expires soon or has expired; otherwise empty.
     -->
     <property name="Alarm" type="s" access="read"/>
   </interface>

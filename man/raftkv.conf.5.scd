@@ -133,16 +133,17 @@ know it.
 
 # [TLS] SECTION
 
-A node that has a certificate, its key and an authority speaks TLS 1.3 on both ports, and nothing else. It looks for the files
-_tls.crt_, _tls.key_ and _ca.crt_, each first among its credentials (LoadCredential= in *systemd.exec*(5)), then in
-_/etc/raftkv/NAME/_, the directory beside its configuration file. *raftkvctl certificate* makes them. Without any of them a node
-speaks no TLS; with some of them, or with one that is wrong, it does not start, and says why.
+A node that has a certificate, its key and a CA certificate requires TLS 1.3 on both ports. It looks for _tls.crt_, _tls.key_ and
+_ca.crt_ first among its credentials (LoadCredential= in *systemd.exec*(5)), then in _/etc/raftkv/NAME/_, next to its configuration
+file. *raftkvctl certificate* creates them. If none of them exists, TLS is disabled. If only some exist, or one is unusable, the node
+does not start.
 
-The certificate of a node has the node's name as its only common name, and the extended key usages serverAuth and clientAuth.
-Nodes connect only to those with such a certificate from an authority of theirs, for the name that the other one says it has.
+A node certificate has the extended key usages serverAuth and clientAuth, and one common name: the node's name, or a host name that
+gives the node's name when each dash and dot is replaced by an underscore. A node accepts a peer only if its certificate is from a
+trusted CA and matches its name. A trusted CA may be an intermediate one.
 
-A reload takes over new files for connections from then on; those that are open go on. It does not read credentials again, which
-systemd gives a node when that starts.
+A reload reads the files again and closes connections whose certificates are revoked or no longer trusted. If the new files are
+unusable, the node keeps the current ones. systemd credentials change only at a restart.
 
 *Certificate*=
 	The node's certificate in PEM, with the ones between it and the authority behind it; allowed is an absolute path of less than
@@ -153,6 +154,11 @@ systemd gives a node when that starts.
 
 *Authority*=
 	The certificates of one or more authorities in PEM: whom they have signed is trusted. Default: _/etc/raftkv/NAME/ca.crt_.
+
+*RevocationList*=
+	Certificate revocation lists (CRLs) in PEM or DER format. If this is set, the file must exist; otherwise a _ca.crl_ next to
+	*Authority*= is used if there is one. The default file, a credential named _ca.crl_ and CRLs in the CA file always apply as well.
+	An expired CRL stays in force. Default: _/etc/raftkv/NAME/ca.crl_.
 
 *ClientCertificates*=
 	Whether clients show a certificate: _require_ refuses who has none, _allow_ checks one that is shown, _no_ asks for none. It

@@ -471,12 +471,22 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 		Sign a request and print the certificate, followed by the CA certificate. The subject is shown on standard error.
 
 	*install* [_FILE_]
-		Validate a certificate and install it next to its key. CA certificates that follow it in _FILE_ become trusted.
+		Validate a certificate and install it next to its key. Root CAs in the file are added to _ca.crt_, unless an intermediate CA
+		is the trust anchor there. If there is neither a root nor a _ca.crt_, the last CA of the chain becomes the trust anchor. CRLs
+		in the file are added to _ca.crl_.
 
 	*renew* [_NODE_]
 		Renew a node's certificate, or your own, keeping the names and the key.
 
-	*show* _FILE_...
+	*revoke* *node*|*user* _NAME_
+		Revoke all certificates for this name that the CA has recorded in its _issued.crt_. This updates the CA's certificate
+		revocation list (CRL), _ca.crl_. Copy that file next to the _ca.crt_ of each node and reload the nodes. A client with a
+		_ca.crl_ refuses revoked nodes.
+
+	*revoke* [_FILE_]
+		Revoke the certificate in a file in the same way.
+
+	*show* [_FILE_...]
 		Show the subject, issuer and expiry date of certificates and signing requests.
 
 	*sign* and *install* read standard input if _FILE_ is omitted or "-".

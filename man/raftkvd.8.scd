@@ -106,8 +106,8 @@ once more it waits to be added again.
 _/etc/raftkv/NAME.conf_, _/etc/raftkv/NAME.conf.d/\*.conf_
 	The configuration.
 
-_/etc/raftkv/NAME/tls.crt_, _tls.key_, _ca.crt_
-	The node's certificate, its key, and the authorities that it trusts. Where they are, both ports speak TLS; see
+_/etc/raftkv/NAME/tls.crt_, _tls.key_, _ca.crt_, _ca.crl_
+	The node's certificate and key, its trusted CAs, and their optional revocation lists. They enable TLS on both ports; see
 	*raftkv.conf*(5).
 
 _/var/lib/raftkv/NAME_
@@ -161,7 +161,7 @@ _8545f91c7d0f4acdb5af74442c3c4012_
 	The data directory is an outdated copy, and the node stops. RAFTKV_TERM, RAFTKV_MEMBER, RAFTKV_PEER.
 
 _c6634ece5ccb4fd8a8e8374488421c03_
-	The node's certificate ends within 14 days, or has ended. RAFTKV_CERTIFICATE_ENDS.
+	The node's certificate or a CA expires soon or has expired, or a CRL has expired. RAFTKV_CERTIFICATE_ENDS.
 
 ## Elections
 
@@ -388,7 +388,7 @@ RAFTKV_ALARM
 	_no-space_, or empty when it has ended.
 
 RAFTKV_CERTIFICATE_ENDS
-	When the certificate of this node ends, in seconds since 1970.
+	When the certificate or CRL expires, in seconds since 1970.
 
 RAFTKV_TAKEN_OVER, RAFTKV_WAITING
 	Numbers of changes.

@@ -202,9 +202,11 @@ const struct command commands[] = {
      "  sign [FILE]             sign a request and print the certificate\n"
      "  install [FILE]          install a signed certificate next to its key\n"
      "  renew [NODE]            renew a node's certificate, or your own\n"
-     "  show FILE...            show certificates and signing requests\n\n"
+     "  revoke node|user NAME   revoke all certificates of a node or user\n"
+     "  revoke [FILE]           revoke the certificate in a file\n"
+     "  show [FILE...]          show certificates and signing requests\n\n"
      "By default, a node's files are in /etc/raftkv/NAME, and yours are in $RAFTKV_TLS or "
-     "~/.config/raftkv. Only renew replaces existing files without --force.",
+     "~/.config/raftkv. Only renew and revoke replace existing files without --force.",
      OPTION_BIT(OPTION_ADDRESS) | OPTION_BIT(OPTION_AUTHORITY) | OPTION_BIT(OPTION_DAYS) |
          OPTION_BIT(OPTION_DIRECTORY) | OPTION_BIT(OPTION_FORCE),
      1, INT_MAX, run_certificate},

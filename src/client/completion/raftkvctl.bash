@@ -113,7 +113,7 @@ _raftkvctl() {
     fi
     [ "$positional" = 0 ] || return 0
     case $command in
-    certificate) words='authority node user request sign install renew show' ;;
+    certificate) words='authority node user request sign install renew revoke show' ;;
     lease) words='grant renew revoke show list' ;;
     role) words='set remove list' ;;
     user) words='set password token remove list' ;;
