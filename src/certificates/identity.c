@@ -52,26 +52,26 @@ static int check_name(const struct identity *identity, struct failure *failure) 
         if (member_name_of_host(name, member))
             return 0;
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "\"%.80s\" is no name of a node: letters, digits and _, at most %d, the "
-                           "first one not a digit.",
+                           "\"%.80s\" is not a valid node name or host name: use at most %d "
+                           "letters, digits and _ - .",
                            name, MEMBER_NAME_MAX);
     case CERTIFICATE_USER:
         if (user_name_valid(name))
             return 0;
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "\"%.80s\" is no name of a user: letters, digits and . _ @ + -, at most "
-                           "%d, the first one a letter or digit.",
+                           "\"%.80s\" is not a valid user name: use at most %d letters, digits and "
+                           ". _ @ + -, starting with a letter or digit.",
                            name, CERTIFICATE_NAME_MAX);
     case CERTIFICATE_AUTHORITY:
         if (authority_name_valid(name))
             return 0;
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The name of an authority has 1 to %d printable characters of ASCII.",
+                           "The name of a CA must have 1 to %d printable ASCII characters.",
                            CERTIFICATE_NAME_MAX);
     default:
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "It is neither for a node (extended key usages serverAuth and "
-                           "clientAuth) nor for a user (clientAuth alone).");
+                           "The extended key usage must be serverAuth and clientAuth for a node, "
+                           "or only clientAuth for a user.");
     }
 }
 
@@ -128,10 +128,11 @@ int identity_check(struct identity *identity, struct failure *failure) {
         if (!*address)
             continue;
         if (!host_valid(address))
-            return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                               "\"%.80s\" is no address: a host name or an IP address, without a "
-                               "port.",
-                               address);
+            return failure_set(
+                failure, ERROR_INVALID_ARGUMENT,
+                "\"%.80s\" is not a valid address: use a host name or an IP address, without a "
+                "port.",
+                address);
         add_address(&addresses, address);
     }
     add_address(&addresses, "localhost");

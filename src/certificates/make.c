@@ -17,8 +17,8 @@ enum {
 static int could_not(const char *what, struct failure *failure) {
     const char *reason = ERR_reason_error_string(ERR_peek_last_error());
 
-    failure_set(failure, ERROR_INTERNAL, "OpenSSL could not make a %s: %s.", what,
-                reason ? reason : "it does not say why");
+    failure_set(failure, ERROR_INTERNAL, "OpenSSL could not create a %s: %s.", what,
+                reason ? reason : "unknown error");
     ERR_clear_error();
     return -EIO;
 }
@@ -110,8 +110,8 @@ int certificate_request_check(X509_REQ *request, struct failure *failure) {
                            "The request is not signed with its own key.");
     if (EVP_PKEY_get_security_bits(key) < SECURITY_BITS_MIN)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The key of the request is too weak: allowed are ECDSA and Ed25519, and "
-                           "RSA from 2048 bits.");
+                           "The key of the request is too weak: use ECDSA, Ed25519, or RSA with at "
+                           "least 2048 bits.");
     return 0;
 }
 
@@ -125,15 +125,15 @@ void authority_deinit(struct authority *authority) {
 int authority_check(const struct authority *authority, struct failure *failure) {
     if (X509_check_ca(authority->certificate) != 1)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The certificate is not that of an authority.");
+                           "The certificate is not a CA certificate.");
     if (X509_check_private_key(authority->certificate, authority->key) != 1) {
         ERR_clear_error();
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The certificate and the key of the authority don't belong together.");
+                           "The CA certificate does not match the CA key.");
     }
     if (X509_cmp_current_time(X509_get0_notAfter(authority->certificate)) <= 0)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The authority has ended, and can sign nothing any more.");
+                           "The CA has expired and can no longer sign.");
     return 0;
 }
 

@@ -70,9 +70,7 @@ static bool is_plain(const struct place *certificate, const struct place *key,
     if (certificate->is_there || authority->is_there || (key->is_there && !key->is_credential))
         return false;
     if (key->is_there)
-        journal(LOG_WARNING,
-                "There is a key for TLS, %s, and no certificate: this node speaks no TLS.",
-                key->path);
+        journal(LOG_WARNING, "TLS is disabled: there is a key (%s) but no certificate.", key->path);
     return true;
 }
 
@@ -131,8 +129,8 @@ static int load(const struct options *options, const char *file, struct tls_cred
 
     if (options->tls_required && !missing->is_there)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "%.300s is missing, and TLS is required (Required=yes). raftkvctl "
-                           "certificate node %s makes it.",
+                           "%.300s is missing, and TLS is required (Required=yes). Create it with "
+                           "\"raftkvctl certificate node %s\".",
                            missing->path, options->name);
     if (is_plain(&certificate, &key, &authority)) {
         *ret = NULL;
@@ -140,8 +138,8 @@ static int load(const struct options *options, const char *file, struct tls_cred
     }
     if (!missing->is_there)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "%.300s is missing. TLS needs a certificate, its key and an authority; "
-                           "without all three a node speaks no TLS.",
+                           "%.300s is missing. TLS needs a certificate, its key and a CA "
+                           "certificate. To disable TLS, remove all three.",
                            missing->path);
     return tls_credentials_load(ret, &files, failure);
 }

@@ -13,7 +13,7 @@ static void say_change(void *data, const struct option_key *key, const struct op
 
     if (key->reloads) {
         tally->taken_over++;
-        journal(LOG_NOTICE, "%s=%s is taken over.", key->name, value);
+        journal(LOG_NOTICE, "%s=%s is now in effect.", key->name, value);
     } else {
         tally->waiting++;
         journal(LOG_WARNING, "%s=%s takes effect when the node is restarted.", key->name, value);
@@ -28,14 +28,14 @@ bool reload_options(struct options *options, const char *file, option_report rep
 
     if (options_load(&newer, options->name, file, report, NULL) != 0) {
         journal_with(LOG_ERR, refused.fields,
-                     "The configuration is wrong; the node goes on with what it has.");
+                     "The configuration is invalid. The node keeps its current settings.");
         return false;
     }
     options_take_over(options, &newer, say_change, &tally);
     journal_field(&done, "RAFTKV_TAKEN_OVER=%u", tally.taken_over);
     journal_field(&done, "RAFTKV_WAITING=%u", tally.waiting);
     journal_with(LOG_INFO, done.fields,
-                 "The configuration was read again: %u changes are taken over, %u need a restart.",
+                 "The configuration was read again: %u changes applied, %u need a restart.",
                  tally.taken_over, tally.waiting);
     return true;
 }

@@ -158,7 +158,7 @@ int listen_bind(const char *address, struct listen_sockets *ret, struct failure 
 
     if (address_split(address, host, &port) < 0)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "'%.300s' is not an address to listen on; write HOST:PORT.", address);
+                           "'%.300s' is not a valid listen address; use HOST:PORT.", address);
     hints.ai_flags = host[0] ? 0 : AI_PASSIVE;
     r = getaddrinfo(host[0] && !host_is_localhost(host) ? host : NULL, "0", &hints, &list);
     host_addresses_take(&found, r, list);

@@ -48,7 +48,7 @@ static void on_deadline(struct deadline *deadline) {
 
     while ((first = TAILQ_FIRST(&handshakes->under_way)) &&
            now - first->since >= HANDSHAKE_TIMEOUT_MS)
-        give_up(first, "the TLS handshake was not done in time");
+        give_up(first, "the TLS handshake timed out");
     if (first)
         deadline_start(network, deadline, first->since + HANDSHAKE_TIMEOUT_MS - now);
 }
@@ -60,7 +60,7 @@ static void make_room(struct handshakes *handshakes, uint64_t now) {
 
     if (handshakes->count > handshakes->max && now - oldest->since >= SLOW_MS &&
         oldest->waiting.size == 0)
-        give_up(oldest, "too many TLS handshakes are under way, and this is the oldest");
+        give_up(oldest, "too many TLS handshakes are in progress, and this is the oldest");
 }
 
 static void start_counting(struct connection *c) {

@@ -153,7 +153,7 @@ static void fail_foreign(struct attempt *attempt) {
     struct failure failure;
 
     failure_set(&failure, ERROR_UNAVAILABLE,
-                "What answers at %s does not speak raftkv's peer protocol; is it a peer port?",
+                "The server at %s does not speak raftkv's peer protocol; is it a peer port?",
                 attempt->dial->address);
     fail_attempt(attempt, &failure);
 }
@@ -211,10 +211,10 @@ static void take_welcome(struct attempt *attempt, const Raftkv__V1__Welcome *wel
                                     &failure);
     if (r == 0 && (welcome->protocol < PROTOCOL_MIN || welcome->protocol > PROTOCOL_MAX))
         r = failure_set(&failure, ERROR_UNSUPPORTED,
-                        "The welcome chooses version %u of the peer protocol; %d to %d are known.",
+                        "The peer chose protocol version %u; this node supports %d to %d.",
                         welcome->protocol, PROTOCOL_MIN, PROTOCOL_MAX);
     if (r == 0 && announcing && !welcome->announced)
-        r = failure_set(&failure, ERROR_UNSUPPORTED, "It does not answer announcements.");
+        r = failure_set(&failure, ERROR_UNSUPPORTED, "The peer does not support join requests.");
     if (r != 0) {
         struct failure named;
 
@@ -235,8 +235,8 @@ static void take_refusal(struct attempt *attempt, const Raftkv__V1__Refusal *ref
     struct failure failure, named;
 
     hello_get_refusal(refusal, &failure);
-    failure_set(&named, failure.code, "The node at %s refuses: %.400s", attempt->dial->address,
-                failure.message);
+    failure_set(&named, failure.code, "The node at %s refused the link: %.400s",
+                attempt->dial->address, failure.message);
     fail_attempt(attempt, &named);
 }
 
@@ -294,7 +294,7 @@ static void on_refused(struct connection *connection, const char *reason) {
 
     if (try_plain(attempt))
         return;
-    failure_set(&failure, ERROR_UNAUTHENTICATED, "No TLS with %s: %s.", attempt->dial->address,
+    failure_set(&failure, ERROR_UNAUTHENTICATED, "TLS with %s failed: %s.", attempt->dial->address,
                 reason);
     fail_attempt(attempt, &failure);
 }
@@ -314,8 +314,9 @@ static void on_ended(struct connection *connection, int status) {
     if (try_plain(attempt))
         return;
     if (connection_wants_tls(connection) && !connection_is_secure(connection))
-        fail_unreachable(attempt, "it closed the connection without a word of TLS; has it a "
-                                  "certificate?");
+        fail_unreachable(
+            attempt,
+            "it closed the connection without a TLS handshake; check that it has a certificate");
     else if (status == UV_EOF)
         fail_unreachable(attempt, attempt->dial->state == STATE_UP
                                       ? "it closed the link"
@@ -490,7 +491,7 @@ static void begin(struct dial *dial) {
     if (!address_valid(options->address) ||
         address_split(options->address, host, &dial->port) < 0) {
         failure_set(&dial->failure, ERROR_INVALID_ARGUMENT,
-                    "'%.300s' is not the address of a node; write HOST:PORT.", options->address);
+                    "'%.300s' is not a valid node address; use HOST:PORT.", options->address);
         connect_all(dial);
         return;
     }

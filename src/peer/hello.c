@@ -50,7 +50,7 @@ static int agree_on_protocol(const Raftkv__V1__Identity *message, uint32_t *ret_
 
     if (message->protocol_min > message->protocol_max)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The hello says protocol versions %u to %u, which is no range.",
+                           "The peer sent an invalid range of protocol versions: %u to %u.",
                            message->protocol_min, message->protocol_max);
     if (message->protocol_max < own_min || message->protocol_min > own_max)
         return failure_set(failure, ERROR_UNSUPPORTED,
@@ -66,19 +66,19 @@ int hello_get_identity(const Raftkv__V1__Identity *message, struct identity *ret
     int r;
 
     if (!message)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT, "The hello says no identity.");
+        return failure_set(failure, ERROR_INVALID_ARGUMENT, "The peer sent no identity.");
     r = agree_on_protocol(message, ret_protocol, failure);
     if (r != 0)
         return r;
     if (message->member_id == 0)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT, "The hello says member id 0.");
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The peer sent the invalid member id 0.");
     if (!member_name_valid(message->name))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The hello says a name that is not allowed.");
+                           "The peer sent a node name that is not allowed.");
     if (!address_valid(message->peer_address) || !address_valid(message->client_address))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The hello of '%s' says an address that is not HOST:PORT.",
-                           message->name);
+                           "Peer '%s' sent an address that is not HOST:PORT.", message->name);
     *ret = (struct identity){.cluster_id = message->cluster_id,
                              .member_id = message->member_id,
                              .incarnation = message->incarnation,
@@ -100,7 +100,7 @@ int hello_check_certificate(const char *name, const struct identity *identity,
     if (!name || (member_name_of_host(name, member) && strcmp(member, identity->name) == 0))
         return 0;
     return failure_set(failure, ERROR_UNAUTHENTICATED,
-                       "'%s' has shown a certificate that is not for this name.", identity->name);
+                       "'%s' presented a certificate for another name.", identity->name);
 }
 
 Raftkv__V1__LinkFrame *hello_unpack_frame(struct arena *arena, const uint8_t *data, size_t size,
@@ -119,7 +119,7 @@ static void get_error(const Raftkv__V1__Error *error, struct failure *ret) {
 
     *ret = (struct failure){.code = known ? (enum error_code)error->code : ERROR_INTERNAL};
     snprintf(ret->message, sizeof ret->message, "%s",
-             error && error->message[0] ? error->message : "It gives no reason.");
+             error && error->message[0] ? error->message : "No reason was given.");
     for (char *c = ret->message; *c; c++)
         if (iscntrl((unsigned char)*c))
             *c = '?';

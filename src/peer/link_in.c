@@ -128,8 +128,8 @@ static int admit(struct link_in *link, const struct identity *from, uint64_t exp
 
     if (from->member_id == self->member_id)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The hello of '%s' says the member id of the node that it reached; "
-                           "does it run on a copy of that node's data directory?",
+                           "'%s' has the same member id as the node that it connected to. Does it "
+                           "run on a copy of that node's data directory?",
                            from->name);
     return handler->admit(handler->data, from, expected, failure);
 }
@@ -242,7 +242,7 @@ static void on_frame(struct connection *connection, const uint8_t *data, size_t 
     else if (link->state == LINK_IN_UP && frame->body_case == RAFTKV__V1__LINK_FRAME__BODY_FRAGMENT)
         take_fragment(link, frame->fragment);
     else
-        reject(link, link->state == LINK_IN_UP ? "a frame that is not a fragment."
+        reject(link, link->state == LINK_IN_UP ? "it sent a frame that is not a message fragment."
                                                : "its first frame is not a hello.");
 }
 
@@ -251,7 +251,7 @@ static void on_too_large(struct connection *connection, size_t size) {
 
     reject(link, tls_begins_with((uint8_t)(size >> 24))
                      ? "the other side speaks TLS, and this node has no certificate."
-                     : "a frame longer than allowed, or not raftkv's peer protocol.");
+                     : "it sent a frame that is too long for raftkv's peer protocol.");
 }
 
 static void on_damaged(struct connection *connection) {
@@ -260,7 +260,7 @@ static void on_damaged(struct connection *connection) {
     complain_of(
         link,
         link->state == LINK_IN_UP
-            ? "Closed the link from %s: what came was damaged on its way, its checksum is wrong."
+            ? "Closed the link from %s: a frame was damaged in transit (wrong checksum)."
             : "Closed a connection from %s to the peer port: its first frame is damaged, or not "
               "raftkv's peer protocol.",
         link->address);
@@ -294,7 +294,8 @@ static void on_ended(struct connection *connection, int status) {
 }
 
 static void on_deadline(struct deadline *deadline) {
-    reject(container_of(deadline, struct link_in, deadline), "no hello came in time.");
+    reject(container_of(deadline, struct link_in, deadline),
+           "timed out waiting for its hello message.");
 }
 
 static void on_closed(struct connection *connection) {

@@ -6,20 +6,20 @@
 const char *tls_explain_certificate(long error, enum tls_role role) {
     switch (error) {
     case X509_V_ERR_CERT_HAS_EXPIRED:
-        return "the certificate of the other side has ended";
+        return "the certificate of the other side has expired";
     case X509_V_ERR_CERT_NOT_YET_VALID:
-        return "the certificate of the other side is not valid yet; are both clocks right?";
+        return "the certificate of the other side is not valid yet; check both clocks";
     case X509_V_ERR_CERT_REVOKED:
         return "the certificate of the other side has been revoked";
     case TRUST_UNKNOWN_ISSUER:
-        return "the certificate of the other side is from an authority that is not trusted here";
+        return "the certificate of the other side is from an untrusted CA";
     case X509_V_ERR_INVALID_PURPOSE:
         return role == TLS_ACCEPTS_CLIENT
                    ? "the certificate of the other side is not for clients (clientAuth)"
-                   : "the certificate of the other side is not that of a node (serverAuth)";
+                   : "the certificate of the other side is not a node certificate (serverAuth)";
     case X509_V_ERR_HOSTNAME_MISMATCH:
     case X509_V_ERR_IP_ADDRESS_MISMATCH:
-        return "the certificate of the other side is not for the host that was dialled";
+        return "the certificate of the other side does not match the host name or address";
     default:
         return X509_verify_cert_error_string(error);
     }
@@ -29,25 +29,24 @@ const char *tls_explain_certificate(long error, enum tls_role role) {
 static struct tls_failure of_alert(int alert) {
     switch (alert) {
     case SSL_AD_CERTIFICATE_EXPIRED:
-        return (struct tls_failure){
-            "the other side says that the certificate shown to it has ended", true};
+        return (struct tls_failure){"the other side reports that our certificate has expired",
+                                    true};
     case SSL_AD_CERTIFICATE_REVOKED:
         return (struct tls_failure){"the other side reports that our certificate has been revoked",
                                     true};
     case SSL_AD_UNKNOWN_CA:
-        return (struct tls_failure){
-            "the other side does not trust the authority of the certificate shown to it", true};
+        return (struct tls_failure){"the other side does not trust the CA of our certificate",
+                                    true};
     case SSL_AD_CERTIFICATE_REQUIRED:
         return (struct tls_failure){"the other side requires a certificate", true};
     case SSL_AD_BAD_CERTIFICATE:
     case SSL_AD_UNSUPPORTED_CERTIFICATE:
     case SSL_AD_CERTIFICATE_UNKNOWN:
-        return (struct tls_failure){"the other side does not accept the certificate shown to it",
-                                    true};
+        return (struct tls_failure){"the other side rejected our certificate", true};
     case SSL_AD_PROTOCOL_VERSION:
-        return (struct tls_failure){"the other side does not speak TLS 1.3", false};
+        return (struct tls_failure){"the other side does not support TLS 1.3", false};
     default:
-        return (struct tls_failure){"the other side has ended the session for an error", false};
+        return (struct tls_failure){"the other side aborted the TLS session", false};
     }
 }
 
@@ -56,27 +55,27 @@ static const char *of_error(int reason) {
 
     switch (reason) {
     case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE:
-        return "the other side shows no certificate, and one is required";
+        return "the other side sent no certificate, but one is required";
     case SSL_R_UNSUPPORTED_PROTOCOL:
     case SSL_R_NO_PROTOCOLS_AVAILABLE:
     case SSL_R_VERSION_TOO_LOW:
-        return "the other side speaks an older version than TLS 1.3, which is required";
+        return "the other side does not support TLS 1.3, which is required";
     case SSL_R_WRONG_VERSION_NUMBER:
     case SSL_R_HTTP_REQUEST:
     case SSL_R_BAD_RECORD_TYPE:
     case SSL_R_PACKET_LENGTH_TOO_LONG:
     case SSL_R_BAD_PACKET_LENGTH:
-        return "what the other side sends is not TLS";
+        return "the data from the other side is not TLS";
     case SSL_R_NO_SHARED_CIPHER:
     case SSL_R_NO_SUITABLE_KEY_SHARE:
     case SSL_R_NO_SHARED_GROUPS:
     case SSL_R_NO_SUITABLE_SIGNATURE_ALGORITHM:
-        return "the two sides have no way of encryption in common";
+        return "the two sides have no cryptographic algorithms in common";
     case SSL_R_EXCESSIVE_MESSAGE_SIZE:
-        return "the other side sends more than a handshake needs";
+        return "the other side sent a handshake message that is too large";
     default:
         text = ERR_reason_error_string(ERR_PACK(ERR_LIB_SSL, 0, reason));
-        return text ? text : "the handshake is broken";
+        return text ? text : "the handshake failed";
     }
 }
 
@@ -86,7 +85,8 @@ struct tls_failure tls_explain(SSL *ssl, enum tls_role role) {
 
     ERR_clear_error();
     if (ERR_GET_LIB(error) != ERR_LIB_SSL)
-        return (struct tls_failure){"what came was damaged or forged", false};
+        return (struct tls_failure){"the data from the other side failed a cryptographic check",
+                                    false};
     if (reason == SSL_R_CERTIFICATE_VERIFY_FAILED)
         return (struct tls_failure){tls_explain_certificate(SSL_get_verify_result(ssl), role),
                                     false};

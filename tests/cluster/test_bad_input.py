@@ -368,7 +368,7 @@ def test_a_half_open_hello_is_closed_after_its_time(cluster):
         half.send_bytes(frame[: len(frame) // 2])
         cluster.assert_serves()
         assert silent.is_closed_by_the_node() and half.is_closed_by_the_node()
-    wait_until("the node says why", lambda: "no hello came in time" in node.said())
+    wait_until("the node says why", lambda: "timed out waiting for its hello message" in node.said())
 
 
 def test_oversized_frames_on_the_peer_port_are_not_taken(node):

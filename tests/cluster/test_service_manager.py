@@ -71,9 +71,9 @@ def test_a_reload_takes_over_what_it_can_and_says_what_needs_a_restart(make_node
     assert int(manager.wait_for("RELOADING")["MONOTONIC_USEC"]) > 0
     manager.wait_for("READY")
     said = node.said()
-    assert "notice: MaxConnections=1 is taken over." in said
+    assert "notice: MaxConnections=1 is now in effect." in said
     assert "warning: ElectionTimeoutSec=2s takes effect when the node is restarted." in said
-    assert "1 changes are taken over, 1 need a restart" in said
+    assert "1 changes applied, 1 need a restart" in said
     with node.client() as first:
         first.put(b"key", b"value")
         with pytest.raises(Refused, match="BUSY"), node.client() as second:
@@ -90,7 +90,7 @@ def test_a_reload_with_a_wrong_configuration_changes_nothing(make_node, manager)
     manager.wait_for("RELOADING")
     manager.wait_for("READY")
     assert "MaxInFlight=none is invalid" in node.said()
-    assert "goes on with what it has" in node.said()
+    assert "keeps its current settings" in node.said()
     with node.client() as first, node.client() as second:
         first.put(b"key", b"value")
         assert second.get(b"key") == b"value"

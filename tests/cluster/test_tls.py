@@ -107,21 +107,21 @@ def test_who_is_refused_hears_why(node, secured, authority, directory):
         (
             bare,
             "the other side requires a certificate",
-            "the other side shows no certificate, and one is required",
+            "the other side sent no certificate, but one is required",
         ),
         (
             stranger,
-            "the other side does not trust the authority of the certificate shown to it",
-            "the certificate of the other side is from an authority that is not trusted here",
+            "the other side does not trust the CA of our certificate",
+            "the certificate of the other side is from an untrusted CA",
         ),
         (
             distrustful,
-            "the certificate of the other side is from an authority that is not trusted here",
-            "the other side does not trust the authority of the certificate shown to it",
+            "the certificate of the other side is from an untrusted CA",
+            "the other side does not trust the CA of our certificate",
         ),
         (
             server,
-            "the other side does not accept the certificate shown to it",
+            "the other side rejected our certificate",
             "the certificate of the other side is not for clients (clientAuth)",
         ),
     ):
@@ -134,7 +134,7 @@ def test_who_is_refused_hears_why(node, secured, authority, directory):
     old.maximum_version = ssl.TLSVersion.TLSv1_2
     with pytest.raises(OSError):
         Client(node.client_port, tls=old)
-    says(node, "the other side speaks an older version than TLS 1.3, which is required.")
+    says(node, "the other side does not support TLS 1.3, which is required.")
     swallow(node.client_port, b"\x16\x03\x01\x00\x04nope")
     assert ask(node, secured.user, "get", "key").returncode == 12
 
@@ -160,11 +160,11 @@ def hello(port, files, name):
 def test_only_a_node_gets_in_at_the_peer_port_and_only_by_its_own_name(node, authority, secured, directory):
     files = authority.sign(directory / "nodeX", "nodeX")
     assert b"nodeA" in hello(node.peer_port, files, "nodeX")
-    assert b"has shown a certificate that is not for this name" in hello(node.peer_port, files, "nodeB")
-    says(node, "'nodeB' has shown a certificate that is not for this name.")
+    assert b"presented a certificate for another name" in hello(node.peer_port, files, "nodeB")
+    says(node, "'nodeB' presented a certificate for another name.")
     with pytest.raises(OSError):
         hello(node.peer_port, secured.user, "alice")
-    says(node, "the certificate of the other side is not that of a node (serverAuth).")
+    says(node, "the certificate of the other side is not a node certificate (serverAuth).")
     with pytest.raises(OSError):
         hello(node.peer_port, authority.sign(directory / "bob", "bob", usage=None), "bob")
     swallow(node.peer_port, bytes(12))
@@ -193,7 +193,7 @@ def test_handshakes_that_hang_keep_nobody_out(node):
     def too_many():
         hanging.append(socket.create_connection(("127.0.0.1", node.peer_port)))
         hanging[-1].sendall(b"\x16\x03\x01\x02\x00\x01")
-        return "too many TLS handshakes are under way, and this is the oldest." in node.said()
+        return "too many TLS handshakes are in progress, and this is the oldest." in node.said()
 
     with node.client() as client:
         for _ in range(128):
@@ -346,7 +346,7 @@ def test_the_authority_is_replaced_under_load(secured, authority, directory):
     assert_nothing_is_lost(cluster, writers)
 
     (old_user / "ca.crt").write_bytes(new.certificate.read_bytes())
-    assert "does not trust the authority" in ask(cluster.nodes[0], old_user, "status").stderr
+    assert "does not trust the CA" in ask(cluster.nodes[0], old_user, "status").stderr
     # Links that are made anew need the new certificates.
     cluster.nodes[1].stop()
     cluster.nodes[1].start()
@@ -361,7 +361,7 @@ def test_a_running_cluster_moves_to_tls_node_by_node(make_cluster, authority):
     cluster = make_cluster()
     user = authority.sign(cluster.directory / "alice", "alice", "clientAuth")
     result = ask(cluster.nodes[0], user, "status")
-    assert result.returncode == 1 and "no TLS: what the other side sends is not TLS." in result.stderr
+    assert result.returncode == 1 and "no TLS: the data from the other side is not TLS." in result.stderr
     says(cluster.nodes[0], "the other side speaks TLS, and this node has no certificate.")
 
     writers = Writers(cluster.nodes, count=3, writes=100000).start()

@@ -99,8 +99,8 @@ def test_who_does_not_belong_is_refused_with_the_cause(machines, tmp_path):
     late = make_user(first, "late")
     end_certificate(first, late, tmp_path)
     for files, hears, journal in (
-        (stranger, "does not trust the authority", "from an authority that is not trusted here"),
-        (late, "has ended", "the certificate of the other side has ended"),
+        (stranger, "does not trust the CA", "from an untrusted CA"),
+        (late, "has expired", "the certificate of the other side has expired"),
         ("no", "this port requires TLS", "the connection is plain"),
     ):
         assert hears in first.fails(*ctl("status", files=files)).output

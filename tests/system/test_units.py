@@ -43,7 +43,7 @@ def test_a_reload_takes_over_what_it_can_and_refuses_what_is_wrong(hosts, make_n
     node.configure("MaxConnections=100", "StateCacheBytes=32M")
     node.systemctl("reload")
     wait_until("it has read it again", lambda: "was read again" in node.journal())
-    assert "MaxConnections=100 is taken over" in node.journal()
+    assert "MaxConnections=100 is now in effect" in node.journal()
     assert "StateCacheBytes=32M takes effect when the node is restarted" in node.journal()
 
     node.configure("MaxConnections=many")

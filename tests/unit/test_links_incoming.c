@@ -84,7 +84,7 @@ static void protocol_versions_must_overlap(void **state) {
     hello_init(&hello, 1);
     hello.identity.protocol_min = 2;
     hello.identity.protocol_max = 1;
-    expect_refused_hello(node, &hello, ERROR_INVALID_ARGUMENT, "no range");
+    expect_refused_hello(node, &hello, ERROR_INVALID_ARGUMENT, "invalid range");
     hello_init(&hello, 1);
     hello.identity.protocol_max = PROTOCOL_MAX + 3;
     wire_greet(&wire, node, &hello);

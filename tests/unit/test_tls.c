@@ -173,20 +173,20 @@ static void certificates_are_refused_with_a_reason(void **state) {
 
     (void)state;
     refuses(ours, &ended, TLS_DIALS_NODE, NULL, TLS_ACCEPTS_NODE,
-            "the other side says that the certificate shown to it has ended",
-            "the certificate of the other side has ended");
+            "the other side reports that our certificate has expired",
+            "the certificate of the other side has expired");
     refuses(ours, &early, TLS_DIALS_NODE, NULL, TLS_ACCEPTS_NODE,
-            "the other side does not accept the certificate shown to it",
-            "the certificate of the other side is not valid yet; are both clocks right?");
+            "the other side rejected our certificate",
+            "the certificate of the other side is not valid yet; check both clocks");
     refuses(ours, &user, TLS_DIALS_NODE, NULL, TLS_ACCEPTS_NODE,
-            "the other side does not accept the certificate shown to it",
-            "the certificate of the other side is not that of a node (serverAuth)");
+            "the other side rejected our certificate",
+            "the certificate of the other side is not a node certificate (serverAuth)");
     refuses(ours, &server, TLS_DIALS_HOST, "localhost", TLS_ACCEPTS_CLIENT,
-            "the other side does not accept the certificate shown to it",
+            "the other side rejected our certificate",
             "the certificate of the other side is not for clients (clientAuth)");
     refuses(theirs, &node_a, TLS_DIALS_NODE, NULL, TLS_ACCEPTS_NODE,
-            "the certificate of the other side is from an authority that is not trusted here",
-            "the other side does not trust the authority of the certificate shown to it");
+            "the certificate of the other side is from an untrusted CA",
+            "the other side does not trust the CA of our certificate");
 }
 
 static void a_client_looks_at_the_host(void **state) {
@@ -206,8 +206,8 @@ static void a_client_looks_at_the_host(void **state) {
     }
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
         refuses(ours, &user, TLS_DIALS_HOST, wrong[i], TLS_ACCEPTS_CLIENT,
-                "the certificate of the other side is not for the host that was dialled",
-                "the other side does not accept the certificate shown to it");
+                "the certificate of the other side does not match the host name or address",
+                "the other side rejected our certificate");
 }
 
 /* A client that has an authority and nothing to show. */
@@ -235,7 +235,7 @@ static void a_certificate_is_required_allowed_or_not_asked_for(void **state) {
             assert_string_equal(tls_reason(a.tls), "the other side requires a certificate");
             assert_true(tls_is_refused(a.tls));
             assert_string_equal(tls_reason(b.tls),
-                                "the other side shows no certificate, and one is required");
+                                "the other side sent no certificate, but one is required");
         }
         close_side(&a);
         close_side(&b);
@@ -248,9 +248,9 @@ static void what_is_not_tls_is_refused(void **state) {
     static const struct {
         const char *bytes, *reason;
     } cases[] = {
-        {"GET / HTTP/1.1\r\n\r\n", "what the other side sends is not TLS"},
+        {"GET / HTTP/1.1\r\n\r\n", "the data from the other side is not TLS"},
         {"\x16\x03\x01\x00\x05\x01\xff\xff\xff\xff",
-         "the other side sends more than a handshake needs"},
+         "the other side sent a handshake message that is too large"},
     };
     static const size_t sizes[] = {18, 10};
 

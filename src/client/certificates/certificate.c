@@ -175,7 +175,7 @@ static int renew(struct certificate_task *task) {
     certificate_summarize(certificate, &old);
     if (node && !identity_same_name(&old.identity, &owner))
         return failure_set(&task->failure, ERROR_INVALID_ARGUMENT,
-                           "The certificate in %s is not that of %s.", path, node);
+                           "The certificate in %s does not belong to %s.", path, node);
     r = identity_check(&old.identity, &task->failure);
     if (r != 0)
         return in_file(path, r, &task->failure);
@@ -202,7 +202,8 @@ static int show_file(struct certificate_list *list, const char *path, struct fai
     if (r == 0)
         r = certificate_request_from_pem(bytes, &request, failure);
     if (r == 0 && !request && sk_X509_num(certificates) == 0)
-        r = failure_set(failure, ERROR_INVALID_ARGUMENT, "It holds no certificate and no request.");
+        r = failure_set(failure, ERROR_INVALID_ARGUMENT,
+                        "The file contains no certificate and no request.");
     if (r != 0)
         return in_file(path, r, failure);
     for (int i = 0; i < sk_X509_num(certificates) + (request != NULL); i++) {

@@ -41,9 +41,9 @@ static int directory_of_user(char **ret, struct failure *failure) {
     else if (home && *home)
         *ret = xasprintf("%s/.config/raftkv", home);
     else
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "Neither $RAFTKV_TLS nor $HOME says where your files are; --directory= "
-                           "does.");
+        return failure_set(
+            failure, ERROR_INVALID_ARGUMENT,
+            "Neither $RAFTKV_TLS nor $HOME names a directory for your files. Use --directory=.");
     return 0;
 }
 
@@ -64,8 +64,8 @@ int certificate_directory(const struct arguments *arguments, const struct identi
     /* Its folder would be that of the authority, or of all clients of this machine. */
     if (strcmp(identity->name, AUTHORITY) == 0 || strcmp(identity->name, "client") == 0)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           CONFIGURATION "/%s is not for a node; choose another name, or a place "
-                                         "with --directory=.",
+                           CONFIGURATION
+                           "/%s is reserved; choose another name or use --directory=.",
                            identity->name);
     check(member_name_of_host(identity->name, member)); /* identity_check() has passed */
     *ret = xasprintf(CONFIGURATION "/%s", member);
@@ -110,7 +110,8 @@ int certificate_key_load(const char *directory, EVP_PKEY **ret, struct failure *
 
     if (access(path, F_OK) < 0 && errno == ENOENT)
         return failure_set(failure, ERROR_NOT_FOUND,
-                           "There is no %s; \"raftkvctl certificate request\" makes it.", path);
+                           "%s does not exist. Create it with \"raftkvctl certificate request\".",
+                           path);
     r = certificate_file_read(path, &text, failure);
     if (r != 0)
         return r;
@@ -138,10 +139,10 @@ int authority_load(const char *directory, struct authority *ret, struct failure 
     int r;
 
     if (access(key_path, F_OK) < 0 && errno == ENOENT)
-        return failure_set(failure, ERROR_NOT_FOUND,
-                           "There is no authority in %s; \"raftkvctl certificate authority\" makes "
-                           "one.",
-                           directory);
+        return failure_set(
+            failure, ERROR_NOT_FOUND,
+            "There is no CA in %s. Create one with \"raftkvctl certificate authority\".",
+            directory);
     r = certificate_file_read(key_path, &secret, failure);
     if (r != 0)
         return r;
@@ -231,7 +232,7 @@ static int give_name(const char *temporary, const char *path, bool replace) {
 }
 
 static int say_exists(const char *path, struct failure *failure) {
-    return failure_set(failure, ERROR_ALREADY_EXISTS, "%s is there already; --force replaces it.",
+    return failure_set(failure, ERROR_ALREADY_EXISTS, "%s already exists; --force replaces it.",
                        path);
 }
 
