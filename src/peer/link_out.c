@@ -153,12 +153,16 @@ static void take_spare(struct link_out *link, const struct identity *identity) {
 }
 
 static void resume_sending(struct link_out *link, const struct identity *identity) {
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_PEER_LINKED);
+
     /* Messages for an earlier run of the member must not reach this one. */
     if (identity->incarnation != link->incarnation)
         link_queue_clear(&link->queue);
     link_queue_rewind(&link->queue);
     connection_touch(dial_connection(link->dial));
-    journal(LOG_INFO, "Renewed the link to '%s' with the current certificates.", identity->name);
+    add_fields(link, &event);
+    journal_with(LOG_INFO, event.fields, "Renewed the link to '%s' with the current certificates.",
+                 identity->name);
 }
 
 static void on_up(void *data, const struct identity *identity,

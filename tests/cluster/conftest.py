@@ -15,7 +15,9 @@ import figures  # noqa: E402
 import pytest  # noqa: E402
 
 from bus import Bus  # noqa: E402
+from certificates import Authority
 from cluster import RAFTKV_BENCH, RAFTKVCTL, RAFTKVD, Cluster, Node, make_directory  # noqa: E402
+from secured import Secured
 from waiting import PATIENT  # noqa: E402
 
 _open_clusters = []
@@ -139,3 +141,13 @@ def make_node(directory):
     for node in nodes:
         if node.is_running():
             node.stop()
+
+
+@pytest.fixture
+def authority(directory):
+    return Authority(directory)
+
+
+@pytest.fixture
+def secured(make_cluster, authority):
+    return Secured(make_cluster(0), authority)

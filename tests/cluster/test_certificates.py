@@ -7,7 +7,7 @@ import shlex
 
 import pytest
 from cluster import RAFTKVCTL, run
-from documents import REPOSITORY, blocks, commands
+from documents import REPOSITORY, blocks, commands, section
 
 KEY = "-----BEGIN PRIVATE KEY-----"
 
@@ -70,7 +70,7 @@ def test_three_commands_make_what_mutual_tls_needs(tmp_path, umask):
     modes = {str(path.relative_to(tmp_path)): path.stat().st_mode & 0o777 for path in tmp_path.glob("**/*")}
     assert modes.pop("nodeA/tls.key") in (0o600, 0o640)  # the group may read it where there is a group raftkv
     assert modes == {
-        "authority": 0o700, "authority/ca.crt": 0o644, "authority/ca.key": 0o600,
+        "authority": 0o700, "authority/ca.crt": 0o644, "authority/ca.key": 0o600, "authority/issued.crt": 0o644,
         "nodeA": 0o755, "nodeA/ca.crt": 0o644, "nodeA/tls.crt": 0o644,
         "alice": 0o700, "alice/ca.crt": 0o644, "alice/tls.crt": 0o644, "alice/tls.key": 0o600,
     }  # fmt: skip
@@ -97,7 +97,7 @@ def test_a_key_can_stay_where_it_was_made(tmp_path, authority):
     public_key(tmp_path / "nodeB")
 
     certificate("request", "user", "alice", f"--directory={tmp_path}/alice")
-    assert "another key" in certificate("install", f"--directory={tmp_path}/alice", input=signed, status=11)
+    assert "not belong" in certificate("install", f"--directory={tmp_path}/alice", input=signed, status=11)
     assert not (tmp_path / "alice/tls.crt").exists()
     assert "There is no request" in certificate("sign", authority, input=signed, status=11)
 
@@ -115,8 +115,11 @@ def test_another_authority_can_sign_the_requests(tmp_path):
     sign = ["x509", "-req", "-copy_extensions", "copy", "-CA", between, "-CAkey", tmp_path / "between.key"]
     openssl(*sign, "-in", tmp_path / "nodeA.csr", "-out", signed)
     chain = signed.read_text() + between.read_text()
-    assert "does not lead to an authority" in certificate("install", place, input=chain, status=11)
-    certificate("install", place, input=chain + root.read_text())
+    assert "does not lead to a CA" in certificate("install", place, signed, status=11)
+    certificate("install", place, input=chain)
+    assert [item["name"] for item in shown(tmp_path / "nodeA/ca.crt")] == ["between"]
+    (tmp_path / "nodeA/ca.crt").unlink()
+    certificate("install", place, "--force", input=chain + root.read_text())
     assert verify(tmp_path / "nodeA", "-purpose", "sslserver", "-verify_hostname", "db1")
     assert [item["name"] for item in shown(tmp_path / "nodeA/tls.crt", tmp_path / "nodeA/ca.crt")] == [
         "nodeA", "between", "root",
@@ -141,7 +144,7 @@ def test_a_new_certificate_has_the_same_key_and_names(tmp_path, authority):
 @pytest.mark.parametrize(
     "words, status, said",
     [
-        ("node node-a", 11, "letters, digits and _"),
+        ("node node/a", 11, "letters, digits and _"),
         ("node authority", 11, "choose another name"),
         ("node nodeA --address=db1:4711", 11, "without a port"),
         ("user ../alice", 11, "letters, digits and . _ @ + -"),
@@ -166,7 +169,7 @@ def moved(command, place):
 
     def options(match):
         added = ""
-        if match[1] in ("node", "user", "sign", "renew"):
+        if match[1] in ("node", "user", "sign", "renew", "revoke"):
             added += f" --authority={place}/authority"
         if match[1] == "authority":
             added += f" --directory={place}/authority"
@@ -181,7 +184,10 @@ def test_the_documented_commands_work(tmp_path):
     place = tmp_path / "etc"
     nearby = 'ssh() { shift; "$@"; }; systemctl() { :; }; set -eo pipefail; '
     path = f"{RAFTKVCTL.parent}:{os.environ['PATH']}"
-    for block in blocks((REPOSITORY / "docs/guide/certificates.md").read_text(), "console"):
+    page = "docs/guide/certificates.md"
+    # tests/system/test_tls.py runs that section, on separate hosts.
+    text = (REPOSITORY / page).read_text().replace(section(page, "## Between two machines"), "")
+    for block in blocks(text, "console"):
         for prompt, command, _ in commands(block):
             own = tmp_path / ("root" if prompt == "#" else "alice")
             result = run(
@@ -189,6 +195,6 @@ def test_the_documented_commands_work(tmp_path):
                 variables={"PATH": path, "RAFTKV_TLS": str(own)},
             )  # fmt: skip
             assert result.returncode == 0, f"{command}: {result.stderr}"
-    for directory in (place / "nodeA", place / "nodeB", tmp_path / "root", tmp_path / "alice"):
+    for directory in (place / "nodeA", tmp_path / "root", tmp_path / "alice"):
         assert verify(directory), directory
     assert len(shown(place / "nodeA/ca.crt")) == 1

@@ -14,52 +14,11 @@ from cluster import BUILD, RAFTKVCTL, RAFTKVD, run
 from fake_member import checked_frame
 from processes import AS_UNITS
 from protocol import peer
-from waiting import wait_until
+from secured import ask, reload, says, serial_number
+from waiting import LIMIT, wait_until
 from writers import Writers, assert_nothing_is_lost
 
 USER = BUILD / "tests/cluster/library-user"
-
-
-@pytest.fixture
-def authority(directory):
-    return Authority(directory)
-
-
-class Secured:
-    """Makes nodes that have certificates where a node looks for them by itself."""
-
-    def __init__(self, cluster, authority):
-        self.cluster = cluster
-        self.authority = authority
-        self.user = authority.sign(cluster.directory / "alice", "alice", "clientAuth")
-
-    def make_node(self, **options):
-        name = "node" + chr(ord("A") + len(self.cluster.nodes) + len(self.cluster.outsiders))
-        data = self.cluster.directory / "data"
-        data.mkdir(exist_ok=True)
-        node = self.cluster.make_node(name, data=data / name, **options)
-        self.authority.sign(self.files(node), name)
-        node.tls = client_context(self.user)
-        return node
-
-    def files(self, node):
-        return node.configuration.parent / node.name
-
-    def start(self, size):
-        first = self.make_node(bootstrap=True)
-        first.start()
-        self.cluster.outsiders.remove(first)
-        self.cluster.nodes.append(first)
-        self.cluster.leader()
-        for _ in range(size - 1):
-            node = self.make_node()
-            node.start()
-            self.cluster.add(node)
-
-
-@pytest.fixture
-def secured(make_cluster, authority):
-    return Secured(make_cluster(0), authority)
 
 
 @pytest.fixture
@@ -67,15 +26,6 @@ def node(secured):
     """A leader that is alone."""
     secured.start(1)
     return secured.cluster.nodes[0]
-
-
-def ask(node, files, *words):
-    """By raftkvctl, with the files in this directory."""
-    return run(RAFTKVCTL, f"--endpoints={node.client_address}", *words, variables={"RAFTKV_TLS": str(files)})
-
-
-def says(node, sentence):
-    return wait_until(f"{node.name} says: {sentence}", lambda: sentence in node.said())
 
 
 def swallow(port, data):
@@ -271,7 +221,7 @@ def test_files_that_are_wrong_end_the_start(secured, authority, directory):
     (other / "tls.key").rename(files / "tls.key")
     fails(f"The key in {files}/tls.key does not belong to the certificate in {files}/tls.crt.")
     authority.sign(files, "nodeA", "clientAuth")
-    fails("its extended key usage has to name serverAuth.")
+    fails("its extended key usage must include serverAuth.")
     authority.sign(files, "nodeB")
     sentence = f"{files}/tls.crt is the certificate of 'nodeB', and this node is nodeA."
     fails(sentence)
@@ -289,12 +239,6 @@ def test_the_example_configuration_needs_a_certificate(authority, directory):
     assert run(*check).returncode == 0
 
 
-def serial_number(node):
-    """Of the certificate that a new connection is shown."""
-    with node.client() as client:
-        return client.socket.getpeercert()["serialNumber"]
-
-
 def test_a_cluster_takes_over_new_certificates_without_losing_a_connection(secured, authority):
     secured.start(3)
     cluster = secured.cluster
@@ -309,12 +253,12 @@ def test_a_cluster_takes_over_new_certificates_without_losing_a_connection(secur
     writers = Writers(cluster.nodes, count=3, writes=100000).start()
     (files / "tls.key").write_text("no key")
     node.send_signal(SIGHUP)
-    says(node, f"{files}/tls.key holds no private key in PEM. The node goes on with what it has.")
+    says(node, f"{files}/tls.key: The file contains no valid private key in PEM format. The node keeps")
     assert serial_number(node) == before
     for each in cluster.nodes:
-        authority.sign(secured.files(each), each.name, days=5)
+        authority.sign(secured.files(each), each.name, days=3650)  # by that measure the CA expires soon
         each.send_signal(SIGHUP)
-        says(each, " days. Write a new one in its place, and reload the node.")
+        says(each, "Replace it and reload the node.")
     assert serial_number(node) != before
     assert "certificate-ends" in ask(node, secured.user, "status").stdout
     assert cluster.bus.property(node.name, "Alarm") == "certificate-ends"
@@ -330,6 +274,7 @@ def test_the_authority_is_replaced_under_load(secured, authority, directory):
     holders = [(secured.files(node), node.name, "serverAuth,clientAuth") for node in cluster.nodes]
     holders.append((secured.user, "alice", "clientAuth"))
     writers = Writers(cluster.nodes, count=3, writes=100000).start()
+    idle = [node.client() for node in cluster.nodes]
     both = [authority, new]
     for step, (signer, trusted) in enumerate([(authority, both), (new, both), (new, [new])]):
         for files, name, usage in holders:
@@ -341,8 +286,16 @@ def test_the_authority_is_replaced_under_load(secured, authority, directory):
             node.send_signal(SIGHUP)
             wait_until("it has reloaded", lambda node=node, before=before: serial_number(node) != before)
             assert ask(node, secured.user, "put", "step", step).returncode == 0
+        for node in cluster.nodes:
+            wait_until("links are renewed", lambda: node.said().count("Renewed the link") >= 2 * (step + 1))
+    for node, client in zip(cluster.nodes, idle):
+        with client:
+            assert client.receive().error.nothing_happened
+        assert "Closed the link" not in node.said()
+    done = len(writers.acknowledged)
+    wait_until("the writers have reconnected", lambda: len(writers.acknowledged) > done + 20)
     writers.stop()
-    assert writers.acknowledged and not writers.unanswered
+    assert writers.acknowledged and not writers.unknown
     assert_nothing_is_lost(cluster, writers)
 
     (old_user / "ca.crt").write_bytes(new.certificate.read_bytes())
@@ -352,6 +305,38 @@ def test_the_authority_is_replaced_under_load(secured, authority, directory):
     cluster.nodes[1].start()
     cluster.wait_until_all_have_met()
     cluster.assert_serves()
+
+
+def test_a_link_keeps_the_old_certificate_until_the_peer_accepts_the_new_one(secured, authority, directory):
+    secured.start(2)
+    (node, other), new = secured.cluster.nodes, Authority(directory, "new")
+    both = authority.certificate.read_text() + new.certificate.read_text()
+    (new.sign(secured.files(node), node.name) / "ca.crt").write_text(both)
+    reload(node)
+    says(node, "still uses the previous certificate")
+    assert ask(other, secured.user, "put", "key", "value").returncode == 0
+    (secured.files(other) / "ca.crt").write_text(both)
+    reload(other)
+    says(node, "Renewed the link")
+
+
+def test_a_handshake_that_spans_a_reload_is_judged_by_the_new_files(node, secured, authority):
+    incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+    session = node.tls.wrap_bio(incoming, outgoing, server_hostname="127.0.0.1")
+    with socket.create_connection(("127.0.0.1", node.client_port)) as connection:
+        while not session.version():
+            try:
+                session.do_handshake()
+            except ssl.SSLWantReadError:
+                connection.sendall(outgoing.read())
+                incoming.write(connection.recv(1 << 16))
+        authority.revoke(secured.user / "tls.crt").rename(secured.files(node) / "ca.crl")
+        reload(node)
+        connection.sendall(outgoing.read())
+        connection.settimeout(LIMIT)
+        while data := connection.recv(1 << 16):
+            incoming.write(data)
+    assert b"no longer trusts this connection" in session.read()
 
 
 # Moving to TLS

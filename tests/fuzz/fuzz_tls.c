@@ -49,7 +49,7 @@ static struct tls_credentials *make_credentials(void) {
     _cleanup_free_ char *certificate = xasprintf("%s/tls.crt", directory);
     _cleanup_free_ char *key = xasprintf("%s/tls.key", directory);
     _cleanup_free_ char *authority = xasprintf("%s/ca.crt", directory);
-    const struct tls_files files = {certificate, key, authority};
+    const struct tls_files files = {.certificate = certificate, .key = key, .authority = authority};
     struct tls_credentials *credentials;
     struct failure failure;
 

@@ -557,6 +557,7 @@ int main(int count, char **arguments) {
     }
     top = arguments[1];
     tls();
+    seeds_of_tls_files();
     client_frames();
     links();
     configurations();

@@ -35,12 +35,13 @@ fuzz_targets = {
   'snapshot': [['chunks.c'], fuzz_store, fuzz_store_dependencies, 20000, 2048],
   'text': [[], [lib_bus, lib_client, lib_daemon, lib_base], [dep_proto, libsystemd, libuv], 30000, 512],
   'tls': [[], [lib_tls, lib_certificates, lib_base], [openssl, threads], 3000, 4096],
+  'tls_files': [[], [lib_tls, lib_certificates, lib_base], [openssl, threads], 1000, 4096],
 }
 
 fuzz_seeds = executable(
   'fuzz-seeds',
-  ['make_seeds.c', 'seeds_snapshot.c'],
-  link_with: [lib_fuzz, lib_peer, lib_kv, lib_raft, lib_store, lib_daemon, lib_format, lib_proto, lib_proto_generated, lib_base],
+  ['make_seeds.c', 'seeds_snapshot.c', 'seeds_tls_files.c'],
+  link_with: [lib_fuzz, lib_certificates, lib_peer, lib_kv, lib_raft, lib_store, lib_daemon, lib_format, lib_proto, lib_proto_generated, lib_base],
   dependencies: [dep_proto, libraft, libprotobuf_c, libdb, libuv, openssl, threads],
   include_directories: includes,
   link_args: ['-fsanitize=fuzzer-no-link'],

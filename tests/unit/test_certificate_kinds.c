@@ -10,7 +10,7 @@
 #include <openssl/rsa.h>
 #include <openssl/x509v3.h>
 
-#include "certificates/certificates.h"
+#include "certificates/trust.h"
 
 static struct identity make_identity(enum certificate_kind kind, const char *name,
                                      const char *addresses) {
@@ -33,7 +33,9 @@ static void names_are_checked(void **state) {
     memset(longest, 'a', sizeof longest);
     longest[CERTIFICATE_NAME_MAX] = 0;
     assert_identity(CERTIFICATE_NODE, "nodeA", NULL, true);
-    assert_identity(CERTIFICATE_NODE, "node-a", NULL, false);
+    assert_identity(CERTIFICATE_NODE, "1-a.example", NULL, true);
+    assert_identity(CERTIFICATE_NODE, "..", NULL, false);
+    assert_identity(CERTIFICATE_NODE, "*.example", NULL, false);
     assert_identity(CERTIFICATE_NODE, longest, NULL, false); /* one more than a member has */
     assert_identity(CERTIFICATE_USER, longest, NULL, true);
     assert_identity(CERTIFICATE_USER, "alice.b+c@example.org", NULL, true);
@@ -153,13 +155,13 @@ static void only_the_authority_that_signed_is_believed(void **state) {
     _cleanup_(certificate_free) X509 *user =
         make(make_identity(CERTIFICATE_USER, "alice", NULL), &ours, key, 10);
     STACK_OF(X509) *trusted = sk_X509_new_null();
-    struct failure failure;
+    const struct trust trust = {.authorities = trusted};
 
     (void)state;
     sk_X509_push(trusted, other.certificate); /* it has the same name */
-    assert_int_equal(certificate_verify(user, NULL, trusted, &failure), ERROR_INVALID_ARGUMENT);
+    assert_int_equal(trust_verify(&trust, user, NULL, NULL, NULL), TRUST_UNKNOWN_ISSUER);
     sk_X509_push(trusted, ours.certificate);
-    assert_int_equal(certificate_verify(user, NULL, trusted, &failure), 0);
+    assert_int_equal(trust_verify(&trust, user, NULL, NULL, NULL), X509_V_OK);
     sk_X509_free(trusted);
 }
 

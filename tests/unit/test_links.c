@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "peer/links_private.h"
 #include "test_links_world.h"
 
 enum { LARGE = 9 * 1024 * 1024 };
@@ -50,6 +51,27 @@ static void messages_of_all_sizes_arrive_intact(void **state) {
         assert_true(to->received[i].intact);
     }
     assert_int_equal(links_backlog(world->nodes[0].links, 2), 0);
+}
+
+static void renewing_a_link_loses_and_reorders_nothing(void **state) {
+    struct world *world = two_nodes(state);
+    struct node *from = &world->nodes[0], *to = &world->nodes[1];
+    struct link_out *link = LIST_FIRST(&from->links->outgoing);
+
+    node_send(from, 2, false, 0, 100);
+    node_send(from, 2, false, 1, LARGE);
+    while (link->queue.bulk.offset == 0)
+        uv_run(&world->loop, UV_RUN_NOWAIT);
+    link_out_renew(link);
+    assert_true(links_linked(from->links, 2));
+    node_send(from, 2, false, 2, 100);
+    node_await_messages(to, 3);
+    for (uint32_t i = 0; i < 3; i++) {
+        assert_int_equal(to->received[i].mark, i);
+        assert_true(to->received[i].intact);
+    }
+    assert_int_equal(to->received[1].size, LARGE);
+    assert_int_equal(to->admitted, 2);
 }
 
 static void order_is_kept_within_each_stream(void **state) {
@@ -518,6 +540,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_message_reaches_the_dialled_member),
         TEST(messages_of_all_sizes_arrive_intact),
+        TEST(renewing_a_link_loses_and_reorders_nothing),
         TEST(order_is_kept_within_each_stream),
         TEST(an_urgent_message_overtakes_a_large_one),
         TEST(what_cannot_be_sent_is_dropped),

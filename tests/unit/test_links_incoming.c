@@ -53,7 +53,7 @@ static void a_hello_without_a_valid_identity_is_refused(void **state) {
     expect_refused_hello(node, &hello, ERROR_INVALID_ARGUMENT, "member id 0");
     hello_init(&hello, 1);
     hello.identity.name = name;
-    expect_refused_hello(node, &hello, ERROR_INVALID_ARGUMENT, "a name");
+    expect_refused_hello(node, &hello, ERROR_INVALID_ARGUMENT, "a node name");
     hello_init(&hello, 1);
     hello.identity.peer_address = address;
     expect_refused_hello(node, &hello, ERROR_INVALID_ARGUMENT, "an address");

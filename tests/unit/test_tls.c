@@ -4,12 +4,12 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 
 #include <cmocka.h>
 
 #include "test_certificates.h"
 #include "test_directories.h"
+#include "tls/expiry.h"
 #include "tls/tls.h"
 
 static struct authority *ours, *theirs;
@@ -224,8 +224,6 @@ static void a_certificate_is_required_allowed_or_not_asked_for(void **state) {
         struct side a = {0}, b;
 
         assert_int_equal(tls_credentials_load(&a.credentials, &bare, &failure), 0);
-        assert_string_equal(tls_credentials_name(a.credentials), "");
-        assert_true(tls_credentials_end(a.credentials) == INT64_MAX);
         a.tls = tls_new(a.credentials, &options);
         open_side(&b, ours, &node_b, TLS_ACCEPTS_CLIENT, demand, NULL);
         talk(&a, &b, 1000);
@@ -236,6 +234,9 @@ static void a_certificate_is_required_allowed_or_not_asked_for(void **state) {
             assert_true(tls_is_refused(a.tls));
             assert_string_equal(tls_reason(b.tls),
                                 "the other side sent no certificate, but one is required");
+        } else {
+            assert_null(tls_recheck(b.tls, b.credentials, demand));
+            assert_non_null(tls_recheck(b.tls, b.credentials, TLS_REQUIRES_CERTIFICATE));
         }
         close_side(&a);
         close_side(&b);
@@ -293,7 +294,7 @@ static void files_that_are_wrong_are_named(void **state) {
     struct tls_files files = files_of(directory), others = files_of(other);
 
     (void)state;
-    expect_failure(&files, files.authority, " can't be read: No such file or directory.");
+    expect_failure(&files, files.authority, ": No such file or directory.");
     authority_sign(ours, directory, &node_a);
     authority_sign(ours, other, &node_a);
     assert_int_equal(chmod(files.key, 0644), 0);
@@ -302,30 +303,42 @@ static void files_that_are_wrong_are_named(void **state) {
     assert_int_equal(rename(others.key, files.key), 0);
     expect_failure(&files, files.key, " does not belong to the certificate in ");
     write_text(files.key, "SECRET");
-    expect_failure(&files, files.key, " holds no private key in PEM.");
+    expect_failure(&files, files.key, "no valid private key");
     write_text(files.certificate, "nothing");
-    expect_failure(&files, files.certificate, " holds no certificate in PEM.");
+    expect_failure(&files, files.certificate, "no certificate in PEM");
+    authority_sign(ours, directory, &node_a);
     assert_int_equal(rename(others.certificate, files.authority), 0);
-    expect_failure(&files, files.authority, " is not that of an authority.");
+    expect_failure(&files, files.authority, "not a CA certificate");
     files_free(&files);
     files_free(&others);
     remove_directory(directory);
     remove_directory(other);
 }
 
-static void credentials_tell_name_use_and_end(void **state) {
-    static const struct wanted soon = {"nodeA", USAGE_NODE, NULL, -60, 86400};
-    struct tls_credentials *node = authority_credentials(ours, &soon);
-    struct tls_credentials *person = authority_credentials(ours, &user);
-    int64_t left = tls_credentials_end(node) - time(NULL);
+static void note_own_expiry(void *data, const struct tls_expiry *expiry) {
+    if (expiry->kind == TLS_OWN_CERTIFICATE)
+        *(int64_t *)data = expiry->end - expiry->warn_from;
+}
+
+static void the_warning_period_is_a_tenth_of_the_lifetime(void **state) {
+    static const struct wanted brief = {"nodeA", USAGE_NODE, NULL, -1000, 2000};
+    _cleanup_(tls_credentials_freep) struct tls_credentials *node =
+        authority_credentials(ours, &brief);
+    int64_t period = 0;
 
     (void)state;
-    assert_string_equal(tls_credentials_name(node), "nodeA");
-    assert_true(tls_credentials_of_node(node));
-    assert_false(tls_credentials_of_node(person));
-    assert_true(left > 86000 && left <= 86400);
-    tls_credentials_free(node);
-    tls_credentials_free(person);
+    tls_visit_expiries(node, note_own_expiry, &period);
+    assert_int_equal(period, 300);
+}
+
+static void a_ca_with_the_name_of_a_trusted_one_is_not_trusted(void **state) {
+    struct authority *namesake = authority_new("ours");
+
+    (void)state;
+    refuses(namesake, &node_a, TLS_DIALS_NODE, NULL, TLS_ACCEPTS_NODE,
+            "the certificate of the other side is from an untrusted CA",
+            "the other side does not trust the CA of our certificate");
+    authority_free(namesake);
 }
 
 int main(void) {
@@ -338,7 +351,8 @@ int main(void) {
         cmocka_unit_test(a_certificate_is_required_allowed_or_not_asked_for),
         cmocka_unit_test(what_is_not_tls_is_refused),
         cmocka_unit_test(files_that_are_wrong_are_named),
-        cmocka_unit_test(credentials_tell_name_use_and_end),
+        cmocka_unit_test(the_warning_period_is_a_tenth_of_the_lifetime),
+        cmocka_unit_test(a_ca_with_the_name_of_a_trusted_one_is_not_trusted),
     };
 
     return cmocka_run_group_tests(tests, set_up, tear_down);

@@ -1,0 +1,74 @@
+/* Seeds for fuzz_tls_files.c: the valid files of a node, as DER and as text. */
+#include <openssl/pem.h>
+
+#include "certificates/certificates.h"
+#include "fuzz.h"
+#include "seeds.h"
+
+enum { FILES = 4, VERBATIM = 4 };
+
+static X509 *issue(enum certificate_kind kind, const char *name, EVP_PKEY *key,
+                   const struct authority *authority) {
+    _cleanup_(identity_deinit) struct identity identity = {.kind = kind, .name = xstrdup(name)};
+    X509 *certificate;
+
+    check(identity_check(&identity, NULL) == 0);
+    check(certificate_new(&identity, key, authority, CERTIFICATE_DAYS_MAX, &certificate, NULL) ==
+          0);
+    return certificate;
+}
+
+static void make_files(struct buffer files[static FILES]) {
+    _cleanup_(certificates_free) STACK_OF(X509) *revoked = sk_X509_new_null();
+    _cleanup_(authority_deinit) struct authority authority = {0};
+    _cleanup_(certificate_key_free) EVP_PKEY *key = NULL;
+    _cleanup_(certificate_free) X509 *node = NULL;
+    _cleanup_(crl_free) X509_CRL *crl = NULL;
+
+    check(certificate_key_new(&authority.key, NULL) == 0 && certificate_key_new(&key, NULL) == 0);
+    authority.certificate = issue(CERTIFICATE_AUTHORITY, "ours", authority.key, NULL);
+    node = issue(CERTIFICATE_NODE, "nodeA", key, &authority);
+    check(sk_X509_push(revoked, issue(CERTIFICATE_USER, "bob", key, &authority)) > 0);
+    check(crl_new(&authority, NULL, revoked, &crl, NULL) == 0);
+    certificate_to_pem(authority.certificate, &files[0]);
+    certificate_to_pem(node, &files[1]);
+    certificate_key_to_pem(key, &files[2]);
+    crl_to_pem(crl, &files[3]);
+}
+
+static void add_block(struct buffer *seed, int head, const void *data, size_t size) {
+    const uint8_t prefix[] = {(uint8_t)head, (uint8_t)size, (uint8_t)(size >> 8)};
+
+    buffer_append(seed, prefix, sizeof prefix);
+    buffer_append(seed, data, size);
+}
+
+static void add_der(struct buffer *seed, int head, const struct buffer *pem) {
+    BIO *reader = BIO_new_mem_buf(pem->data, (int)pem->size);
+    char *label, *headers;
+    uint8_t *data;
+    long size;
+
+    check(PEM_read_bio(reader, &label, &headers, &data, &size));
+    add_block(seed, head, data, (size_t)size);
+    OPENSSL_free(label);
+    OPENSSL_free(headers);
+    OPENSSL_free(data);
+    BIO_free(reader);
+}
+
+void seeds_of_tls_files(void) {
+    _cleanup_(buffer_deinit) struct buffer der = BUFFER_NULL, text = BUFFER_NULL;
+    struct buffer files[FILES] = {0};
+
+    make_files(files);
+    for (int i = 0; i < FILES; i++) {
+        add_der(&der, i, &files[i]);
+        add_block(&text, i | VERBATIM, files[i].data, files[i].size);
+    }
+    add_der(&der, 1, &files[0]); /* a chain */
+    write_seed("tls_files", der.data, der.size);
+    write_seed("tls_files", text.data, text.size);
+    for (int i = 0; i < FILES; i++)
+        buffer_deinit(&files[i]);
+}
