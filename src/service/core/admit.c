@@ -29,7 +29,7 @@ static bool within_limits(struct service *service) {
 /* A forwarded request that is refused here may find the next leader; whoever forwarded it looks for
  * one when it is told NotLeader. */
 static void refuse_draining(struct call *call) {
-    bool other_may = call->from && call->kind && request_needs_leader(call->request);
+    bool other_may = call->from && call->needs_leader;
 
     call_fail_with(call, other_may ? ERROR_NOT_LEADER : ERROR_UNAVAILABLE,
                    "This node is stopping; nothing happened.");
@@ -49,7 +49,7 @@ static bool begin_operation(struct call *call) {
 static void dispatch(struct call *call) {
     if (call->handler->prepare)
         call->handler->prepare(call);
-    else if (request_needs_leader(call->request))
+    else if (call->needs_leader)
         route_call(call);
     else
         call_execute(call);
@@ -77,7 +77,8 @@ static void begin(struct call *call) {
         return;
     }
     call->writes = request_writes(call->request);
-    call->grows = request_grows(call->request);
+    call->grows = call->writes && request_grows(call->request);
+    call->needs_leader = request_needs_leader(call->request);
     if (service->draining) {
         refuse_draining(call);
         return;

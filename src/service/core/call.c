@@ -147,7 +147,8 @@ void call_answer(struct call *call, Raftkv__V1__Response *response) {
     if (call->operation)
         operation_end(service, TAKE(call->operation), response);
     call_release(call);
-    resume_arrived(service);
+    if (!list_empty(&service->arrived))
+        resume_arrived(service);
 }
 
 /* Whether the state machine has said what became of the write, earlier tries included. */

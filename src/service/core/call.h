@@ -38,7 +38,7 @@ struct call {
     Raftkv__V1__Request *request;
     const struct request_kind *kind;
     const struct request_handler *handler;
-    bool writes, grows; /* request_writes(), request_grows() */
+    bool writes, grows, needs_leader; /* of this request; see proto/requests.h */
     service_reply reply;
     service_reply progress; /* NULL: nobody wants to know */
     void *data;

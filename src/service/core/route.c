@@ -100,8 +100,7 @@ static void execute_or(struct call *call,
 }
 
 void call_execute(struct call *call) {
-    execute_or(call,
-               request_needs_leader(call->request) ? doubt : call->service->authorizer->refuse);
+    execute_or(call, call->needs_leader ? doubt : call->service->authorizer->refuse);
 }
 
 void call_execute_doubted(struct call *call) {

@@ -59,9 +59,11 @@ static void written(struct proposal *proposal, const struct failure *failure, co
 }
 
 /* The state machine needs the user only to check who owns a lease or a session. */
-static bool uses_leases(const struct call *call) {
-    return call->request->session > 0 || !call->handler->without_lease ||
-           !call->handler->without_lease(call->request);
+static uint64_t lease_owner(const struct call *call) {
+    if (call->request->session == 0 && call->handler->without_lease &&
+        call->handler->without_lease(call->request))
+        return 0;
+    return call->service->authorizer->lease_owner(call->service->access, &call->asker);
 }
 
 static const struct stage stage_proposed = {.name = "proposed", .may_take_effect = true};
@@ -72,7 +74,6 @@ void write_propose(struct call *call, uint8_t *data, size_t size) {
         .number = call->request->number,
         .answered = call->request->answered,
     };
-    uint64_t user = call->service->authorizer->lease_owner(call->service->access, &call->asker);
     uint64_t access = call->service->authorizer->version(call->service->access, &call->asker);
 
     if (write.session > 0 && !members_understand(call, "sessions")) {
@@ -82,7 +83,7 @@ void write_propose(struct call *call, uint8_t *data, size_t size) {
     if (write.session > 0)
         kv_encode_session(&write, &data, &size);
     if (access > 0)
-        kv_encode_asker(uses_leases(call) ? user : 0, access, &data, &size);
+        kv_encode_asker(lease_owner(call), access, &data, &size);
     call->proposal = (struct proposal){
         .data = data,
         .size = size,
