@@ -303,13 +303,17 @@ static int validate_authenticate(const Raftkv__V1__Request *request, struct fail
     return validate_password(request->authenticate->password, failure);
 }
 
-static bool has_password(const Raftkv__V1__Request *request) {
-    return request->body_case == RAFTKV__V1__REQUEST__BODY_AUTHENTICATE ||
-           request->set_user->password[0];
+/* Clients probe with an empty user name before they send a password without TLS. An exposed
+ * connection was refused before this point. A probe is not a failed login, so it is not logged. */
+static void prepare_authenticate(struct call *call) {
+    if (call->request->authenticate->user[0])
+        route_call(call);
+    else
+        call_fail_with(call, ERROR_UNAUTHENTICATED, "The user name is empty.");
 }
 
 static void prepare_set_user(struct call *call) {
-    if (has_password(call->request))
+    if (request_has_password(call->request))
         password_hide(call, route_call);
     else
         route_call(call);
@@ -337,7 +341,6 @@ const struct request_handler access_handlers[] = {
         .body = RAFTKV__V1__REQUEST__BODY_SET_USER,
         .needs = NEEDS_ADMINISTRATOR,
         .validate = validate_set_user,
-        .has_password = has_password,
         .prepare = prepare_set_user,
         .execute = execute_change_of_access,
         .applied = answer_access_changed,
@@ -360,7 +363,7 @@ const struct request_handler access_handlers[] = {
         .body = RAFTKV__V1__REQUEST__BODY_AUTHENTICATE,
         .needs = NEEDS_NOTHING,
         .validate = validate_authenticate,
-        .has_password = has_password,
+        .prepare = prepare_authenticate,
         .execute = read_index_wait,
         .reads_state = true,
         .reader = &authenticate_reader,

@@ -69,7 +69,7 @@ static void begin(struct call *call) {
     }
     call->kind = request_kind(call->request->body_case);
     check(call->kind);
-    if (call->asker.exposed && call_has_password(call)) {
+    if (call->asker.exposed && request_has_password(call->request)) {
         call_fail_with(call, ERROR_PERMISSION_DENIED,
                        "Passwords from other machines require TLS. To accept them without TLS, set "
                        "PlainPasswords=yes on member %s.",

@@ -111,7 +111,3 @@ uint64_t call_time_allowed(const struct call *call);
 void call_expire(struct call *call);
 /* The service goes down. */
 void call_abort(struct call *call);
-
-static inline bool call_has_password(const struct call *call) {
-    return call->handler->has_password && call->handler->has_password(call->request);
-}

@@ -31,8 +31,6 @@ struct request_handler {
 
     /* Returns 0, or a positive error code with the failure. */
     int (*validate)(const Raftkv__V1__Request *request, struct failure *failure);
-    /* A request with a password is refused on an exposed connection, and is never forwarded. */
-    bool (*has_password)(const Raftkv__V1__Request *request);
     /* For a write: whether its response may hold stored values, and so may be large. */
     bool (*returns_values)(const Raftkv__V1__Request *request);
     /* For an operation: the name of the member that it is about. */

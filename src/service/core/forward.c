@@ -238,7 +238,7 @@ void forward_call(struct call *call, uint64_t leader) {
                        "The queue of requests to the leader is full; nothing happened.");
         return;
     }
-    if (call_has_password(call)) {
+    if (request_has_password(call->request)) {
         call_fail_with(
             call, ERROR_BUSY,
             "Member %s cannot check passwords until it has caught up. Try another member.",
