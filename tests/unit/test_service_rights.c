@@ -177,7 +177,7 @@ static struct asker asker_through(enum door door, uint64_t user) {
 }
 
 static void ask_as(struct caller *caller, const struct asker *asker, Raftkv__V1__Request *request) {
-    service_handle_for(world.service, request,
+    caller->call = service_handle_for(world.service, request,
                        &(struct service_caller){
                            .door = "", .asker = *asker, .reply = caller_reply, .data = caller});
     service_flush(world.service);
@@ -749,6 +749,72 @@ static void a_password_to_check_is_not_forwarded(void **state) {
     caller_clear(&caller);
 }
 
+/* Leaves the first password on the lane, and the others in the queue. */
+static void start_logins(struct caller *callers, size_t count) {
+    world.skips_passwords = true;
+    become_leader();
+    for (size_t i = 0; i < count; i++)
+        ask_as(&callers[i], &(struct asker){0}, make_request("authenticate user=u password=p"));
+    while (world.proposed_count > 0)
+        apply_proposal(22, false);
+    run_jobs();
+}
+
+static void end_logins(struct caller *callers, size_t count) {
+    world.service = service_free(world.service);
+    run_jobs();
+    for (size_t i = 0; i < count; i++)
+        caller_clear(&callers[i]);
+}
+
+static void abandoned_logins_are_not_hashed(void **state) {
+    struct caller callers[10] = {0};
+
+    (void)state;
+    start_logins(callers, 10);
+    run_jobs();
+    for (size_t i = 2; i < 9; i++)
+        service_cancel(world.service, callers[i].call);
+    assert_int_equal(run_jobs(), 1);
+    assert_int_equal(run_jobs(), 1);
+    assert_int_equal(callers[9].answers, 1);
+    end_logins(callers, 10);
+}
+
+static void after_a_wasted_hash_the_newest_logins_go_first_for_a_while(void **state) {
+    struct caller callers[10] = {0};
+    const size_t order[] = {9, 8, 7, 6, 2, 3};
+
+    (void)state;
+    start_logins(callers, 10);
+    run_jobs();
+    service_cancel(world.service, callers[1].call);
+    run_jobs();
+    for (size_t i = 0; i < sizeof order / sizeof *order; i++) {
+        assert_int_equal(run_jobs(), 1);
+        assert_int_equal(callers[order[i]].answers, 1);
+    }
+    end_logins(callers, 10);
+}
+
+static void a_token_does_not_wait_for_a_full_queue_of_passwords(void **state) {
+    enum { COUNT = PASSWORDS_WAITING_MAX + 5 };
+    _cleanup_free_ char *text = xasprintf("set_user user.name=u password=raftkv-token-%064d", 1);
+    struct caller callers[COUNT + 1] = {0};
+
+    (void)state;
+    start_logins(callers, COUNT);
+    run_jobs();
+    assert_error(&callers[COUNT - 1], ERROR_BUSY);
+    world.skips_passwords = false;
+    ask_as(&callers[COUNT], &(struct asker){0}, make_request(text));
+    world.skips_passwords = true;
+    assert_int_equal(run_jobs(), 2);
+    apply_proposal(23, false);
+    assert_body(&callers[COUNT], RAFTKV__V1__RESPONSE__BODY_SET_USER);
+    end_logins(callers, COUNT + 1);
+}
+
 /* ---- quotas ---- */
 
 static void count_busy(void *data, const Raftkv__V1__Response *response) {
@@ -842,6 +908,9 @@ int main(void) {
         IN_A_WORLD(only_the_right_password_is_taken),
         IN_A_WORLD(a_new_password_is_forwarded_as_its_hash),
         IN_A_WORLD(a_password_to_check_is_not_forwarded),
+        IN_A_WORLD(abandoned_logins_are_not_hashed),
+        IN_A_WORLD(after_a_wasted_hash_the_newest_logins_go_first_for_a_while),
+        IN_A_WORLD(a_token_does_not_wait_for_a_full_queue_of_passwords),
         IN_A_WORLD(a_user_with_too_many_requests_leaves_room_for_the_others),
         IN_A_WORLD(without_roles_there_are_no_quotas),
         IN_A_WORLD(the_watches_of_a_user_count_over_all_connections),

@@ -15,10 +15,12 @@ static const struct authorizer authorizer = {
 static void init(struct service *service, const struct service_options *options) {
     (void)options;
     service->auth = xcalloc(1, sizeof *service->auth);
+    password_queue_init(&service->auth->passwords);
     service->authorizer = &authorizer;
 }
 
 static void deinit(struct service *service) {
+    password_queue_deinit(&service->auth->passwords);
     free(TAKE(service->auth));
 }
 

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "base/complaints.h"
+#include "service/auth/passwords.h"
 #include "service/core/feature.h"
 
 extern const struct feature auth_feature;
@@ -15,5 +16,5 @@ extern const struct request_handler access_handlers[];
 
 struct auth {
     struct complaints complaints;
-    size_t passwords_waiting; /* on their lane */
+    struct password_queue passwords;
 };

@@ -18,10 +18,12 @@ enum {
     COST_MAX = 20, /* of one that another version has made */
     BLOCK_SIZE = 8,
     MEMORY_OF_COST = 128 * BLOCK_SIZE, /* bytes, times 2^cost */
+    NEWEST_FIRST_RUN = 4,              /* see submit_next() */
 };
 
 struct password_job {
     struct job job;
+    struct list link;  /* in password_queue.waiting */
     struct call *call; /* held */
     char password[PASSWORD_MAX + 1];
     uint8_t salt[SALT_SIZE], made[HASH_SIZE], expected[HASH_SIZE];
@@ -68,41 +70,103 @@ static void tell(const struct password_job *work) {
     work->next(work->call);
 }
 
-static void done(struct job *job) {
-    struct password_job *work = container_of(job, struct password_job, job);
-    struct call *call = work->call;
-
-    if (call->service)
-        call->service->auth->passwords_waiting--;
-    if (!call->ended) {
-        call->stage = &stage_routing;
-        tell(work);
-    }
-    call_release(call);
+static void job_free(struct password_job *work) {
+    call_release(work->call);
     OPENSSL_cleanse(work, sizeof *work);
     free(work);
 }
 
-static const struct stage stage_hashing = {.name = "working on a password"};
+/* Frees the waiting jobs whose calls have ended, and returns the number of the others. */
+static size_t drop_abandoned(struct password_queue *queue) {
+    struct list *element = queue->waiting.next;
+    size_t count = 0;
+
+    while (element != &queue->waiting) {
+        struct password_job *work = container_of(element, struct password_job, link);
+
+        element = element->next;
+        if (!work->call->ended) {
+            count++;
+            continue;
+        }
+        list_remove(&work->link);
+        job_free(work);
+    }
+    return count;
+}
+
+/*
+ * Normally takes the oldest job. But when the queue is longer than the clients' timeout, the oldest
+ * caller always gives up during its hash, and no login ever succeeds. So each such hash is followed
+ * by a few from the newest end. Then the oldest has a turn again, so that none starves.
+ */
+static void submit_next(struct service *service) {
+    struct password_queue *queue = &service->auth->passwords;
+    struct list *element;
+
+    if (queue->running || drop_abandoned(queue) == 0)
+        return;
+    queue->took_newest = queue->newest_first > 0;
+    if (queue->took_newest)
+        queue->newest_first--;
+    element = queue->took_newest ? queue->waiting.previous : queue->waiting.next;
+    list_remove(element);
+    queue->running = &container_of(element, struct password_job, link)->job;
+    service->host->submit(service->host, LANE_PASSWORDS, queue->running);
+}
+
+static void done(struct job *job) {
+    struct password_job *work = container_of(job, struct password_job, job);
+    struct call *call = work->call;
+    struct password_queue *queue = call->service ? &call->service->auth->passwords : NULL;
+
+    if (queue && queue->running == job) {
+        queue->running = NULL;
+        if (call->ended && !queue->took_newest)
+            queue->newest_first = NEWEST_FIRST_RUN;
+        submit_next(call->service);
+    }
+    if (!call->ended) {
+        call->stage = &stage_routing;
+        tell(work);
+    }
+    job_free(work);
+}
+
+void password_queue_init(struct password_queue *queue) {
+    list_init(&queue->waiting);
+}
+
+void password_queue_deinit(struct password_queue *queue) {
+    drop_abandoned(queue);
+}
+
+static const struct stage stage_hashing = {.name = "hashing a password"};
 
 static void begin(struct call *call, const char *password, const struct password_job *like) {
     struct service *service = call->service;
+    struct password_queue *queue = &service->auth->passwords;
+    bool is_cheap = like->cost == COST_OF_TOKEN;
     struct password_job *work;
 
-    if (service->auth->passwords_waiting >= PASSWORDS_WAITING_MAX) {
+    if (!is_cheap && drop_abandoned(queue) >= PASSWORDS_WAITING_MAX) {
         call_fail_with(call, ERROR_BUSY,
-                       "%d passwords wait to be worked on by member %s already; nothing happened.",
-                       PASSWORDS_WAITING_MAX, service->identity->name);
+                       "Member %s already has %d passwords waiting to be checked; try again later.",
+                       service->identity->name, PASSWORDS_WAITING_MAX);
         return;
     }
-    service->auth->passwords_waiting++;
     work = xmemdup(like, sizeof *like);
     work->job = (struct job){.run = run, .done = done};
     work->call = call;
     strcpy(work->password, password); /* validate_password() checks its limit */
     call->stage = &stage_hashing;
     call_hold(call);
-    service->host->submit(service->host, LANE_PASSWORDS, &work->job);
+    if (is_cheap) {
+        service->host->submit(service->host, LANE_PASSWORDS, &work->job);
+        return;
+    }
+    list_append(&queue->waiting, &work->link);
+    submit_next(service);
 }
 
 static uint32_t cost_of(const char *password) {

@@ -7,10 +7,24 @@
 
 #include <stdbool.h>
 
+#include "base/list.h"
 #include "proto/unpack.h"
 
 struct call;
-struct kv_access;
+struct job;
+
+/* Passwords wait here rather than on the lane, so that abandoned ones can be dropped. Tokens skip
+ * the queue, and so wait for one password at most. */
+struct password_queue {
+    struct list waiting;
+    struct job *running;   /* on the lane; NULL: none */
+    bool took_newest;      /* it came from the newest end of the queue, ... */
+    unsigned newest_first; /* ... and this many more will */
+};
+
+void password_queue_init(struct password_queue *queue);
+/* All calls must have ended. */
+void password_queue_deinit(struct password_queue *queue);
 
 /*
  * Both work on the password of a call, and go on with the call after that, unless it has ended by
