@@ -16,7 +16,7 @@ static void take_answer(void *data, Raftkv__V1__Response **response,
     (void)response;
     connection->asked = 0;
     connection->vouched = loop_now();
-    /* It takes a leader to refuse the question, too. */
+    /* Older nodes require a user for this, but only a leader refuses it. */
     if (!failure || failure->code == ERROR_UNAUTHENTICATED || connection->source.fd < 0)
         return;
     /* With one endpoint there is no better node, unless the connection itself is dead. */

@@ -85,7 +85,7 @@ const struct request_handler office_handlers[] = {
     },
     {
         .body = RAFTKV__V1__REQUEST__BODY_VERIFY_LEADER,
-        .needs = NEEDS_USER,
+        .needs = NEEDS_NOTHING,
         .execute = execute_verify_leader,
         .confirmed = answer_verified,
     },
