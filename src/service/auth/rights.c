@@ -198,3 +198,16 @@ int rights_check_reading(const struct kv_access *access, const struct asker *ask
     look_at_range(&look, KV_READ, range);
     return look.result;
 }
+
+bool rights_may_read(const struct kv_access *access, const struct asker *asker,
+                     ProtobufCBinaryData key) {
+    struct failure unused;
+    struct look look = {.user = rights_find_user(access, asker), .failure = &unused};
+
+    if (rights_administers(access, asker))
+        return true;
+    if (!look.user)
+        return false;
+    look_at_key(&look, KV_READ, key);
+    return look.result == 0;
+}

@@ -22,6 +22,8 @@ int rights_check(const struct kv_access *access, const struct asker *asker,
 /* The same for reading a range of keys. */
 int rights_check_reading(const struct kv_access *access, const struct asker *asker,
                          const struct kv_range *range, struct failure *failure);
+bool rights_may_read(const struct kv_access *access, const struct asker *asker,
+                     ProtobufCBinaryData key);
 
 /* For a handler's keys(): the request needs this right to a key, or to a whole range. */
 void look_at_key(struct look *look, enum kv_right right, ProtobufCBinaryData key);

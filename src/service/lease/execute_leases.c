@@ -221,11 +221,28 @@ static void answer_leases(struct call *call, const struct leases_read *read) {
     call_answer(call, &response);
 }
 
+/* The owner of a lease may lack the right to read its keys, or may have lost it. */
+static void hide_unreadable_keys(const struct read *read, struct kv_list *keys) {
+    size_t kept = 0;
+
+    for (size_t i = 0; i < keys->count; i++) {
+        struct kv_item *item = &keys->items[i];
+
+        if (rights_may_read(read->access, &read->call->asker,
+                            (ProtobufCBinaryData){item->key_size, item->key}))
+            keys->items[kept++] = *item;
+        else
+            kv_item_deinit(item);
+    }
+    keys->count = kept;
+}
+
 static int run_listing(struct read *read, size_t *bytes) {
     struct leases_read *found = read->data;
     uint64_t user = rights_lease_owner(read->access, &read->call->asker);
     int r = read_leases(read->state, read->call->request->leases, user, found);
 
+    hide_unreadable_keys(read, &found->keys);
     *bytes += found->count * sizeof *found->leases;
     return r;
 }
