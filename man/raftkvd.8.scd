@@ -321,7 +321,7 @@ _0c7f3b52d9e84a61b5a2c48e17f09d63_
 	A change of the members or of the leader was requested; the leader logs it. RAFTKV_TERM, RAFTKV_USER, RAFTKV_REQUEST, RAFTKV_SUBJECT.
 
 _5e0dba38a1c84d0e9d4b87c1f62b9e37_
-	A request was refused: there is no such user, or he may not do that. The same once a minute at most. RAFTKV_TERM, RAFTKV_USER, RAFTKV_REQUEST.
+	A login failed, or a request was not permitted. Repeats from the same address are suppressed until they pause for a minute. RAFTKV_TERM, RAFTKV_USER, RAFTKV_REQUEST, RAFTKV_PEER.
 
 ## The disk
 
@@ -350,7 +350,7 @@ RAFTKV_MEMBER, RAFTKV_MEMBER_ID
 	the node knows only the id.
 
 RAFTKV_PEER
-	Its address for peers.
+	Its address for peers. For a refused client, its IP address; empty if the request came over D-Bus or was forwarded.
 
 RAFTKV_STATE
 	_follower_, _candidate_ or _leader_.

@@ -47,6 +47,8 @@ struct asker {
     bool machine;   /* root, the user that the node runs as, or the node: may do everything */
     bool unvouched; /* the node that has forwarded the request is no member */
     bool exposed;   /* what he sends can be read on its way, so he may send no password */
+    /* The IP address of a TCP client, for the journal; otherwise empty. */
+    char address[46]; /* INET6_ADDRSTRLEN */
 };
 /* Who asks, and how to reach them. */
 struct service_caller {

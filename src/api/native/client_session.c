@@ -146,6 +146,7 @@ static void identify(struct client_session *session) {
     struct asker *asker = &session->asker;
 
     session->identified = true;
+    connection_describe(&session->connection, asker->address, sizeof asker->address);
     asker->exposed = !session->sessions->plain_passwords &&
                      !connection_is_secure(&session->connection) &&
                      !comes_from_here(&session->connection.tcp);

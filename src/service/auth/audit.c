@@ -38,8 +38,10 @@ void audit_refusal(struct service *service, const struct asker *asker, const cha
     const struct name user = name_of(service, asker);
 
     add_fields(service, &user, request, &event);
+    journal_field(&event, "RAFTKV_PEER=%s", asker->address);
     complain(&service->auth->complaints, service->host->now(service->host), &event,
-             "Refused the request %s of %s: %s.", request, user.text, error_name(code));
+             "Refused request %s by %s%s%s: %s.", request, user.text,
+             asker->address[0] ? " from " : "", asker->address, error_name(code));
 }
 
 static void log_change(const struct call *call, const char *subject, struct journal_event *event) {

@@ -6,7 +6,7 @@
 
 #include "service/service.h"
 
-/* Not more often than once a minute for the same user and request. */
+/* Not more often than once a minute for the same user, address and request. */
 void audit_refusal(struct service *service, const struct asker *asker, const char *request,
                    enum error_code code);
 /* The call has changed this user or role. */
