@@ -240,6 +240,14 @@ const char *kv_role_name(const struct kv_role *role) {
     return role->stored->name;
 }
 
+bool kv_exceeds_role_count(const struct kv_access *access, const char *name) {
+    return access && access->role_count >= ROLES_MAX && !find_role(access, name);
+}
+
+bool kv_exceeds_user_count(const struct kv_access *access, const char *name) {
+    return access && access->user_count >= USERS_MAX && !kv_find_user(access, name);
+}
+
 /* ---- what a user may do ---- */
 
 static bool ends_before(struct bytes a, struct bytes b) {

@@ -147,5 +147,5 @@ def test_a_program_logs_in_with_a_token_until_there_is_a_new_one(make_cluster: A
         wait_until("the watch has ended", lambda: watch.process.poll() is not None)
         assert watch.process.returncode == 23, watch.read()
     result = run(*login, "put", "key", "third")
-    assert result.returncode == 23 and "another password" in result.stderr
+    assert result.returncode == 23 and "Invalid user name or password" in result.stderr
     assert_nowhere(secret, *(node.journal for node in cluster.nodes), cluster.nodes[0].data)

@@ -177,9 +177,10 @@ static struct asker asker_through(enum door door, uint64_t user) {
 }
 
 static void ask_as(struct caller *caller, const struct asker *asker, Raftkv__V1__Request *request) {
-    caller->call = service_handle_for(world.service, request,
-                       &(struct service_caller){
-                           .door = "", .asker = *asker, .reply = caller_reply, .data = caller});
+    caller->call =
+        service_handle_for(world.service, request,
+                           &(struct service_caller){
+                               .door = "", .asker = *asker, .reply = caller_reply, .data = caller});
     service_flush(world.service);
 }
 
@@ -491,10 +492,11 @@ static void the_part_of_a_range_that_is_allowed_is_named(void **state) {
     (void)state;
     have_users(10, "writes-a", WRITER);
     become_leader();
-    assert_refused(DOOR_ACCOUNT, READER, "list", "from \"a/\" before \"a0\"");
-    assert_refused(DOOR_ACCOUNT, READER, "list from=a/5", "from \"a/5\" before \"a0\"");
+    assert_refused(DOOR_ACCOUNT, READER, "list", "from \"a/\" to just before \"a0\"");
+    assert_refused(DOOR_ACCOUNT, READER, "list from=a/5", "from \"a/5\" to just before \"a0\"");
     assert_refused(DOOR_ACCOUNT, READER, "list prefix=b", "may not read the keys from \"b\"");
-    assert_refused(DOOR_ACCOUNT, WRITER, "delete range.from=a/5", "from \"a/5\" before \"a0\"");
+    assert_refused(DOOR_ACCOUNT, WRITER, "delete range.from=a/5",
+                   "from \"a/5\" to just before \"a0\"");
 }
 
 /* What goes on with a list says itself from where. */

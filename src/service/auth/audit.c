@@ -49,7 +49,7 @@ static void log_change(const struct call *call, const char *subject, struct jour
 
     add_fields(call->service, &user, call->kind->name, event);
     journal_field(event, "RAFTKV_SUBJECT=%s", subject);
-    journal_with(LOG_NOTICE, event->fields, "Request of %s: %s%s%s.", user.text, call->kind->name,
+    journal_with(LOG_NOTICE, event->fields, "Request by %s: %s%s%s.", user.text, call->kind->name,
                  *subject ? " " : "", subject);
 }
 

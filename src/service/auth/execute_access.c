@@ -74,9 +74,9 @@ static void propose_user(struct call *call) {
 
 static void fail_for_administrator(struct call *call) {
     call_fail_with(call, ERROR_COMPARE_FAILED,
-                   "Nobody could administer the cluster after that, so nothing happened. While "
-                   "there are roles, a user with a password or an account needs one that may "
-                   "administer; make the user first, then the role.");
+                   "This change would leave the cluster without an administrator. At least one "
+                   "user with a password or an account must have a role with the administer "
+                   "permission; create that user before the first role.");
 }
 
 /* The first role makes a difference between users. Writes that were let in before this leader knew
@@ -121,22 +121,34 @@ static void execute_change_of_access(struct call *call) {
     propose(call, &command);
 }
 
+static void fail_for_limit(struct call *call) {
+    const struct kv_access *access = call->service->access;
+    const char *name = changed_name(call->request);
+    bool is_role = is_about_role(call->request);
+
+    if (is_role ? kv_exceeds_role_count(access, name) : kv_exceeds_user_count(access, name))
+        call_fail_with(call, ERROR_TOO_LARGE, "The cluster already has the maximum of %d %s.",
+                       is_role ? ROLES_MAX : USERS_MAX, is_role ? "roles" : "users");
+    else
+        call_fail_with(call, ERROR_TOO_LARGE,
+                       "Users and roles together would exceed the limit of %d bytes.",
+                       ACCESS_BYTES_MAX);
+}
+
 static void fail_change(struct call *call, const struct kv_result *result) {
     const char *what = is_about_role(call->request) ? "role" : "user";
     const char *name = changed_name(call->request);
 
     switch (result->code) {
     case ERROR_NOT_FOUND:
-        call_fail_with(call, ERROR_NOT_FOUND, "There is no %s %s.", what, name);
+        call_fail_with(call, ERROR_NOT_FOUND, "The %s %s does not exist.", what, name);
         break;
     case ERROR_ALREADY_EXISTS:
-        call_fail_with(call, ERROR_ALREADY_EXISTS, "Another user has the account %u.",
+        call_fail_with(call, ERROR_ALREADY_EXISTS, "Account %u already belongs to another user.",
                        call->request->set_user->user->account);
         break;
     case ERROR_TOO_LARGE:
-        call_fail_with(call, ERROR_TOO_LARGE,
-                       "There would be more than %d roles, %d users or %d bytes of both.",
-                       ROLES_MAX, USERS_MAX, ACCESS_BYTES_MAX);
+        fail_for_limit(call);
         break;
     case ERROR_COMPARE_FAILED:
         fail_for_administrator(call);
@@ -203,8 +215,7 @@ static void answer_authenticated(struct call *call, uint64_t revision) {
     struct failure failure;
 
     if (revision == 0) {
-        failure_set(&failure, ERROR_UNAUTHENTICATED,
-                    "There is no such user, or he has another password.");
+        failure_set(&failure, ERROR_UNAUTHENTICATED, "Invalid user name or password.");
         refuse_call(call, &failure);
         return;
     }
@@ -232,7 +243,7 @@ static int validate_user_name(const char *what, const char *name, struct failure
 
     if (length == 0 || length > USER_NAME_MAX || name[length])
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "'%s' is not the name of a %s; it has 1 to %d letters, digits and the "
+                           "'%s' is not a valid %s name; use 1 to %d letters, digits and the "
                            "characters . _ - @ +",
                            excerpt_of(name).text, what, USER_NAME_MAX);
     return 0;
@@ -240,8 +251,7 @@ static int validate_user_name(const char *what, const char *name, struct failure
 
 static int validate_password(const char *password, struct failure *failure) {
     if (strlen(password) > PASSWORD_MAX)
-        return failure_set(failure, ERROR_TOO_LARGE,
-                           "The password has %zu bytes; a password has at most %d.",
+        return failure_set(failure, ERROR_TOO_LARGE, "The password has %zu bytes; the limit is %d.",
                            strlen(password), PASSWORD_MAX);
     return 0;
 }
@@ -254,17 +264,15 @@ static int validate_role(const Raftkv__V1__Request *request, struct failure *fai
         return failure_set(failure, ERROR_INVALID_ARGUMENT, "The request has no role.");
     r = validate_user_name("role", role->name, failure);
     if (r == 0 && role->n_permissions > PERMISSIONS_MAX)
-        r = failure_set(failure, ERROR_TOO_LARGE,
-                        "The role has %zu permissions; a role has at most %d.", role->n_permissions,
-                        PERMISSIONS_MAX);
+        r = failure_set(failure, ERROR_TOO_LARGE, "The role has %zu permissions; the limit is %d.",
+                        role->n_permissions, PERMISSIONS_MAX);
     for (size_t i = 0; r == 0 && i < role->n_permissions; i++) {
         const Raftkv__V1__Permission *permission = role->permissions[i];
 
         if (!permission->read && !permission->write)
-            return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                               "Permission %zu of the role allows nothing; it allows keys to be "
-                               "read, written, or both.",
-                               i + 1);
+            return failure_set(
+                failure, ERROR_INVALID_ARGUMENT,
+                "Permission %zu of the role allows nothing; set read, write or both.", i + 1);
         r = permission->range ? validate_key_range(permission->range, failure) : 0;
     }
     return r;
@@ -278,16 +286,16 @@ static int validate_set_user(const Raftkv__V1__Request *request, struct failure 
         return failure_set(failure, ERROR_INVALID_ARGUMENT, "The request has no user.");
     r = validate_user_name("user", set->user->name, failure);
     if (r == 0 && set->user->n_roles > ROLES_OF_USER_MAX)
-        r = failure_set(failure, ERROR_TOO_LARGE, "The user has %zu roles; a user has at most %d.",
+        r = failure_set(failure, ERROR_TOO_LARGE, "The user has %zu roles; the limit is %d.",
                         set->user->n_roles, ROLES_OF_USER_MAX);
     for (size_t i = 0; r == 0 && i < set->user->n_roles; i++)
         r = validate_user_name("role", set->user->roles[i], failure);
     if (r == 0 && set->user->account == UINT32_MAX)
         r = failure_set(failure, ERROR_INVALID_ARGUMENT,
-                        "%u is the id of no account, but says that one is not known.", UINT32_MAX);
+                        "%u is reserved and cannot be used as an account ID.", UINT32_MAX);
     if (r == 0 && set->password[0] && set->remove_password)
         r = failure_set(failure, ERROR_INVALID_ARGUMENT,
-                        "The password is to be set and removed; a request has one of the two.");
+                        "A request cannot both set and remove the password.");
     return r != 0 ? r : validate_password(set->password, failure);
 }
 

@@ -70,13 +70,11 @@ static void show_span(const struct kv_span *span, char text[static SPAN_TEXT_MAX
         show_key(span->first, &text);
         return;
     }
-    text += sprintf(text, "the keys ");
-    if (span->first.size == 0 && span->end.size == 0)
-        text += sprintf(text, "without limits");
+    text += sprintf(text, span->first.size == 0 && span->end.size == 0 ? "all keys" : "the keys ");
     if (span->first.size > 0) {
         text += sprintf(text, "from ");
         show_key(span->first, &text);
-        text += sprintf(text, span->end.size > 0 ? " " : " on");
+        text += sprintf(text, span->end.size > 0 ? " to just " : " onward");
     }
     if (span->end.size > 0) {
         text += sprintf(text, "before ");
@@ -104,7 +102,7 @@ static void look_at(struct look *look, enum kv_right right, const struct kv_span
         show_span(&allowed, part);
     look->result =
         partly ? failure_set(look->failure, ERROR_PERMISSION_DENIED,
-                             "User %s may %s only a part of this range: %s.", name, does, part)
+                             "User %s may %s only part of this range: %s.", name, does, part)
                : failure_set(look->failure, ERROR_PERMISSION_DENIED, "User %s may not %s %s.", name,
                              does, all);
 }
@@ -128,8 +126,9 @@ void look_at_range(struct look *look, enum kv_right right, const struct kv_range
 
 void look_at_unknown(struct look *look) {
     if (look->result == 0)
-        look->result = failure_set(look->failure, ERROR_PERMISSION_DENIED,
-                                   "It is not known which keys the request is about.");
+        look->result =
+            failure_set(look->failure, ERROR_PERMISSION_DENIED,
+                        "The keys of this request cannot be determined, so it is not permitted.");
 }
 
 static int look_at_keys(const struct kv_user *user, const struct request_handler *handler,
@@ -148,19 +147,19 @@ static int look_at_keys(const struct kv_user *user, const struct request_handler
 static int refuse_unknown(const struct asker *asker, struct failure *failure) {
     if (asker->unvouched)
         return failure_set(failure, ERROR_UNAVAILABLE,
-                           "The node that was asked is no member of the cluster; ask another one. "
-                           "Nothing happened.");
+                           "This node is not a member of the cluster; use another node.");
     if (asker->password_revision > 0)
         return failure_set(failure, ERROR_UNAUTHENTICATED,
-                           "There is no user %s any more, or he has another password.",
-                           asker->user);
+                           "The password that %s logged in with is no longer valid.", asker->user);
     if (asker->user[0])
         return failure_set(failure, ERROR_UNAUTHENTICATED, "There is no user %s.", asker->user);
     if (asker->account > 0)
         return failure_set(failure, ERROR_UNAUTHENTICATED,
-                           "No user has the account %u, and this needs a user.", asker->account);
-    return failure_set(failure, ERROR_UNAUTHENTICATED,
-                       "This needs a user, and the connection does not say which.");
+                           "This request requires a user, and account %u does not belong to one.",
+                           asker->account);
+    return failure_set(
+        failure, ERROR_UNAUTHENTICATED,
+        "This request requires a user; log in with a password, token or certificate.");
 }
 
 int rights_check(const struct kv_access *access, const struct asker *asker,
@@ -181,8 +180,7 @@ int rights_check(const struct kv_access *access, const struct asker *asker,
         return 0;
     if (needs == NEEDS_KEYS)
         return look_at_keys(user, handler, request, failure);
-    return failure_set(failure, ERROR_PERMISSION_DENIED,
-                       "User %s has no role that may administer the cluster.",
+    return failure_set(failure, ERROR_PERMISSION_DENIED, "User %s is not an administrator.",
                        user->stored->user->name);
 }
 
