@@ -267,6 +267,8 @@ static void note_changed(void *data) {
     node->changed = true;
 }
 
+enum { LEADER_GRACE_MS = 1000 }; /* a running leader reconnects well within this time */
+
 static int make_service(struct node *node, const struct node_options *options,
                         struct failure *failure) {
     struct kv_access *access;
@@ -275,6 +277,7 @@ static int make_service(struct node *node, const struct node_options *options,
     if (result != 0)
         return name_failure(result, node, failure);
     node->service = service_new(&(struct service_options){
+        .leader_grace_ms = LEADER_GRACE_MS,
         .node = &node->service_node,
         .host = node->host,
         .member = node->member,

@@ -45,7 +45,8 @@ static uint8_t *pack_message(const Raftkv__V1__PeerMessage *peer, size_t *ret_si
     return data;
 }
 
-static uint8_t *encode_append(const struct raft_append_entries *args, size_t *ret_size) {
+static uint8_t *encode_append(const struct raft_append_entries *args, uint64_t access_revision,
+                              size_t *ret_size) {
     Raftkv__V1__PeerMessage peer = RAFTKV__V1__PEER_MESSAGE__INIT;
     Raftkv__V1__AppendEntries append = RAFTKV__V1__APPEND_ENTRIES__INIT;
     _cleanup_free_ Raftkv__V1__Entry *entries = NULL;
@@ -55,6 +56,7 @@ static uint8_t *encode_append(const struct raft_append_entries *args, size_t *re
     append.prev_log_index = args->prev_log_index;
     append.prev_log_term = args->prev_log_term;
     append.leader_commit = args->leader_commit;
+    append.access_revision = access_revision;
     if (args->n_entries > 0) {
         entries = xcalloc(args->n_entries, sizeof(*entries));
         pointers = xcalloc(args->n_entries, sizeof(*pointers));
@@ -126,10 +128,11 @@ static uint8_t *encode_timeout_now(const struct raft_timeout_now *args, size_t *
     return pack_message(&peer, ret_size);
 }
 
-uint8_t *codec_encode(const struct raft_message *message, raft_index last_index, size_t *ret_size) {
+uint8_t *codec_encode(const struct raft_message *message, raft_index last_index,
+                      uint64_t access_revision, size_t *ret_size) {
     switch (message->type) {
     case RAFT_APPEND_ENTRIES:
-        return encode_append(&message->append_entries, ret_size);
+        return encode_append(&message->append_entries, access_revision, ret_size);
     case RAFT_APPEND_ENTRIES_RESULT:
         return encode_append_result(&message->append_entries_result, last_index, ret_size);
     case RAFT_REQUEST_VOTE:

@@ -12,9 +12,10 @@
 /*
  * Encodes a message (append entries and result, request vote and result, timeout now) into a
  * malloc'd buffer. Entries must have their data. last_log_index of a result is clamped to
- * `last_index`, the sender's own (hazard L16).
+ * `last_index`, the sender's own (hazard L16). Only AppendEntries carries `access_revision`.
  */
-uint8_t *codec_encode(const struct raft_message *message, raft_index last_index, size_t *ret_size);
+uint8_t *codec_encode(const struct raft_message *message, raft_index last_index,
+                      uint64_t access_revision, size_t *ret_size);
 
 /*
  * Turns a decoded PeerMessage with a raft body into libraft's structure, with memory as raft_step()

@@ -216,6 +216,11 @@ static void say_dropped(const struct member *member, uint64_t from, const char *
                  (unsigned long long)from, reason);
 }
 
+void member_note_access(struct member *member, uint64_t revision) {
+    if (revision > member->access_revision)
+        member->access_revision = revision;
+}
+
 int member_receive(struct member *member, uint64_t from, const Raftkv__V1__PeerMessage *peer,
                    const char **ret_reason) {
     struct raft_message message;
@@ -249,9 +254,11 @@ int member_receive(struct member *member, uint64_t from, const Raftkv__V1__PeerM
         codec_free(&message);
         return verdict == GUARD_CLOSE ? -EBADMSG : 0;
     }
-    if (message.type == RAFT_APPEND_ENTRIES)
+    if (message.type == RAFT_APPEND_ENTRIES) {
         removing_note_added(member, &message.append_entries);
-    else if (member->expelled || stays_out_of(member, &message)) {
+        if (message.append_entries.term >= member->raft.current_term)
+            member_note_access(member, peer->append_entries->access_revision);
+    } else if (member->expelled || stays_out_of(member, &message)) {
         codec_free(&message);
         return 0;
     }

@@ -66,6 +66,9 @@ struct member_view {
     /* All that this node may have shown before its restart is applied: stale reads may be answered.
      */
     bool readable;
+    bool installing; /* the state is being replaced by the leader's */
+    /* The last change to users or roles that was applied here or announced by a leader. */
+    uint64_t access_revision;
     /* The cluster has removed this member, and has told it so in this run. */
     bool removed;
     /* The same in this run or an earlier one, and it was not added again since; and the index of
@@ -74,6 +77,8 @@ struct member_view {
     uint64_t removed_index;
 };
 void member_get_view(const struct member *member, struct member_view *ret);
+/* Raises member_view.access_revision, which a leader announces to its followers. */
+void member_note_access(struct member *member, uint64_t revision);
 /* While it is held it serves nothing, though it may lead: a sole voter elects itself at its start.
  */
 void member_hold(struct member *member, bool held);

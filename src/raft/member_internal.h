@@ -106,6 +106,7 @@ struct member {
     uint64_t durable_index;                     /* last entry known to be on disk here */
     uint64_t commit_index;                      /* never moves backwards */
     uint64_t start_last_index, start_last_term; /* of the log that was found */
+    uint64_t access_revision;                   /* see member_view */
     bool readable, serving;
     bool expelled;               /* told that the cluster has removed this member */
     uint64_t expelled_index;     /* of the configuration of which it was told, in this run or an

@@ -199,7 +199,7 @@ static void send_entries(struct member *member, struct sender *sender, uint64_t 
             .type = (enum raft_entry_type)entries[i].type,
             .buf = {.base = without_const(entries[i].data), .len = entries[i].size},
         };
-    data = codec_encode(&message, member->entries.last_index, &size);
+    data = codec_encode(&message, member->entries.last_index, member->access_revision, &size);
     member->host->send(member->host, sender->id, false, data, size);
     sender->next = first_index + count;
     note_commit_index(sender, member->commit_index, sender->next - 1);
@@ -367,7 +367,7 @@ static void send_message(struct member *member, struct raft_message *message) {
     }
     if (message->type == RAFT_REQUEST_VOTE_RESULT)
         say_higher_term(member, &message->request_vote_result);
-    data = codec_encode(message, member->entries.last_index, &size);
+    data = codec_encode(message, member->entries.last_index, member->access_revision, &size);
     send_or_hold(member, message->server_id, true, data, size);
 }
 

@@ -68,6 +68,8 @@ void member_get_view(const struct member *member, struct member_view *ret) {
         .serving = member->serving && !member->held,
         .growth_refused = member->state == MEMBER_LEADER && member->growth_refused,
         .readable = member->readable && member->applied_index > 0,
+        .installing = member->installing,
+        .access_revision = member->access_revision,
         .removed = member->expelled,
         .awaits_adding = member_awaits_adding(member),
         .removed_index = member->expelled_index,

@@ -45,6 +45,8 @@ struct service *service_new(const struct service_options *options) {
     operations_init(service);
     member_get_view(service->member, &service->seen);
     service->seen_configuration = member_configuration(service->member)->index;
+    member_note_access(service->member, kv_access_version(service->access));
+    roles_init(service, options->leader_grace_ms);
     service->features = service_features;
     for (unsigned body = 0; body < REQUEST_BODY_LIMIT; body++)
         service->handlers[body] = features_find_handler(body);
@@ -105,6 +107,8 @@ uint64_t service_next_deadline(const struct service *service) {
 
     if (service->retry_at < next)
         next = service->retry_at;
+    if (roles_deadline(service) < next)
+        next = roles_deadline(service);
     if (operations_deadline(service) < next)
         next = operations_deadline(service);
     for (const struct feature *const *each = service->features; *each; each++) {
@@ -126,6 +130,7 @@ void service_tick(struct service *service) {
         service->retry_at = UINT64_MAX;
         route_waiting(service);
     }
+    roles_tick(service);
     operations_tick(service);
     FEATURES_CALL(service, tick);
     if (service->observe_at <= now) {
@@ -141,6 +146,7 @@ void service_member_changed(struct service *service) {
     struct member_view old = service->seen, *view = &service->seen;
 
     member_get_view(service->member, view);
+    roles_update(service);
     read_index_applied(service);
     read_wake_behind(service);
     if (view->state == old.state && view->role == old.role && view->term == old.term &&
@@ -159,7 +165,9 @@ void service_member_changed(struct service *service) {
 static void change_access(struct service *service, struct kv_access *access) {
     kv_access_unref(service->access);
     service->access = access;
+    member_note_access(service->member, kv_access_version(access));
     FEATURES_CALL(service, access_changed);
+    roles_update(service);
 }
 
 /* The last change of users or roles in the batch counts. */

@@ -166,6 +166,8 @@ struct service_options {
     const struct identity *identity; /* must outlive the service; cluster_id may change */
     bool joins;                      /* the node asks to join a cluster, when it is in none */
     uint32_t delete_step_keys;       /* of a range, that one entry removes; 0: the default */
+    /* How long after its start the node waits for a leader before it trusts its own roles. */
+    uint64_t leader_grace_ms;
 };
 struct service *service_new(const struct service_options *options);
 /* Answers everything that still waits with ERROR_UNAVAILABLE (outcome_unknown where it is). Takes

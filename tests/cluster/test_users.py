@@ -8,11 +8,13 @@ import pytest
 from client import Client, Refused
 from cluster import RAFTKVCTL, RAFTKVD, Cluster, Node, run
 from documents import blocks, commands, section
+from protocol import raftkv
 from terminal import Terminal
 from waiting import wait_until
 from watching import Ended, Watch
 
 PASSWORD = "correct horse"
+TOKEN = "raftkv-token-" + "7" * 64
 
 
 class Person:
@@ -149,3 +151,78 @@ def test_a_program_logs_in_with_a_token_until_there_is_a_new_one(make_cluster: A
     result = run(*login, "put", "key", "third")
     assert result.returncode == 23 and "Invalid user name or password" in result.stderr
     assert_nowhere(secret, *(node.journal for node in cluster.nodes), cluster.nodes[0].data)
+
+
+def enable_roles(node: Node) -> Client:
+    """Returns the administrator's connection."""
+    admin = node.client()
+    admin.call("set_user", user={"name": "admin", "roles": ["admin"]}, password=TOKEN)
+    admin.call("authenticate", user="admin", password=TOKEN)
+    set_role(admin, "admin")
+    return admin
+
+
+@pytest.mark.parametrize("was_member", [False, True])
+def test_a_node_that_catches_up_reveals_no_protected_key(make_cluster: Any, was_member: bool) -> None:
+    cluster: Cluster = make_cluster(1)
+    leader, node = cluster.leader(), cluster.make_node()
+    newcomer = {"name": node.name, "peer_address": node.peer_address}
+    if was_member:
+        node.start()
+        cluster.change("add_nonvoter", **newcomer)
+        wait_until("the node is a member", lambda: node.status().role)
+        node.stop()
+    with leader.client() as client:
+        for _ in range(4):  # more than a node applies at once
+            client.put(b"secret", bytes(300_000))
+    with enable_roles(leader) as admin:
+        leader.pause()
+        node.start()
+        with node.client() as anonymous:
+            request = raftkv.Request(id=1, watch={"keys": [b"secret"], "from_revision": 1})
+            anonymous.send_frame(request.SerializeToString())
+            leader.resume()
+            if not was_member:
+                admin.call("add_nonvoter", **newcomer)
+            while not (response := raftkv.Response.FromString(anonymous.receive_frame())).HasField("error"):
+                assert len(response.watch.events) == 0
+            assert response.error.code in (raftkv.ERROR_CODE_UNAUTHENTICATED, raftkv.ERROR_CODE_UNAVAILABLE)
+            wait_until(
+                "the node knows the roles",
+                lambda: refusal(anonymous, "get", key=b"secret", stale=True) == "UNAUTHENTICATED",
+            )
+
+
+def test_a_lease_lists_only_readable_keys(make_cluster: Any) -> None:
+    node = make_cluster(1).leader()
+    with enable_roles(node) as admin, node.client() as worker:
+        set_role(admin, "work", b"work/")
+        admin.call("set_user", user={"name": "worker", "roles": ["work"]}, password=TOKEN)
+        worker.call("authenticate", user="worker", password=TOKEN)
+        lease = worker.call("grant_lease", ttl_ms=3_600_000).lease
+        keys = [b"secret", b"work/1", b"zone"]
+        for key in keys:
+            admin.call("put", key=key, lease=lease)
+        assert admin.call("leases", lease=lease).leases[0].keys == keys
+        assert worker.call("leases", lease=lease).leases[0].keys == [b"work/1"]
+
+
+def test_health_needs_no_user_and_a_failed_login_is_logged_with_its_address(make_cluster: Any) -> None:
+    node = make_cluster(1).leader()
+    enable_roles(node).close()
+    command = [RAFTKVCTL, f"--endpoints={node.client_address}"]
+    run(*command, "health", check=True)
+    assert run(*command, "--user=admin", "--password-file=-", "whoami", input="wrong").returncode == 23
+    wait_until("the login is logged", lambda: "authenticate by admin from 127.0.0.1" in node.said())
+    assert "authenticate by nobody" not in node.said()  # the client's probe
+
+
+def test_without_a_leader_a_user_gets_the_status_and_the_cause(make_cluster: Any) -> None:
+    cluster: Cluster = make_cluster(2)
+    leader = cluster.leader()
+    enable_roles(leader).close()
+    leader.kill()
+    [node] = cluster.running()
+    login = [RAFTKVCTL, f"--endpoints={node.client_address}", "--user=admin", "--password-file=-"]
+    assert node.name in run(*login, "status", input=TOKEN).stdout
+    wait_until("a get fails as NoLeader", lambda: run(*login, "--timeout=1", "get", "k", input=TOKEN).returncode == 15)

@@ -46,6 +46,7 @@ struct request {
     uint64_t page;  /* of a list: the keys that the answer may show */
     uint64_t floor; /* an answer shows at least this revision */
     uint64_t shown; /* a stale answer this one */
+    uint64_t roles; /* rights_floor() when it was sent */
     uint64_t begun; /* number of the event */
     uint64_t deadline;
     uint64_t clock_deadline; /* by the machine's clock, milliseconds */
@@ -248,7 +249,7 @@ static void judge(struct request *request, const Raftkv__V1__Response *response)
     record("#%" PRIu64 " = ok", request->number);
     answer = answers_check(request->message, request->writes, request->page, response, &rest);
     judge_time(request, &answer);
-    rights_check_answer(&request->asker, answer.revision);
+    rights_check_answer(&request->asker, answer.revision, request->roles);
     if (response->body_case == RAFTKV__V1__RESPONSE__BODY_LIST)
         keep_next_page(request, response->list, rest);
     if (request->message->session > 0)
@@ -391,6 +392,7 @@ static struct request *new_request(struct machine *machine, struct client *clien
         .writes = requests_writes(message),
         .floor = all.floor,
         .shown = machine->shown,
+        .roles = rights_floor(machine),
         .begun = world_event_count(),
         .deadline = world_now() + timeout,
         .clock_deadline = machine_clock(machine) + timeout / MS,

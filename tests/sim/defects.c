@@ -45,6 +45,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_ANSWERS_NOT_IN_SNAPSHOTS] = "answers-not-in-snapshots",
     [DEFECT_DELETE_HIDDEN_BY_PUT] = "delete-hidden-by-put",
     [DEFECT_ALLOWED_BY_OLDER_ROLES] = "allowed-by-older-roles",
+    [DEFECT_OLD_ROLES_TRUSTED] = "old-roles-trusted",
     [DEFECT_FROZEN_TABLE_NOT_READ] = "frozen-table-not-read",
     [DEFECT_MERGE_NOT_ATOMIC] = "merge-not-atomic",
 };

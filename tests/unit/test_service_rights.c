@@ -12,6 +12,7 @@
 #include "proto/bytes.h"
 #include "proto/requests.h"
 #include "service/feature_list.h"
+#include "service/core/known_roles.h"
 #include "service/watch/watcher.h"
 
 /* ---- requests out of words ---- */
@@ -817,6 +818,91 @@ static void a_token_does_not_wait_for_a_full_queue_of_passwords(void **state) {
     end_logins(callers, COUNT + 1);
 }
 
+/* ---- a node that does not know the roles ---- */
+
+static void announce_roles(uint64_t revision) {
+    world.view.access_revision = revision;
+    service_member_changed(world.service);
+}
+
+static void assert_fails_closed(void) {
+    static const char *const texts[] = {"get key=a/x stale=1", "list stale=1", "backup", "snapshot",
+                                        "who_am_i"};
+    struct caller caller = {0};
+
+    service_member_changed(world.service);
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+        ask_as(&caller, &(struct asker){0}, make_request(texts[i]));
+        run_jobs();
+        pass(ROLES_WAIT_MS);
+        assert_error(&caller, ERROR_UNAVAILABLE);
+        caller_clear(&caller);
+    }
+    ask_as(&caller, &(struct asker){0}, make_request("status"));
+    assert_body(&caller, RAFTKV__V1__RESPONSE__BODY_STATUS);
+    caller_clear(&caller);
+}
+
+static void a_node_fails_closed_while_it_joins_replays_or_installs(void **state) {
+    const struct member_view current = world.view;
+
+    (void)state;
+    world.view.role = MEMBER_NONE;
+    assert_fails_closed();
+    world.view = current;
+    world.view.readable = false;
+    assert_fails_closed();
+    world.view = current;
+    world.view.installing = true;
+    assert_fails_closed();
+    world.view = current;
+    world.view.access_revision = 30;
+    assert_fails_closed();
+}
+
+static void a_stale_read_waits_for_the_announced_roles(void **state) {
+    struct caller reader = {0}, anonymous = {0}, earlier = {0};
+
+    (void)state;
+    ask_as(&earlier, &(struct asker){0}, make_request("get key=a/x stale=1 min_revision=19"));
+    world.view.applied_index = 19;
+    announce_roles(30);
+    ask_as(&reader, &(struct asker){.account = READER}, make_request("get key=a/x stale=1"));
+    ask_as(&anonymous, &(struct asker){0}, make_request("get key=a/x stale=1"));
+    assert_int_equal(run_jobs(), 0);
+    have_users(30, "writes-a", WRITER);
+    service_member_changed(world.service);
+    pass(0);
+    let_read();
+    assert_body(&reader, RAFTKV__V1__RESPONSE__BODY_GET);
+    assert_error(&anonymous, ERROR_UNAUTHENTICATED);
+    assert_error(&earlier, ERROR_UNAUTHENTICATED);
+    caller_clear(&reader);
+    caller_clear(&anonymous);
+    caller_clear(&earlier);
+}
+
+static void a_watch_waits_for_the_announced_roles_for_a_limited_time(void **state) {
+    struct caller caller = {0};
+    const struct watcher_options options = {
+        .asker = {.account = READER}, .send = caller_reply, .takes = takes, .data = &caller};
+    struct watcher *watcher = watcher_new(world.service, &options);
+
+    (void)state;
+    follow(NODE_B);
+    announce_roles(19);
+    watcher_handle(watcher, make_request("watch keys=a/x"));
+    assert_int_equal(caller.answers, 0);
+    have_users(19, "writes-a", WRITER);
+    assert_body(&caller, RAFTKV__V1__RESPONSE__BODY_WATCH);
+    caller_clear(&caller);
+    announce_roles(30);
+    pass(ROLES_WAIT_MS);
+    assert_int_equal(assert_error(&caller, ERROR_UNAVAILABLE)->resume_revision, 19);
+    watcher_free(watcher);
+    caller_clear(&caller);
+}
+
 /* ---- quotas ---- */
 
 static void count_busy(void *data, const Raftkv__V1__Response *response) {
@@ -913,6 +999,9 @@ int main(void) {
         IN_A_WORLD(abandoned_logins_are_not_hashed),
         IN_A_WORLD(after_a_wasted_hash_the_newest_logins_go_first_for_a_while),
         IN_A_WORLD(a_token_does_not_wait_for_a_full_queue_of_passwords),
+        IN_A_WORLD(a_node_fails_closed_while_it_joins_replays_or_installs),
+        IN_A_WORLD(a_stale_read_waits_for_the_announced_roles),
+        IN_A_WORLD(a_watch_waits_for_the_announced_roles_for_a_limited_time),
         IN_A_WORLD(a_user_with_too_many_requests_leaves_room_for_the_others),
         IN_A_WORLD(without_roles_there_are_no_quotas),
         IN_A_WORLD(the_watches_of_a_user_count_over_all_connections),

@@ -114,6 +114,10 @@ void member_get_view(const struct member *member, struct member_view *ret) {
     *ret = world.view;
 }
 
+void member_note_access(struct member *member, uint64_t revision) {
+    (void)member, (void)revision;
+}
+
 const struct configuration *member_configuration(const struct member *member) {
     (void)member;
     return &world.configuration;

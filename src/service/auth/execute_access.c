@@ -379,6 +379,7 @@ const struct request_handler access_handlers[] = {
     {
         .body = RAFTKV__V1__REQUEST__BODY_WHO_AM_I,
         .needs = NEEDS_NOTHING,
+        .shows_roles = true,
         .execute = execute_who_am_i,
     },
     {0},

@@ -170,7 +170,7 @@ int rights_check(const struct kv_access *access, const struct asker *asker,
 
     if (rights_administers(access, asker))
         return 0;
-    needs = handler->needs_of ? handler->needs_of(request) : handler->needs;
+    needs = handler_needs(handler, request);
     if (needs == NEEDS_NOTHING)
         return 0;
     user = rights_find_user(access, asker);

@@ -47,6 +47,18 @@ static bool begin_operation(struct call *call) {
 }
 
 static void dispatch(struct call *call) {
+    static const struct stage stage_roles = {
+        .name = "waiting for the current roles",
+        .nothing_begun = true,
+        .expire = roles_expire,
+        .resume = dispatch,
+    };
+
+    if (!call->service->roles.known && roles_must_wait(call)) {
+        call->stage = &stage_roles;
+        list_append(&call->service->roles.waiting, &call->link);
+        return;
+    }
     if (call->handler->prepare)
         call->handler->prepare(call);
     else if (call->needs_leader)

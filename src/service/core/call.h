@@ -25,7 +25,7 @@ struct stage {
     void (*expire)(struct call *call);
     /* The call is an operation: gives operation_report() how far it has come. */
     void (*report)(struct call *call);
-    /* The reply callbacks that held the call back have returned. */
+    /* What held the call back is over. */
     void (*resume)(struct call *call);
     /* A member has answered forward_send(). The response is NULL if it is invalid. */
     void (*answered)(struct call *call, size_t seat, const Raftkv__V1__Response *response);

@@ -9,6 +9,7 @@
 #include "service/core/flow_control.h"
 #include "service/core/forward.h"
 #include "service/core/forward_answers.h"
+#include "service/core/known_roles.h"
 #include "service/core/read_index.h"
 
 struct service {
@@ -16,6 +17,7 @@ struct service {
     struct member *member;
     struct state *state;
     struct kv_access *access; /* users and roles, as of what was applied here last */
+    struct known_roles roles;
     struct quotas quotas;
     const struct identity *identity;
     const struct service_node *node;

@@ -47,6 +47,8 @@ struct request_handler {
     enum request_needs (*needs_of)(const Raftkv__V1__Request *request);
     /* For NEEDS_KEYS: passes all that is read or written to look_at_key() or look_at_range(). */
     void (*keys)(struct look *look, const Raftkv__V1__Request *request);
+    /* Needs nothing, but its answer depends on the roles; see known_roles.h. */
+    bool shows_roles;
 
     /* ---- execution ---- */
 
@@ -63,6 +65,11 @@ struct request_handler {
     /* True if the write involves no lease, so that its command need not name the user. */
     bool (*without_lease)(const Raftkv__V1__Request *request);
 };
+
+static inline enum request_needs handler_needs(const struct request_handler *handler,
+                                               const Raftkv__V1__Request *request) {
+    return handler->needs_of ? handler->needs_of(request) : handler->needs;
+}
 
 /* All hooks are optional, and run on the loop thread. */
 struct feature {
@@ -84,6 +91,8 @@ struct feature {
     void (*view_changed)(struct service *service);
     /* service->access has changed. Precedes applied() of the batch that changed it. */
     void (*access_changed)(struct service *service);
+    /* service->roles.known has changed. */
+    void (*roles_known_changed)(struct service *service);
     void (*applied)(struct service *service, const struct service_batch *batch);
     /* Another member's state, as of this index, has replaced ours. */
     void (*state_replaced)(struct service *service, uint64_t index);

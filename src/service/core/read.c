@@ -213,7 +213,8 @@ void read_wake_behind(struct service *service) {
         struct call *call = container_of(element, struct call, link);
 
         element = element->next;
-        if (call->min_revision > service->seen.applied_index)
+        if (call->min_revision > service->seen.applied_index ||
+            !roles_known_for(service, &call->asker))
             continue;
         list_remove(&call->link);
         read_enqueue(call);

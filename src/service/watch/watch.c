@@ -25,6 +25,7 @@ const struct feature watch_feature = {
     .deadline = watches_deadline,
     .tick = watches_tick,
     .access_changed = watches_check_rights,
+    .roles_known_changed = watches_follow_roles,
     .applied = watches_applied,
     .state_replaced = watches_state_replaced,
     .add_statistics = watches_add_statistics,

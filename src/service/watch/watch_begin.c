@@ -182,7 +182,7 @@ static int check_watch(struct watcher *watcher, const Raftkv__V1__Request *reque
         return failure_set(failure, ERROR_UNAVAILABLE,
                            "Member %s is stopping; watch on another one.", service->identity->name);
     r = validate_watch(request->watch, failure);
-    if (r == 0)
+    if (r == 0 && roles_known_for(service, &watcher->options.asker))
         r = check_rights(watcher, request, failure);
     if (r == 0)
         r = check_limits(watcher, request->watch, failure);
@@ -215,10 +215,13 @@ static void begin_watch(struct watcher *watcher, const Raftkv__V1__Request *requ
     watch = new_watch(watcher, request);
     watch->charge = charge;
     watch->next.revision = from ? from : watches->newest + 1;
+    watch->expires_at = service->host->now(service->host) +
+                        (request->timeout_ms ? request->timeout_ms : REQUEST_TIMEOUT_DEFAULT_MS);
+    if (!roles_known_for(service, &watcher->options.asker)) {
+        watch_suspend(watch);
+        return;
+    }
     if (watch->next.revision > watches->newest + 1) {
-        watch->expires_at =
-            service->host->now(service->host) +
-            (request->timeout_ms ? request->timeout_ms : REQUEST_TIMEOUT_DEFAULT_MS);
         watch_move_to(watch, WATCH_EARLY);
         return;
     }

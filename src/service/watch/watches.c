@@ -79,7 +79,7 @@ void watch_move_to(struct watch *watch, enum watch_stage stage) {
     struct list *lists[] = {
         [WATCH_EARLY] = &watches->early,   [WATCH_LIVE] = &watches->live,
         [WATCH_BEHIND] = &watches->behind, [WATCH_HELD] = &watch->watcher->held,
-        [WATCH_ENDED] = &watches->ended,
+        [WATCH_ENDED] = &watches->ended,   [WATCH_SUSPENDED] = &watches->suspended,
     };
 
     if (stage == WATCH_EARLY) {
@@ -228,6 +228,8 @@ static void check_watches(struct watcher *watcher) {
     struct service *service = watcher->service;
     struct list *next;
 
+    if (!roles_known_for(service, &watcher->options.asker))
+        return; /* they are suspended, and are checked before they resume */
     for (struct list *of = watcher->watches.next; of != &watcher->watches; of = next) {
         struct watch *watch = container_of(of, struct watch, of_watcher);
         struct failure failure;
@@ -314,6 +316,7 @@ void watches_init(struct service *service) {
     list_init(&watches->watchers);
     list_init(&watches->early);
     list_init(&watches->behind);
+    list_init(&watches->suspended);
     list_init(&watches->live);
     list_init(&watches->ended);
     for (size_t i = 0; i < WATCH_FILTERS; i++)
@@ -442,6 +445,7 @@ void watches_tick(struct service *service) {
         watch_move_to(watch, WATCH_LIVE);
     }
     expire_early(service, now);
+    watches_expire_suspended(service);
     sweep(watches, SWEEP_RANGES);
 }
 

@@ -13,6 +13,7 @@
  * WATCH_LIVE   it was sent all that was applied, and gets each batch as it is applied
  * WATCH_BEHIND it goes on from the history, at `next`
  * WATCH_HELD   the same once its watcher takes more; nothing is kept for it but `next`
+ * WATCH_SUSPENDED it waits until the node knows the current roles
  * WATCH_ENDED  it has no watcher, and waits for its ranges to be removed from the index
  */
 #pragma once
@@ -27,7 +28,14 @@ static inline bool place_is_before(struct change_place a, struct change_place b)
     return a.revision < b.revision || (a.revision == b.revision && a.number < b.number);
 }
 
-enum watch_stage { WATCH_EARLY, WATCH_LIVE, WATCH_BEHIND, WATCH_HELD, WATCH_ENDED };
+enum watch_stage {
+    WATCH_EARLY,
+    WATCH_LIVE,
+    WATCH_BEHIND,
+    WATCH_HELD,
+    WATCH_SUSPENDED,
+    WATCH_ENDED
+};
 
 /* Each has its own index, so that a change costs nothing for watches that filter it out. */
 enum watch_filter { WATCH_ALL, WATCH_PUTS, WATCH_DELETES, WATCH_FILTERS };
@@ -54,6 +62,7 @@ struct watch {
     bool begun;          /* it had its first answer */
     bool no_leader;      /* as of its last answer */
     bool keys_only, previous, without_puts, without_deletes;
+    uint64_t suspended_until; /* WATCH_SUSPENDED: host time at which it fails */
 
     /* While changes are given out (watch_feed.c): */
     uint32_t first_match, last_match; /* from 1; 0: none */
@@ -104,7 +113,7 @@ struct watch_answer;
 struct watches {
     struct watch_index indexes[WATCH_FILTERS];
     struct list watchers;
-    struct list early, behind, ended;
+    struct list early, behind, suspended, ended;
     uint64_t early_revision, early_expiry; /* before these, no early watch needs attention */
     struct list live;                      /* who was sent nothing for longest first */
     uint64_t newest; /* the revision up to which all was given to live watches */
@@ -185,3 +194,12 @@ void watch_history_deinit(struct service *service);
  * has it no longer. `previous`: for a previous value. */
 int watch_history_entry(struct service *service, struct change_place of, uint64_t index,
                         bool previous, struct bytes *ret);
+
+/* ---- watch_suspend.c ---- */
+
+/* The watch gets nothing, and is not authorized, until the node knows the roles. */
+void watch_suspend(struct watch *watch);
+/* Suspends or resumes all watches after service->roles.known has changed. */
+void watches_follow_roles(struct service *service);
+/* Has no deadline of its own: it runs with each check of the leader. */
+void watches_expire_suspended(struct service *service);

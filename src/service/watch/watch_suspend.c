@@ -1,0 +1,63 @@
+/* Suspends watches while the node does not know the current roles (core/known_roles.h). */
+#include "base/memory.h"
+#include "service/core/core.h"
+#include "service/watch/watches.h"
+
+void watch_suspend(struct watch *watch) {
+    struct host *host = watch->watcher->service->host;
+
+    if (watch->stage == WATCH_LIVE)
+        watch->next = (struct change_place){watch_resume_revision(watch), 0};
+    watch->suspended_until = host->now(host) + ROLES_WAIT_MS;
+    watch_move_to(watch, WATCH_SUSPENDED);
+}
+
+static void suspend_all(struct service *service) {
+    struct list *watchers = &service->watches->watchers;
+
+    for (struct list *i = watchers->next; i != watchers; i = i->next) {
+        struct watcher *watcher = container_of(i, struct watcher, link);
+
+        if (roles_known_for(service, &watcher->options.asker))
+            continue;
+        for (struct list *j = watcher->watches.next; j != &watcher->watches; j = j->next)
+            watch_suspend(container_of(j, struct watch, of_watcher));
+    }
+}
+
+static struct watch *first_suspended(const struct service *service) {
+    const struct list *suspended = &service->watches->suspended;
+
+    return list_empty(suspended) ? NULL : container_of(suspended->next, struct watch, link);
+}
+
+static void resume_all(struct service *service) {
+    struct watch *watch;
+
+    watches_check_rights(service);
+    while ((watch = first_suspended(service))) {
+        if (!watch->begun && watch->next.revision > service->watches->newest + 1)
+            watch_move_to(watch, WATCH_EARLY);
+        else
+            watch_settle(watch);
+    }
+    watch_history_advance(service);
+}
+
+void watches_follow_roles(struct service *service) {
+    if (service->roles.known)
+        resume_all(service);
+    else
+        suspend_all(service);
+}
+
+void watches_expire_suspended(struct service *service) {
+    struct failure failure;
+    struct watch *watch;
+
+    while ((watch = first_suspended(service)) &&
+           watch->suspended_until <= service->host->now(service->host)) {
+        roles_explain(service, &failure);
+        watch_end(watch, &failure, watch->begun ? watch_resume_revision(watch) : 0);
+    }
+}
