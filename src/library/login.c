@@ -31,8 +31,9 @@ static bool is_refusal(enum error_code code) {
 }
 
 /* Fails the calls that depend on a refused login. After another error from the node they keep
- * waiting, and report that error if they time out. */
+ * waiting if there is time for another login, and report that error if they time out. */
 static void tell_waiting(struct raftkv_client *client, const struct failure *failure) {
+    uint64_t retry_at = loop_now() + LOGIN_PAUSE_MS;
     struct raftkv_pending *call, *next;
 
     for (call = TAILQ_FIRST(&client->waiting); call; call = next) {
@@ -40,7 +41,7 @@ static void tell_waiting(struct raftkv_client *client, const struct failure *fai
         if (!client->user && !call->has_password)
             continue;
         call->asked = true;
-        if (is_refusal(failure->code)) {
+        if (is_refusal(failure->code) || call->deadline <= retry_at + call->margin) {
             call_fail(call, failure);
         } else {
             free(call->reason);
