@@ -32,8 +32,8 @@ static bool is_option(const char *word, const char *option, size_t shortest) {
     return length >= shortest && strncmp(word, option, length) == 0;
 }
 
-int login_check_options(int argc, char *const *argv, FILE *errors) {
-    for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++) {
+int login_check_options(char *const *argv, FILE *errors) {
+    for (int i = 1; argv[i] && strcmp(argv[i], "--") != 0; i++) {
         const char *equals = strchr(argv[i], '='), *value = equals ? equals + 1 : argv[i + 1];
 
         if (is_option(argv[i], "--new-user-password", strlen("--new-user")))

@@ -21,6 +21,6 @@ int login_new_client(const struct login *login, const char *endpoints, struct ra
  * etcdctl accepts passwords as arguments. These two detect its forms before an error message, a
  * prompt or a request can repeat the secret. They return 0, or -EINVAL after printing an error.
  */
-int login_check_options(int argc, char *const *argv, FILE *errors);
+int login_check_options(char *const *argv, FILE *errors);
 /* `option` is the one that names the password file. */
 int login_check_user_name(const char *name, const char *option, FILE *errors);

@@ -89,7 +89,7 @@ int main(int argc, char **argv) {
 
     raw_stderr = stderr;
     stderr = safe_stream_open(raw_stderr); /* glibc allows this assignment */
-    if (login_check_options(argc, argv, stderr) < 0)
+    if (login_check_options(argv, stderr) < 0)
         return EXIT_STATUS_USAGE;
     if (arguments_parse(&arguments, argc, argv, commands) == 0)
         status = dispatch(&arguments);

@@ -91,7 +91,8 @@ def test_unknown_roles_and_wildcards_get_a_warning(make_node):
     assert set_password(command, TOKEN.encode()).returncode == 0
 
     def warnings(line):
-        return run(*command, "--user=alice", "--password-file=-", *line.split(), input=TOKEN, check=True).stderr
+        login = ["--user=alice", "--password-file=-"]
+        return run(*command, *login, *line.split(), input=TOKEN, check=True).stderr
 
     assert warnings("role set admin administer") == ""
     assert 'did you mean "read:app/"' in warnings("role set app read:app/*")

@@ -225,4 +225,5 @@ def test_without_a_leader_a_user_gets_the_status_and_the_cause(make_cluster: Any
     [node] = cluster.running()
     login = [RAFTKVCTL, f"--endpoints={node.client_address}", "--user=admin", "--password-file=-"]
     assert node.name in run(*login, "status", input=TOKEN).stdout
-    wait_until("a get fails as NoLeader", lambda: run(*login, "--timeout=1", "get", "k", input=TOKEN).returncode == 15)
+    get = [*login, "--timeout=1", "get", "key"]
+    wait_until("a get fails as NoLeader", lambda: run(*get, input=TOKEN).returncode == 15)

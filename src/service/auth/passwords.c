@@ -78,19 +78,21 @@ static void job_free(struct password_job *work) {
 
 /* Frees the waiting jobs whose calls have ended, and returns the number of the others. */
 static size_t drop_abandoned(struct password_queue *queue) {
-    struct list *element = queue->waiting.next;
+    struct list all, *next;
     size_t count = 0;
 
-    while (element != &queue->waiting) {
+    list_init(&all);
+    list_move(&all, &queue->waiting);
+    for (struct list *element = all.next; element != &all; element = next) {
         struct password_job *work = container_of(element, struct password_job, link);
 
-        element = element->next;
-        if (!work->call->ended) {
-            count++;
+        next = element->next;
+        if (work->call->ended) {
+            job_free(work);
             continue;
         }
-        list_remove(&work->link);
-        job_free(work);
+        list_append(&queue->waiting, element);
+        count++;
     }
     return count;
 }
