@@ -92,6 +92,8 @@ def test_the_other_programs_check_their_options_too(ctl, tmp_path):
         ("if k exists\n\nget a\n\nget b\n\n", "Line 5, column 1: Unlike in etcdctl"),
         ("if k exists\r\n\r\n\r\nget b\r\n", "Line 4, column 1: Unlike in etcdctl"),
         ("\nget a\n\nget b\n", "Line 4, column 1: Unlike in etcdctl"),
+        ("# note\rif k absent\nget a", "Line 1, column 7: A carriage return"),
+        (r'{"operations": [{"put": {"key": "a:\":\\", "value": ":"}}]}', None),
         ("put it's \"'one'\"", None),
         ("if k exists\n\nget a\nget b\n\n", None),
         ("if k exists\n\nget a\n\nget b\n\notherwise\nget c", None),

@@ -178,6 +178,7 @@ def test_a_transaction_comes_from_a_file_and_as_json(ctl, tmp_path):
      ('value("k") = "1"', (1, 1), "if KEY value"),
      ('{"operations": [\n{"put": {"key": "k", "name": 1}}]}', (2, 1), "value, previous and lease"),
      ('{"operations": [{"put": {"key": "k"}}]}', (1, 17), "value is missing"),
+     ('{"operations": [{"get": {"key": "a"}, "get": {"key": "b"}}]}', (1, 17), "same name"),
      ('{"gets": []} x', (1, 14), "ended"),
      ('{"operations": [{"get": {"key": 1}}]}', (1, 17), "_base64"),
      ('{"operations": [{"get": {"key": "k"}}', (1, 38), '"]"'),

@@ -1,6 +1,7 @@
 #include "client/input/json_read.h"
 
 #include <errno.h>
+#include <json-c/json_visit.h>
 #include <netinet/in.h>
 #include <resolv.h>
 #include <string.h>
@@ -19,10 +20,45 @@ static void put_object(struct json_object **object) {
     json_object_put(*object);
 }
 
+/* json-c keeps only the last of several members with one name. The text then has more members, each
+ * with a colon, than the parsed value. */
+struct member_count {
+    size_t in_text, parsed;
+    bool in_string, escaped;
+};
+
+static void count_in_text(struct member_count *count, const uint8_t *text, size_t size) {
+    for (size_t i = 0; i < size; i++) {
+        if (count->escaped)
+            count->escaped = false;
+        else if (text[i] == '\\')
+            count->escaped = true;
+        else if (text[i] == '"')
+            count->in_string = !count->in_string;
+        else if (text[i] == ':' && !count->in_string)
+            count->in_text++;
+    }
+}
+
+static int count_parsed(struct json_object *value, int flags, struct json_object *parent,
+                        const char *name, size_t *index, void *data) {
+    struct member_count *count = data;
+
+    (void)value, (void)parent, (void)index;
+    count->parsed += name && flags != JSON_C_VISIT_SECOND;
+    return JSON_C_VISIT_RETURN_CONTINUE;
+}
+
+static bool has_duplicates(struct member_count *count, struct json_object *value) {
+    json_c_visit(value, 0, count_parsed, count);
+    return count->parsed < count->in_text;
+}
+
 /* One whole value, which NULL stands for, too. */
 static int read_value(struct source *source, struct json_object **ret, struct failure *failure) {
     _cleanup_(free_tokener) struct json_tokener *tokener = json_tokener_new();
     struct place place = source->place;
+    struct member_count count = {0};
     size_t read = 0;
 
     if (!tokener)
@@ -42,8 +78,13 @@ static int read_value(struct source *source, struct json_object **ret, struct fa
                                       (int)(source->buffer.size - source->at));
         error = json_tokener_get_error(tokener);
         used = json_tokener_get_parse_end(tokener);
+        count_in_text(&count, source->buffer.data + source->at, used);
         source_skip(source, used);
         read += used;
+        if (error == json_tokener_success && has_duplicates(&count, value)) {
+            json_object_put(value);
+            return fail_at(failure, place, "An object has two members with the same name.");
+        }
         if (error == json_tokener_success) {
             *ret = value;
             return 0;

@@ -313,6 +313,15 @@ static int take_line(struct line *line, Raftkv__V1__TransactionRequest *transact
     return r != 0 ? r : part_finish(&part, failure);
 }
 
+/* In a file with CR line endings, a comment would hide all that follows. */
+static void warn_of_carriage_return(const struct line *line) {
+    const char *text = (const char *)line->text.data, *found = strchr(text, '\r');
+
+    if (found && found[strspn(found, " \t\r")])
+        source_warn(line->source, place_in(line, (size_t)(found - text)),
+                    "A carriage return does not end a line. Use LF or CRLF line endings.");
+}
+
 /* In etcdctl, one blank line ends the comparisons and a second one starts the failure branch. */
 struct etcd_layout {
     uint64_t blank_lines; /* since the last comparison */
@@ -341,6 +350,7 @@ int transaction_read_text(struct source *source, Raftkv__V1__TransactionRequest 
     while (read_line(source, &line)) {
         int first = byte_at(&line, strspn((const char *)line.text.data, " \t\r")), r;
 
+        warn_of_carriage_return(&line);
         if (first == '#')
             continue;
         r = take_line(&line, transaction, &otherwise, failure);
