@@ -1,3 +1,13 @@
+/*
+ * client: raftkvctl turns a command line into requests, sends them to a node and shows the
+ * responses. The node decides what a request means. Each folder uses only those below it:
+ *
+ *   commands
+ *   lock, certificates
+ *   core, dbus
+ *   transport
+ *   input, output, job
+ */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -5,8 +15,10 @@
 
 #include "base/memory.h"
 #include "base/version.h"
-#include "client/commands.h"
-#include "client/option_rules.h"
+#include "client/certificates/certificate.h"
+#include "client/commands/commands.h"
+#include "client/core/option_rules.h"
+#include "client/dbus/bus.h"
 #include "client/output/safe_stream.h"
 
 /* Standard error without escaping, for the progress line. */

@@ -11,8 +11,8 @@
 
 #include "base/utf8.h"
 #include "client/certificates/certificate.h"
-#include "client/commands.h"
-#include "client/option_rules.h"
+#include "client/commands/commands.h"
+#include "client/core/option_rules.h"
 #include "client/output/output.h"
 #include "client/output/text.h"
 #include "proto/bytes.h"

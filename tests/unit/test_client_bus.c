@@ -14,7 +14,8 @@
 #include <systemd/sd-bus.h>
 
 #include "base/without_const.h"
-#include "client/transport.h"
+#include "client/dbus/bus.h"
+#include "client/transport/transport.h"
 
 enum { TIMEOUT_MS = 60 * 1000 }; /* only a test that fails waits that long */
 

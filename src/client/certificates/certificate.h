@@ -1,9 +1,14 @@
-/* The parts of the command certificate. */
+/*
+ * certificates: the command certificate and the files that it manages. It never connects to a node.
+ * May use core, output, src/certificates and src/tls.
+ */
 #pragma once
 
 #include "certificates/trust.h"
 #include "client/certificates/certificate_files.h"
-#include "client/commands.h"
+#include "client/core/session.h"
+
+int run_certificate(struct session *session, const struct arguments *arguments);
 
 /* What is shown of certificates and requests, file by file. */
 struct certificate_list {

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "certificates/certificates.h"
-#include "client/options.h"
+#include "client/core/options.h"
 
 enum certificate_file {
     FILE_AUTHORITIES,   /* ca.crt: whom the owner trusts; in the folder of an authority its own */

@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "base/token.h"
 #include "base/without_const.h"
-#include "client/commands.h"
+#include "client/commands/commands.h"
 #include "client/output/text.h"
 
 typedef Raftkv__V1__Request Request;

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
-#include "client/commands.h"
+#include "client/commands/commands.h"
 #include "client/commands/catch_up.h"
 #include "format/backup.h"
 

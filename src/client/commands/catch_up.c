@@ -4,7 +4,7 @@
 #include <time.h>
 
 #include "base/memory.h"
-#include "client/commands.h"
+#include "client/commands/commands.h"
 
 enum { POLL_MS = 50 };
 

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "client/transport.h"
+#include "client/transport/transport.h"
 
 /*
  * Gets a revision that includes every write acknowledged so far. ERROR_NO_LEADER: no leader

@@ -10,7 +10,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/without_const.h"
-#include "client/commands.h"
+#include "client/commands/commands.h"
 
 typedef Raftkv__V1__Request Request;
 typedef Raftkv__V1__Response Response;

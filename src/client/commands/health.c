@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "client/commands.h"
+#include "client/commands/commands.h"
 #include "client/output/json.h"
 #include "client/output/text.h"
 

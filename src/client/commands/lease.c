@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/commands.h"
+#include "client/commands/commands.h"
 
 typedef Raftkv__V1__Request Request;
 typedef Raftkv__V1__Response Response;

@@ -9,8 +9,9 @@
 #include <unistd.h>
 
 #include "base/memory.h"
-#include "client/commands.h"
-#include "client/follow.h"
+#include "client/commands/commands.h"
+#include "client/dbus/bus.h"
+#include "client/transport/follow.h"
 #include "client/commands/watch_command.h"
 
 struct watch {
@@ -75,17 +76,6 @@ static int fill(Raftkv__V1__WatchRequest *request, const struct arguments *argum
     return request->n_keys + request->n_ranges > 0 ? 0 : -EINVAL;
 }
 
-void pass_endpoints_on(const struct arguments *arguments) {
-    _cleanup_free_ char *list =
-        endpoints_join((const char *const *)arguments->endpoints, arguments->endpoints_count, 0);
-
-    setenv("RAFTKV_ENDPOINTS", list, true);
-    if (arguments->login.user)
-        setenv("RAFTKV_USER", arguments->login.user, true);
-    if (arguments->password_file)
-        setenv("RAFTKV_PASSWORD_FILE", arguments->password_file, true);
-}
-
 static int report(const struct watch *watch, const struct follow *follow, int r,
                   const struct failure *failure) {
     FILE *errors = watch->session->errors;
@@ -116,7 +106,7 @@ static int run(struct watch *watch, struct follow *follow) {
         fprintf(watch->session->errors, "raftkvctl: %s\n", strerror(errno));
         return EXIT_STATUS_LOCAL;
     }
-    r = follow_run(follow, &failure);
+    r = follow_run(follow, follow->bus ? follow_over_bus : follow_over_tcp, &failure);
     close(follow->signals);
     return r != 0 ? report(watch, follow, r, &failure) : watch->status;
 }

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "client/commands.h"
+#include "client/commands/commands.h"
 
 /* Zeros but for the first two members. */
 struct writes {

@@ -6,8 +6,9 @@
 #include <systemd/sd-bus.h>
 
 #include "base/memory.h"
+#include "client/dbus/bus.h"
 #include "client/dbus/bus_messages.h"
-#include "client/transport.h"
+#include "client/transport/transport.h"
 #include "proto/requests.h"
 
 struct bus_transport {

@@ -3,8 +3,9 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "client/dbus/bus.h"
 #include "client/dbus/bus_messages.h"
-#include "client/follow_way.h"
+#include "client/transport/follow_way.h"
 #include "library/position.h"
 #include "proto/requests.h"
 

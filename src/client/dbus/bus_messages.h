@@ -6,7 +6,7 @@
 
 #include <systemd/sd-bus.h>
 
-#include "client/transport.h"
+#include "client/transport/transport.h"
 #include "dictionary/dictionary.h"
 
 /* A name that the node has. */

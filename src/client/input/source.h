@@ -1,5 +1,9 @@
-/* Input that a person or a program has written, read piece by piece, with the line and column for
- * messages about it. */
+/*
+ * input: reads transactions, exports and passwords. It never sends a request, and uses no other
+ * folder of the client.
+ *
+ * A source is a file or pipe that is read piece by piece, with the line and column for messages.
+ */
 #pragma once
 
 #include <stdbool.h>

@@ -8,7 +8,7 @@
 #include <sys/signalfd.h>
 
 #include "base/cleanup.h"
-#include "client/commands.h"
+#include "client/lock/elected.h"
 #include "client/output/json.h"
 #include "client/output/text.h"
 #include "library/lock.h"

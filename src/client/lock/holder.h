@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "client/commands.h"
+#include "client/core/session.h"
 
 enum {
     EXIT_STATUS_LOST = 4,

@@ -3,7 +3,9 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "client/lock/elected.h"
 #include "client/lock/holder.h"
+#include "client/lock/lock.h"
 
 static int refuse(struct session *session, const char *wrong) {
     fprintf(session->errors, "raftkvctl: %s\n", wrong);

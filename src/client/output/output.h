@@ -1,5 +1,6 @@
 /*
- * What raftkvctl prints: tables for people, or JSON for programs, one object a command.
+ * output: prints responses as tables for people or as JSON for programs, and escapes control
+ * characters. It never sends a request, and uses no other folder of the client.
  *
  * JSON. Revisions, terms and counts are numbers; ids are strings of 16 hexadecimal digits, because
  * JSON's numbers hold only 53 bits everywhere. Bytes of the user are a string where they are UTF-8

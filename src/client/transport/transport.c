@@ -1,4 +1,4 @@
-#include "client/transport.h"
+#include "client/transport/transport.h"
 
 #include <string.h>
 #include <time.h>

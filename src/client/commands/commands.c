@@ -1,6 +1,9 @@
-#include "client/commands.h"
+#include "client/commands/commands.h"
 
 #include <limits.h>
+
+#include "client/certificates/certificate.h"
+#include "client/lock/lock.h"
 
 #define OPTIONS_OF_LIST                                                                        \
     (OPTION_BIT(OPTION_FROM) | OPTION_BIT(OPTION_TO) | OPTION_BIT(OPTION_REVERSE) |            \

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "client/commands.h"
+#include "client/core/session.h"
 #include "client/output/text.h"
 #include "proto/bytes.h"
 
@@ -56,4 +56,15 @@ void response_free(Raftkv__V1__Response **response) {
 
 ProtobufCBinaryData bytes_of(const char *text) {
     return bytes_field_of(text);
+}
+
+void pass_endpoints_on(const struct arguments *arguments) {
+    _cleanup_free_ char *list =
+        endpoints_join((const char *const *)arguments->endpoints, arguments->endpoints_count, 0);
+
+    setenv("RAFTKV_ENDPOINTS", list, true);
+    if (arguments->login.user)
+        setenv("RAFTKV_USER", arguments->login.user, true);
+    if (arguments->password_file)
+        setenv("RAFTKV_PASSWORD_FILE", arguments->password_file, true);
 }

@@ -1,7 +1,7 @@
 /* Rules for options that a command accepts, but not in every combination or for every action. */
 #pragma once
 
-#include "client/options.h"
+#include "client/core/options.h"
 
 /*
  * Reports each given option that would be ignored. Returns -EINVAL if the command would then do

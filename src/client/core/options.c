@@ -1,4 +1,4 @@
-#include "client/options.h"
+#include "client/core/options.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -9,7 +9,7 @@
 #include "base/command_line.h"
 #include "base/limits.h"
 #include "base/memory.h"
-#include "client/transport.h"
+#include "client/transport/transport.h"
 
 #define ENDPOINT_DEFAULT "127.0.0.1:4711"
 

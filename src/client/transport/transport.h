@@ -1,11 +1,7 @@
 /*
- * client: what people and programs use to reach a cluster. raftkvctl turns a command line into
- * Requests, hands them to a transport and shows the Responses. It never decides what a request
- * means and knows no limit of its own: the node does. May use base, proto, format, library,
- * dictionary, sd-bus and json-c.
- *
- * transport: a way to a node. Commands build a Request and get a Response; whether it travels over
- * TCP or as a D-Bus call is decided once, when the transport is made.
+ * transport: carries requests and watches to a node; this folder has the interface, the login and
+ * the TCP implementation. It never interprets a request. May use input (for passwords) and the
+ * library.
  */
 #pragma once
 
@@ -13,7 +9,7 @@
 #include <stdint.h>
 
 #include "base/error.h"
-#include "client/login.h"
+#include "client/transport/login.h"
 #include "proto/unpack.h"
 
 struct transport;
@@ -47,12 +43,6 @@ int transport_tcp_client(struct transport *transport, struct raftkv_client **ret
 /* Converts a failure that this client has just reported to the result of transport_call(). */
 int transport_tcp_result(const struct raftkv_client *client, const struct raftkv_failure *failure,
                          struct failure *ret);
-
-/*
- * As D-Bus calls to org.raftkv1.<node> on "system", "session" or a D-Bus address. Connects at the
- * first call.
- */
-struct transport *transport_bus_new(const char *address, const char *node, uint64_t deadline);
 
 /*
  * Sends the request and waits for its answer; sets id and timeout_ms of the request. Returns

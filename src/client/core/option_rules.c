@@ -1,4 +1,4 @@
-#include "client/option_rules.h"
+#include "client/core/option_rules.h"
 
 #include <errno.h>
 #include <string.h>

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "client/follow_way.h"
-#include "client/transport.h"
+#include "client/transport/follow_way.h"
+#include "client/transport/transport.h"
 #include "library/client.h"
 #include "library/watch.h"
 
@@ -63,7 +63,7 @@ static void take(void *data, Raftkv__V1__Response **response, const struct failu
     }
 }
 
-static int follow_over_tcp(struct follow *follow, struct failure *failure) {
+int follow_over_tcp(struct follow *follow, struct failure *failure) {
     _cleanup_free_ char *endpoints =
         endpoints_join((const char *const *)follow->endpoints, follow->count, 0);
     struct tcp_follow f = {.follow = follow, .failure = failure};
@@ -92,8 +92,8 @@ static int follow_over_tcp(struct follow *follow, struct failure *failure) {
     return f.result;
 }
 
-int follow_run(struct follow *follow, struct failure *failure) {
-    int r = follow->bus ? follow_over_bus(follow, failure) : follow_over_tcp(follow, failure);
+int follow_run(struct follow *follow, follow_way *way, struct failure *failure) {
+    int r = way(follow, failure);
 
     return r == ENDED ? 0 : r;
 }

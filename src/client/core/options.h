@@ -6,7 +6,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#include "client/login.h"
+#include "client/transport/login.h"
 
 enum option_id {
     OPTION_ENDPOINTS,

@@ -1,4 +1,4 @@
-#include "client/login.h"
+#include "client/transport/login.h"
 
 #include <errno.h>
 #include <string.h>

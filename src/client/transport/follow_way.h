@@ -3,7 +3,7 @@
 
 #include <errno.h>
 
-#include "client/follow.h"
+#include "client/transport/follow.h"
 
 enum {
     /* What became of waiting, beside 0 and failures. */
@@ -13,6 +13,3 @@ enum {
 
 /* Waits for something to read from `fd` (-1: for the time alone). Returns 0, ENDED or SILENT. */
 int follow_wait(const struct follow *follow, int fd, uint64_t until);
-
-/* Follows at the node on follow->bus. Returns ENDED, or why that is over. */
-int follow_over_bus(struct follow *follow, struct failure *failure);

@@ -10,7 +10,7 @@
 #include <stdint.h>
 
 #include "base/error.h"
-#include "client/login.h"
+#include "client/transport/login.h"
 #include "proto/unpack.h"
 
 struct follow {
@@ -30,12 +30,17 @@ struct follow {
     uint64_t next;  /* after a failure: everything before this revision has come; 0: nothing has */
 };
 
+/* Follows over one kind of transport. Returns ENDED (follow_way.h) or a failure. */
+typedef int follow_way(struct follow *follow, struct failure *failure);
+
+int follow_over_tcp(struct follow *follow, struct failure *failure);
+
 /*
  * Returns 0 after a signal, when nobody reads the output any more, and when `take` says so;
  * ERROR_COMPACTED when no endpoint has the changes from `next` on; the error of the last endpoint
  * when all have failed; or a negative errno, with a message, when that could not be reached.
  */
-int follow_run(struct follow *follow, struct failure *failure);
+int follow_run(struct follow *follow, follow_way *way, struct failure *failure);
 
 /* Prints a warning when the node has lost its leader, and a notice when that is over. */
 void follow_report_leader(bool *reported, bool no_leader);

@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "client/transport.h"
+#include "client/transport/transport.h"
 #include "library/session.h"
 
 struct tcp_transport {

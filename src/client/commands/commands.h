@@ -1,0 +1,48 @@
+/*
+ * commands: the table of all commands, and those that have no folder of their own. A command builds
+ * requests from its arguments and shows the responses, and never opens a socket itself. May use all
+ * other folders of the client.
+ */
+#pragma once
+
+#include "client/core/session.h"
+
+enum { HEALTH_TIMEOUT_MS = 5000 }; /* for health, unless --timeout= is given */
+
+/* All commands; ends with a NULL name. */
+extern const struct command commands[];
+
+/* exchanges.c: every command that is one request. */
+int run_exchange(struct session *session, const struct arguments *arguments);
+int run_members(struct session *session, const struct arguments *arguments);
+
+/* keys.c */
+int run_put(struct session *session, const struct arguments *arguments);
+int run_get(struct session *session, const struct arguments *arguments);
+int run_delete(struct session *session, const struct arguments *arguments);
+int run_list(struct session *session, const struct arguments *arguments);
+
+/* transaction.c */
+int run_transaction(struct session *session, const struct arguments *arguments);
+
+/* import.c */
+int run_import(struct session *session, const struct arguments *arguments);
+
+/* watch.c */
+int run_watch(struct session *session, const struct arguments *arguments);
+
+/* lease.c */
+int run_lease(struct session *session, const struct arguments *arguments);
+
+/* access.c */
+int run_role(struct session *session, const struct arguments *arguments);
+int run_user(struct session *session, const struct arguments *arguments);
+
+/* health.c */
+int run_health(struct session *session, const struct arguments *arguments);
+/* Says so when too few voters answer, or none leads. */
+void report_majority(FILE *file, const Raftkv__V1__StatusResponse *status);
+
+/* backup.c */
+int run_backup(struct session *session, const struct arguments *arguments);
+int run_check(struct session *session, const struct arguments *arguments);

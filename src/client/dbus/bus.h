@@ -1,0 +1,18 @@
+/*
+ * dbus: the transport over D-Bus, which turns requests into method calls and replies into
+ * responses. It knows nothing of commands or output formats. May use transport, src/dictionary and
+ * sd-bus.
+ */
+#pragma once
+
+#include "client/transport/follow.h"
+#include "client/transport/transport.h"
+
+/*
+ * As D-Bus calls to org.raftkv1.<node> on "system", "session" or a D-Bus address. Connects at the
+ * first call.
+ */
+struct transport *transport_bus_new(const char *address, const char *node, uint64_t deadline);
+
+/* For follow_run(): follows the node on follow->bus. */
+int follow_over_bus(struct follow *follow, struct failure *failure);

@@ -1,0 +1,10 @@
+/*
+ * lock: the commands lock and elect. The locking protocol itself is in libraftkv. May use core,
+ * transport, job, output and the library.
+ */
+#pragma once
+
+#include "client/core/session.h"
+
+int run_lock(struct session *session, const struct arguments *arguments);
+int run_elect(struct session *session, const struct arguments *arguments);
