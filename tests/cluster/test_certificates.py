@@ -148,7 +148,7 @@ def test_a_new_certificate_has_the_same_key_and_names(tmp_path, authority):
         ("node authority", 11, "choose another name"),
         ("node nodeA --address=db1:4711", 11, "without a port"),
         ("user ../alice", 11, "letters, digits and . _ @ + -"),
-        ("user alice --address=db1", 2, "does not take --address="),
+        ("user alice --address=db1", 2, "--address cannot be used"),
         ("user alice --days=40000", 2, "1 to 36500"),
         ("request alice nodeA", 11, "for a node or a user"),
         ("renew nodeA --directory=nowhere", 12, "no certificate"),

@@ -233,58 +233,28 @@ static int show(struct certificate_task *task) {
 
 /* ---- the command ---- */
 
-#define MAKES (OPTION_BIT(OPTION_AUTHORITY) | OPTION_BIT(OPTION_DAYS))
-#define PLACES (OPTION_BIT(OPTION_DIRECTORY) | OPTION_BIT(OPTION_FORCE))
-
 static const struct action {
     const char *name;
     const char *arguments;
     int min, max;
-    uint64_t options; /* of those that certificate has */
     int (*run)(struct certificate_task *task);
 } actions[] = {
-    {"authority", "[NAME]", 0, 1, OPTION_BIT(OPTION_DAYS) | PLACES, make_authority},
-    {"node", "NAME", 1, 1, OPTION_BIT(OPTION_ADDRESS) | MAKES | PLACES, make_node},
-    {"user", "NAME", 1, 1, MAKES | PLACES, make_user},
-    {"request", "node|user NAME", 2, 2, OPTION_BIT(OPTION_ADDRESS) | OPTION_BIT(OPTION_DIRECTORY),
-     certificate_request},
-    {"sign", "[FILE]", 0, 1, MAKES, certificate_sign},
-    {"install", "[FILE]", 0, 1, PLACES, certificate_install},
-    {"renew", "[NODE]", 0, 1, MAKES | OPTION_BIT(OPTION_DIRECTORY), renew},
-    {"revoke", "[FILE | node NAME | user NAME]", 0, 2, OPTION_BIT(OPTION_AUTHORITY),
-     certificate_revoke},
-    {"show", "[FILE...]", 0, INT_MAX, 0, show},
+    {"authority", "[NAME]", 0, 1, make_authority},
+    {"node", "NAME", 1, 1, make_node},
+    {"user", "NAME", 1, 1, make_user},
+    {"request", "node|user NAME", 2, 2, certificate_request},
+    {"sign", "[FILE]", 0, 1, certificate_sign},
+    {"install", "[FILE]", 0, 1, certificate_install},
+    {"renew", "[NODE]", 0, 1, renew},
+    {"revoke", "[FILE | node NAME | user NAME]", 0, 2, certificate_revoke},
+    {"show", "[FILE...]", 0, INT_MAX, show},
 };
-
-/* An option that this action has no use for is a mistake. Returns its name. */
-static const char *find_useless(const struct action *action, const struct arguments *arguments) {
-    const struct {
-        const char *name;
-        enum option_id id;
-        bool given;
-    } options[] = {
-        {"--address=", OPTION_ADDRESS, arguments->addresses != NULL},
-        {"--authority=", OPTION_AUTHORITY, arguments->authority != NULL},
-        {"--days=", OPTION_DAYS, arguments->days > 0},
-        {"--directory=", OPTION_DIRECTORY, arguments->directory != NULL},
-        {"--force", OPTION_FORCE, arguments->force},
-    };
-
-    for (size_t i = 0; i < sizeof options / sizeof *options; i++)
-        if (options[i].given && !(action->options & OPTION_BIT(options[i].id)))
-            return options[i].name;
-    return NULL;
-}
 
 static int check_usage(FILE *errors, const struct action *action,
                        const struct certificate_task *task) {
-    const char *useless = find_useless(action, task->arguments);
-
     if (task->count < action->min || task->count > action->max)
         fprintf(errors, "raftkvctl: Usage: raftkvctl certificate %s %s\n", action->name,
                 action->arguments);
-    else if (useless)
-        fprintf(errors, "raftkvctl: certificate %s does not take %s.\n", action->name, useless);
     else if (task->arguments->days > CERTIFICATE_DAYS_MAX)
         fprintf(errors, "raftkvctl: --days takes a number from 1 to %d.\n", CERTIFICATE_DAYS_MAX);
     else

@@ -8,6 +8,8 @@
 #define BIT(name) OPTION_BIT(OPTION_##name)
 #define CONNECTION \
     (BIT(ENDPOINTS) | BIT(BUS) | BIT(NODE) | BIT(TIMEOUT) | BIT(USER) | BIT(PASSWORD_FILE))
+#define SIGNING (BIT(AUTHORITY) | BIT(DAYS))
+#define SAVING (BIT(DIRECTORY) | BIT(FORCE))
 
 enum verdict { REFUSE, WARN };
 
@@ -48,6 +50,15 @@ static const struct unused {
     {"user", "list", ALL_BUT(0), WARN},
     {"lock", NULL, BIT(OUTPUT), WARN},
     {"check", NULL, CONNECTION, WARN},
+    {"certificate", "authority", ALL_BUT(BIT(DAYS) | SAVING), REFUSE},
+    {"certificate", "node", ALL_BUT(BIT(ADDRESS) | SIGNING | SAVING), REFUSE},
+    {"certificate", "user", ALL_BUT(SIGNING | SAVING), REFUSE},
+    {"certificate", "request", ALL_BUT(BIT(ADDRESS) | BIT(DIRECTORY)), REFUSE},
+    {"certificate", "sign", ALL_BUT(SIGNING), REFUSE},
+    {"certificate", "install", ALL_BUT(SAVING), REFUSE},
+    {"certificate", "renew", ALL_BUT(SIGNING | BIT(DIRECTORY)), REFUSE},
+    {"certificate", "revoke", ALL_BUT(BIT(AUTHORITY)), REFUSE},
+    {"certificate", "show", ALL_BUT(0), REFUSE},
     {"certificate", NULL, CONNECTION, WARN},
     {"certificate", "request", BIT(OUTPUT), WARN},
     {"certificate", "sign", BIT(OUTPUT), WARN},
