@@ -26,6 +26,9 @@ enum {
     DELETE_STEP_BYTES = 4 * 1024 * 1024, /* of them and their values, but for the last one */
     TRANSACTION_ANSWER_MAX = 6 * 1024 * 1024, /* bytes of keys and values in its results */
     LEASES_MAX = 1000000,                     /* of one cluster */
+    LEASES_RESERVED = LEASES_MAX / 10,        /* for administrators, and as many for other users */
+    USER_LEASES_MAX = LEASES_MAX / 4,         /* of one user who is not an administrator */
+    ROLELESS_LEASES_MAX = 1000,               /* of one user without a role */
     LEASE_TTL_MIN_MS = 1000,
     LEASE_KEYS_MAX = 10000,             /* of one lease */
     LEASE_BYTES_MAX = 64 * 1024 * 1024, /* of its keys and their values */
@@ -136,7 +139,8 @@ enum {
     PROTOCOL_OF_CONFIRMATIONS = 2,
     PROTOCOL_OF_LEASES = 2, /* and of sessions */
     PROTOCOL_OF_USERS = 3,  /* and of roles */
-    FORMAT_VERSION = 1,     /* of the data directory */
+    PROTOCOL_OF_LEASE_CHECKPOINTS = 4,
+    FORMAT_VERSION = 1, /* of the data directory */
 };
 
 #define LEASE_TTL_MAX_MS (30ull * 24 * 3600 * 1000)

@@ -6,7 +6,8 @@
  * backup: one file that holds a snapshot of the state. All numbers are little-endian.
  *
  *   8 bytes   "RAFTKVBK"
- *   4         format: 1; 2 with transactions or leases; 3 with users or roles
+ *   4         format: 1; 2 with transactions or leases; 3 with users or roles; 4 with lease
+ *             checkpoints
  *   4         size of the header
  *   ...       the header: an encoded BackupHeader (proto/snapshot.proto)
  *   4         CRC-32C of all bytes before
@@ -33,6 +34,7 @@ enum {
     BACKUP_FORMAT = 1,
     BACKUP_FORMAT_OF_LEASES = 2,
     BACKUP_FORMAT_OF_USERS = 3,
+    BACKUP_FORMAT_OF_LEASE_CHECKPOINTS = 4,
     BACKUP_VERSION_MAX = 63, /* characters of the software's version */
 };
 

@@ -153,11 +153,11 @@ static int read_start(struct backup_file *file, uint32_t *ret_size) {
     r = read_number32(file, &format);
     if (r != 0)
         return r;
-    if (format < BACKUP_FORMAT || format > BACKUP_FORMAT_OF_USERS)
+    if (format < BACKUP_FORMAT || format > BACKUP_FORMAT_OF_LEASE_CHECKPOINTS)
         return failure_set(file->failure, ERROR_INVALID_ARGUMENT,
                            "The backup says at byte %d that it has format %" PRIu32
                            ", but this raftkv reads formats up to %d only.",
-                           BACKUP_MAGIC_SIZE, format, BACKUP_FORMAT_OF_USERS);
+                           BACKUP_MAGIC_SIZE, format, BACKUP_FORMAT_OF_LEASE_CHECKPOINTS);
     r = read_number32(file, ret_size);
     if (r == 0 && *ret_size > BACKUP_HEADER_SIZE_MAX)
         return damaged(file, BACKUP_MAGIC_SIZE + 4,

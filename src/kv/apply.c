@@ -8,6 +8,7 @@
 #include "kv/command.h"
 #include "kv/delete_range.h"
 #include "kv/lease.h"
+#include "kv/lease_checkpoint.h"
 #include "kv/session.h"
 #include "kv/transaction.h"
 
@@ -32,6 +33,8 @@ static int apply_body(const struct writer *writer, const Raftkv__V1__Command *co
         r = write_end_lease(writer, command->end_lease->lease, &result->deleted);
         result->ended_lease = command->end_lease->lease;
         return r;
+    case RAFTKV__V1__COMMAND__BODY_LEASE_CHECKPOINT:
+        return lease_checkpoint_apply(writer->state, command->lease_checkpoint);
     case RAFTKV__V1__COMMAND__BODY_DELETE_RANGE:
         return delete_range_begin(writer, command, result);
     case RAFTKV__V1__COMMAND__BODY_CONTINUE_DELETE:
@@ -84,6 +87,8 @@ static uint32_t protocol_of(const Raftkv__V1__Command *command) {
     case RAFTKV__V1__COMMAND__BODY_SET_USER:
     case RAFTKV__V1__COMMAND__BODY_REMOVE_USER:
         return PROTOCOL_OF_USERS;
+    case RAFTKV__V1__COMMAND__BODY_LEASE_CHECKPOINT:
+        return PROTOCOL_OF_LEASE_CHECKPOINTS;
     default:
         return PROTOCOL_OF_LEASES;
     }

@@ -78,6 +78,29 @@ void kv_encode_end_lease(uint64_t lease, uint8_t **ret_data, size_t *ret_size) {
     encode(&command, ret_data, ret_size);
 }
 
+void kv_encode_lease_checkpoint(uint64_t clock, uint64_t cluster_id,
+                                const struct kv_lease_expiry *items, size_t count,
+                                uint8_t **ret_data, size_t *ret_size) {
+    Raftkv__V1__LeaseCheckpointCommand checkpoint = RAFTKV__V1__LEASE_CHECKPOINT_COMMAND__INIT;
+    Raftkv__V1__Command command = RAFTKV__V1__COMMAND__INIT;
+    _cleanup_free_ uint64_t *lists = xmalloc(3 * count * sizeof *lists);
+
+    checkpoint.clock = clock;
+    checkpoint.cluster_id = cluster_id;
+    checkpoint.n_leases = checkpoint.n_expires_at = checkpoint.n_idle_ms = count;
+    checkpoint.leases = lists;
+    checkpoint.expires_at = lists + count;
+    checkpoint.idle_ms = lists + 2 * count;
+    for (size_t i = 0; i < count; i++) {
+        checkpoint.leases[i] = items[i].lease;
+        checkpoint.expires_at[i] = items[i].expires_at;
+        checkpoint.idle_ms[i] = items[i].idle_ms;
+    }
+    command.body_case = RAFTKV__V1__COMMAND__BODY_LEASE_CHECKPOINT;
+    command.lease_checkpoint = &checkpoint;
+    encode(&command, ret_data, ret_size);
+}
+
 /* Encoded messages one behind the other are one message. */
 void kv_encode_session(const struct kv_session_write *write, uint8_t **data, size_t *size) {
     Raftkv__V1__Command command = RAFTKV__V1__COMMAND__INIT;

@@ -172,9 +172,12 @@ void kv_list_deinit(struct kv_list *list);
 struct kv_lease {
     uint64_t id;
     uint64_t ttl_ms;
-    uint64_t keys, bytes; /* of keys, and of them and their values */
-    uint64_t user;        /* as in Command */
+    uint64_t keys, bytes;                     /* of keys, and of them and their values */
+    uint64_t user;                            /* as in Command */
+    uint64_t expires_at, idle_ms, cluster_id; /* as in StoredLease */
 };
+/* The lease clock at the last checkpoint; 0 before the first. */
+int kv_read_lease_clock(struct state *state, uint64_t *ret);
 /* The keys of a lease, in their order, until the callback returns false. One that belongs to a
  * deleted range may still be there. */
 typedef bool (*kv_visit_key)(void *data, struct bytes key);
@@ -210,6 +213,14 @@ void kv_encode_transaction(const Raftkv__V1__TransactionRequest *transaction, ui
                            size_t *ret_size);
 void kv_encode_grant_lease(uint64_t ttl_ms, uint8_t **ret_data, size_t *ret_size);
 void kv_encode_end_lease(uint64_t lease, uint8_t **ret_data, size_t *ret_size);
+
+/* One item of a LeaseCheckpointCommand. */
+struct kv_lease_expiry {
+    uint64_t lease, expires_at, idle_ms;
+};
+void kv_encode_lease_checkpoint(uint64_t clock, uint64_t cluster_id,
+                                const struct kv_lease_expiry *items, size_t count,
+                                uint8_t **ret_data, size_t *ret_size);
 
 /* Deletes a range at once for all who read, and removes the first keys; see struct kv_result. */
 void kv_encode_delete_range(const Raftkv__V1__KeyRange *range, const struct kv_step *step,

@@ -4,6 +4,7 @@
 
 #include "base/limits.h"
 #include "base/memory.h"
+#include "base/varint.h"
 #include "kv/keys.h"
 #include "kv/kv.h"
 
@@ -44,7 +45,7 @@ int lease_read_for(struct state *state, uint64_t user, uint64_t lease,
 
 int lease_write(struct state *state, uint64_t lease, const Raftkv__V1__StoredLease *stored) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
-    uint8_t data[64]; /* five numbers take at most 55 */
+    uint8_t data[8 * (1 + VARINT_SIZE_MAX)]; /* eight numbers with their tags */
     size_t size = raftkv__v1__stored_lease__pack(stored, data);
 
     return state_put_shared(state, shared_name(SHARED_LEASE, lease, (struct bytes){0}, &memory),
@@ -203,6 +204,9 @@ static bool add_lease(void *data, struct bytes name, struct bytes content) {
         .keys = stored.keys,
         .bytes = stored.bytes,
         .user = stored.user,
+        .expires_at = stored.expires_at,
+        .idle_ms = stored.idle_ms,
+        .cluster_id = stored.cluster_id,
     };
     return true;
 }

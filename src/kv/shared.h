@@ -9,6 +9,7 @@
 enum shared_kind {
     SHARED_ACCESS = 'E', /* with the id 0: the revision at which users or roles changed last (8) */
     SHARED_ANSWER = 'A', /* and the number of the write, big-endian: StoredAnswer */
+    SHARED_CLOCK = 'T',  /* with the id 0: the lease clock at the last checkpoint (8) */
     SHARED_COUNT = 'C',  /* with the id 0: how many leases there are (8) */
     SHARED_DELETE = 'D', /* with the revision of a delete of a range as the id: StoredDelete */
     SHARED_KEY = 'K',    /* and a key that ends with the lease: bytes of it and its value (8) */

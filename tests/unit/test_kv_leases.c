@@ -360,6 +360,35 @@ static void values_are_found_in_entries_of_sessions(void **data) {
     }
 }
 
+static void a_checkpoint_saves_the_clock_and_expiries_in_order(void **data) {
+    const struct kv_lease_expiry items[] = {{1, 900, 40}, {77, 900, 40}, {2, 800, 50}, {1, 0, 0}};
+    struct kv_fixture *fixture = *data;
+    struct kv_lease leases[3];
+    struct command command;
+    uint64_t clock;
+    size_t count;
+
+    for (unsigned i = 0; i < 2; i++) {
+        kv_encode_grant_lease(1000, &command.data, &command.size);
+        assert_int_equal(code_of(kv_fixture_apply(fixture, command)), ERROR_OK);
+    }
+    kv_encode_lease_checkpoint(500, 0xc1, items, 4, &command.data, &command.size);
+    assert_int_equal(code_of(kv_fixture_apply(fixture, command)), ERROR_OK);
+    assert_int_equal(code_of(kv_fixture_apply(fixture, put_with("k", 1, 2))), ERROR_OK);
+    state_close(fixture->state);
+    fixture->state = open_state(fixture->directory, 0);
+
+    assert_int_equal(kv_protocol(fixture->state), PROTOCOL_OF_LEASE_CHECKPOINTS);
+    assert_int_equal(kv_read_lease_clock(fixture->state, &clock), 0);
+    assert_int_equal(clock, 500);
+    assert_int_equal(kv_read_leases(fixture->state, 0, 3, leases, &count), 0);
+    assert_int_equal(count, 2);
+    assert_int_equal(leases[0].expires_at, 0);
+    assert_int_equal(leases[1].expires_at, 800);
+    assert_int_equal(leases[1].idle_ms, 50);
+    assert_int_equal(leases[1].cluster_id, 0xc1);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, kv_setup, kv_teardown)
 
 int main(void) {
@@ -368,6 +397,7 @@ int main(void) {
         TEST(a_lease_has_so_many_keys_and_not_one_more),
         TEST(a_lease_has_so_many_bytes_and_not_one_more),
         TEST(there_are_so_many_leases_and_not_one_more),
+        TEST(a_checkpoint_saves_the_clock_and_expiries_in_order),
         TEST(a_write_of_a_session_takes_effect_once),
         TEST(a_session_ends_with_its_lease),
         TEST(what_is_answered_is_forgotten),

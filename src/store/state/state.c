@@ -296,11 +296,11 @@ int state_open_environment(struct state *state, bool new, struct failure *failur
         return failure_set(failure, ERROR_INTERNAL,
                            "The state in %s is damaged: it has lost its format. " STATE_REJOIN,
                            state->environment_directory);
-    if (r == 0 && (format < STATE_FORMAT || format > STATE_FORMAT_OF_USERS))
+    if (r == 0 && (format < STATE_FORMAT || format > STATE_FORMAT_OF_LEASE_CHECKPOINTS))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "The state in %s has format %" PRIu64
                            ", but this raftkvd reads formats up to %d only. " STATE_REJOIN,
-                           state->environment_directory, format, STATE_FORMAT_OF_USERS);
+                           state->environment_directory, format, STATE_FORMAT_OF_LEASE_CHECKPOINTS);
     state_measure_room(state);
     return new ? initialise(state, failure) : 0;
 }

@@ -52,7 +52,12 @@ enum { STATE_PAGE_SIZE = 8192 };
  * applied some: what a raftkvd that does not know them must not open. A state gets it with the
  * first of them, so that until then a node can go back to the former release.
  */
-enum { STATE_FORMAT = 1, STATE_FORMAT_OF_LEASES = 2, STATE_FORMAT_OF_USERS = 3 };
+enum {
+    STATE_FORMAT = 1,
+    STATE_FORMAT_OF_LEASES = 2,
+    STATE_FORMAT_OF_USERS = 3,
+    STATE_FORMAT_OF_LEASE_CHECKPOINTS = 4,
+};
 
 struct page_journal;
 struct snapshot;

@@ -119,8 +119,9 @@ void state_set_installed(struct state *state, uint64_t index) {
 }
 
 void state_set_protocol(struct state *state, uint32_t protocol) {
-    uint64_t format =
-        protocol >= PROTOCOL_OF_USERS ? STATE_FORMAT_OF_USERS : STATE_FORMAT_OF_LEASES;
+    uint64_t format = protocol >= PROTOCOL_OF_LEASE_CHECKPOINTS ? STATE_FORMAT_OF_LEASE_CHECKPOINTS
+                      : protocol >= PROTOCOL_OF_USERS           ? STATE_FORMAT_OF_USERS
+                                                                : STATE_FORMAT_OF_LEASES;
 
     if (protocol <= state->pending_protocol)
         return;
