@@ -199,6 +199,11 @@ struct change {
                  const char *leader);
 };
 void member_change(struct member *member, struct change *change);
+/* While transfers are delayed the leader keeps submitting proposals and does not hand over, so that
+ * the caller can first replicate what the next leader needs. */
+void member_delay_transfers(struct member *member, bool delayed);
+/* Whether this leader is transferring leadership to a voter that has nearly caught up. */
+bool member_transfer_is_ready(const struct member *member);
 /* Whether a change that adds a member of this name is under way. */
 bool member_is_adding(const struct member *member, const char *name);
 /* How far a change has come that is not done yet. */

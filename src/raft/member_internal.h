@@ -111,6 +111,7 @@ struct member {
     bool expelled;               /* told that the cluster has removed this member */
     uint64_t expelled_index;     /* of the configuration of which it was told, in this run or an
                                     earlier one; counts until a later one is known */
+    bool transfers_delayed;      /* see member_delay_transfers() */
     uint64_t leader_heard;       /* host time of the last message from the leader (hazard L22) */
     uint64_t timeout_not_before; /* hazard L18 */
     enum member_state state;

@@ -77,13 +77,21 @@ bool transferring_is_near(const struct member *member, uint64_t id) {
     return lag(member, id) <= TRANSFER_LAG_MAX;
 }
 
-/* Hazard L19: new entries would keep the target from ever being up to date; so none are submitted
- * once it is near. */
-bool transferring_holds_submissions(const struct member *member) {
+void member_delay_transfers(struct member *member, bool delayed) {
+    member->transfers_delayed = delayed;
+}
+
+bool member_transfer_is_ready(const struct member *member) {
     return member->change && member->phase == PHASE_TRANSFER && member_is_leader(member) &&
            membership_is_live(member, member->change_target) &&
            !is_lost(member, member->change_target) &&
            transferring_is_near(member, member->change_target);
+}
+
+/* Hazard L19: new entries would keep the target from ever being up to date; so none are submitted
+ * once it is near. */
+bool transferring_holds_submissions(const struct member *member) {
+    return member_transfer_is_ready(member) && !member->transfers_delayed;
 }
 
 void transferring_start(struct member *member, uint64_t target) {
@@ -158,7 +166,7 @@ void transferring_advance(struct member *member) {
             transfer_failed(member); /* it stepped down and was elected again */
         else if (is_lost(member, member->change_target))
             replace_target(member);
-        else
+        else if (!member->transfers_delayed)
             advance_transfer_as_leader(member);
         return;
     }

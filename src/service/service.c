@@ -93,12 +93,16 @@ static struct call *find_unawaited(const struct service *service) {
 
 size_t service_drain(struct service *service) {
     struct call *call;
+    size_t unfinished;
 
     service->draining = true;
     FEATURES_CALL(service, drain);
     while ((call = find_unawaited(service)))
         call_abort(call);
-    return service->unanswered + service->forward_answers.count;
+    unfinished = service->unanswered + service->forward_answers.count;
+    for (const struct feature *const *each = service->features; *each; each++)
+        unfinished += (*each)->delays_stop && (*each)->delays_stop(service);
+    return unfinished;
 }
 
 uint64_t service_next_deadline(const struct service *service) {

@@ -174,8 +174,8 @@ struct service *service_new(const struct service_options *options);
  * NULL; returns NULL. */
 struct service *service_free(struct service *service);
 /* From here on new requests are refused with ERROR_UNAVAILABLE (forwarded ones that need a leader
- * with ERROR_NOT_LEADER: who forwarded them finds the next one); returns how many are still under
- * way. */
+ * with ERROR_NOT_LEADER: who forwarded them finds the next one); returns how many requests and
+ * features the stop still has to wait for. */
 size_t service_drain(struct service *service);
 /* Another member stops, and has received no request of this node after that one (0: none). Those go
  * to the next leader, and no more are forwarded to it. */

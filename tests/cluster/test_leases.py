@@ -5,6 +5,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Any
 
+import pytest
 from client import Client, Refused
 from cluster import Cluster, Node
 from protocol import raftkv
@@ -166,6 +167,38 @@ def test_a_renewed_lease_outlives_its_leaders(make_cluster: Callable[..., Cluste
             values = [item.value for item in client.list(b"owned").items]
         owner.go_on()  # an owner that was late knows by now
         assert values == [b"value"] or owner.ended
+
+
+@pytest.mark.parametrize("size", [1, 3])
+def test_the_remaining_time_survives_transfers_and_restarts(make_cluster: Callable[..., Cluster], size: int) -> None:
+    cluster = make_cluster(size)
+    began = time.monotonic()
+    with cluster.leader().client() as client:
+        lease = grant(client, LONG_MS)
+
+    def used_ms() -> int:
+        with cluster.leader().client() as client:
+            used = LONG_MS - client.call("leases", lease=lease).leases[0].remaining_ms
+        assert used <= (time.monotonic() - began) * 1000 + 10, "the lease would expire early"
+        return used
+
+    wait_until("the lease has used a second", lambda: used_ms() > 1000)
+    before = used_ms()
+    if size > 1:
+        cluster.change("transfer_leadership")
+    else:
+        cluster.nodes[0].stop()
+        cluster.nodes[0].start()
+    assert used_ms() >= before
+
+    began = time.monotonic()
+    with cluster.leader().client() as client:
+        assert not client.call("renew_leases", leases=[lease]).ended
+    for node in cluster.nodes:
+        node.kill()
+    for node in cluster.nodes:
+        node.start()
+    used_ms()
 
 
 def test_a_write_of_a_session_takes_effect_once_whoever_leads(make_cluster: Callable[..., Cluster]) -> None:

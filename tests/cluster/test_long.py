@@ -425,3 +425,37 @@ def test_writes_go_on_during_compactions(make_cluster, long):
         **{f"{name}_ms": round(value * 1000, 2) for name, value in medians.items()},
         p99_ratio=round(medians["p99_inside"] / medians["p99_outside"], 2),
     )  # fmt: skip
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("size", [1, 3])
+def test_leases_expire_at_25000_a_second(make_cluster, size):
+    count, batch = 100_000, 500
+    cluster = make_cluster(size, settings=PATIENT)
+    leases = []
+
+    def renew_all(client):
+        for first in range(0, len(leases), 10_000):
+            assert not client.call("renew_leases", leases=leases[first : first + 10_000]).ended
+
+    with cluster.leader().client() as client:
+        while len(leases) < count:
+            for _ in range(batch):
+                client.send("grant_lease", ttl_ms=20_000)
+            leases += [client.receive().grant_lease.lease for _ in range(batch)]
+            for lease in leases[-batch:]:
+                client.send("put", key=b"leased/%d" % lease, value=b"value", lease=lease)
+            assert all(client.receive().HasField("put") for _ in range(batch))
+            if len(leases) % 10_000 == 0:
+                renew_all(client)
+
+        def remaining():
+            return next(one.number for one in client.call("stats").statistics if one.name == "leases.count")
+
+        wait_until("the first leases have expired", lambda: remaining() < count, limit=600, interval=0.02)
+        began, left = time.monotonic(), remaining()
+        wait_until("all leases have expired", lambda: remaining() == 0, limit=600, interval=0.02)
+        rate = round(left / (time.monotonic() - began))
+        assert not client.list(b"leased/").items
+    record(f"lease expiry, {size} nodes", True, leases=count, per_second=rate)
+    assert rate >= 25_000 or SANITIZED

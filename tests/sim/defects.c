@@ -42,6 +42,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_RANGE_END_INCLUDED] = "range-end-included",
     [DEFECT_LEASE_KEPT_BY_ITS_OLD_END] = "lease-kept-by-its-old-end",
     [DEFECT_RENEWAL_WITHOUT_ROUND] = "renewal-without-round",
+    [DEFECT_RENEWAL_KEEPS_SAVED_EXPIRY] = "renewal-keeps-saved-expiry",
     [DEFECT_ANSWERS_NOT_IN_SNAPSHOTS] = "answers-not-in-snapshots",
     [DEFECT_DELETE_HIDDEN_BY_PUT] = "delete-hidden-by-put",
     [DEFECT_ALLOWED_BY_OLDER_ROLES] = "allowed-by-older-roles",

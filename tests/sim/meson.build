@@ -42,6 +42,7 @@ defect_sources = []
 foreach name : [
   'access_write',
   'apply',
+  'checkpoints',
   'codec',
   'compaction',
   'copies',
@@ -146,7 +147,8 @@ foreach defect, how : {
   'watch-skips-at-the-switch': ['60'],
   'watch-silent-without-leader': ['60'],
   'lease-kept-by-its-old-end': ['60'],
-  'renewal-without-round': ['60', '--faults=pause,block'],
+  'renewal-without-round': ['150', '--faults=pause,block'],
+  'renewal-keeps-saved-expiry': ['100'],
   'answers-not-in-snapshots': ['60', '--faults=lag'],
   'delete-hidden-by-put': ['200'],
   'allowed-by-older-roles': ['100'],

@@ -349,6 +349,8 @@ void model_apply(uint64_t index, const struct log_entry *entry) {
     must(command, "entry %" PRIu64 " is not a command", index);
     if (command->body_case == RAFTKV__V1__COMMAND__BODY_CONTINUE_DELETE)
         continue_delete(index, command->continue_delete);
+    else if (command->body_case == RAFTKV__V1__COMMAND__BODY_LEASE_CHECKPOINT)
+        model_leases_checkpoint(command->lease_checkpoint);
     else if (rights_apply(index, command))
         run_command(index, command);
     raftkv__v1__command__free_unpacked(command, NULL);

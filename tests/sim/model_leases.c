@@ -1,10 +1,14 @@
 #include "model_leases.h"
 
+#include <inttypes.h>
+
 #include "base/memory.h"
+#include "world.h"
 
 static struct {
     struct model_lease *leases; /* by id */
     size_t count, capacity;
+    uint64_t clock; /* of the last checkpoint */
 } all;
 
 static struct model_lease *find(uint64_t id) {
@@ -34,6 +38,27 @@ void model_leases_grant(uint64_t id, uint64_t ttl_ms) {
 
 void model_leases_end(uint64_t id, uint64_t revision) {
     find(id)->ended = revision;
+}
+
+int64_t model_lease_inherited_ms(uint64_t id) {
+    const struct model_lease *lease = find(id);
+
+    return (int64_t)(lease->expires_at > 0 ? lease->expires_at - all.clock : lease->ttl_ms);
+}
+
+void model_leases_checkpoint(const Raftkv__V1__LeaseCheckpointCommand *checkpoint) {
+    must(checkpoint->clock >= all.clock, "the lease clock goes back from %" PRIu64 " to %" PRIu64,
+         all.clock, checkpoint->clock);
+    all.clock = checkpoint->clock;
+    for (size_t i = 0; i < checkpoint->n_leases; i++) {
+        struct model_lease *lease = find(checkpoint->leases[i]);
+
+        must(lease, "a checkpoint names lease %" PRIu64 ", which was not granted",
+             checkpoint->leases[i]);
+        must(lease->expires_at == 0 || checkpoint->expires_at[i] <= lease->expires_at,
+             "the saved expiry of lease %" PRIu64 " moves without a renewal", lease->id);
+        lease->expires_at = checkpoint->expires_at[i];
+    }
 }
 
 static bool was_decided(const struct model_lease *session, uint64_t number) {

@@ -491,6 +491,8 @@ static void look_at_entry(struct machine *machine, uint64_t index, const struct 
          index, entry->term);
     if (index == model_last() + 1) {
         model_apply(index, entry);
+        if (entry->term > 1) /* no leader wrote the first configuration */
+            sessions_note_leader(&machines[oracle.offices[entry->term].machine]);
         if (model_changes(index).ended_lease > 0)
             sessions_lease_ended(model_changes(index).ended_lease,
                                  &machines[oracle.offices[entry->term].machine]);

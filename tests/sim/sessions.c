@@ -12,18 +12,13 @@
 
 enum { SESSIONS_MAX = 32 };
 
-/* When something was, by the clocks of all machines, in milliseconds: one of them counts the time
- * of the lease. */
-struct clocks {
-    uint64_t of[MACHINES_MAX + 1];
-};
-
+/* Times are those of leaders_time(). */
 struct session {
     struct happening happening;
     uint64_t lease; /* 0: none */
     uint64_t ttl_ms;
-    struct clocks asked;   /* when the request was sent that is under way */
-    struct clocks renewed; /* the same of the last renewal, or the grant, that was answered */
+    uint64_t asked;   /* when the request was sent that is under way */
+    uint64_t renewed; /* the same of the last renewal, or the grant, that was answered */
     /* The next request waits for this machine, which is paused; NULL: it goes to any. */
     struct machine *waits_for;
     struct happening going_on;
@@ -32,7 +27,7 @@ struct session {
     uint64_t deposed;        /* and the term that it led then although it was over; 0: none */
     bool revoked;
     unsigned ended_by; /* the machine that ended the lease; 0: none has */
-    uint64_t ended_at; /* by its clock */
+    uint64_t ended_at;
     uint64_t number;   /* of the last write */
     uint64_t answered; /* the answers up to this number are no longer wanted */
     uint64_t locking;  /* number of the operation that takes the lock; 0: none is under way */
@@ -46,36 +41,39 @@ static struct {
     uint64_t tokens[LOCK_COUNT]; /* the last one of each lock */
     uint64_t granted;
     bool stopping;
+    const struct machine *leader; /* of the last applied entry */
+    uint64_t offset;              /* from its clock to leaders_time() */
 } world_sessions;
 
 #define all world_sessions
 
 /* ---- time ---- */
 
-static struct clocks read_clocks(void) {
-    struct clocks clocks;
-
-    for (unsigned i = 1; i <= machine_count; i++)
-        clocks.of[i] = machine_clock(&machines[i]);
-    return clocks;
+static uint64_t clock_of(const struct machine *machine) {
+    return machine_clock(machine) - machine->ghost_time;
 }
 
-/* By no clock its time can be over. */
+/* Milliseconds, each measured by the machine that was leading. Clocks drift, and the time of one
+ * lease may be counted by several leaders. */
+static uint64_t leaders_time(void) {
+    return all.leader ? clock_of(all.leader) + all.offset : 0;
+}
+
+void sessions_note_leader(const struct machine *leader) {
+    all.offset = leaders_time() - clock_of(leader);
+    all.leader = leader;
+}
+
 static bool must_live(const struct session *session) {
-    if (session->lease == 0 || session->revoked)
-        return false;
-    for (unsigned i = 1; i <= machine_count; i++)
-        if (machine_clock(&machines[i]) - session->renewed.of[i] >= session->ttl_ms)
-            return false;
-    return true;
+    return session->lease != 0 && !session->revoked &&
+           leaders_time() < session->renewed + session->ttl_ms;
 }
 
-static void check_end(const struct session *session, const struct clocks *renewed) {
-    must(session->revoked || session->ended_at - renewed->of[session->ended_by] >= session->ttl_ms,
+static void check_end(const struct session *session, uint64_t renewed) {
+    must(session->revoked || session->ended_at >= renewed + session->ttl_ms,
          "n%u ended lease %" PRIu64 " %" PRIu64 " ms after a renewal was sent, but it lives for "
          "%" PRIu64 " ms",
-         session->ended_by, session->lease, session->ended_at - renewed->of[session->ended_by],
-         session->ttl_ms);
+         session->ended_by, session->lease, session->ended_at - renewed, session->ttl_ms);
 }
 
 void sessions_lease_ended(uint64_t lease, const struct machine *leader) {
@@ -86,8 +84,8 @@ void sessions_lease_ended(uint64_t lease, const struct machine *leader) {
         if (session->lease != lease)
             continue;
         session->ended_by = leader->number;
-        session->ended_at = machine_clock(leader);
-        check_end(session, &session->renewed);
+        session->ended_at = leaders_time();
+        check_end(session, session->renewed);
     }
 }
 
@@ -125,17 +123,21 @@ static void take_renewal(struct session *session, const Raftkv__V1__RenewLeasesR
          "%s renews lease %" PRIu64 ", but was deposed before", session->machine->name,
          session->lease);
     if (session->ended_by > 0)
-        check_end(session, &session->asked);
+        check_end(session, session->asked);
+    must((int64_t)(leaders_time() - session->asked) + model_lease_inherited_ms(session->lease) >=
+             (int64_t)session->ttl_ms,
+         "lease %" PRIu64 " is renewed, but a new leader would end it early", session->lease);
     session->renewed = session->asked;
 }
 
 static void step(struct happening *happening);
 
-/* Now and then the lease ends because nobody renews it. */
+/* Now and then the lease expires, or is renewed so late that its expiry has been saved. */
 static void pause_session(struct session *session) {
     uint64_t ttl = session->ttl_ms * MS;
+    uint64_t longest = chance_one_in(5) ? ttl : ttl / 3;
 
-    world_after(chance_one_in(10) ? 2 * ttl : chance_between(1, ttl / 3), &session->happening,
+    world_after(chance_one_in(10) ? 2 * ttl : chance_between(1, longest), &session->happening,
                 step);
 }
 
@@ -179,7 +181,7 @@ static void ask(struct session *session, struct machine *machine) {
         world_after(SECOND, &session->happening, step);
         return;
     }
-    session->asked = read_clocks();
+    session->asked = leaders_time();
     session->machine = machine;
     session->deposed = deposed_term(machine);
     clients_ask(machine, draw_request(session), chance_latency(50 * MS, 5 * SECOND), told, session);

@@ -30,3 +30,5 @@ void sessions_wait_for(struct machine *machine);
 void sessions_stop(void);
 /* Leases that were granted. */
 uint64_t sessions_count(void);
+/* An entry of this leader is applied for the first time. */
+void sessions_note_leader(const struct machine *leader);

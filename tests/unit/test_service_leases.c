@@ -163,7 +163,7 @@ static void nothing_ends_while_the_leader_hears_no_majority(void **state) {
     assert_end_proposed(1);
 }
 
-static void a_new_leader_gives_each_lease_its_whole_time(void **state) {
+static void with_an_older_member_a_new_leader_resets_each_lease_to_its_ttl(void **state) {
     (void)state;
     world.lease_count = 3;
     become_leader();
@@ -355,15 +355,245 @@ static void leases_need_members_that_know_them(void **state) {
     }
 }
 
+/* ---- many leases ---- */
+
+static void expired_leases_are_ended_as_fast_as_the_log_applies_them(void **state) {
+    uint64_t ended = 0;
+
+    (void)state;
+    world.lease_count = 4000;
+    become_leader();
+    go_on(LEASE_TTL + 200);
+    assert_true(world.proposed_count < world.lease_count);
+    while (world.proposed_count > 0) {
+        finish_end(strtoull((const char *)world.proposed[0]->data + strlen("end "), NULL, 10));
+        ended++;
+        if (service_next_deadline(world.service) <= world.now)
+            pass(0);
+    }
+    assert_int_equal(ended, world.lease_count);
+}
+
+static void a_refused_end_is_retried_without_extending_the_lease(void **state) {
+    (void)state;
+    world.lease_count = 1;
+    become_leader();
+    go_on(LEASE_TTL + 200);
+    fail_proposal(ERROR_BUSY, false);
+    go_on(100);
+    assert_end_proposed(1);
+}
+
+/* ---- checkpoints ---- */
+
+/* Applies the oldest proposal if it is a checkpoint, and returns whether it was. */
+static bool apply_checkpoint(void) {
+    const struct fake_checkpoint *checkpoint;
+
+    if (world.proposed_count == 0 || !world.proposed[0]->data || world.proposed[0]->data[0] != 'c')
+        return false;
+    checkpoint = (const void *)world.proposed[0]->data;
+    world.lease_clock = checkpoint->clock;
+    for (size_t i = 0; i < checkpoint->count; i++) {
+        if (checkpoint->items[i].lease != 1)
+            continue;
+        world.saved_expiry = checkpoint->items[i];
+        world.saved_by_cluster = checkpoint->cluster_id;
+    }
+    apply_proposal(30, false);
+    return true;
+}
+
+/* Returns the number of checkpoints that were written in this time. */
+static unsigned run_for(uint64_t ms) {
+    unsigned count = apply_checkpoint();
+
+    for (uint64_t passed = 0; passed < ms; passed += 100) {
+        pass(100);
+        count += apply_checkpoint();
+    }
+    return count;
+}
+
+static void assert_ends_after(uint64_t ms) {
+    run_for(ms);
+    assert_int_equal(world.proposed_count, 0);
+    pass(100);
+    assert_end_proposed(1);
+}
+
+/* Lease 1 has just been granted. */
+static void lead_with_checkpoints(void) {
+    world.common_protocol = PROTOCOL_OF_LEASE_CHECKPOINTS;
+    become_leader();
+    world.lease_count = 1;
+    apply(&(struct kv_result){.revision = 1, .granted_ttl_ms = LEASE_TTL});
+    pass(0);
+}
+
+static void change_leader(uint64_t outage_ms) {
+    world.transfer_is_ready = false;
+    follow(NODE_B);
+    world.statistics.leader_heard = world.now;
+    pass(outage_ms);
+    become_leader();
+}
+
+/* Returns whether the renewal had to wait for a checkpoint. */
+static bool renew(void) {
+    struct caller caller = {0};
+    bool waited;
+
+    ask(&caller, renew_request(1, 1));
+    apply_proposal(22, false); /* the round */
+    waited = caller.answers == 0;
+    pass(0);
+    assert_int_equal(apply_checkpoint(), waited);
+    assert_body(&caller, RAFTKV__V1__RESPONSE__BODY_RENEW_LEASES);
+    assert_int_equal(caller.response->renew_leases->n_ended, 0);
+    caller_clear(&caller);
+    return waited;
+}
+
+static void transfer(void) {
+    world.transfer_is_ready = true;
+    assert_true(service_next_deadline(world.service) <= world.now);
+    pass(0);
+    assert_true(world.transfers_delayed);
+    assert_true(apply_checkpoint());
+    assert_false(world.transfers_delayed);
+    change_leader(0);
+}
+
+static void transfers_keep_the_remaining_time_exactly(void **state) {
+    (void)state;
+    lead_with_checkpoints();
+    for (unsigned i = 0; i < 6; i++) {
+        run_for(700);
+        transfer();
+    }
+    assert_ends_after(LEASE_TTL - 6 * 700);
+}
+
+static void a_transfer_waits_for_checkpoints_for_at_most_a_second(void **state) {
+    (void)state;
+    lead_with_checkpoints();
+    world.transfer_is_ready = true;
+    go_on(900);
+    assert_true(world.transfers_delayed);
+    go_on(200);
+    assert_false(world.transfers_delayed);
+}
+
+static void a_stop_waits_until_all_leases_are_saved(void **state) {
+    unsigned checkpoints = 0;
+
+    (void)state;
+    lead_with_checkpoints();
+    for (uint64_t id = 2; id <= 10000; id++)
+        apply(&(struct kv_result){.revision = id, .granted_ttl_ms = LEASE_TTL});
+    run_for(300);
+    for (; service_drain(world.service) > 0; checkpoints++) {
+        pass(0);
+        assert_true(apply_checkpoint());
+    }
+    assert_int_equal(checkpoints, 3);
+    assert_int_equal(world.saved_expiry.expires_at - world.lease_clock, LEASE_TTL - 300);
+}
+
+static void repeated_crashes_do_not_keep_an_abandoned_lease_alive(void **state) {
+    (void)state;
+    lead_with_checkpoints();
+    /* The first crash comes before the lease is idle. Each later one loses 200 ms. */
+    for (unsigned i = 0; i < 4; i++) {
+        run_for(1200);
+        change_leader(1000);
+    }
+    assert_ends_after(LEASE_TTL - 3 * 1000);
+}
+
+static void an_outage_does_not_count_and_owners_get_time_to_reconnect(void **state) {
+    (void)state;
+    lead_with_checkpoints();
+    run_for(LEASE_TTL - 500);
+    change_leader(100 * LEASE_TTL);
+    assert_ends_after(2000);
+}
+
+static void regular_renewals_write_nothing_even_after_a_transfer(void **state) {
+    (void)state;
+    lead_with_checkpoints();
+    for (unsigned i = 0; i < 10; i++) {
+        assert_int_equal(run_for(LEASE_TTL / 3), 0);
+        assert_false(renew());
+    }
+    transfer();
+    run_for(LEASE_TTL / 3);
+    assert_false(renew());
+}
+
+static void an_owner_that_renews_rarely_waits_for_one_checkpoint_only(void **state) {
+    (void)state;
+    lead_with_checkpoints();
+    for (unsigned i = 0; i < 4; i++) {
+        run_for(3500);
+        assert_int_equal(renew(), i == 0);
+    }
+}
+
+static void a_renewal_waits_for_a_save_in_flight_to_be_cleared(void **state) {
+    struct caller caller = {0};
+
+    (void)state;
+    lead_with_checkpoints();
+    go_on(3000);
+    ask(&caller, renew_request(1, 1));
+    assert_true(apply_checkpoint());
+    apply_proposal(22, false); /* the round */
+    pass(0);
+    fail_proposal(ERROR_BUSY, false);
+    assert_int_equal(caller.answers, 0);
+    assert_int_equal(run_for(100), 1);
+    assert_body(&caller, RAFTKV__V1__RESPONSE__BODY_RENEW_LEASES);
+    caller_clear(&caller);
+    change_leader(1000);
+    assert_ends_after(LEASE_TTL);
+}
+
+static void a_restored_cluster_ignores_saved_expiries(void **state) {
+    (void)state;
+    lead_with_checkpoints();
+    assert_true(run_for(4000) > 0);
+    world.identity.cluster_id++;
+    change_leader(0);
+    assert_ends_after(LEASE_TTL);
+}
+
+static void nothing_is_saved_on_full_disks(void **state) {
+    (void)state;
+    lead_with_checkpoints();
+    world.view.growth_refused = true;
+    assert_int_equal(run_for(4000), 0);
+    assert_false(world.transfers_delayed);
+}
+
+/* Checkpoints are off unless a test turns them on, so that it sees only its own proposals. */
+static int setup(void **state) {
+    int r = world_setup(state);
+
+    world.common_protocol = PROTOCOL_OF_LEASE_CHECKPOINTS - 1;
+    return r;
+}
+
 int main(void) {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, world_teardown)
     const struct CMUnitTest tests[] = {
         TEST(a_grant_is_answered_with_the_revision_as_the_id),
         TEST(a_lease_that_is_renewed_in_time_never_ends),
         TEST(a_renewal_counts_from_its_arrival_though_no_majority_has_confirmed_it),
         TEST(a_pause_of_the_leader_ends_nothing),
         TEST(nothing_ends_while_the_leader_hears_no_majority),
-        TEST(a_new_leader_gives_each_lease_its_whole_time),
+        TEST(with_an_older_member_a_new_leader_resets_each_lease_to_its_ttl),
         TEST(a_renewal_waits_until_all_leases_are_known),
         TEST(a_renewal_waits_for_the_outcome_of_a_proposed_end),
         TEST(a_renewal_whose_round_is_over_waits_for_the_outcome_too),
@@ -373,6 +603,18 @@ int main(void) {
         TEST(leases_are_listed_in_pages_with_the_time_that_they_have_left),
         TEST(one_lease_is_shown_with_its_keys),
         TEST(leases_need_members_that_know_them),
+        TEST(expired_leases_are_ended_as_fast_as_the_log_applies_them),
+        TEST(a_refused_end_is_retried_without_extending_the_lease),
+        TEST(transfers_keep_the_remaining_time_exactly),
+        TEST(a_transfer_waits_for_checkpoints_for_at_most_a_second),
+        TEST(a_stop_waits_until_all_leases_are_saved),
+        TEST(repeated_crashes_do_not_keep_an_abandoned_lease_alive),
+        TEST(an_outage_does_not_count_and_owners_get_time_to_reconnect),
+        TEST(regular_renewals_write_nothing_even_after_a_transfer),
+        TEST(an_owner_that_renews_rarely_waits_for_one_checkpoint_only),
+        TEST(a_renewal_waits_for_a_save_in_flight_to_be_cleared),
+        TEST(a_restored_cluster_ignores_saved_expiries),
+        TEST(nothing_is_saved_on_full_disks),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

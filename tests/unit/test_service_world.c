@@ -123,6 +123,16 @@ const struct configuration *member_configuration(const struct member *member) {
     return &world.configuration;
 }
 
+void member_delay_transfers(struct member *member, bool delayed) {
+    (void)member;
+    world.transfers_delayed = delayed;
+}
+
+bool member_transfer_is_ready(const struct member *member) {
+    (void)member;
+    return world.transfer_is_ready;
+}
+
 bool member_hears_majority(const struct member *member) {
     (void)member;
     return !world.hears_nobody;
@@ -320,7 +330,31 @@ int kv_read_leases(struct state *state, uint64_t from, size_t count, struct kv_l
     for (uint64_t id = from > 0 ? from : 1; id <= world.lease_count && *ret_count < count; id++)
         ret[(*ret_count)++] =
             (struct kv_lease){.id = id, .ttl_ms = LEASE_TTL, .keys = 2, .user = world.lease_user};
+    if (*ret_count > 0 && ret[0].id == 1) {
+        ret[0].expires_at = world.saved_expiry.expires_at;
+        ret[0].idle_ms = world.saved_expiry.idle_ms;
+        ret[0].cluster_id = world.saved_by_cluster;
+    }
     return 0;
+}
+
+int kv_read_lease_clock(struct state *state, uint64_t *ret) {
+    (void)state;
+    *ret = world.lease_clock;
+    return 0;
+}
+
+void kv_encode_lease_checkpoint(uint64_t clock, uint64_t cluster_id,
+                                const struct kv_lease_expiry *items, size_t count,
+                                uint8_t **ret_data, size_t *ret_size) {
+    size_t size = sizeof(struct fake_checkpoint) + count * sizeof *items;
+    struct fake_checkpoint *checkpoint = xmalloc(size);
+
+    *checkpoint = (struct fake_checkpoint){'c', clock, cluster_id, count};
+    for (size_t i = 0; i < count; i++)
+        checkpoint->items[i] = items[i];
+    *ret_data = (uint8_t *)checkpoint;
+    *ret_size = size;
 }
 
 int kv_walk_lease_keys(struct state *state, uint64_t lease, kv_visit_key visit, void *data) {

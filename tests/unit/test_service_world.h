@@ -16,13 +16,21 @@
 #include "raft/member.h"
 #include "service/service.h"
 
-enum { NODE_A = 0xa, NODE_B = 0xb, NODE_C = 0xc, SENT_MAX = 256, PROPOSED_MAX = 64 };
+enum { NODE_A = 0xa, NODE_B = 0xb, NODE_C = 0xc, SENT_MAX = 256, PROPOSED_MAX = 4096 };
 enum { LEASE_TTL = 5000 };
 
 struct sent {
     uint64_t to;
     bool urgent;
     Raftkv__V1__PeerMessage *message;
+};
+
+/* What stands for an encoded LeaseCheckpointCommand. */
+struct fake_checkpoint {
+    char kind; /* 'c' */
+    uint64_t clock, cluster_id;
+    size_t count;
+    struct kv_lease_expiry items[];
 };
 
 struct world {
@@ -57,7 +65,10 @@ struct world {
     int read_error;
     struct kv_list_options listed; /* of the last kv_list() */
     bool list_more;
-    uint64_t lease_count;       /* the state has leases of LEASE_TTL, with ids from 1 */
+    uint64_t lease_count;                /* the state has leases of LEASE_TTL, with ids from 1 */
+    struct kv_lease_expiry saved_expiry; /* of lease 1 in the state */
+    uint64_t lease_clock, saved_by_cluster;
+    bool transfer_is_ready, transfers_delayed;
     bool hears_nobody;          /* the leader: no majority answers its heartbeats */
     uint64_t next_range_delete; /* the state has a delete of a range with keys left; 0: none */
     struct kv_access *access;   /* what the state has of users and roles */

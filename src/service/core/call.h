@@ -76,9 +76,9 @@ struct call {
     /* Belongs to the handler; starts as zero. */
     union {
         struct {
-            uint64_t awaited_lease; /* a renewal waits for the outcome of its end, */
-            size_t awaited_place;   /* and it is at this place of the request */
-        };
+            uint64_t term, time; /* of its arrival; the time is on the lease clock */
+            uint64_t item;       /* of a checkpoint, which must be applied before the answer */
+        } renewal;
         struct {
             uint64_t range_delete; /* revision of the delete whose end it awaits, */
             uint64_t deleted;      /* and how many keys that has removed */

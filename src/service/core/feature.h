@@ -80,6 +80,8 @@ struct feature {
     void (*init)(struct service *service, const struct service_options *options);
     /* The node is stopping: ends what would otherwise keep it waiting. */
     void (*drain)(struct service *service);
+    /* Whether the stopping node should wait for work of the feature that is not a call. */
+    bool (*delays_stop)(const struct service *service);
     /* Frees the feature's state. All calls have ended, but jobs and proposals may be in flight. */
     void (*deinit)(struct service *service);
 

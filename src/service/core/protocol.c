@@ -2,13 +2,13 @@
 
 #include "service/core/core.h"
 
-static bool all_speak(const struct service *service, uint32_t protocol) {
+bool members_all_speak(const struct service *service, uint32_t protocol) {
     return kv_protocol(service->state) >= protocol ||
            service->node->common_protocol(service->node->data) >= protocol;
 }
 
 bool service_has_transactions(const struct service *service) {
-    return all_speak(service, PROTOCOL_OF_TRANSACTIONS);
+    return members_all_speak(service, PROTOCOL_OF_TRANSACTIONS);
 }
 
 bool members_understand(struct call *call, const char *what) {
@@ -16,7 +16,7 @@ bool members_understand(struct call *call, const char *what) {
 }
 
 bool members_speak(struct call *call, uint32_t protocol, const char *what) {
-    if (all_speak(call->service, protocol))
+    if (members_all_speak(call->service, protocol))
         return true;
     call_fail_with(call, ERROR_UNAVAILABLE,
                    "Cannot use %s until every member has connected to %s with a version of raftkv "

@@ -3,6 +3,7 @@
 
 #include "service/core/call.h"
 
+bool members_all_speak(const struct service *service, uint32_t protocol);
 /* All members understand transactions (proto/command.proto), leases and sessions. */
 bool service_has_transactions(const struct service *service);
 /* False: they do not, which the call was answered; `what` of it the call needs. */

@@ -7,7 +7,9 @@
 #include "service/core/protocol.h"
 #include "service/core/read.h"
 #include "service/core/read_index.h"
+#include "service/core/route.h"
 #include "service/core/write.h"
+#include "service/lease/checkpoints.h"
 #include "service/lease/lease.h"
 #include "service/lease/leases.h"
 
@@ -83,6 +85,8 @@ static void answer_revoked(struct call *call, const struct kv_result *result) {
 
 /* ---- renewals ---- */
 
+static void answer_renewed(struct call *call);
+
 static void execute_renew_leases(struct call *call) {
     if (!members_understand(call, "leases") || !leases_ready(call))
         return;
@@ -93,27 +97,33 @@ static void execute_renew_leases(struct call *call) {
         read_index_wait(call);
 }
 
-static const struct stage stage_renewing = {.name = "waiting for the end of a lease"};
+static const struct stage stage_renewing = {.name = "waiting for a lease to be written"};
 
-/* Waits for the outcome when the end of one of the leases, from this one on, is proposed. */
-static bool wait_for_end(struct call *call, size_t from) {
+/* Returns false if the renewal cannot be answered yet; it waits then, or has been routed again. */
+static bool renewal_is_settled(struct call *call) {
     const Raftkv__V1__RenewLeasesRequest *renew = call->request->renew_leases;
+    struct leases *leases = call->service->leases;
+    bool repeat = call->renewal.term != leases->term;
+    bool wait = !checkpoints_have_applied(leases, call->renewal.item);
 
-    for (size_t i = from; i < renew->n_leases; i++) {
+    for (size_t i = 0; i < renew->n_leases && !repeat && !wait; i++) {
         const struct lease *lease = leases_find_for(call, renew->leases[i]);
 
-        if (!lease || !lease->ending)
-            continue;
-        call->awaited_lease = lease->id;
-        call->awaited_place = i;
-        call->stage = &stage_renewing;
-        list_append(&call->service->leases->renewing, &call->link);
-        return true;
+        wait = lease && lease->ending;
+        /* The caller has gained the right to renew it since the request arrived. */
+        repeat = lease && lease_renewed_at(lease) < call->renewal.time;
     }
-    return false;
+    if (repeat) {
+        call->stage = &stage_routing;
+        route_call(call);
+    } else if (wait) {
+        call->stage = &stage_renewing;
+        list_append(&leases->renewing, &call->link);
+    }
+    return !repeat && !wait;
 }
 
-void answer_renewed(struct call *call) {
+static void answer_renewed(struct call *call) {
     const Raftkv__V1__RenewLeasesRequest *renew = call->request->renew_leases;
     Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
     Raftkv__V1__RenewLeasesResponse renewed = RAFTKV__V1__RENEW_LEASES_RESPONSE__INIT;
@@ -121,9 +131,7 @@ void answer_renewed(struct call *call) {
     _cleanup_free_ uint64_t *ended = NULL;
     struct failure failure;
 
-    /* Those before the one that it waited for may have come to their end meanwhile. */
-    if (!leases_ready(call) || wait_for_end(call, call->awaited_place) ||
-        (call->awaited_place > 0 && wait_for_end(call, 0)))
+    if (!leases_ready(call) || !renewal_is_settled(call))
         return;
     call->stage = &stage_routing;
     /* Users and roles may have changed during the round; the leases have not ended for that. */

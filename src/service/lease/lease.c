@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "service/core/core.h"
+#include "service/lease/checkpoints.h"
 #include "service/lease/leases.h"
 
 static void init(struct service *service, const struct service_options *options) {
@@ -29,6 +30,7 @@ static const struct request_handler *const handlers[] = {lease_handlers, NULL};
 const struct feature lease_feature = {
     .handlers = handlers,
     .init = init,
+    .delays_stop = checkpoints_delay_stop,
     .deinit = deinit,
     .deadline = leases_deadline,
     .tick = leases_tick,

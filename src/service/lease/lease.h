@@ -11,6 +11,3 @@ extern const struct feature lease_feature;
 /* ---- private to this folder ---- */
 
 extern const struct request_handler lease_handlers[];
-
-/* A majority has confirmed that this member leads, or the end of a lease is decided. */
-void answer_renewed(struct call *call);

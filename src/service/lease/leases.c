@@ -1,95 +1,60 @@
 #include "service/lease/leases.h"
 
 #include <errno.h>
-#include <search.h>
+#include <sys/param.h>
 
-#include "base/check.h"
 #include "base/defect.h"
 #include "base/memory.h"
 #include "service/auth/rights.h"
 #include "service/core/core.h"
 #include "service/core/route.h"
-#include "service/lease/lease.h"
+#include "service/lease/checkpoints.h"
+#include "service/lease/expiry.h"
 
 enum {
     STEP_MS = 100,
-    COUNTED_MAX_MS = 150, /* of the time between two looks at the clock */
-    PAGE_LEASES = 4096,   /* read in one job, */
-    PAGE_KEYS = 10000,    /* and about so many keys of them looked at */
-    LOOKS_MAX = 20000,    /* at leases in one step, most of which were renewed */
-    ENDS_MAX = 256,       /* proposed at once */
+    GRACE_MAX_MS = 2000, /* for clients to find the leader after an outage */
+    PAGE_LEASES = 4096,  /* read in one job, */
+    PAGE_KEYS = 10000,   /* and about so many keys of them looked at */
 };
-
-/* ---- the clock ---- */
-
-static void count_time(struct service *service) {
-    struct leases *leases = service->leases;
-    uint64_t now = service->host->now(service->host), passed = now - leases->seen_at;
-
-    leases->seen_at = now;
-    if (passed == 0 || service->draining || !member_hears_majority(service->member))
-        return;
-    leases->time += passed < COUNTED_MAX_MS ? passed : COUNTED_MAX_MS;
-}
-
-uint64_t lease_remaining(const struct service *service, const struct lease *lease) {
-    return lease->ends > service->leases->time ? lease->ends - service->leases->time : 0;
-}
 
 /* ---- the leases ---- */
 
-static int compare_ids(const void *a, const void *b) {
-    const struct lease *left = a, *right = b;
+static void add_granted(struct service *service, const struct kv_result *result) {
+    struct leases *leases = service->leases;
+    struct lease *lease;
 
-    return (left->id > right->id) - (left->id < right->id);
-}
-
-struct lease *leases_find(const struct service *service, uint64_t id) {
-    const struct lease like = {.id = id};
-    struct lease *const *found = tfind(&like, &service->leases->by_id, compare_ids);
-
-    return found ? *found : NULL;
-}
-
-static void give_time(struct leases *leases, struct lease *lease) {
-    lease->ends = leases->time + lease->ttl_ms;
-    if (DEFECT(LEASE_KEPT_BY_ITS_OLD_END) && !leases->known)
-        lease->ends = leases->time;
-    if (lease->look_at.place > 0)
+    /* Until all leases are known, a page that is still to come has this one. */
+    if (!leases->known || leases_find(service, result->revision))
         return;
-    lease->ending = false;
-    lease->look_at.time = lease->ends;
-    deadlines_add(&leases->by_time, &lease->look_at);
+    leases_count_time(service);
+    lease = leases_add(leases, result->revision, result->granted_ttl_ms, result->granted_to);
+    checkpoints_add(leases, lease);
+    expiry_add(leases, lease);
 }
 
-/* Returns it; or the one that there is, as it is. */
-static struct lease *add(struct leases *leases, uint64_t id, uint64_t ttl_ms, uint64_t user) {
-    struct lease *lease = xcalloc(1, sizeof *lease), **found;
+static struct lease *find_or_inherit(struct service *service, const struct kv_lease *stored) {
+    struct leases *leases = service->leases;
+    struct lease *lease = leases_find(service, stored->id);
 
-    lease->id = id;
-    lease->ttl_ms = ttl_ms;
-    lease->user = user;
-    found = tsearch(lease, &leases->by_id, compare_ids);
-    check(found);
-    if (*found != lease) {
-        free(lease);
-        return *found;
-    }
-    leases->count++;
-    give_time(leases, lease);
+    if (lease)
+        return lease;
+    lease = leases_add(leases, stored->id, stored->ttl_ms, stored->user);
+    checkpoints_inherit(service, lease, stored);
+    if (DEFECT(LEASE_KEPT_BY_ITS_OLD_END))
+        lease->expires_at = leases->time;
+    expiry_add(leases, lease);
     return lease;
 }
 
 static void drop(struct service *service, uint64_t id) {
-    struct leases *leases = service->leases;
     struct lease *lease = leases_find(service, id);
 
     if (!lease)
         return;
-    tdelete(lease, &leases->by_id, compare_ids);
-    deadlines_remove(&leases->by_time, &lease->look_at);
-    free(lease);
-    leases->count--;
+    expiry_remove(service->leases, lease);
+    checkpoints_remove(service->leases, lease);
+    leases_remove(service->leases, lease);
 }
 
 struct lease *leases_find_for(const struct call *call, uint64_t id) {
@@ -101,33 +66,42 @@ struct lease *leases_find_for(const struct call *call, uint64_t id) {
     return lease->user == user && !lease->barred ? lease : NULL;
 }
 
-void leases_renew(const struct call *call) {
+void leases_renew(struct call *call) {
     const Raftkv__V1__RenewLeasesRequest *renew = call->request->renew_leases;
+    struct leases *leases = call->service->leases;
 
-    count_time(call->service);
+    leases_count_time(call->service);
+    call->renewal.term = leases->term;
+    call->renewal.time = leases->time;
+    call->renewal.item = 0;
     for (size_t i = 0; i < renew->n_leases; i++) {
         struct lease *lease = leases_find_for(call, renew->leases[i]);
 
-        if (lease && !lease->ending)
-            give_time(call->service->leases, lease);
+        if (!lease)
+            continue;
+        checkpoints_renew(leases, lease);
+        lease->expires_at = leases->time + lease->ttl_ms;
+        call->renewal.item = MAX(call->renewal.item, lease->cleared_by);
     }
 }
 
 void leases_applied(struct service *service, const struct service_batch *batch) {
-    struct leases *leases = service->leases;
+    bool any_ended = false;
 
-    if (leases->term == 0)
+    if (service->leases->term == 0)
         return;
     for (size_t i = 0; i < batch->count; i++) {
         const struct kv_result *result = &batch->results[i];
 
-        if (result->granted_ttl_ms > 0) {
-            count_time(service);
-            add(leases, result->revision, result->granted_ttl_ms, result->granted_to);
-        }
-        if (result->ended_lease > 0)
+        if (result->granted_ttl_ms > 0)
+            add_granted(service, result);
+        if (result->ended_lease > 0) {
             drop(service, result->ended_lease);
+            any_ended = true;
+        }
     }
+    if (any_ended)
+        leases_resume_renewals(service->leases);
 }
 
 /* ---- reading those that there are ---- */
@@ -143,6 +117,7 @@ struct leases_page {
     struct state *state;
     uint64_t from;
     int result;
+    uint64_t clock;
     size_t count;
     bool more;
     struct kv_lease leases[PAGE_LEASES];
@@ -188,6 +163,8 @@ static void run_page(struct job *job) {
     page->result = kv_read_leases(page->state, page->from, PAGE_LEASES, page->leases, &page->count);
     page->more = page->count == PAGE_LEASES;
     if (page->result == 0)
+        page->result = kv_read_lease_clock(page->state, &page->clock);
+    if (page->result == 0)
         page->result = kv_get_access(page->state, &access);
     if (page->result == 0 && !kv_access_is_open(access))
         page->result = check_owners(page, access);
@@ -212,12 +189,11 @@ static void take_page(struct service *service, const struct leases_page *page) {
     struct leases *leases = service->leases;
     struct list calls;
 
-    count_time(service);
-    for (size_t i = 0; i < page->count; i++) {
-        const struct kv_lease *lease = &page->leases[i];
-
-        add(leases, lease->id, lease->ttl_ms, lease->user)->barred = page->barred[i];
-    }
+    leases_count_time(service);
+    if (!leases->known)
+        leases->time = leases->resumed_at = page->clock;
+    for (size_t i = 0; i < page->count; i++)
+        find_or_inherit(service, &page->leases[i])->barred = page->barred[i];
     if (page->more || leases->outdated) {
         leases->read_from = page->more ? page->leases[page->count - 1].id + 1 : 0;
         leases->outdated &= page->more;
@@ -226,6 +202,7 @@ static void take_page(struct service *service, const struct leases_page *page) {
     if (page->more)
         return;
     leases->known = true;
+    checkpoints_advance(service);
     list_init(&calls);
     list_move(&calls, &leases->unready);
     route_all(&calls);
@@ -285,131 +262,59 @@ bool leases_ready(struct call *call) {
     return false;
 }
 
-/* ---- ends ---- */
+/* ---- time ---- */
 
-struct lease_end {
-    struct proposal proposal;
-    struct service *service; /* NULL once it is gone */
-    struct list link;
-    uint64_t lease, term;
-};
-
-static void answer_renewing(struct service *service, uint64_t lease) {
-    struct list calls, *element;
-
-    list_init(&calls);
-    list_move(&calls, &service->leases->renewing);
-    while ((element = list_pop(&calls))) {
-        struct call *call = container_of(element, struct call, link);
-
-        if (call->awaited_lease == lease)
-            answer_renewed(call);
-        else
-            list_append(&service->leases->renewing, &call->link);
-    }
-}
-
-/* Of a leader that is none any more, the outcome is not known: leases_follow() will forget the
- * lease. */
-static void end_decided(struct service *service, const struct lease_end *end,
-                        const struct failure *failure, const struct kv_result *result) {
+static void step(struct service *service, uint64_t now) {
     struct leases *leases = service->leases;
-    struct lease *lease = leases_find(service, end->lease);
 
-    if (end->term != leases->term ||
-        (failure && (failure->code == ERROR_NOT_LEADER || failure->outcome_unknown)))
-        return;
-    if (result && result->ended_lease == end->lease)
-        leases->lapsed++;
-    if (lease) {
-        count_time(service);
-        give_time(leases, lease);
-    }
-    answer_renewing(service, end->lease);
-}
-
-static void end_done(struct proposal *proposal, const struct failure *failure, const void *result) {
-    struct lease_end *end = container_of(proposal, struct lease_end, proposal);
-
-    if (end->service) {
-        list_remove(&end->link);
-        end->service->leases->end_count--;
-        end_decided(end->service, end, failure, result);
-    }
-    free(end);
-}
-
-static void propose_end(struct service *service, struct lease *lease) {
-    struct lease_end *end = xcalloc(1, sizeof *end);
-
-    lease->ending = true;
-    *end = (struct lease_end){
-        .proposal = {.type = ENTRY_COMMAND, .done = end_done},
-        .service = service,
-        .lease = lease->id,
-        .term = service->leases->term,
-    };
-    kv_encode_end_lease(lease->id, &end->proposal.data, &end->proposal.size);
-    list_init(&end->link);
-    list_append(&service->leases->ends, &end->link);
-    service->leases->end_count++;
-    member_propose(service->member, &end->proposal);
-}
-
-static void end_due(struct service *service) {
-    struct leases *leases = service->leases;
-    struct deadline *first;
-
-    for (size_t looks = 0; looks < LOOKS_MAX && leases->end_count < ENDS_MAX; looks++) {
-        struct lease *lease;
-
-        first = deadlines_first(&leases->by_time);
-        if (!first || first->time > leases->due)
-            return;
-        lease = container_of(first, struct lease, look_at);
-        deadlines_remove(&leases->by_time, first);
-        if (lease->ends > leases->due) {
-            first->time = lease->ends;
-            deadlines_add(&leases->by_time, first);
-        } else {
-            propose_end(service, lease);
-        }
-    }
-}
-
-void leases_tick(struct service *service) {
-    struct leases *leases = service->leases;
-    uint64_t now = service->host->now(service->host);
-
-    if (leases->term == 0 || now < leases->step_at)
-        return;
     leases->step_at = now + STEP_MS;
     if ((!leases->known || leases->outdated) && !leases->page)
         read_page(service);
-    count_time(service);
     leases->due = leases->stepped;
-    leases->stepped = leases->time;
-    end_due(service);
+    leases->stepped = leases->known ? leases->time : 0;
+}
+
+void leases_tick(struct service *service) {
+    uint64_t now = service->host->now(service->host);
+
+    if (service->leases->term == 0)
+        return;
+    leases_count_time(service);
+    if (now >= service->leases->step_at)
+        step(service, now);
+    expiry_advance(service);
+    checkpoints_advance(service);
 }
 
 uint64_t leases_deadline(const struct service *service) {
     const struct leases *leases = service->leases;
 
-    if (leases->term == 0 || (leases->known && leases->count == 0))
+    if (leases->term == 0)
         return UINT64_MAX;
-    return leases->step_at;
+    if (expiry_is_due(leases) || checkpoints_are_due(service))
+        return service->host->now(service->host);
+    return leases->known && leases->count == 0 && list_empty(&leases->renewing) ? UINT64_MAX
+                                                                                : leases->step_at;
 }
 
 /* ---- beginning and ceasing to serve ---- */
 
-static void free_lease(void *lease) {
-    free(lease);
+static void start_serving(struct service *service) {
+    struct leases *leases = service->leases;
+    struct member_statistics statistics;
+
+    member_get_statistics(service->member, &statistics);
+    leases->seen_at = service->host->now(service->host);
+    leases->grace_ms = GRACE_MAX_MS;
+    if (statistics.leader_heard > 0)
+        leases->grace_ms = MIN(leases->seen_at - statistics.leader_heard, GRACE_MAX_MS);
+    read_page(service);
 }
 
 static void forget_all(struct leases *leases) {
-    deadlines_deinit(&leases->by_time);
-    tdestroy(TAKE(leases->by_id), free_lease);
-    leases->count = 0;
+    expiry_reset(leases);
+    checkpoints_reset(leases);
+    leases_remove_all(leases);
     leases->known = false;
     leases->outdated = false;
     leases->read_from = 0;
@@ -430,10 +335,9 @@ void leases_follow(struct service *service) {
         return;
     forget_all(leases);
     leases->term = term;
-    if (term > 0) {
-        leases->seen_at = service->host->now(service->host);
-        read_page(service);
-    }
+    member_delay_transfers(service->member, false);
+    if (term > 0)
+        start_serving(service);
     list_init(&calls);
     list_move(&calls, &leases->unready);
     list_move(&calls, &leases->renewing);
@@ -447,9 +351,5 @@ void leases_init(struct service *service) {
 }
 
 void leases_deinit(struct service *service) {
-    struct list *element;
-
-    while ((element = list_pop(&service->leases->ends)))
-        container_of(element, struct lease_end, link)->service = NULL;
     forget_all(service->leases);
 }

@@ -1,0 +1,285 @@
+#include "service/lease/checkpoints.h"
+
+#include <sys/param.h>
+
+#include "base/defect.h"
+#include "service/core/core.h"
+#include "service/core/protocol.h"
+
+enum {
+    IDLE_MIN_MS = 2000,
+    IDLE_MAX_MS = 30 * 1000,
+    /* A lease that got its full TTL back after a crash is saved at the first periodic review, so
+     * that further crashes cannot do the same. */
+    IDLE_AFTER_CRASH_MS = 500,
+    PERIOD_MS = 1000,           /* between reviews, and between saves of the clock */
+    LONG_PERIOD_MS = 30 * 1000, /* between saves of the clock if all saved leases are long */
+    LONG_TTL_MS = 10 * 60 * 1000,
+    HANDOVER_MAX_MS = 1000,
+    RETRY_MS = 100,
+    ITEMS_MAX = 4096, /* in one checkpoint, and leases reviewed in one turn of the loop */
+};
+
+struct checkpoint {
+    struct proposal proposal;
+    struct service *service; /* NULL once it is abandoned */
+    size_t count;            /* it holds this many items from the start of the queue */
+    bool completes_handover;
+};
+
+/* ---- which leases are saved ---- */
+
+static size_t queue_length(const struct checkpoints *checkpoints) {
+    return checkpoints->queue.size / sizeof(struct kv_lease_expiry);
+}
+
+static void set_saved(struct checkpoints *checkpoints, struct lease *lease, bool saved) {
+    size_t change = (size_t)saved - lease->saved;
+
+    checkpoints->saved += change;
+    if (lease->ttl_ms < LONG_TTL_MS)
+        checkpoints->saved_short += change;
+    lease->saved = saved;
+}
+
+static void save(struct checkpoints *checkpoints, struct lease *lease) {
+    const struct kv_lease_expiry item = {lease->id, lease->expires_at, lease->idle_ms};
+
+    if (lease->saved)
+        return;
+    buffer_append(&checkpoints->queue, &item, sizeof item);
+    set_saved(checkpoints, lease, true);
+}
+
+static void clear(struct checkpoints *checkpoints, struct lease *lease) {
+    const struct kv_lease_expiry item = {.lease = lease->id};
+
+    if (!lease->saved)
+        return;
+    buffer_append(&checkpoints->queue, &item, sizeof item);
+    set_saved(checkpoints, lease, false);
+    lease->cleared_by = checkpoints->applied + queue_length(checkpoints);
+}
+
+/* A little more than the third of the TTL after which our own clients renew. */
+static uint64_t default_idle_ms(const struct lease *lease) {
+    uint64_t idle_ms = MAX(lease->ttl_ms * 2 / 5, IDLE_MIN_MS);
+
+    return MIN(idle_ms, IDLE_MAX_MS);
+}
+
+static uint64_t idle_at(const struct lease *lease) {
+    return lease->idle_ms < lease->ttl_ms ? lease_renewed_at(lease) + lease->idle_ms : UINT64_MAX;
+}
+
+static void schedule_review(struct checkpoints *checkpoints, struct lease *lease, uint64_t time) {
+    lease->review.time = time;
+    deadlines_add(&checkpoints->reviews, &lease->review);
+}
+
+void checkpoints_add(struct leases *leases, struct lease *lease) {
+    lease->idle_ms = default_idle_ms(lease);
+    schedule_review(&leases->checkpoints, lease, idle_at(lease));
+}
+
+void checkpoints_inherit(struct service *service, struct lease *lease,
+                         const struct kv_lease *stored) {
+    struct checkpoints *checkpoints = &service->leases->checkpoints;
+
+    lease->idle_ms = IDLE_AFTER_CRASH_MS;
+    /* After a restore or recovery, the entry that cleared the expiry may have been lost. */
+    if (stored->expires_at > 0 && stored->cluster_id == service->identity->cluster_id) {
+        lease->expires_at = stored->expires_at;
+        lease->idle_ms = stored->idle_ms;
+        set_saved(checkpoints, lease, true);
+    }
+    /* If it was saved only for a handover, the review clears it before its owner next renews. */
+    schedule_review(checkpoints, lease, 0);
+}
+
+void checkpoints_remove(struct leases *leases, struct lease *lease) {
+    deadlines_remove(&leases->checkpoints.reviews, &lease->review);
+    set_saved(&leases->checkpoints, lease, false);
+}
+
+void checkpoints_renew(struct leases *leases, struct lease *lease) {
+    uint64_t interval = leases->time - lease_renewed_at(lease);
+    uint64_t idle_ms = MAX(default_idle_ms(lease), interval + interval / 4);
+
+    /* Adapt to an owner that renews rarely, so that its next renewal finds nothing to clear. */
+    lease->idle_ms = MAX(lease->idle_ms, idle_ms);
+    if (!DEFECT(RENEWAL_KEEPS_SAVED_EXPIRY))
+        clear(&leases->checkpoints, lease);
+    if (lease->review.place == 0)
+        schedule_review(&leases->checkpoints, lease, leases->time + lease->idle_ms);
+}
+
+bool checkpoints_have_applied(const struct leases *leases, uint64_t item) {
+    return leases->checkpoints.applied >= item;
+}
+
+static bool review_is_due(const struct leases *leases) {
+    return leases->checkpoints.handover == HANDOVER_SAVING ||
+           leases->time >= leases->checkpoints.review_at;
+}
+
+/* Saves the leases that are idle, or all during a handover. Returns whether it has finished. */
+static bool review(struct leases *leases) {
+    struct checkpoints *checkpoints = &leases->checkpoints;
+    uint64_t until = checkpoints->handover == HANDOVER_NONE ? leases->time : UINT64_MAX;
+
+    for (size_t i = queue_length(checkpoints); i < ITEMS_MAX; i++) {
+        struct deadline *first = deadlines_first(&checkpoints->reviews);
+        struct lease *lease;
+
+        if (!first || first->time > until) {
+            checkpoints->review_at = leases->time + PERIOD_MS;
+            return true;
+        }
+        lease = container_of(first, struct lease, review);
+        deadlines_remove(&checkpoints->reviews, first);
+        if (idle_at(lease) <= until) {
+            save(checkpoints, lease);
+        } else {
+            clear(checkpoints, lease);
+            schedule_review(checkpoints, lease, idle_at(lease));
+        }
+    }
+    return false;
+}
+
+/* ---- handover ---- */
+
+/* An older leader would renew a lease without clearing its saved expiry. */
+static bool may_save(const struct service *service) {
+    struct member_view view;
+
+    if (!service->leases->known || service->leases->count == 0 ||
+        !members_all_speak(service, PROTOCOL_OF_LEASE_CHECKPOINTS))
+        return false;
+    member_get_view(service->member, &view);
+    return !view.growth_refused;
+}
+
+static bool is_leaving(const struct service *service) {
+    return service->draining || member_transfer_is_ready(service->member);
+}
+
+static bool needs_handover(const struct service *service) {
+    return may_save(service) && service->leases->checkpoints.handover != HANDOVER_DONE;
+}
+
+static void update_handover(struct service *service) {
+    struct checkpoints *checkpoints = &service->leases->checkpoints;
+    uint64_t now = service->host->now(service->host);
+
+    if (!is_leaving(service)) {
+        checkpoints->handover = HANDOVER_NONE;
+    } else if (checkpoints->handover == HANDOVER_NONE) {
+        checkpoints->handover = HANDOVER_SAVING;
+        checkpoints->handover_until = now + HANDOVER_MAX_MS;
+    } else if (now >= checkpoints->handover_until) {
+        checkpoints->handover = HANDOVER_DONE;
+    }
+    member_delay_transfers(service->member, needs_handover(service));
+}
+
+bool checkpoints_delay_stop(const struct service *service) {
+    return needs_handover(service) && member_hears_majority(service->member);
+}
+
+/* ---- proposals ---- */
+
+static void checkpoint_done(struct proposal *proposal, const struct failure *failure,
+                            const void *result) {
+    _cleanup_free_ struct checkpoint *checkpoint =
+        container_of(proposal, struct checkpoint, proposal);
+    struct service *service = checkpoint->service;
+    struct checkpoints *checkpoints;
+
+    (void)result;
+    if (!service)
+        return;
+    checkpoints = &service->leases->checkpoints;
+    checkpoints->in_flight = NULL;
+    if (failure) {
+        checkpoints->retry_at = service->host->now(service->host) + RETRY_MS;
+        return;
+    }
+    buffer_consume(&checkpoints->queue, checkpoint->count * sizeof(struct kv_lease_expiry));
+    checkpoints->applied += checkpoint->count;
+    if (checkpoint->completes_handover && checkpoints->handover == HANDOVER_SAVING)
+        checkpoints->handover = HANDOVER_DONE;
+    update_handover(service);
+    leases_resume_renewals(service->leases);
+}
+
+static void propose(struct service *service, bool completes_handover) {
+    struct leases *leases = service->leases;
+    struct checkpoints *checkpoints = &leases->checkpoints;
+    struct checkpoint *checkpoint = xmalloc(sizeof *checkpoint);
+
+    *checkpoint = (struct checkpoint){
+        .proposal = {.type = ENTRY_COMMAND, .done = checkpoint_done},
+        .service = service,
+        .count = MIN(queue_length(checkpoints), ITEMS_MAX),
+        .completes_handover = completes_handover,
+    };
+    kv_encode_lease_checkpoint(leases->time, service->identity->cluster_id,
+                               (const void *)checkpoints->queue.data, checkpoint->count,
+                               &checkpoint->proposal.data, &checkpoint->proposal.size);
+    checkpoints->in_flight = checkpoint;
+    checkpoints->proposed_at = leases->time;
+    member_propose(service->member, &checkpoint->proposal);
+}
+
+/* With only long leases the period doubles from the start of the term, so that a leader that
+ * crashes early still saves half of the time that it has counted. */
+static bool clock_needs_saving(const struct leases *leases) {
+    const struct checkpoints *checkpoints = &leases->checkpoints;
+    uint64_t last = MAX(checkpoints->proposed_at, leases->resumed_at);
+    uint64_t period =
+        checkpoints->saved_short > 0 ? 0 : MIN(last - leases->resumed_at, LONG_PERIOD_MS);
+
+    return checkpoints->saved > 0 && leases->time > last + period;
+}
+
+static bool can_propose(const struct service *service) {
+    const struct checkpoints *checkpoints = &service->leases->checkpoints;
+
+    return !checkpoints->in_flight && service->host->now(service->host) >= checkpoints->retry_at;
+}
+
+bool checkpoints_are_due(const struct service *service) {
+    const struct leases *leases = service->leases;
+
+    if (is_leaving(service) != (leases->checkpoints.handover != HANDOVER_NONE))
+        return true;
+    return (queue_length(&leases->checkpoints) > 0 ||
+            (review_is_due(leases) && may_save(service))) &&
+           can_propose(service);
+}
+
+void checkpoints_advance(struct service *service) {
+    struct leases *leases = service->leases;
+    bool reviewed, completes_handover;
+
+    update_handover(service);
+    if (!can_propose(service))
+        return;
+    reviewed = review_is_due(leases) && may_save(service) && review(leases);
+    completes_handover = reviewed && leases->checkpoints.handover == HANDOVER_SAVING;
+    if (queue_length(&leases->checkpoints) > 0 || completes_handover ||
+        (reviewed && clock_needs_saving(leases)))
+        propose(service, completes_handover);
+}
+
+void checkpoints_reset(struct leases *leases) {
+    struct checkpoints *checkpoints = &leases->checkpoints;
+
+    if (checkpoints->in_flight)
+        checkpoints->in_flight->service = NULL;
+    deadlines_deinit(&checkpoints->reviews);
+    buffer_deinit(&checkpoints->queue);
+    *checkpoints = (struct checkpoints){0};
+}

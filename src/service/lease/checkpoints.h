@@ -1,0 +1,29 @@
+/*
+ * Carries the remaining time of leases over to the next leader (docs/internals/leases.md).
+ *
+ * A checkpoint is a log entry that saves the lease clock, and the expiry of leases that have become
+ * idle. Before a transfer or a stop it saves the expiry of all leases. The next leader trusts a
+ * saved expiry, so a renewal is not acknowledged until a checkpoint has cleared it.
+ */
+#pragma once
+
+#include "service/lease/table.h"
+
+/* Starts to track a lease that was just granted. */
+void checkpoints_add(struct leases *leases, struct lease *lease);
+/* The same for a lease of an earlier term, which takes over its saved expiry if it has one. */
+void checkpoints_inherit(struct service *service, struct lease *lease,
+                         const struct kv_lease *stored);
+void checkpoints_remove(struct leases *leases, struct lease *lease);
+
+/* Call before a renewal moves the expiry. The renewal must wait for lease->cleared_by. */
+void checkpoints_renew(struct leases *leases, struct lease *lease);
+bool checkpoints_have_applied(const struct leases *leases, uint64_t item);
+
+/* Whether checkpoints_advance() has work to do before the next step of the clock. */
+bool checkpoints_are_due(const struct service *service);
+void checkpoints_advance(struct service *service);
+/* Whether a node that is stopping should wait for checkpoints. */
+bool checkpoints_delay_stop(const struct service *service);
+/* Forgets all leases, and abandons the proposal in flight. */
+void checkpoints_reset(struct leases *leases);

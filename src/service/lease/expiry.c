@@ -1,0 +1,107 @@
+#include "service/lease/expiry.h"
+
+#include <sys/param.h>
+
+#include "service/core/core.h"
+
+enum {
+    CHECKS_MAX = 20000, /* leases checked in one turn of the loop; most have been renewed */
+    /* Proposals in flight: one batch is applied while the next is flushed. More would only delay
+     * the writes of clients. */
+    ENDS_MAX = 2 * APPEND_ENTRIES_MAX,
+};
+
+struct lease_end {
+    struct proposal proposal;
+    struct service *service; /* NULL once it is abandoned */
+    struct list link;
+    uint64_t lease;
+};
+
+void expiry_add(struct leases *leases, struct lease *lease) {
+    lease->expiry.time = lease->expires_at;
+    if (lease->saved)
+        lease->expiry.time = MAX(lease->expires_at, leases->resumed_at + leases->grace_ms);
+    deadlines_add(&leases->expiries, &lease->expiry);
+}
+
+void expiry_remove(struct leases *leases, struct lease *lease) {
+    deadlines_remove(&leases->expiries, &lease->expiry);
+}
+
+static void end_decided(struct service *service, uint64_t id, const struct failure *failure,
+                        const struct kv_result *result) {
+    struct leases *leases = service->leases;
+    struct lease *lease = leases_find(service, id);
+
+    /* This member no longer leads: leases_follow() will empty the table. */
+    if (failure && (failure->code == ERROR_NOT_LEADER || failure->outcome_unknown))
+        return;
+    if (result && result->ended_lease == id)
+        leases->lapsed++;
+    if (!lease)
+        return;
+    /* The proposal was refused. Try again at the next step, unless the lease is renewed by then. */
+    lease->ending = false;
+    leases->due = 0;
+    expiry_add(leases, lease);
+    leases_resume_renewals(leases);
+}
+
+static void end_done(struct proposal *proposal, const struct failure *failure, const void *result) {
+    struct lease_end *end = container_of(proposal, struct lease_end, proposal);
+
+    if (end->service) {
+        list_remove(&end->link);
+        end->service->leases->end_count--;
+        end_decided(end->service, end->lease, failure, result);
+    }
+    free(end);
+}
+
+static void propose_end(struct service *service, struct lease *lease) {
+    struct lease_end *end = xmalloc(sizeof *end);
+
+    lease->ending = true;
+    *end = (struct lease_end){
+        .proposal = {.type = ENTRY_COMMAND, .done = end_done},
+        .service = service,
+        .lease = lease->id,
+    };
+    kv_encode_end_lease(lease->id, &end->proposal.data, &end->proposal.size);
+    list_init(&end->link);
+    list_append(&service->leases->ends, &end->link);
+    service->leases->end_count++;
+    member_propose(service->member, &end->proposal);
+}
+
+bool expiry_is_due(const struct leases *leases) {
+    const struct deadline *first = deadlines_first(&leases->expiries);
+
+    return first && first->time <= leases->due && leases->end_count < ENDS_MAX;
+}
+
+void expiry_advance(struct service *service) {
+    struct leases *leases = service->leases;
+
+    for (size_t i = 0; i < CHECKS_MAX && expiry_is_due(leases); i++) {
+        struct lease *lease =
+            container_of(deadlines_first(&leases->expiries), struct lease, expiry);
+
+        expiry_remove(leases, lease);
+        if (lease->expires_at > leases->due)
+            expiry_add(leases, lease);
+        else
+            propose_end(service, lease);
+    }
+}
+
+void expiry_reset(struct leases *leases) {
+    struct list *element;
+
+    while ((element = list_pop(&leases->ends)))
+        container_of(element, struct lease_end, link)->service = NULL;
+    leases->end_count = 0;
+    leases->stepped = leases->due = 0;
+    deadlines_deinit(&leases->expiries);
+}

@@ -1,0 +1,86 @@
+/* The serving leader's table of leases, and the clock by which they expire. */
+#pragma once
+
+#include "base/list.h"
+#include "kv/kv.h"
+#include "service/core/deadlines.h"
+
+struct service;
+
+/* All times are on the lease clock. A renewal moves only expires_at: the two deadlines may be
+ * early, and are corrected when they are reached. */
+struct lease {
+    uint64_t id;
+    uint64_t ttl_ms;
+    uint64_t user; /* the owner, as in Command */
+    uint64_t expires_at;
+    uint64_t idle_ms;    /* it is idle this long after its last renewal */
+    uint64_t cleared_by; /* the number of the checkpoint item that last cleared its expiry */
+    struct deadline expiry, review;
+    bool saved;  /* its expiry is in the state, or queued for a checkpoint */
+    bool ending; /* its end is proposed */
+    bool barred; /* it has a key that its owner may no longer write */
+};
+
+enum handover { HANDOVER_NONE, HANDOVER_SAVING, HANDOVER_DONE };
+
+/* Private to checkpoints.c. */
+struct checkpoints {
+    struct deadlines reviews; /* all leases except those that stay saved until renewed */
+    struct buffer queue;      /* of struct kv_lease_expiry: the items that are not applied yet */
+    uint64_t applied;         /* the number of items before those */
+    struct checkpoint *in_flight;
+    size_t saved,
+        saved_short; /* how many leases are saved, and how many of them have a short TTL */
+    uint64_t review_at, proposed_at; /* on the lease clock */
+    uint64_t retry_at;               /* host time, after a proposal was refused */
+    enum handover handover;
+    uint64_t handover_until; /* host time */
+};
+
+struct leases {
+    uint64_t term; /* in which this member serves; 0: it does not, and the table is empty */
+    void *by_id;   /* a tsearch(3) tree */
+    void *owners;  /* another, with the number of leases of each owner */
+    size_t count;
+
+    bool known;               /* all leases have been read from the state */
+    uint64_t read_from;       /* the first id of the next page */
+    struct leases_page *page; /* being read, or NULL */
+    bool outdated;            /* users or roles have changed since the first page was read */
+
+    uint64_t time;       /* the lease clock, in ms */
+    uint64_t resumed_at; /* its value at the start of this term */
+    uint64_t grace_ms;   /* no lease expires for this long after that */
+    uint64_t seen_at;    /* the host time up to which it has counted */
+    uint64_t step_at;    /* the host time of its next step */
+    uint64_t stepped;    /* its value at the last step */
+    uint64_t due;        /* its value one step earlier: leases expired by then are ended */
+
+    struct deadlines expiries; /* of the leases that are not ending */
+    struct list ends;          /* proposals in flight */
+    size_t end_count;
+    struct checkpoints checkpoints;
+
+    struct list unready;      /* calls that wait until all leases are known */
+    struct list renewing;     /* renewals that wait for an end or a checkpoint */
+    uint64_t renewed, lapsed; /* counted since the node started */
+};
+
+/* Advances the lease clock by the time in which this leader could have accepted renewals. */
+void leases_count_time(struct service *service);
+uint64_t lease_remaining(const struct service *service, const struct lease *lease);
+/* The time of the last renewal, or an upper bound of it. */
+uint64_t lease_renewed_at(const struct lease *lease);
+
+/* NULL if the lease does not exist. */
+struct lease *leases_find(const struct service *service, uint64_t id);
+size_t leases_owned_by(const struct leases *leases, uint64_t user);
+/* Adds a lease that is not in the table, with its full TTL. */
+struct lease *leases_add(struct leases *leases, uint64_t id, uint64_t ttl_ms, uint64_t user);
+/* These free leases, whose deadlines must have been removed. */
+void leases_remove(struct leases *leases, struct lease *lease);
+void leases_remove_all(struct leases *leases);
+
+/* Lets each waiting renewal check again whether it can be answered. */
+void leases_resume_renewals(struct leases *leases);
