@@ -17,6 +17,7 @@ class FakeNode:
     huge        announces an answer of 4 GiB
     no-leader   answers NoLeader
     busy-once   answers Busy, and from the second time on success
+    no-leases   answers Busy to each request for a lease, and success to a put
     redirect    answers NotLeader, naming `leader_address`
 
     It knows no leases, so what raftkvctl writes belongs to no session.
@@ -50,8 +51,8 @@ class FakeNode:
             while head := stream.read(4):
                 request = raftkv.Request.FromString(stream.read(*struct.unpack(">I", head)))
                 if request.WhichOneof("body") == "grant_lease":
-                    unsupported = raftkv.Error(code=raftkv.ERROR_CODE_UNSUPPORTED)
-                    connection.sendall(self._frame(raftkv.Response(id=request.id, error=unsupported)))
+                    code = raftkv.ERROR_CODE_BUSY if self.behaviour == "no-leases" else raftkv.ERROR_CODE_UNSUPPORTED
+                    connection.sendall(self._frame(raftkv.Response(id=request.id, error=raftkv.Error(code=code))))
                     continue
                 self.requests.append(request)
                 if self.behaviour == "close":
@@ -80,7 +81,7 @@ class FakeNode:
         elif self.behaviour == "redirect":
             response.error.code = raftkv.ERROR_CODE_NOT_LEADER
             response.error.leader_address = self.leader_address
-        elif len(self.requests) == 1:
+        elif self.behaviour == "busy-once" and len(self.requests) == 1:
             response.error.code = raftkv.ERROR_CODE_BUSY
         else:
             response.put.revision = 1

@@ -3,11 +3,13 @@
 import threading
 import time
 from collections.abc import Callable, Sequence
+from contextlib import closing
 from typing import Any
 
 import pytest
 from client import Client, Refused
-from cluster import Cluster, Node
+from cluster import RAFTKVCTL, Cluster, Node, run
+from fake_node import FakeNode
 from protocol import raftkv
 from waiting import wait_until
 from watching import Watch
@@ -199,6 +201,13 @@ def test_the_remaining_time_survives_transfers_and_restarts(make_cluster: Callab
     for node in cluster.nodes:
         node.start()
     used_ms()
+
+
+def test_a_put_succeeds_when_no_lease_is_available() -> None:
+    with closing(FakeNode("no-leases")) as node:
+        result = run(RAFTKVCTL, f"--endpoints={node.address}", "put", "key", "value")
+    assert (result.returncode, result.stdout) == (0, "revision 1\n"), result.stderr
+    assert [request.session for request in node.requests if request.HasField("put")] == [0]
 
 
 def test_a_write_of_a_session_takes_effect_once_whoever_leads(make_cluster: Callable[..., Cluster]) -> None:

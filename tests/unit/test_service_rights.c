@@ -601,6 +601,54 @@ static void the_lease_of_another_user_is_not_renewed(void **state) {
     assert_int_equal(renew(&writer), 1);
 }
 
+static bool is_granted_a_lease(uint64_t user) {
+    struct caller caller = {0};
+    const struct service_caller as_user = {.door = "",
+                                           .asker = asker_through(DOOR_ACCOUNT, user),
+                                           .reply = caller_reply,
+                                           .data = &caller};
+    bool granted;
+
+    service_handle_for(world.service, make_request("grant_lease ttl_ms=1000"), &as_user);
+    granted = world.proposed_count > 0;
+    if (granted)
+        apply_proposal(LEASES_MAX, false);
+    else
+        assert_error(&caller, ERROR_BUSY);
+    caller_clear(&caller);
+    return granted;
+}
+
+static void no_user_can_take_all_leases(void **state) {
+    static const struct {
+        uint64_t user, owner, limit;
+        const char *role;
+    } cases[] = {
+        {WRITER, WRITER, ROLELESS_LEASES_MAX, ""},
+        {WRITER, WRITER, USER_LEASES_MAX, "writes-a"},
+        {ADMINISTRATOR, 0, LEASES_MAX - LEASES_RESERVED, ""},
+    };
+    const struct service_batch end = {.first_index = 11,
+                                      .entries = &(struct log_entry){0},
+                                      .results = &(struct kv_result){.ended_lease = 1},
+                                      .count = 1};
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        world_setup(state);
+        world.lease_count = cases[i].limit;
+        world.lease_user = cases[i].owner;
+        have_users(10, cases[i].role, WRITER);
+        begin_to_serve();
+        while (run_jobs() > 0)
+            continue;
+        assert_false(is_granted_a_lease(cases[i].user));
+        assert_true(is_granted_a_lease(READER));
+        service_applied(world.service, &end);
+        assert_true(is_granted_a_lease(cases[i].user));
+        world_teardown(state);
+    }
+}
+
 static void a_watch_ends_with_the_right_to_it(void **state) {
     struct caller caller = {0};
     struct watcher *watcher;
@@ -978,6 +1026,7 @@ static void the_watches_of_a_user_count_over_all_connections(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(no_user_can_take_all_leases),
         cmocka_unit_test(each_request_is_for_those_whom_the_documentation_names),
         cmocka_unit_test(each_kind_of_request_is_in_the_documentation),
         cmocka_unit_test(no_request_about_keys_has_a_field_that_the_rights_do_not_know),

@@ -15,11 +15,37 @@
 
 /* ---- grant and revoke ---- */
 
+/* Returns false if the caller may not have another lease; the call has been answered then. */
+static bool within_quota(struct call *call) {
+    const struct service *service = call->service;
+    const struct kv_user *user = rights_find_user(service->access, &call->asker);
+    uint64_t owner = rights_lease_owner(service->access, &call->asker);
+    size_t of_administrators = leases_owned_by(service->leases, 0);
+    size_t of_group = owner == 0 ? of_administrators : service->leases->count - of_administrators;
+    size_t limit = user && user->role_count > 0 ? USER_LEASES_MAX : ROLELESS_LEASES_MAX;
+
+    if (owner > 0 && user && leases_owned_by(service->leases, owner) >= limit) {
+        call_fail_with(call, ERROR_BUSY, "User %s has reached the limit of %zu leases for %s.",
+                       user->stored->user->name, limit,
+                       user->role_count > 0 ? "one user" : "a user without a role");
+        return false;
+    }
+    if (of_group >= LEASES_MAX - LEASES_RESERVED) {
+        call_fail_with(call, ERROR_BUSY, "%s have reached their shared limit of %d leases.",
+                       owner == 0 ? "Administrators" : "Users who are not administrators",
+                       LEASES_MAX - LEASES_RESERVED);
+        return false;
+    }
+    return true;
+}
+
 static void execute_grant_lease(struct call *call) {
     uint8_t *data;
     size_t size;
 
     if (!members_understand(call, "leases"))
+        return;
+    if (!kv_access_is_open(call->service->access) && !(leases_ready(call) && within_quota(call)))
         return;
     kv_encode_grant_lease(call->request->grant_lease->ttl_ms, &data, &size);
     write_propose(call, data, size);
