@@ -75,16 +75,15 @@ int lease_grant(struct state *state, uint64_t user, uint64_t lease, uint64_t ttl
     return r != 0 ? r : lease_write(state, lease, &stored);
 }
 
-int lease_remove(struct state *state, uint64_t lease) {
-    _cleanup_(buffer_deinit) struct buffer names = BUFFER_NULL;
-    int r = shared_find(state, SHARED_KEY, lease, &names);
+int lease_remove(struct state *state, uint64_t lease, struct buffer *names) {
+    _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
+    int r = shared_find(state, SHARED_ANSWER, lease, names);
 
     if (r == 0)
-        r = shared_find(state, SHARED_ANSWER, lease, &names);
+        r = shared_delete(state, buffer_bytes(names));
     if (r == 0)
-        r = shared_find(state, SHARED_LEASE, lease, &names);
-    if (r == 0)
-        r = shared_delete(state, (struct bytes){names.data, names.size});
+        r = state_delete_shared(state,
+                                shared_name(SHARED_LEASE, lease, (struct bytes){0}, &memory));
     return r != 0 ? r : count_lease(state, -1);
 }
 

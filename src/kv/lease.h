@@ -14,9 +14,9 @@ int lease_write(struct state *state, uint64_t lease, const Raftkv__V1__StoredLea
 
 /* ERROR_BUSY: there are LEASES_MAX already. */
 int lease_grant(struct state *state, uint64_t user, uint64_t lease, uint64_t ttl_ms);
-/* Removes a lease that there is, the list of its keys, and the answers of its session; the keys
- * themselves are the caller's. */
-int lease_remove(struct state *state, uint64_t lease);
+/* Removes an existing lease, its list of keys, and the answers of its session, but not the keys
+ * themselves. `names` holds that list as shared_find() returned it, and is appended to. */
+int lease_remove(struct state *state, uint64_t lease, struct buffer *names);
 
 /*
  * Moves a key that is written from the lease that it had to the one that it gets, which may be the

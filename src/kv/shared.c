@@ -67,9 +67,9 @@ int shared_delete(struct state *state, struct bytes names) {
     struct bytes name;
     int r = 0;
 
-    while (r == 0 && shared_next_name(&names, &name))
+    while (r >= 0 && shared_next_name(&names, &name))
         r = state_delete_shared(state, name);
-    return r;
+    return r < 0 ? r : 0;
 }
 
 int shared_put_number(struct state *state, struct bytes name, uint64_t number) {

@@ -28,7 +28,7 @@ struct bytes shared_key_of(struct bytes name); /* of a record SHARED_KEY */
 /* Gathers all names of one kind that a lease has, which shared_next_name() takes off again. */
 int shared_find(struct state *state, enum shared_kind kind, uint64_t lease, struct buffer *ret);
 bool shared_next_name(struct bytes *names, struct bytes *ret);
-/* Deletes the records of gathered names. */
+/* Deletes the records of gathered names, if they still exist. */
 int shared_delete(struct state *state, struct bytes names);
 
 /* Records that are one number. */

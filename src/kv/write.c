@@ -139,7 +139,7 @@ int write_end_lease(const struct writer *writer, uint64_t lease, uint64_t *ret_d
     bool removed;
     int r = lease_read_for(writer->state, writer->user, lease, &stored);
 
-    if (r == 0)
+    if (r == 0 && stored.keys > 0)
         r = shared_find(writer->state, SHARED_KEY, lease, &names);
     if (r == 0 && writer->user > 0)
         r = check_keys_of_lease(writer, (struct bytes){names.data, names.size});
@@ -153,7 +153,7 @@ int write_end_lease(const struct writer *writer, uint64_t lease, uint64_t *ret_d
             r = remove_deleted(writer, shared_key_of(name), false, &removed);
     }
     if (r == 0)
-        r = lease_remove(writer->state, lease);
+        r = lease_remove(writer->state, lease, &names);
     if (r == 0)
         *ret_deleted = deleted;
     return r;
