@@ -172,7 +172,7 @@ def test_a_renewed_lease_outlives_its_leaders(make_cluster: Callable[..., Cluste
 
 
 @pytest.mark.parametrize("size", [1, 3])
-def test_the_remaining_time_survives_transfers_and_restarts(make_cluster: Callable[..., Cluster], size: int) -> None:
+def test_the_remaining_time_survives_new_leaders(make_cluster: Callable[..., Cluster], size: int) -> None:
     cluster = make_cluster(size)
     began = time.monotonic()
     with cluster.leader().client() as client:

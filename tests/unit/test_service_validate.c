@@ -197,13 +197,14 @@ static void leases_keep_within_their_limits(void **state) {
     assert_refused(RAFTKV__V1__REQUEST__BODY_RENEW_LEASES, &renew, ERROR_INVALID_ARGUMENT,
                    "10001 leases");
     assert_refused(RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE, &revoke, ERROR_INVALID_ARGUMENT,
-                   "no lease");
+                   "greater than 0");
     leases.limit = LEASES_LISTED_MAX + 1;
-    assert_refused(RAFTKV__V1__REQUEST__BODY_LEASES, &leases, ERROR_INVALID_ARGUMENT, "at most");
+    assert_refused(RAFTKV__V1__REQUEST__BODY_LEASES, &leases, ERROR_INVALID_ARGUMENT, "maximum is");
     leases.limit = LEASES_LISTED_MAX;
     assert_refused(RAFTKV__V1__REQUEST__BODY_LEASES, &leases, 0, "");
     leases.lease = 7;
-    assert_refused(RAFTKV__V1__REQUEST__BODY_LEASES, &leases, ERROR_INVALID_ARGUMENT, "One lease");
+    assert_refused(RAFTKV__V1__REQUEST__BODY_LEASES, &leases, ERROR_INVALID_ARGUMENT,
+                   "cannot be combined");
 }
 
 static void writes_of_sessions_are_numbered(void **state) {

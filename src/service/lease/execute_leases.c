@@ -56,7 +56,7 @@ static void answer_granted(struct call *call, const struct kv_result *result) {
     Raftkv__V1__GrantLeaseResponse granted = RAFTKV__V1__GRANT_LEASE_RESPONSE__INIT;
 
     if (result->code == ERROR_BUSY) {
-        call_fail_with(call, ERROR_BUSY, "There are %d leases already; nothing happened.",
+        call_fail_with(call, ERROR_BUSY, "The cluster has reached its limit of %d leases.",
                        LEASES_MAX);
         return;
     }
@@ -84,11 +84,11 @@ static void fail_revoke(struct call *call, const struct kv_result *result) {
     unsigned long long lease = call->request->revoke_lease->lease;
 
     if (result->code == ERROR_NOT_FOUND)
-        call_fail_with(call, ERROR_NOT_FOUND, "There is no lease %llu; nothing happened.", lease);
+        call_fail_with(call, ERROR_NOT_FOUND, "Lease %llu does not exist.", lease);
     else if (result->code == ERROR_PERMISSION_DENIED)
         call_fail_with(call, ERROR_PERMISSION_DENIED,
-                       "Lease %llu has a key that its owner may not write any more, so it can't be "
-                       "revoked by him. It ends when its time is over.",
+                       "Cannot revoke lease %llu: its owner may no longer write one of its keys. "
+                       "The lease will expire within its TTL.",
                        lease);
     else
         write_fail(call, result);
@@ -283,7 +283,7 @@ static int run_listing(struct read *read, size_t *bytes) {
 
 static void answer_listing(struct read *read) {
     if (read->result == ERROR_NOT_FOUND)
-        call_fail_with(read->call, ERROR_NOT_FOUND, "There is no lease %llu.",
+        call_fail_with(read->call, ERROR_NOT_FOUND, "Lease %llu does not exist.",
                        (unsigned long long)read->call->request->leases->lease);
     else
         answer_leases(read->call, read->data);
@@ -306,10 +306,10 @@ static int validate_grant_lease(const Raftkv__V1__Request *request, struct failu
     const Raftkv__V1__GrantLeaseRequest *grant = request->grant_lease;
 
     if (grant->ttl_ms < LEASE_TTL_MIN_MS || grant->ttl_ms > LEASE_TTL_MAX_MS)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The lease is to live for %llu ms; a lease lives for %d ms to %llu ms "
-                           "(30 days) without being renewed.",
-                           (unsigned long long)grant->ttl_ms, LEASE_TTL_MIN_MS, LEASE_TTL_MAX_MS);
+        return failure_set(
+            failure, ERROR_INVALID_ARGUMENT,
+            "A TTL of %llu ms is out of range; it must be between %d ms and %llu ms (30 days).",
+            (unsigned long long)grant->ttl_ms, LEASE_TTL_MIN_MS, LEASE_TTL_MAX_MS);
     return 0;
 }
 
@@ -318,8 +318,8 @@ static int validate_renew_leases(const Raftkv__V1__Request *request, struct fail
 
     if (renew->n_leases == 0 || renew->n_leases > LEASES_RENEWED_MAX)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "%zu leases are to be renewed; one request renews 1 to %d.",
-                           renew->n_leases, LEASES_RENEWED_MAX);
+                           "The request renews %zu leases; it must renew 1 to %d.", renew->n_leases,
+                           LEASES_RENEWED_MAX);
     return 0;
 }
 
@@ -328,7 +328,7 @@ static int validate_revoke_lease(const Raftkv__V1__Request *request, struct fail
 
     if (revoke->lease == 0)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The request names no lease to revoke; its id is a number above 0.");
+                           "The id of the lease to revoke must be greater than 0.");
     return 0;
 }
 
@@ -337,11 +337,11 @@ static int validate_leases(const Raftkv__V1__Request *request, struct failure *f
 
     if (leases->lease > 0 && (leases->from > 0 || leases->limit > 0))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "One lease was asked for, and a part of all leases (from, limit); "
-                           "a request has one of the two.");
+                           "A lease id cannot be combined with \"from\" or \"limit\".");
     if (leases->limit > LEASES_LISTED_MAX)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "%u leases were asked for; an answer has at most %d (0: %d).",
+                           "The limit of %u leases is too high; the maximum is %d, and 0 selects "
+                           "the default of %d.",
                            leases->limit, LEASES_LISTED_MAX, LEASES_LISTED_DEFAULT);
     return 0;
 }
