@@ -561,6 +561,13 @@ test(
   suite: 'unit',
 )
 
+test(
+  'service-layers',
+  find_program('test_service_layers.py'),
+  args: meson.project_source_root() / 'src' / 'service',
+  suite: 'unit',
+)
+
 # what programs link to
 foreach name : ['library', 'library_login', 'library_mirror']
   test(

@@ -1,0 +1,30 @@
+#!/usr/bin/python3
+"""The core of the service uses no feature, and features share only authorization."""
+
+import re
+import sys
+from pathlib import Path
+
+SHARED = {"auth/rights.h", "auth/audit.h"}
+
+
+def is_allowed(folder, header):
+    if header == "service.h" or header.startswith(("core/", f"{folder}/")):
+        return True
+    return folder != "core" and header in SHARED
+
+
+def main():
+    files = sorted(Path(sys.argv[1]).glob("*/*.[ch]"))
+    assert files, "no source files were found"
+    faults = [
+        f"{file} must not include service/{header}"
+        for file in files
+        for header in re.findall(r'#include "service/(.*)"', file.read_text())
+        if not is_allowed(file.parent.name, header)
+    ]
+    return "\n".join(faults) or 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
