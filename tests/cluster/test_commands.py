@@ -168,5 +168,5 @@ def test_a_terminal_shows_how_it_comes_on(cluster, door, newcomers):
     words = [RAFTKVCTL, *door.where, "add-voter", "newcomer", newcomers[0]().peer_address]
     result = run("script", "-qec", " ".join(f"'{word}'" for word in words), "/dev/null")
     assert result.returncode == 0, result.stdout
-    assert "\033[Kbegun" in result.stdout
+    assert "\033[Kstarted" in result.stdout
     assert re.search("configuration index", result.stdout.rsplit("\033[K", 1)[1])
