@@ -108,6 +108,8 @@ const char *tls_explain_unusable(void) {
         return "it relies on a key that is too short";
     case SSL_R_EXCESSIVE_MESSAGE_SIZE:
         return "its chain is larger than 32 KiB";
+    case SSL_R_BAD_SIGNATURE:
+        return "its private key is damaged";
     case SSL_R_UNKNOWN_CERTIFICATE_TYPE:
     case SSL_R_UNSUPPORTED_PROTOCOL: /* no key is left for TLS 1.3 */
     case SSL_R_NO_SUITABLE_SIGNATURE_ALGORITHM:
