@@ -165,16 +165,16 @@ static int restore(const struct options *options, const struct arguments *argume
 static void say_what_recovery_does(const struct offline *offline) {
     const struct configuration *configuration = &offline->configuration;
 
-    printf("\n%s becomes the only member of a new cluster, with the data above. What others of\n"
-           "cluster %016" PRIx64 " have and this node has not is lost. Do this only when a\n"
-           "majority of them is gone for good.\n",
+    printf("\n%s will become the only member of a new cluster, with the data above. Writes "
+           "of\ncluster %016" PRIx64 " that this node does not have will be lost. Continue only "
+           "if\na majority of the voters is permanently lost.\n",
            offline->directory.name, offline->directory.cluster_id);
     for (size_t i = 0; i < configuration->count; i++) {
         const struct server *server = &configuration->servers[i];
 
         if (server->id != offline->directory.member_id)
-            printf("Given up, and unable to come back with its data: %s at %s.\n", server->name,
-                   server->peer_address);
+            printf("Member %s at %s will be removed and cannot rejoin with its data.\n",
+                   server->name, server->peer_address);
     }
 }
 
@@ -196,7 +196,8 @@ static int recover_opened(const struct options *options, struct offline *offline
 
     say_what_recovery_does(offline);
     if (!arguments->yes && !isatty(STDIN_FILENO)) {
-        fputs("raftkvd: Nothing was changed: there is no terminal to ask on, and no --yes.\n",
+        fputs("raftkvd: Nothing was changed: --recover requires --yes when standard input is not a "
+              "terminal.\n",
               stderr);
         return EXIT_FAILURE;
     }

@@ -78,7 +78,7 @@ static int read_all(struct backup_file *file, void *data, size_t size) {
     if (r != 0)
         return r;
     if (got < size)
-        return damaged(file, file->offset, "the file ends there, too early.");
+        return damaged(file, file->offset, "unexpected end of file.");
     file->checksum = crc32c(file->checksum, data, size);
     return 0;
 }
@@ -117,9 +117,9 @@ int backup_header_decode(struct backup_header *ret, const void *data, size_t siz
         return bad_header(failure, reason);
     message = (const Raftkv__V1__BackupHeader *)base;
     if (!message->snapshot)
-        r = bad_header(failure, "it does not say what it is a backup of.");
+        r = bad_header(failure, "the snapshot header is missing.");
     else if (strlen(message->version) > BACKUP_VERSION_MAX)
-        r = bad_header(failure, "the version in it is too long.");
+        r = bad_header(failure, "the version string is too long.");
     else if (message->taken > BACKUP_TAKEN_MAX)
         r = bad_header(failure, "the time in the header is after the year 9999.");
     else
@@ -147,16 +147,15 @@ static int read_start(struct backup_file *file, uint32_t *ret_size) {
         return r;
     if (got < sizeof magic || memcmp(magic, BACKUP_MAGIC, sizeof magic) != 0)
         return failure_set(file->failure, ERROR_INVALID_ARGUMENT,
-                           "This is not a backup of raftkv: it does not begin with " BACKUP_MAGIC
-                           " at byte 0.");
+                           "This is not a raftkv backup: expected " BACKUP_MAGIC " at byte 0.");
     file->checksum = crc32c(0, magic, sizeof magic);
     r = read_number32(file, &format);
     if (r != 0)
         return r;
     if (format < BACKUP_FORMAT || format > BACKUP_FORMAT_OF_LEASE_CHECKPOINTS)
         return failure_set(file->failure, ERROR_INVALID_ARGUMENT,
-                           "The backup says at byte %d that it has format %" PRIu32
-                           ", but this raftkv reads formats up to %d only.",
+                           "The format field at byte %d of the backup is %" PRIu32
+                           ", but this raftkv reads only formats up to %d.",
                            BACKUP_MAGIC_SIZE, format, BACKUP_FORMAT_OF_LEASE_CHECKPOINTS);
     r = read_number32(file, ret_size);
     if (r == 0 && *ret_size > BACKUP_HEADER_SIZE_MAX)
@@ -219,7 +218,7 @@ static int read_trailer(struct backup_file *file) {
 
     _Static_assert(sizeof numbers == BACKUP_TRAILER_SIZE, "the numbers of the trailer");
     if (!reader->complete)
-        return damaged(file, offset - 4, "it ends before its last chunk.");
+        return damaged(file, offset - 4, "the last chunk is missing.");
     r = read_all(file, numbers, sizeof numbers);
     if (r != 0)
         return r;
@@ -227,7 +226,7 @@ static int read_trailer(struct backup_file *file) {
     if (le64toh(numbers[0]) != reader->chunks ||
         le64toh(numbers[1]) != reader->records + reader->shared_records ||
         le64toh(numbers[2]) != reader->bytes + reader->shared_bytes)
-        return damaged(file, offset, "the file does not hold what its end says it does.");
+        return damaged(file, offset, "the totals in the trailer do not match the contents.");
     r = read_number32(file, &checksum);
     if (r != 0)
         return r;
@@ -236,7 +235,7 @@ static int read_trailer(struct backup_file *file) {
                        "the checksum of the whole file is wrong.");
     r = read_some(file, &more, 1, &got);
     if (r == 0 && got > 0)
-        return damaged(file, file->offset - 1, "the file goes on behind its end.");
+        return damaged(file, file->offset - 1, "there is extra data after the trailer.");
     return r;
 }
 

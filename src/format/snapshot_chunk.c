@@ -52,7 +52,7 @@ int snapshot_header_from_message(struct snapshot_header *ret,
     if (message->configuration_index > message->index)
         return bad(failure, "The configuration of the snapshot is newer than the snapshot.");
     if ((message->configuration_index == 0) != (size == 0))
-        return bad(failure, "The header of the snapshot has half a configuration.");
+        return bad(failure, "The snapshot header has an incomplete configuration.");
     if (size > SNAPSHOT_CONFIGURATION_MAX)
         return bad(failure, "The configuration in the header of the snapshot is too large.");
     *ret = (struct snapshot_header){
@@ -89,16 +89,16 @@ void snapshot_reader_deinit(struct snapshot_reader *reader) {
 static int check_record(const struct snapshot_reader *reader,
                         const Raftkv__V1__SnapshotRecord *item, struct failure *failure) {
     if (item->base.n_unknown_fields > 0)
-        return bad(failure, "A record holds what this version of raftkv does not know.");
+        return bad(failure, "A record has a field that this version of raftkv does not know.");
     if (item->key.len == 0 || item->key.len > KEY_SIZE_MAX)
         return bad(failure, "A record's key is empty or too large.");
     if (item->value.len > VALUE_SIZE_MAX)
         return bad(failure, "A record's value is too large.");
     if (item->create_revision == 0 || item->create_revision > item->modify_revision ||
         item->modify_revision > reader->index || item->version == 0)
-        return bad(failure, "A record's revisions or version can't be.");
+        return bad(failure, "A record has an invalid revision or version.");
     if (item->lease >= item->modify_revision)
-        return bad(failure, "A record's lease can't be: it is not older than the record.");
+        return bad(failure, "A record's lease is not older than the record.");
     return 0;
 }
 
@@ -119,7 +119,7 @@ static int take_records(const struct snapshot_reader *reader,
         if (r < 0)
             return r;
         if (bytes_compare(last, key) >= 0)
-            return bad(failure, "A record's key does not follow the one before it.");
+            return bad(failure, "A record's key is out of order.");
         last = key;
         ret->bytes += item->key.len + item->value.len;
         ret->records[i] = (struct snapshot_record){
@@ -134,7 +134,8 @@ static int take_records(const struct snapshot_reader *reader,
 
 static int check_shared(const Raftkv__V1__SharedRecord *item, struct failure *failure) {
     if (item->base.n_unknown_fields > 0)
-        return bad(failure, "A shared record holds what this version of raftkv does not know.");
+        return bad(failure,
+                   "A shared record has a field that this version of raftkv does not know.");
     if (item->name.len == 0 || item->name.len > SHARED_NAME_MAX)
         return bad(failure, "A shared record's name is empty or too large.");
     if (item->data.len > SHARED_DATA_MAX)
@@ -161,7 +162,7 @@ static int take_shared(const struct snapshot_reader *reader,
         if (r < 0)
             return r;
         if (bytes_compare(last, name) >= 0)
-            return bad(failure, "A shared record's name does not follow the one before it.");
+            return bad(failure, "A shared record's name is out of order.");
         last = name;
         ret->shared_bytes += item->name.len + item->data.len;
         ret->shared[i] = (struct snapshot_shared){last, {item->data.data, item->data.len}};
@@ -176,7 +177,7 @@ static int check_totals(const struct snapshot_reader *reader,
     uint64_t records = reader->records + ret->count + reader->shared_records + ret->shared_count;
 
     if (message->total_records != records || message->total_bytes != ret->bytes + ret->shared_bytes)
-        return bad(failure, "The chunk counts other records before it than there were.");
+        return bad(failure, "The chunk's totals do not match the records read so far.");
     return 0;
 }
 
@@ -186,11 +187,11 @@ static int check_chunk(const struct snapshot_reader *reader,
     int r;
 
     if (message->base.n_unknown_fields > 0)
-        return bad(failure, "The chunk holds what this version of raftkv does not know.");
+        return bad(failure, "The chunk has a field that this version of raftkv does not know.");
     if (message->index != reader->index)
         return bad(failure, "The chunk belongs to a snapshot of another index.");
     if (message->n_records == 0 && message->n_shared == 0 && !message->last)
-        return bad(failure, "The chunk holds nothing, but is not the last one.");
+        return bad(failure, "The chunk is empty, but is not the last one.");
     if (message->n_records > 0 && reader->shared_records > 0)
         return bad(failure, "A key follows the shared records.");
     ret->last = message->last;
@@ -207,8 +208,8 @@ static int check_sequence(const struct snapshot_reader *reader,
     if (message->sequence == reader->chunks)
         return 0;
     failure_set(failure, ERROR_INVALID_ARGUMENT,
-                "The chunk has number %" PRIu64 ", but number %" PRIu64 " is the next one.",
-                message->sequence, reader->chunks);
+                "Got chunk number %" PRIu64 ", expected number %" PRIu64 ".", message->sequence,
+                reader->chunks);
     return -EBADMSG;
 }
 
@@ -230,8 +231,7 @@ static int decode(const struct snapshot_reader *reader, const uint8_t *data, siz
     memcpy(&checksum, data + size, sizeof checksum);
     ret->checksum = crc32c(reader->checksum, data, size);
     if (ret->checksum != le32toh(checksum))
-        return bad(failure, "The checksum of the chunk is wrong: it is damaged, or belongs to "
-                            "another snapshot.");
+        return bad(failure, "The checksum of the chunk is wrong.");
     return check_chunk(reader, message, ret, failure);
 }
 
@@ -243,7 +243,7 @@ int snapshot_reader_decode(const struct snapshot_reader *reader, const void *dat
     if (reader->complete)
         return bad(failure, "A chunk follows the last one.");
     if (size <= CHECKSUM_SIZE || size > SNAPSHOT_CHUNK_SIZE_MAX)
-        return bad(failure, "The chunk has an impossible size.");
+        return bad(failure, "The chunk has an invalid size.");
     r = decode(reader, data, size - CHECKSUM_SIZE, &chunk, failure);
     if (r < 0) {
         snapshot_chunk_deinit(&chunk);

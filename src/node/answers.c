@@ -53,8 +53,8 @@ static void say_not_moved(const struct node *node, const struct change *change,
     struct journal_event event = JOURNAL_EVENT(MESSAGE_MEMBER_NOT_MOVED);
 
     member_event_at(&event, node->member, change->name, change->peer_address);
-    journal_with(LOG_WARNING, event.fields, "Member %s says that it is at %s now: %s", change->name,
-                 change->peer_address, failure->message);
+    journal_with(LOG_WARNING, event.fields, "Cannot change the address of member %s to %s: %s",
+                 change->name, change->peer_address, failure->message);
 }
 
 static void move_failed(struct node *node, const struct change *change,
@@ -110,13 +110,13 @@ static void answer_moved(struct node *node, const struct identity *from,
 
     if (answers->moving) {
         announce_reply_set(ret, answers->move.member_id == from->member_id ? ERROR_OK : ERROR_BUSY,
-                           "Member %s is being moved.", answers->move.name);
+                           "The address of member %s is being updated.", answers->move.name);
         return;
     }
     if (is_known)
         ret->said = failed->failure;
     else
-        announce_reply_set(ret, ERROR_OK, "It is being moved.");
+        announce_reply_set(ret, ERROR_OK, "The address is being updated.");
     if (!is_known || node->host->now(node->host) >= failed->attempts.not_before)
         answers_move(node, from);
 }
@@ -154,7 +154,7 @@ static void answer_removed(struct node *node, const struct identity *from, uint6
     bool is_confirmed =
         node->host->now(node->host) < answers->confirmed_until && answers->term == term;
 
-    announce_reply_set(ret, ERROR_OK, "Whether %s is a member is about to be known.", from->name);
+    announce_reply_set(ret, ERROR_OK, "The leader is checking whether %s is a member.", from->name);
     if (member_is_peer(node->member, from->member_id) || member_is_adding(node->member, from->name))
         return;
     if (is_confirmed && answers->member_id == from->member_id &&
@@ -174,7 +174,8 @@ static void name_leader(const struct node *node, const struct member_view *view,
         configuration_find(member_configuration(node->member), view->leader);
 
     if (view->leader == 0 || view->leader == view->id || !leader) {
-        announce_reply_set(ret, ERROR_NO_LEADER, "%s knows of no leader now.", node->identity.name);
+        announce_reply_set(ret, ERROR_NO_LEADER, "%s currently has no leader.",
+                           node->identity.name);
         return;
     }
     announce_reply_set(ret, ERROR_NOT_LEADER, "The leader is %s at %s.", leader->name,
@@ -211,7 +212,7 @@ void node_announced(struct node *node, const struct identity *from, struct annou
     else if (!server)
         service_join(node->service, from, node->allow_join, ret);
     else if (server_is_at(server, from->peer_address, from->client_address))
-        announce_reply_set(ret, ERROR_OK, "That is where the configuration says.");
+        announce_reply_set(ret, ERROR_OK, "The configuration already has this address.");
     else
         answer_moved(node, from, ret);
 }

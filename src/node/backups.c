@@ -53,12 +53,11 @@ static void say_given_up(const struct backup *backup, uint64_t now) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_BACKUP_GIVEN_UP);
 
     node_event(&event, backup->node, backup->index, NULL);
-    journal_with(LOG_NOTICE, event.fields,
-                 "A backup is given up: its client has taken %llu bytes in %llu s, and nothing in "
-                 "the last %llu s.",
-                 (unsigned long long)backup->taken,
-                 (unsigned long long)(now - backup->begun) / 1000,
-                 (unsigned long long)(now - backup->advanced) / 1000);
+    journal_with(
+        LOG_NOTICE, event.fields,
+        "Aborting a backup: the client read %llu bytes in %llu s, and nothing in the last %llu s.",
+        (unsigned long long)backup->taken, (unsigned long long)(now - backup->begun) / 1000,
+        (unsigned long long)(now - backup->advanced) / 1000);
 }
 
 static void give_up(struct backup *backup, const struct failure *failure) {
@@ -99,10 +98,14 @@ void backups_tick(struct node *node) {
         if (now < deadline_of(backup))
             continue;
         say_given_up(backup, now);
-        failure_set(&failure, ERROR_TIMEOUT,
-                    "The backup was given up: for %d s its next chunk was not asked for, or less "
-                    "than %d bytes a second were taken.",
-                    BACKUP_IDLE_MS / 1000, BACKUP_PACE);
+        if (now >= backup->advanced + BACKUP_IDLE_MS)
+            failure_set(&failure, ERROR_TIMEOUT,
+                        "The backup was aborted: the client requested no new chunk for %d s.",
+                        BACKUP_IDLE_MS / 1000);
+        else
+            failure_set(&failure, ERROR_TIMEOUT,
+                        "The backup was aborted: the client read less than %d bytes a second.",
+                        BACKUP_PACE);
         give_up(backup, &failure);
     }
 }
@@ -152,15 +155,16 @@ static void run_again(struct job *job) {
 static void explain(int result, struct failure *failure) {
     if (result == ERROR_BUSY)
         failure_set(failure, ERROR_BUSY,
-                    "This node's state is being read by as many as it may be.");
+                    "This node is already sending the maximum number of snapshots and backups.");
     else if (result == ERROR_UNAVAILABLE)
         failure_set(failure, ERROR_UNAVAILABLE, "This node has no state yet.");
     else if (result == -ESTALE)
-        failure_set(failure, ERROR_UNAVAILABLE,
-                    "The state was replaced by that of the leader meanwhile; begin anew.");
+        failure_set(
+            failure, ERROR_UNAVAILABLE,
+            "The node installed the leader's state during the backup; start the backup again.");
     else if (result == -ENOSPC)
         failure_set(failure, ERROR_NO_SPACE,
-                    "There is no space to keep what changes while the backup is read.");
+                    "There is no disk space for the old values that the backup needs.");
     else
         failure_set(failure, ERROR_INTERNAL, "The state can't be read: %s.", strerror(-result));
 }
@@ -183,7 +187,8 @@ static void give(struct backup *backup) {
         backup->known = true;
     if (backup->known)
         return;
-    failure_set(&failure, ERROR_UNAVAILABLE, "Whoever asked for the backup has gone.");
+    failure_set(&failure, ERROR_UNAVAILABLE,
+                "The client that requested the backup has disconnected.");
     give_up(backup, &failure);
 }
 
@@ -193,7 +198,8 @@ static void refuse(struct backup *backup) {
     if (backup->result != 0)
         explain(backup->result, &failure);
     else
-        failure_set(&failure, ERROR_NOT_FOUND, "The backup was ended meanwhile.");
+        failure_set(&failure, ERROR_NOT_FOUND,
+                    "The backup was closed while this chunk was being read.");
     service_backup_read(backup->node->service, backup->token, NULL, &failure);
 }
 
@@ -236,8 +242,7 @@ static int begin(struct node *node, uint64_t *ret_token, struct failure *failure
             being_read++;
     if (!backup || being_read >= BACKUPS_MAX)
         return failure_set(failure, ERROR_BUSY,
-                           "%d backups are read from this node already, as many as it may have at "
-                           "a time.",
+                           "This node is already serving %d backups, which is the limit.",
                            BACKUPS_MAX);
     do
         token = node->host->random(node->host);
@@ -262,19 +267,18 @@ int backups_read(void *data, uint64_t *token, uint64_t sequence, struct failure 
         return begin(node, token, failure);
     backup = find(node, *token);
     if (!backup)
-        return failure_set(
-            failure, ERROR_NOT_FOUND,
-            "This node has no such backup: it was begun on another one, or has ended.");
+        return failure_set(failure, ERROR_NOT_FOUND,
+                           "This node has no open backup with this token.");
     if (backup->job_under_way)
         return failure_set(failure, ERROR_BUSY,
-                           "A chunk of this backup is being read; ask for one at a time.");
+                           "Another chunk of this backup is being read; request one at a time.");
     if (sequence == backup->sequence) {
         submit(backup, run_again, read_done);
         return 0;
     }
     if (backup->last || sequence != backup->sequence + 1)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "Chunk %llu was asked for behind chunk %llu%s.",
+                           "Chunk %llu cannot be requested after chunk %llu%s.",
                            (unsigned long long)sequence, (unsigned long long)backup->sequence,
                            backup->last ? ", which is the last one" : "");
     backup->sequence = sequence;

@@ -27,7 +27,7 @@ static void finish(struct node *node, int result) {
         compaction->covered_bytes = 0;
     } else if (result != -EAGAIN) {
         node_event(&event, node, compaction->mark.index, NULL);
-        journal_with(LOG_WARNING, event.fields, "The log could not be cut: %s.", strerror(-result));
+        journal_with(LOG_WARNING, event.fields, "Cannot compact the log: %s.", strerror(-result));
     }
     if (result == -ENOSPC)
         retry_later(&compaction->retry, node->host->now(node->host) + RETRY_MS);
@@ -51,7 +51,7 @@ static void last_step_done(struct job *job) {
     int result = node->compaction.result;
 
     if (result < 0 && result != -ENOSPC)
-        node_fatal(node, "The log can't be cut", result);
+        node_fatal(node, "Cannot compact the log", result);
     else
         finish(node, result);
 }
@@ -104,7 +104,7 @@ static void mark_done(struct job *job) {
     struct compaction *compaction = &node->compaction;
 
     if (compaction->result < 0 && compaction->result != -ENOSPC) {
-        node_fatal(node, "The log can't be marked", compaction->result);
+        node_fatal(node, "Cannot write the compaction mark to the log", compaction->result);
         return;
     }
     compaction->keep_from = 0;

@@ -105,15 +105,15 @@ static void examine(struct node *node, const struct known_member *known,
 static int say_outdated(const struct known_member *known, const struct identity *from,
                         struct failure *failure) {
     if (!known->peer_address[0] || strcmp(known->peer_address, from->peer_address) == 0)
-        return failure_set(failure, ERROR_ALREADY_EXISTS,
-                           "Member %s lacks what it has confirmed in an earlier run: its data "
-                           "directory is an older copy, or a copy of it has run since. Remove the "
-                           "member, and add it again with an empty directory.",
-                           from->name);
+        return failure_set(
+            failure, ERROR_ALREADY_EXISTS,
+            "Member %s has an outdated copy of its data directory, which may lack writes that it "
+            "acknowledged. Remove the member, and add it again with an empty directory.",
+            from->name);
     return failure_set(failure, ERROR_ALREADY_EXISTS,
-                       "Member %s has run at %s since, on a copy of this data directory, and has "
-                       "confirmed there what this one lacks. To run it at %s again, stop it there, "
-                       "remove the member, and add it again with an empty directory.",
+                       "This data directory is outdated: member %s has since run on a copy of it "
+                       "at %s. To run the member at %s again, stop the copy, remove the member, "
+                       "and add it again with an empty directory.",
                        from->name, known->peer_address, from->peer_address);
 }
 
@@ -149,10 +149,11 @@ int copies_check(struct node *node, const struct identity *from, struct failure 
         (!node->host->hears(node->host, known->id) && !node->host->linked(node->host, known->id)))
         return 0;
     examine(node, known, from);
-    return failure_set(failure, ERROR_BUSY,
-                       "Member %s is linked already, from %s. If it was restarted, that link ends "
-                       "in a few seconds; otherwise this is a copy of its data directory.",
-                       from->name, known->peer_address);
+    return failure_set(
+        failure, ERROR_BUSY,
+        "Member %s is already connected from %s. If it was restarted, that connection closes in a "
+        "few seconds; otherwise this is a copy of its data directory.",
+        from->name, known->peer_address);
 }
 
 /* ---- this node ---- */
@@ -205,7 +206,7 @@ static void note_done(struct job *job) {
 
     /* Without space it finds out again at its next start. */
     if (result < 0 && result != -ENOSPC && result != -EDQUOT)
-        node_fatal(node, "That this data directory is a copy can't be written", result);
+        node_fatal(node, "Cannot mark the data directory as a copy", result);
     node->copies.noted = true;
 }
 
@@ -219,8 +220,8 @@ void copies_found(struct node *node, const char *why) {
     member_hold(node->member, true);
     member_event_at(&event, node->member, node->identity.name, node->identity.peer_address);
     journal_with(LOG_ERR, event.fields,
-                 "%s This node, at %s, stops, and does not start on this directory again. To use "
-                 "what it holds, make it a cluster of its own with `raftkvd --recover %s`.",
+                 "%s This node (%s) is stopping and will not start with this directory again. To "
+                 "use the data in a separate cluster, run `raftkvd --recover %s`.",
                  why, node->identity.peer_address, node->identity.name);
     copies->job = (struct job){.run = run_note, .done = note_done};
     node->host->submit(node->host, LANE_LOG, &copies->job);

@@ -22,7 +22,7 @@ static int check_against_configuration(const struct node *node, const struct ide
     member_get_view(node->member, &view);
     if (server && strcmp(server->name, from->name) != 0)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "Member %016llx is %s here, but calls itself %s.",
+                           "Member %016llx is named %s in the configuration, but calls itself %s.",
                            (unsigned long long)from->member_id, server->name, from->name);
     if (!server && named &&
         (from->cluster_id == 0 || view.serving || DEFECT(REPLACED_MEMBER_LOCKED_OUT)))
@@ -39,7 +39,7 @@ int doors_check_identity(struct node *node, const struct identity *from, struct 
     int result;
 
     if (from->member_id == 0)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT, "A member id is never 0.");
+        return failure_set(failure, ERROR_INVALID_ARGUMENT, "A member id must not be 0.");
     if (from->member_id == node->identity.member_id)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "This is the node %s itself, or a copy of its data directory.",
@@ -49,10 +49,10 @@ int doors_check_identity(struct node *node, const struct identity *from, struct 
                            "This node belongs to cluster %016llx, not to %016llx.",
                            (unsigned long long)own_cluster, (unsigned long long)from->cluster_id);
     if (from->protocol < kv_protocol(node->state))
-        return failure_set(failure, ERROR_UNSUPPORTED,
-                           "Member %s runs an older raftkv, which does not understand what is in "
-                           "the log of this cluster; upgrade it.",
-                           from->name);
+        return failure_set(
+            failure, ERROR_UNSUPPORTED,
+            "Member %s runs an older raftkv that cannot read this cluster's log; upgrade it.",
+            from->name);
     result = copies_check(node, from, failure);
     return result == 0 ? check_against_configuration(node, from, failure) : result;
 }
@@ -62,7 +62,7 @@ static int check_expected(const struct node *node, uint64_t expected, struct fai
         return 0;
     return failure_set(
         failure, ERROR_NOT_FOUND,
-        "This is member %016llx (%s), not %016llx: its data directory is another one.",
+        "This is member %016llx (%s), not %016llx: it has a different data directory.",
         (unsigned long long)node->identity.member_id, node->identity.name,
         (unsigned long long)expected);
 }
@@ -96,7 +96,7 @@ int node_admit(struct node *node, const struct identity *from, uint64_t expected
 
     if (node->copies.undecided)
         return failure_set(failure, ERROR_UNAVAILABLE,
-                           "%s does not know yet whether it runs on a copy of its data directory.",
+                           "%s is still checking whether its data directory is a copy.",
                            node->identity.name);
     if (result == 0)
         result = doors_check_identity(node, from, failure);
@@ -112,9 +112,10 @@ int node_check_welcome(struct node *node, const struct identity *from, uint64_t 
     int result;
 
     if (expected != 0 && from->member_id != expected)
-        return failure_set(
-            failure, ERROR_NOT_FOUND, "Member %016llx (%s) answered there, not %016llx.",
-            (unsigned long long)from->member_id, from->name, (unsigned long long)expected);
+        return failure_set(failure, ERROR_NOT_FOUND,
+                           "Member %016llx (%s) answered at that address; expected %016llx.",
+                           (unsigned long long)from->member_id, from->name,
+                           (unsigned long long)expected);
     result = doors_check_identity(node, from, failure);
     if (result == 0)
         remember(node, from);
@@ -149,7 +150,7 @@ static void adoption_done(struct job *job) {
 
     /* Without space the next write to the log, which waits for space, tries again. */
     if (adoption->result < 0 && adoption->result != -ENOSPC)
-        node_fatal(adoption->node, "The cluster's id can't be written", adoption->result);
+        node_fatal(adoption->node, "Cannot write the cluster id", adoption->result);
     free(adoption);
 }
 
@@ -165,7 +166,7 @@ void doors_adopt(struct node *node, uint64_t from) {
     node->identity.cluster_id = known_cluster_of(node, from);
     check(node->identity.cluster_id != 0);
     node_event(&event, node, 0, NULL);
-    journal_with(LOG_NOTICE, event.fields, "This node joins cluster %016llx.",
+    journal_with(LOG_NOTICE, event.fields, "This node is joining cluster %016llx.",
                  (unsigned long long)node->identity.cluster_id);
     *adoption = (struct adoption){
         .job = {.run = run_adoption, .done = adoption_done},

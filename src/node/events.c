@@ -32,7 +32,7 @@ void node_state_fatal(struct node *node, const char *what, int error) {
     char message[256], reason[512];
 
     state_last_message(node->state, message, sizeof message);
-    snprintf(reason, sizeof reason, "%s: %s. raftkvd --verify %s tells what is damaged.", what,
+    snprintf(reason, sizeof reason, "%s: %s. Run raftkvd --verify %s to check for damage.", what,
              message[0] ? message : strerror(-error), node->identity.name);
     node->host->fatal(node->host, reason);
 }

@@ -31,7 +31,7 @@ static void wait_for_space(struct node *node) {
     node_event(&event, node, node->install.mark->index, NULL);
     if (retry_later(&node->install.retry, node->host->now(node->host) + RETRY_MS))
         journal_with(LOG_ERR, event.fields,
-                     "The disk is full; installing the state waits until there is space.");
+                     "The disk is full; waiting for space to install the state.");
     space_update(node);
 }
 
@@ -57,7 +57,7 @@ static void reset_done(struct job *job) {
         return;
     }
     if (install->result < 0) {
-        node_fatal(node, "The log can't be emptied behind the installed state", install->result);
+        node_fatal(node, "Cannot reset the log after installing the state", install->result);
         return;
     }
     node_event(&event, node, install->mark->index, NULL);
@@ -130,7 +130,7 @@ static void identity_done(struct job *job) {
         return;
     }
     if (node->install.result < 0) {
-        node_fatal(node, "The cluster's id can't be written", node->install.result);
+        node_fatal(node, "Cannot write the cluster id", node->install.result);
         return;
     }
     retry_end(&node->install.retry);

@@ -87,7 +87,8 @@ static int bootstrap(struct node *node, struct log_recovery *recovery, struct fa
 
             node->identity.cluster_id = cluster_id;
             node_event(&event, node, 0, NULL);
-            journal_with(LOG_NOTICE, event.fields, "A new cluster, %016llx, begins with this node.",
+            journal_with(LOG_NOTICE, event.fields,
+                         "Created the new cluster %016llx with this node as its first member.",
                          (unsigned long long)cluster_id);
         }
     }
@@ -162,7 +163,7 @@ static int open_member(struct node *node, const struct node_options *options,
     result = member_new(&node->member, &member, &term, &vote);
     if (result < 0)
         return failure_set(failure, ERROR_INTERNAL,
-                           "The log in %s holds a configuration that does not decode.",
+                           "The log in %s contains an invalid configuration.",
                            node->directory.log_path);
     if (term == recovery->term && vote == recovery->vote)
         return 0;

@@ -16,7 +16,7 @@ void removal_begin(const struct node *node) {
         return;
     node_event(&event, node, 0, NULL);
     journal_with(LOG_NOTICE, event.fields,
-                 "The cluster has removed this node, which waits to be added again.");
+                 "The cluster has removed this node; waiting to be added again.");
 }
 
 /* Beside the cluster's id, which is in the same file. */
@@ -33,8 +33,7 @@ static void note_done(struct job *job) {
     /* Without space it is not remembered: who is started again is told once more. */
     if (node->removal.result < 0 && node->removal.result != -ENOSPC &&
         node->removal.result != -EDQUOT)
-        node_fatal(node, "That the cluster has removed this node can't be written",
-                   node->removal.result);
+        node_fatal(node, "Cannot record the removal of this node", node->removal.result);
 }
 
 void removal_note(struct node *node) {

@@ -78,7 +78,7 @@ static void write_done(struct job *job) {
     runs->writing = false;
     /* Without space it is written with the next change. */
     if (runs->result < 0 && runs->result != -ENOSPC && runs->result != -EDQUOT)
-        node_fatal(node, "The last runs of the members can't be written", runs->result);
+        node_fatal(node, "Cannot write the file `runs`", runs->result);
     else if (runs->result < 0)
         free(TAKE(runs->text));
     else

@@ -4,7 +4,8 @@
  * so; both end by themselves. What could not be written is tried again where it failed.
  *
  * Other programs may fill the disk to the last block. So while there is room a file is kept of
- * which writes that find none give up parts (store/fs/ballast.h); a quarter stays for the next start.
+ * which writes that find none give up parts (store/fs/ballast.h); a quarter stays for the next
+ * start.
  */
 #include "store/fs/space.h"
 
@@ -65,14 +66,15 @@ static void say(const struct node *node, bool waiting) {
     unsigned long long free = space->free / MEBIBYTE, reserve = space->reserve / MEBIBYTE;
 
     if (!space->alarm)
-        journal_with(LOG_NOTICE, fields, "The disk under %s has room again: %llu MiB are free.",
+        journal_with(LOG_NOTICE, fields,
+                     "The disk of %s has enough space again: %llu MiB are free.",
                      node->directory.path, free);
     else if (waiting)
-        journal_with(LOG_ERR, fields, "The disk under %s is full; what is to be written waits.",
+        journal_with(LOG_ERR, fields, "The disk of %s is full; writes are waiting for space.",
                      node->directory.path);
     else
         journal_with(LOG_ERR, fields,
-                     "The disk under %s has no room: %llu MiB are free, and %llu MiB are kept in "
+                     "The disk of %s is low on space: %llu MiB are free, and %llu MiB are kept in "
                      "reserve (ReserveBytes=).",
                      node->directory.path, free, reserve);
 }
@@ -169,19 +171,19 @@ static void say_ballast(struct node *node) {
     if (size < space->ballast.last && space->alarm && !space->ballast.used) {
         space->ballast.used = true;
         journal(LOG_WARNING,
-                "The disk under %s is full: deletions, reads and restarts take their space from "
-                "%s/ballast, which has %llu MiB left.",
+                "The disk of %s is full: deletions, reads and restarts now use the space reserved "
+                "in %s/ballast (%llu MiB left).",
                 path, path, (unsigned long long)size / MEBIBYTE);
     } else if (space->ballast.used && size >= space->ballast.full) {
         space->ballast.used = false;
-        journal(LOG_NOTICE, "The disk under %s has %llu MiB set aside again, in %s/ballast.", path,
+        journal(LOG_NOTICE, "The disk of %s has %llu MiB reserved again, in %s/ballast.", path,
                 (unsigned long long)size / MEBIBYTE, path);
     }
     if (space->ballast.result == -EOPNOTSUPP && space->ballast.full > 0) {
         space->ballast.full = 0;
         journal(LOG_NOTICE,
-                "On the disk under %s no space can be set aside (its file system can't allocate a "
-                "file in advance): when other programs fill it, deletions and restarts wait.",
+                "Cannot reserve space on the disk of %s: its file system does not support "
+                "preallocation. If the disk fills up, deletions and restarts will wait for space.",
                 path);
     }
     space->ballast.last = size;
@@ -219,7 +221,7 @@ void space_seen(struct node *node, struct space_look look) {
     if (look.result == 0)
         space->free = look.free;
     else if (!space->failed)
-        journal(LOG_WARNING, "The free space under %s can't be told: %s.", node->directory.path,
+        journal(LOG_WARNING, "Cannot determine the free space of %s: %s.", node->directory.path,
                 strerror(-look.result));
     space->failed = look.result != 0;
     space_update(node);

@@ -91,7 +91,7 @@ static int check_last(struct staging *staging, const struct part *part) {
     if (position.complete == part->last)
         return 0;
     failure_set(&staging->failure, ERROR_INVALID_ARGUMENT,
-                "The last chunk is not where the state ends.");
+                "The message and its chunk disagree on whether the state is complete.");
     return -EBADMSG;
 }
 
@@ -146,12 +146,12 @@ static void put_failed(struct node *node) {
     if (staging->result == -ENOSPC) {
         /* The stage is lost. The leader's next attempts go unanswered for a while. */
         journal_with(LOG_ERR, event.fields,
-                     "The disk is full: the state that arrives can't be staged.");
+                     "The disk is full: the incoming state can't be staged.");
         node->staging_not_before = node->host->now(node->host) + FULL_DISK_MS;
         discard(node);
         return;
     }
-    journal_with(LOG_WARNING, event.fields, "The state that arrives can't be staged: %s",
+    journal_with(LOG_WARNING, event.fields, "The incoming state can't be staged: %s",
                  staging->failure.message);
     send_ack(node, staging->from, staging->number, 1, false, true);
     discard(node);
@@ -239,7 +239,7 @@ static void begin(struct node *node, uint64_t from, const Raftkv__V1__SnapshotPa
     };
     note_name(staging);
     node_event(&event, node, part->index, NULL);
-    journal_with(LOG_NOTICE, event.fields, "The leader sends the state at index %llu.",
+    journal_with(LOG_NOTICE, event.fields, "The leader is sending the state at index %llu.",
                  (unsigned long long)part->index);
 }
 

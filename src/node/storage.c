@@ -46,7 +46,7 @@ static void write_done(struct job *job) {
 
     if (node->write_result == -ENOSPC) {
         if (retry_later(&node->write_retry, node->host->now(node->host) + RETRY_MS))
-            journal(LOG_ERR, "The disk of the log is full; writing waits until there is space.");
+            journal(LOG_ERR, "The disk of the log is full; waiting for space to write entries.");
         space_update(node);
         return;
     }
@@ -122,7 +122,7 @@ bool storage_waits_for_space(struct node *node, struct retry *retry, int result)
     if (result == -ENOSPC) {
         retry_later(retry, node->host->now(node->host) + RETRY_MS);
         if (!waited)
-            journal(LOG_ERR, "The disk of the state is full; applying waits until there is space.");
+            journal(LOG_ERR, "The disk of the state is full; waiting for space to apply entries.");
         checkpoint_start(node); /* it may give back what the state's own log takes */
         space_update(node);
     } else if (retry_end(retry) && !retry_is_needed(&node->apply_retry) &&

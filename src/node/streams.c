@@ -34,7 +34,7 @@ static void say_sending(const struct stream *stream) {
 
     take_fields(stream, &event);
     journal_with(LOG_NOTICE, event.fields,
-                 "Sending the state at index %llu to %s, which is behind the log.",
+                 "Sending the state at index %llu to %s, which needs entries that were compacted.",
                  (unsigned long long)stream->mark.index, receiver_of(stream));
 }
 
@@ -42,7 +42,7 @@ static void say_sent(const struct stream *stream) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_STATE_SENT);
 
     take_fields(stream, &event);
-    journal_with(LOG_NOTICE, event.fields, "The state at index %llu is complete on %s.",
+    journal_with(LOG_NOTICE, event.fields, "Finished sending the state at index %llu to %s.",
                  (unsigned long long)stream->mark.index, receiver_of(stream));
 }
 

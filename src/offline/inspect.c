@@ -171,8 +171,8 @@ static void check_entries(struct inspection *inspection) {
 
         if (entry->term < term || entry->term > log->term) {
             say(inspection, true,
-                "%s: entry %" PRIu64 " is of term %" PRIu64 ", behind one of term %" PRIu64
-                ", in a log of term %" PRIu64 ".",
+                "%s: the term of entry %" PRIu64 " is out of order: it is %" PRIu64
+                ", the previous entry has %" PRIu64 ", and the current term is %" PRIu64 ".",
                 path, index, entry->term, term, log->term);
             return;
         }
@@ -206,8 +206,8 @@ static void compare_configurations(struct inspection *inspection) {
     if (entry && (entry->type != ENTRY_CHANGE || entry->size != state->configuration_size ||
                   memcmp(entry->data, state->configuration, entry->size) != 0))
         say(inspection, true,
-            "%s and %s disagree: the state has another configuration of entry %" PRIu64
-            " than the log.",
+            "%s and %s disagree: the configuration of entry %" PRIu64
+            " differs between the state and the log.",
             directory->state_path, directory->log_path, state->configuration_index);
     for (uint64_t index = log->first_index; index <= last; index++)
         if (index > state->configuration_index && entry_at(log, index)->type == ENTRY_CHANGE)
@@ -241,7 +241,7 @@ static void check_membership(struct inspection *inspection) {
 
     if (newest->count > 0 && directory->cluster_id == 0)
         say(inspection, true,
-            "%s/identity says that the node is in no cluster, but it has the configuration of one.",
+            "%s/identity has no cluster id, but the node has a cluster configuration.",
             directory->path);
     if (self && strcmp(self->name, directory->name) != 0)
         say(inspection, true,
@@ -296,8 +296,7 @@ int offline_open(struct offline *ret, const char *path, const char *name, offlin
         return r;
     }
     if (offline.directory.unfinished == DIRECTORY_RESTORING)
-        say(&inspection, true,
-            "%s: `raftkvd --restore` was interrupted here. Run it again: it begins anew.", path);
+        say(&inspection, true, "%s: `raftkvd --restore` was interrupted here. Run it again.", path);
     else
         inspect(&inspection);
     if (inspection.wrong) {
@@ -324,8 +323,7 @@ int offline_verify(const char *path, const char *name, offline_say callback,
     if (offline.directory.unfinished == DIRECTORY_RECOVERING) {
         struct inspection inspection = {.offline = &offline, .say = callback, .data = data};
 
-        say(&inspection, true,
-            "%s: `raftkvd --recover` was interrupted here. Run it again: it goes on.", path);
+        say(&inspection, true, "%s: `raftkvd --recover` was interrupted here. Run it again.", path);
         r = ERROR_INTERNAL;
     }
     offline_close(&offline);

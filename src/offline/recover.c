@@ -93,7 +93,7 @@ int offline_recover(struct offline *offline, const struct identity *identity,
 
     if (offline->configuration.count == 0)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "%s holds nothing of a cluster: there is nothing to recover.",
+                           "%s contains no cluster data: there is nothing to recover.",
                            directory->path);
     r = check_space(directory, failure);
     if (r != 0)

@@ -38,7 +38,7 @@ static int rewind_backup(int backup, struct failure *failure) {
     if (lseek(backup, 0, SEEK_SET) == 0)
         return 0;
     return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                       "The backup can't be read twice (%s): it has to be a file.",
+                       "Cannot seek in the backup (%s): it must be a regular file.",
                        strerror(errno));
 }
 
@@ -55,7 +55,7 @@ static int check_backup(int backup, struct reading *reading, struct failure *fai
     if (summary.header.snapshot.index >= CODEC_NUMBER_LIMIT / 2 ||
         summary.header.snapshot.term >= CODEC_NUMBER_LIMIT / 2)
         r = failure_set(failure, ERROR_INVALID_ARGUMENT,
-                        "The backup says that it is of an entry that can't be.");
+                        "The index or term of the backup is too high; both must be below 2^61.");
     backup_summary_deinit(&summary);
     return r;
 }

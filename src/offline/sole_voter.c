@@ -19,7 +19,7 @@ static void close_log(struct log_store **log) {
 int offline_unwritten(const char *path, int error, struct failure *failure) {
     return failure_set(failure, error == -ENOSPC ? ERROR_NO_SPACE : ERROR_INTERNAL,
                        "%s can't be written: %s.", path,
-                       error < 0 ? strerror(-error) : "Berkeley DB refuses it");
+                       error < 0 ? strerror(-error) : "Berkeley DB reported an error");
 }
 
 int offline_open_log(struct directory *directory, struct state *state, struct log_store **ret,

@@ -22,8 +22,7 @@ void adding_await_promotion(struct member *member) {
     struct failure failure;
 
     if (member->awaiting) {
-        failure_set(&failure, ERROR_BUSY,
-                    "Member %s is being added already; whoever asked for it first awaits that.",
+        failure_set(&failure, ERROR_BUSY, "Member %s is already being added by another request.",
                     member->change->name);
         membership_fail(member, &failure);
         return;
@@ -54,8 +53,8 @@ static int check_free(const struct configuration *configuration, const struct se
             continue;
         if (strcmp(server->name, newcomer->name) == 0)
             return failure_set(failure, ERROR_ALREADY_EXISTS,
-                               "The node %s at %s has another data directory than the member of "
-                               "this name; remove the member first, then add it again.",
+                               "The node %s at %s has a different data directory than the member "
+                               "of this name; remove the member first, then add it again.",
                                newcomer->name, newcomer->peer_address);
         if (strcmp(server->client_address, newcomer->client_address) == 0)
             return membership_refuse_taken(server, "client address", newcomer->client_address,
@@ -72,15 +71,15 @@ static int check_identity(const struct member *member, const struct change *chan
                           const struct identity *identity, struct failure *failure) {
     if (identity->member_id == member->id)
         return failure_set(failure, ERROR_ALREADY_EXISTS,
-                           "The address %s is that of %s, the leader itself.", change->peer_address,
+                           "The address %s belongs to %s, the leader itself.", change->peer_address,
                            member->identity->name);
     if (strcmp(identity->name, change->name) != 0)
         return failure_set(failure, ERROR_INVALID_ARGUMENT, "The node at %s is %s, not %s.",
                            change->peer_address, identity->name, change->name);
     if (identity->protocol < member->required_protocol)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The node %s at %s runs an older raftkv, which does not understand what "
-                           "is in the log of this cluster; upgrade it first.",
+                           "The node %s at %s runs an older raftkv that cannot read this cluster's "
+                           "log; upgrade it first.",
                            identity->name, change->peer_address);
     if (identity->cluster_id != 0 && identity->cluster_id != member->identity->cluster_id)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
@@ -170,9 +169,9 @@ static int check_request(const struct member *member, const struct change *chang
     if (named && change->kind == CHANGE_ADD_NONVOTER && !is_added(change, named))
         return failure_set(failure, ERROR_ALREADY_EXISTS,
                            "Member %s %s; demote it to make it a non-voter.", named->name,
-                           named->promoting ? "is being made a voter" : "is a voter");
+                           named->promoting ? "is being promoted to voter" : "is a voter");
     if (!named && configuration->count == MEMBERS_MAX)
-        return failure_set(failure, ERROR_TOO_LARGE, "A cluster has at most %d members.",
+        return failure_set(failure, ERROR_TOO_LARGE, "A cluster can have at most %d members.",
                            MEMBERS_MAX);
     return 0;
 }
@@ -207,7 +206,7 @@ void adding_advance(struct member *member) {
         finish_awaiting(member, NULL);
     } else if (!server) {
         failure_set(&failure, ERROR_UNAVAILABLE,
-                    "The node %s at %s fell silent, or was removed, before it had caught up; it "
+                    "The node %s at %s was dropped from the cluster before it had caught up; it "
                     "was not added.",
                     change->name, change->peer_address);
         finish_awaiting(member, &failure);

@@ -199,7 +199,7 @@ static const char *check_entries(const Raftkv__V1__AppendEntries *append) {
 
         /* L10: libraft asserts that terms are not 0 and do not fall. */
         if (entry->term == 0 || entry->term < term || entry->term > append->term) {
-            return "the term of an entry is 0, falls, or is above the leader's";
+            return "the term of an entry is out of range";
         }
         term = entry->term;
         /* L1: libraft takes the index of the first new entry for that of any change. */
@@ -423,7 +423,7 @@ int codec_decode(const Raftkv__V1__PeerMessage *peer, raft_id from, const char *
         r = decode_timeout_now(peer->timeout_now, &message, ret_reason);
         break;
     default:
-        *ret_reason = "this is not a message of raft";
+        *ret_reason = "this is not a raft message";
         r = -EBADMSG;
         break;
     }

@@ -210,7 +210,7 @@ int configuration_decode(const uint8_t *data, size_t size, struct configuration 
     uint8_t version;
 
     if (!read_byte(&reader, &version) || !read_u64(&reader, &count)) {
-        *ret_reason = "a configuration is cut off";
+        *ret_reason = "a configuration is truncated";
         return -EBADMSG;
     }
     if (version != ENCODING_VERSION) {
@@ -235,7 +235,7 @@ int configuration_decode(const uint8_t *data, size_t size, struct configuration 
         c.count++;
     }
     if (!padding_valid(&reader, size)) {
-        *ret_reason = "a configuration has bytes behind its end";
+        *ret_reason = "a configuration has trailing bytes";
         return -EBADMSG;
     }
     if (configuration_voters(&c) == 0) {

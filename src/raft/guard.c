@@ -98,7 +98,7 @@ static enum guard_verdict trim_to_snapshot(const struct raft *raft,
     }
     count = snapshot - args->prev_log_index;
     if (count <= args->n_entries && args->entries[count - 1].term != term) {
-        return close_link("it contradicts the own snapshot", ret_reason);
+        return close_link("it contradicts this node's snapshot", ret_reason);
     }
     trim_entries(args, count < args->n_entries ? (unsigned)count : args->n_entries);
     args->prev_log_index = snapshot;
@@ -312,7 +312,7 @@ static enum guard_verdict receive_append_result(const struct raft *raft,
             message->server_id = raft->configuration.servers[raft->configuration.n - 1].id;
             return message->server_id == raft->id ? GUARD_DROP : GUARD_PASS;
         }
-        return drop("this node does not lead the sender", ret_reason);
+        return drop("this node is not the sender's leader", ret_reason);
     }
     if (args->term != raft->current_term) {
         return GUARD_PASS;
@@ -340,7 +340,7 @@ static enum guard_verdict receive_vote(const struct raft *raft, struct raft_mess
 
     /* L10: the vote goes to candidate_id, and the answer to the sender. */
     if (args->candidate_id != message->server_id) {
-        return close_link("it asks for another's vote", ret_reason);
+        return close_link("it requests a vote for a node other than the sender", ret_reason);
     }
     /*
      * L2: a sole voter leads without having voted for itself, and libraft would give its vote away
@@ -401,7 +401,7 @@ static enum guard_verdict receive_timeout_now(const struct guard *guard, const s
     }
     /* L2: libraft would lead at once, in the term that the sender leads in. */
     if (count_voters(&raft->configuration) <= 1) {
-        return drop("this node has nobody to elect it", ret_reason);
+        return drop("there is no other voter to elect this node", ret_reason);
     }
     return GUARD_PASS;
 }
@@ -431,5 +431,5 @@ enum guard_verdict guard_receive(struct guard *guard, const struct raft *raft,
         break;
     }
     /* L13, L15: libraft leaks, or drops its log, on snapshots that come at a bad time. */
-    return close_link("there are no messages of this type", ret_reason);
+    return close_link("the message type is unknown", ret_reason);
 }

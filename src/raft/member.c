@@ -212,7 +212,7 @@ static void say_dropped(const struct member *member, uint64_t from, const char *
 
     member_event(&event, member, NULL);
     journal_field(&event, "RAFTKV_MEMBER_ID=%016llx", (unsigned long long)from);
-    journal_with(LOG_DEBUG, event.fields, "A message of member %016llx was dropped: %s.",
+    journal_with(LOG_DEBUG, event.fields, "Dropped a message from member %016llx: %s.",
                  (unsigned long long)from, reason);
 }
 

@@ -87,7 +87,7 @@ void membership_commit(struct member *member, const struct configuration *config
     member->change_term = member->raft.current_term;
     if (propose_configuration(member, configuration) || member->failed)
         return;
-    failure_set(&failure, ERROR_BUSY, "Another change of the configuration is under way.");
+    failure_set(&failure, ERROR_BUSY, "Another membership change is in progress.");
     membership_fail(member, &failure);
 }
 
@@ -134,11 +134,11 @@ static int check_startable(const struct member *member, const struct change *cha
         return failure_set(failure, ERROR_NOT_LEADER, "This node is not the leader.");
     if (member->change || member->raft.configuration_uncommitted_index != 0)
         return failure_set(failure, ERROR_BUSY,
-                           "Another change of the members or of the leader is under way; try again "
-                           "when it is done.");
+                           "Another membership change or leadership transfer is in progress; try "
+                           "again when it is done.");
     if (change->expected_index != 0 && change->expected_index != member->committed.index)
         return failure_set(failure, ERROR_CONFIGURATION_CONFLICT,
-                           "The configuration is now that of index %llu, not %llu.",
+                           "The configuration index is now %llu, not %llu.",
                            (unsigned long long)member->committed.index,
                            (unsigned long long)change->expected_index);
     return 0;
@@ -226,7 +226,8 @@ void membership_advance(struct member *member) {
     case PHASE_COMMIT:
         if (member->applied_index < member->change_entry)
             break;
-        failure_set(&failure, ERROR_NOT_LEADER, "Another leader's entry took this change's place.");
+        failure_set(&failure, ERROR_NOT_LEADER,
+                    "The leader changed before this change was committed.");
         membership_fail(member, &failure);
         break;
     case PHASE_TRANSFER:
@@ -245,7 +246,7 @@ void membership_lost_office(struct member *member) {
     if (member->phase == PHASE_COMMIT || change->kind == CHANGE_TRANSFER)
         return;
     failure_set(&failure, ERROR_NOT_LEADER,
-                "This node is no longer the leader; the change was not begun.");
+                "This node is no longer the leader; the change was not started.");
     membership_fail(member, &failure);
 }
 

@@ -16,7 +16,7 @@ void moving_say(const struct member *member) {
     if (!server)
         return;
     member_event_at(&event, member, server->name, server->peer_address);
-    journal_with(LOG_NOTICE, event.fields, "Member %s is at %s now, and at %s for clients.",
+    journal_with(LOG_NOTICE, event.fields, "Member %s has moved to %s (client address %s).",
                  server->name, server->peer_address, server->client_address);
 }
 
@@ -43,7 +43,7 @@ static void commit(struct member *member, const struct identity *mover) {
     struct failure failure;
 
     if (!server) { /* given up meanwhile (promotion.c) */
-        failure_set(&failure, ERROR_NOT_FOUND, "%s is no member any more.", mover->name);
+        failure_set(&failure, ERROR_NOT_FOUND, "%s is no longer a member.", mover->name);
         membership_fail(member, &failure);
         return;
     }
@@ -76,7 +76,7 @@ static int check_mover(const struct member *member, const struct identity *mover
                            change->peer_address, (unsigned long long)mover->cluster_id);
     if (strcmp(mover->peer_address, change->peer_address) != 0)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The node %s answers at %s, but says that it is at %s.", mover->name,
+                           "The node %s answers at %s, but advertises the address %s.", mover->name,
                            change->peer_address, mover->peer_address);
     return 0;
 }
@@ -103,7 +103,8 @@ static void asked_old(struct member *member, const struct identity *there,
     if (!failure && there->member_id == change->member_id &&
         strcmp(there->peer_address, change->peer_address) != 0) {
         failure_set(&refused, ERROR_ALREADY_EXISTS,
-                    "Member %s still answers at %s; does a copy of its data directory run at %s?",
+                    "Member %s still answers at %s; the node at %s may be running on a copy of its "
+                    "data directory.",
                     change->name, there->peer_address, change->peer_address);
         membership_fail(member, &refused);
         return;

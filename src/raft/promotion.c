@@ -38,7 +38,7 @@ static void give_up(struct member *member, const struct server *server) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_MEMBER_GIVEN_UP);
 
     member_event(&event, member, server->name);
-    journal_with(LOG_WARNING, event.fields, "Member %s stays silent and is not added.",
+    journal_with(LOG_WARNING, event.fields, "Member %s is not responding and will not be added.",
                  server->name);
     configuration_remove(&configuration, server->id);
     propose_configuration(member, &configuration);

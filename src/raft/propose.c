@@ -65,11 +65,11 @@ void member_propose(struct member *member, struct proposal *proposal) {
         refuse(member, proposal, ERROR_NOT_LEADER, "This node is not the leader.");
     else if (member->gathered.count + member->in_log.count + member->orphan_count >=
              PROPOSALS_IN_FLIGHT_MAX)
-        refuse(member, proposal, ERROR_BUSY, "Too many writes are under way.");
+        refuse(member, proposal, ERROR_BUSY, "Too many writes are in flight.");
     else if (proposal->grows && !space_accepts(member, proposal->size))
         refuse(member, proposal, ERROR_NO_SPACE,
-               "Fewer than a majority of the voters have room on their disks; nothing happened. "
-               "Keys can be deleted.");
+               "Fewer than a majority of the voters have enough disk space; nothing happened. "
+               "Delete keys or free disk space.");
     else
         accept_proposal(member, proposal);
 }
@@ -225,7 +225,8 @@ static void complete(struct member *member, struct proposal *proposal,
         proposal->done(proposal, NULL, entry->type == ENTRY_COMMAND ? result : NULL);
         return;
     }
-    failure_set(&failure, ERROR_NOT_LEADER, "Another leader's entry took this one's place.");
+    failure_set(&failure, ERROR_NOT_LEADER,
+                "The leader changed before this request was committed.");
     proposal->done(proposal, &failure, NULL);
 }
 
@@ -284,7 +285,8 @@ void propose_installed(struct member *member, uint64_t index) {
         }
         *link = proposal->next;
         member->orphan_count--;
-        end_unknown(member, proposal, "The state was replaced by a newer one of another member.");
+        end_unknown(member, proposal,
+                    "This node installed the leader's state while the request was in flight.");
     }
 }
 

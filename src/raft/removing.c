@@ -39,7 +39,7 @@ static bool quorum_survives(const struct member *member, uint64_t without,
     }
     if (live < voters / 2 + 1) {
         failure_set(failure, ERROR_WOULD_LOSE_QUORUM,
-                    "Only %zu of the %zu voters that would remain answer, fewer than a majority.",
+                    "Only %zu of the %zu remaining voters are responding, fewer than a majority.",
                     live, voters);
         return false;
     }

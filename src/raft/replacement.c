@@ -78,7 +78,7 @@ static void changed(struct change *change, const struct failure *failure, uint64
     if (failure->code == ERROR_NOT_LEADER || member->door_closed)
         return;
     member_event(&event, member, change->name);
-    journal_with(LOG_WARNING, event.fields, "AutoPromote=: member %s stays what it is: %s",
+    journal_with(LOG_WARNING, event.fields, "AutoPromote=: cannot change the role of member %s: %s",
                  change->name, failure->message);
 }
 
@@ -104,8 +104,7 @@ static void say(const struct member *member, const struct server *gone, const ch
     member_event(&event, member, gone->name);
     journal_with(LOG_WARNING, event.fields, "Voter %s has not answered for %llu s%s%s.", gone->name,
                  (unsigned long long)silence(member, gone) / 1000,
-                 place ? "; its place is taken by "
-                       : " and becomes a non-voter: enough others vote",
+                 place ? "; replacing it with " : "; demoting it, as there are enough other voters",
                  place ? place : "");
 }
 

@@ -193,7 +193,7 @@ int snapshot_receive(struct member *member, uint64_t from,
     if (install->term == 0 || install->term >= CODEC_NUMBER_LIMIT || install->last_index == 0 ||
         install->last_index >= CODEC_NUMBER_LIMIT || install->last_term == 0 ||
         install->last_term > install->term) {
-        *ret_reason = "an impossible snapshot";
+        *ret_reason = "an invalid snapshot";
         return -EBADMSG;
     }
     /* The state must not be on the disk before the term that it is of: its leader's appends have
@@ -240,8 +240,7 @@ void snapshot_begin_install(struct member *member, struct raft_update *update) {
     entries_reset(&member->entries, metadata->index, metadata->term);
     member_event(&event, member, NULL);
     journal_field(&event, "RAFTKV_INDEX=%llu", (unsigned long long)metadata->index);
-    journal_with(LOG_NOTICE, event.fields,
-                 "Installing the state at index %llu that the leader has sent.",
+    journal_with(LOG_NOTICE, event.fields, "Installing the state at index %llu from the leader.",
                  (unsigned long long)metadata->index);
     member->effects->install(member->effects->data, &member->installing_mark);
 }

@@ -101,11 +101,11 @@ static void judge_growth(struct member *member, const struct tally *tally) {
     if (refused)
         journal_with(
             LOG_ERR, event.fields,
-            "Writes that need space are refused: of %zu voters %zu have room on their disks.",
+            "Writes that need space are refused: of %zu voters, only %zu have enough disk space.",
             tally->voters, tally->roomy);
     else
         journal_with(LOG_NOTICE, event.fields,
-                     "A majority of the voters has room on its disks; writes go on.");
+                     "A majority of the voters have enough disk space again; writes are accepted.");
 }
 
 /*
@@ -173,8 +173,7 @@ static void step_aside(struct member *member, const struct tally *tally) {
     if (!membership_hand_over(member, &member->aside, target))
         return;
     member_event(&event, member, successor->name);
-    journal_with(LOG_WARNING, event.fields,
-                 "There is no room on the disk; %s has some and is asked to lead.",
+    journal_with(LOG_WARNING, event.fields, "Disk space is low; transferring leadership to %s.",
                  successor->name);
 }
 

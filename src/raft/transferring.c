@@ -101,7 +101,7 @@ void transferring_start(struct member *member, uint64_t target) {
         target = transferring_successor(member);
     if (target == 0) {
         failure_set(&failure, ERROR_WOULD_LOSE_QUORUM,
-                    "There is no other voter that answers, to hand leadership over to.");
+                    "Cannot transfer leadership: no other voter is responding.");
         membership_fail(member, &failure);
         return;
     }
@@ -113,9 +113,10 @@ static void transfer_failed(struct member *member) {
     struct failure failure;
 
     member->statistics.transfers_failed++;
-    failure_set(&failure, ERROR_TIMEOUT, "Leadership could not be handed over in time; %s%s.",
-                member_is_leader(member) ? member->identity->name : "another member may lead now",
-                member_is_leader(member) ? " leads on" : "");
+    failure_set(&failure, ERROR_TIMEOUT, "The leadership transfer timed out; %s%s.",
+                member_is_leader(member) ? member->identity->name
+                                         : "another member may now be the leader",
+                member_is_leader(member) ? " is still the leader" : "");
     membership_fail(member, &failure);
 }
 
@@ -201,7 +202,7 @@ void transferring_start_named(struct member *member) {
     }
     if (server)
         failure_set(&failure, ERROR_INVALID_ARGUMENT,
-                    "Member %s is a non-voter and can't lead; a voter is wanted.", change->name);
+                    "Member %s is a non-voter; only a voter can become the leader.", change->name);
     else
         failure_set(&failure, ERROR_NOT_FOUND, "There is no member %s.", change->name);
     membership_fail(member, &failure);
@@ -214,10 +215,10 @@ void member_say_handed_over(const struct member *member, int priority, const cha
 
     member_event(&event, member, NULL);
     if (failure) {
-        journal_with(priority, event.fields, "Leadership was not handed over: %s",
+        journal_with(priority, event.fields, "Leadership was not transferred: %s",
                      failure->message);
         return;
     }
     journal_field(&event, "RAFTKV_LEADER=%s", leader);
-    journal_with(priority, event.fields, "Leadership was handed over to %s.", leader);
+    journal_with(priority, event.fields, "Leadership was transferred to %s.", leader);
 }

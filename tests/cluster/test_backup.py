@@ -289,7 +289,7 @@ def test_a_reader_that_leaves_the_bus_frees_its_place(cluster, bus):
         os.close(reader.nobody_reads)
     wait_until("the place of each of them is free", lambda: places(node) == BACKUPS_MAX)
     assert_all_are_free(node)
-    assert "A backup is given up" not in node.said()[before:], "that frees a place too, after half a minute"
+    assert "Aborting a backup" not in node.said()[before:], "that frees a place too, after half a minute"
 
 
 def places(node):
@@ -314,14 +314,14 @@ def test_clients_that_ask_no_more_are_given_up(cluster):
         assert result.returncode == BUSY, result.stderr
     wait_until(
         "they are given up",
-        lambda: node.said()[before:].count("A backup is given up") == BACKUPS_MAX,
+        lambda: node.said()[before:].count("Aborting a backup") == BACKUPS_MAX,
         interval=0.2,
     )
     with node.client() as client:
         for token in tokens:
             with pytest.raises(Refused) as refused:
                 client.call("backup", token=token, sequence=1)
-            assert refused.value.code == "TIMEOUT" and "given up" in refused.value.message
+            assert refused.value.code == "TIMEOUT" and "aborted" in refused.value.message
     assert_all_are_free(node)
 
 

@@ -349,7 +349,7 @@ def test_a_stranger_moves_no_member(cluster):
             frame = hello(cluster, peer_address=address, incarnation=100 + number, **claim)
             return answer_to(cluster.leader(), frame).welcome.announced.error
 
-        reason = f"is linked already, from {victim.peer_address}"
+        reason = f"is already connected from {victim.peer_address}"
         wait_until("it is said why not", lambda: reason in announced().message)
     assert cluster.members() == before
     cluster.assert_serves()

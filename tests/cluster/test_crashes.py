@@ -191,7 +191,7 @@ def test_the_leaders_stop_under_load_hands_over_and_loses_no_request(make_cluste
         wait_until("some hundreds are written", lambda: len(writers.acknowledged) > before + 300)
         leader = cluster.leader()
         leader.stop()
-        assert "Leadership was handed over" in leader.said()
+        assert "Leadership was transferred" in leader.said()
         leader.start()
     writers.stop()
     not_retriable = [e for e in writers.answered_with if e.outcome_unknown or e.code == "TIMEOUT"]

@@ -214,7 +214,7 @@ def test_nothing_is_recovered_without_consent(make_node):
     node.kill()
     before = (node.data / "identity").read_bytes()
     said = raftkvd(node, "--recover", stdin=subprocess.DEVNULL, status=1)
-    assert "no terminal to ask on, and no --yes" in said
+    assert "requires --yes" in said
     assert answer_on_a_terminal(node, "no") == 1
     assert answer_on_a_terminal(node, "") == 1
     assert (node.data / "identity").read_bytes() == before

@@ -158,7 +158,7 @@ class Replacement:
         self.sender_peak, self.receiver_peak = sender.peak(), receiver.peak()
         said = self.wiped.said()[before:]
         assert " is installed." in said, "the log was sent, not the state"
-        self.streams = said.count("The leader sends the state")
+        self.streams = said.count("The leader is sending the state")
 
     def _added(self, client):
         try:

@@ -286,7 +286,7 @@ def test_a_node_that_was_removed_while_it_was_down_ends_when_it_is_back(make_clu
     assert f"{removed.name} was removed from the cluster and exits" in removed.said()
     cluster.assert_serves()
     removed.start()
-    assert "The cluster has removed this node, which waits to be added again." in removed.said()
+    assert "The cluster has removed this node; waiting to be added again." in removed.said()
     cluster.add(removed)
     cluster.wait_until_all_are_equal()
     assert cluster.member_roles()[removed.name] == "voter"
@@ -310,7 +310,7 @@ def test_a_wiped_node_is_refused_until_it_is_removed_and_added_again(make_cluste
     # As it is, nobody takes it for the member that it was.
     wait_until(
         "the leader says what to do",
-        lambda: any("data directory is another one" in node.said() for node in others),
+        lambda: any("has a different data directory" in node.said() for node in others),
     )
     error = refusal(others[0], "add_voter", name=wiped.name, peer_address=wiped.peer_address)
     assert error.code == "ALREADY_EXISTS", error
@@ -417,7 +417,7 @@ def test_a_voter_that_is_gone_for_long_gives_its_place_to_a_non_voter(make_clust
     wait_until("the spare member votes in its place", replaced)
     said = "".join(node.said() for node in cluster.nodes)  # whoever led then
     assert f"Voter {gone.name} has not answered for" in said
-    assert f"its place is taken by {spare.name}" in said
+    assert f"replacing it with {spare.name}" in said
     gone.start()
     cluster.wait_until_all_are_equal()
     assert gone.status().role == raftkv.ROLE_NONVOTER

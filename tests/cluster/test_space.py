@@ -117,7 +117,7 @@ def test_a_leader_with_a_full_disk_hands_over_and_writes_go_on(small_disks):
     try:
         full, leader = fill_leader(cluster, disks)
         wait_until("it says so", lambda: full.status().alarm == "no-space")
-        assert f"The disk under {full.data} " in full.said()
+        assert f"The disk of {full.data} " in full.said()
         alarm = cluster.bus.property(full.name, "Alarm")
         assert alarm == "no-space"
 

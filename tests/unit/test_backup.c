@@ -114,10 +114,10 @@ static void a_backup_of_another_length_is_refused(void **fixture) {
     file = make_small_backup(state);
     for (size_t size = 0; size < file.size; size++)
         assert_int_equal(check_bytes(file.data, size, &failure), ERROR_INVALID_ARGUMENT);
-    assert_non_null(strstr(failure.message, "too early"));
+    assert_non_null(strstr(failure.message, "unexpected end"));
     buffer_append(&file, "", 1);
     assert_int_equal(check_bytes(file.data, file.size, &failure), ERROR_INVALID_ARGUMENT);
-    assert_non_null(strstr(failure.message, "behind its end"));
+    assert_non_null(strstr(failure.message, "extra data"));
     buffer_deinit(&file);
     state_close(state);
 }
@@ -127,7 +127,7 @@ static void the_failure_names_the_place(void **fixture) {
         size_t offset;
         const char *says;
     } places[] = {
-        {0, "not a backup"},
+        {0, "not a raftkv backup"},
         {8, "format"},
         {15, "at most"},
         {20, "checksum of the header"},

@@ -216,7 +216,7 @@ static void a_log_that_begins_above_its_mark_is_refused(void **state) {
     assert_int_equal(
         store_replace_file(test->directory, "floor", "member=4711\nfirst=2\nfile=7\nsequence=1\n"),
         0);
-    expect_refused(test, 2, "but the mark is at entry 0");
+    expect_refused(test, 2, "compacted only up to entry 0");
 }
 
 static void an_interrupted_drop_is_completed(void **state) {
@@ -328,7 +328,7 @@ static void a_damaged_mark_is_refused_once_files_went(void **state) {
     layout = layout_of(test, LAST_FILE);
     for (uint32_t at = layout.offsets[layout.count - 1]; at < layout.end; at += 3) {
         flip(test, LAST_FILE, at);
-        expect_refused(test, LAST_FILE, "the log had come to record");
+        expect_refused(test, LAST_FILE, "but records up to");
         flip(test, LAST_FILE, at);
     }
     expect_entries(test, first, ENTRIES);

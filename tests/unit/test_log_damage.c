@@ -93,7 +93,7 @@ static void expect_cut(struct test_log *test, uint32_t file, uint32_t offset, ui
     test_log_open(test);
     assert_int_equal(test->recovery.cut_file, file);
     assert_int_equal(test->recovery.cut_offset, offset);
-    snprintf(place, sizeof place, "cut at %u/%u (", file, offset);
+    snprintf(place, sizeof place, "truncated at %u/%u (", file, offset);
     assert_non_null(strstr(test->recovery.cut_message, place));
     assert_non_null(strstr(test->recovery.cut_message, "the only voter"));
     assert_int_equal(test->recovery.last_index, last);
@@ -173,7 +173,7 @@ static void a_flipped_byte_before_the_last_flush_is_refused(void **state) {
         for (size_t k = 0; k < sizeof within / sizeof *within; k++) {
             char words[64];
 
-            snprintf(words, sizeof words, "the record at offset %u is damaged; it had been durable",
+            snprintf(words, sizeof words, "the record at offset %u is damaged; the record at",
                      layout.offsets[i]);
             flip(test, LAST_FILE, layout.offsets[i] + within[k]);
             expect_refused(test, LAST_FILE, words);
@@ -217,7 +217,7 @@ static void a_flipped_byte_in_the_last_flush_after_a_stop_is_refused(void **stat
     test_log_close(test);
     layout = layout_of(test, LAST_FILE);
     flip(test, LAST_FILE, layout.offsets[layout.count - 1] + CONTENT_OFFSET);
-    expect_refused(test, LAST_FILE, "the log had come to record");
+    expect_refused(test, LAST_FILE, "but records up to");
 }
 
 static void no_damage_anywhere_loses_anything_silently(void **state) {
@@ -311,7 +311,7 @@ static void a_hole_before_the_last_flush_is_refused(void **state) {
     fill_and_crash(test);
     layout = layout_of(test, LAST_FILE);
     zero(test, LAST_FILE, layout.offsets[3], layout.offsets[5]);
-    expect_refused(test, LAST_FILE, "it had been durable");
+    expect_refused(test, LAST_FILE, "it had been synced");
 }
 
 /* Zeros look like the end of the log. The floor, raised at a stop, and the state know better. */
@@ -323,7 +323,7 @@ static void a_zeroed_tail_below_the_floor_or_what_was_applied_is_refused(void **
     test_log_close(test);
     layout = layout_of(test, LAST_FILE);
     zero(test, LAST_FILE, layout.offsets[2], FILE_SIZE - 1);
-    expect_refused(test, LAST_FILE, "the log had come to record");
+    expect_refused(test, LAST_FILE, "but records up to");
 }
 
 static void a_log_that_ends_below_what_was_applied_is_refused(void **state) {
@@ -381,7 +381,7 @@ static void a_zeroed_file_is_refused(void **state) {
         _cleanup_free_ uint8_t *whole = read_whole(test, file);
 
         zero(test, file, 0, FILE_SIZE - 1);
-        expect_refused(test, file, "reads as zeros");
+        expect_refused(test, file, "contains only zeros");
         with_file(test, file, whole, FILE_SIZE, 0, true);
     }
     expect_clean(test, FLUSHED + TAIL);
@@ -402,7 +402,7 @@ static void a_short_file_is_refused(void **state) {
         assert_int_equal(truncate(path, 10), 0);
         expect_refused(test, file, "");
         assert_int_equal(truncate(path, 0), 0);
-        expect_refused(test, file, "reads as zeros");
+        expect_refused(test, file, "contains only zeros");
         with_file(test, file, whole, FILE_SIZE, 0, true);
     }
     expect_clean(test, FLUSHED + TAIL);
@@ -447,7 +447,7 @@ static void the_log_of_another_member_is_refused(void **state) {
 
     fill_and_crash(test);
     test->options.member_id = TEST_MEMBER + 1;
-    expect_code(test, ERROR_INVALID_ARGUMENT, 0, "of member 0000000000001267, but");
+    expect_code(test, ERROR_INVALID_ARGUMENT, 0, "to member 0000000000001267, but");
 }
 
 static void a_file_of_another_member_is_refused(void **state) {
@@ -521,7 +521,7 @@ static void an_old_copy_of_the_last_file_is_refused(void **state) {
     test_write(test, FLUSHED + TAIL + 2, 1, 1, ENTRY_SIZE);
     crash(test);
     with_file(test, LAST_FILE, old, FILE_SIZE, 0, true);
-    expect_refused(test, LAST_FILE, "the log had come to record");
+    expect_refused(test, LAST_FILE, "but records up to");
 }
 
 static void records_of_a_later_run_are_refused(void **state) {

@@ -318,7 +318,7 @@ static void a_voter_is_not_made_a_non_voter_by_adding_it(void **state) {
     world_change(leader, &second, CHANGE_ADD_NONVOTER, "node4");
     assert_true(second.done);
     assert_int_equal(second.failure.code, ERROR_ALREADY_EXISTS);
-    assert_non_null(strstr(second.failure.message, "is being made a voter"));
+    assert_non_null(strstr(second.failure.message, "is being promoted"));
     world.filter = NULL;
     assert_true(world_run(change_is_done, 5000));
     world_change(leader, &second, CHANGE_ADD_NONVOTER, "node4");

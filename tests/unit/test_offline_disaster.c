@@ -136,7 +136,7 @@ static void a_backup_that_can_t_be_read_twice_is_refused(void **state) {
 
     assert_int_equal(pipe(ends), 0);
     assert_int_equal(restore(world, ends[0], &failure), ERROR_INVALID_ARGUMENT);
-    assert_non_null(strstr(failure.message, "it has to be a file"));
+    assert_non_null(strstr(failure.message, "must be a regular file"));
     assert_int_equal(access(world->path, F_OK), -1);
     close(ends[0]);
     close(ends[1]);

@@ -220,7 +220,7 @@ static void an_interrupted_recovery_goes_on(void **state) {
         if (work == DIRECTORY_RECOVERING) {
             check_start(world);
             assert_int_equal(world_verify(world), ERROR_INTERNAL);
-            assert_non_null(strstr(world->wrong, "Run it again: it goes on."));
+            assert_non_null(strstr(world->wrong, "Run it again."));
             unfinished++;
         } else if (cluster == WORLD_CLUSTER) {
             assert_int_equal(world_verify(world), 0);

@@ -227,7 +227,7 @@ static void a_state_of_another_history_is_found(void **state) {
     assert_int_equal(state_commit(open, 12, 1), 0);
     state_close(open);
     expect_wrong(world, "/state: the configuration of entry 11 is damaged: ");
-    expect_wrong(world, "disagree: the state has another configuration of entry 11 than the log.");
+    expect_wrong(world, "disagree: the configuration of entry 11 differs");
 }
 
 static void an_identity_of_no_cluster_beside_data_is_found(void **state) {
@@ -243,7 +243,7 @@ static void an_identity_of_no_cluster_beside_data_is_found(void **state) {
         memcpy(cluster, "cluster=0000", 12);
         assert_int_equal(store_replace_file(world->path, "identity", text), 0);
     }
-    expect_wrong(world, "in no cluster, but it has the configuration of one.");
+    expect_wrong(world, "has no cluster id");
 }
 
 int main(void) {

@@ -141,15 +141,15 @@ static void what_can_not_be_is_refused(void **state) {
     assert_refused(&reader, &(struct sent){.shared = {{name, "data"}}},
                    "name is empty or too large");
     assert_refused(&reader, &(struct sent){.shared = {{"a", data}}}, "data is too large");
-    assert_refused(&reader, &(struct sent){.shared = {{"b", ""}, {"a", ""}}}, "does not follow");
-    assert_refused(&reader, &(struct sent){.shared = {{"a", ""}}, .more_records = 1}, "counts");
-    assert_refused(&reader, &(struct sent){.shared = {{"a", ""}}, .more_bytes = 1}, "counts");
+    assert_refused(&reader, &(struct sent){.shared = {{"b", ""}, {"a", ""}}}, "out of order");
+    assert_refused(&reader, &(struct sent){.shared = {{"a", ""}}, .more_records = 1}, "totals");
+    assert_refused(&reader, &(struct sent){.shared = {{"a", ""}}, .more_bytes = 1}, "totals");
 
     name[SHARED_NAME_MAX] = '\0';
     data[SHARED_DATA_MAX] = '\0';
     assert_received(&reader, &(struct sent){.shared = {{"b", ""}, {name, data}}});
-    assert_refused(&reader, &(struct sent){.shared = {{"c", ""}}}, "does not follow");
-    assert_refused(&reader, &(struct sent){.shared = {{name, ""}}}, "does not follow");
+    assert_refused(&reader, &(struct sent){.shared = {{"c", ""}}}, "out of order");
+    assert_refused(&reader, &(struct sent){.shared = {{name, ""}}}, "out of order");
     snapshot_reader_deinit(&reader);
 }
 

@@ -402,7 +402,7 @@ static void an_emptied_directory_is_not_taken_for_a_new_state(void **fixture) {
     remove_directory(xstrdup(environment));
     assert_refused(*fixture, ERROR_INTERNAL, "state-1");
     assert_int_equal(mkdir(environment, 0700), 0);
-    assert_refused(*fixture, ERROR_INTERNAL, "lost its format");
+    assert_refused(*fixture, ERROR_INTERNAL, "format record is missing");
 }
 
 static void a_damaged_flushed_is_refused(void **fixture) {

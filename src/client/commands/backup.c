@@ -197,7 +197,7 @@ static int ask(struct transfer *transfer, bool end, Response **ret) {
 }
 
 static int say_bad_answer(struct transfer *transfer, const struct failure *failure) {
-    fprintf(transfer->session->errors, "raftkvctl: The node did not send a whole backup: %s\n",
+    fprintf(transfer->session->errors, "raftkvctl: The node sent an invalid backup: %s\n",
             failure->message);
     return EXIT_STATUS_LOCAL;
 }
@@ -208,7 +208,7 @@ static int say_local(struct session *session, const char *path, int error) {
     if (error == -EEXIST)
         reason = "It exists, and is not a regular file";
     else if (error == -ENOTSUP)
-        reason = "A backup is not for a terminal";
+        reason = "Refusing to write a backup to a terminal";
     fprintf(session->errors, "raftkvctl: %s: %s\n", path, reason);
     return EXIT_STATUS_LOCAL;
 }

@@ -70,7 +70,7 @@ static void end(struct call *call) {
         return;
     }
     call_hold(call);
-    failure_set(&failure, ERROR_UNAVAILABLE, "The backup was ended before its last chunk.");
+    failure_set(&failure, ERROR_UNAVAILABLE, "The backup was closed before its last chunk.");
     operation = find(service, nothing.token);
     if (operation)
         fail_backup(service, operation, &failure);
@@ -125,9 +125,7 @@ static void read_chunk(struct call *call) {
         if (operation)
             operation->backup = token;
     } else if (!operation) {
-        call_fail_with(call, ERROR_NOT_FOUND,
-                       "This backup has been read to its end, and so many operations have followed "
-                       "that it is forgotten.");
+        call_fail_with(call, ERROR_NOT_FOUND, "This backup is complete and its token has expired.");
     }
     if (!operation) {
         (void)service->node->backup_end(service->node->data, token, &unused);
@@ -144,8 +142,8 @@ static void execute_backup(struct call *call) {
         end(call);
     else if (call->request->backup->token == 0 && !may_begin(call->service))
         call_fail_with(call, ERROR_UNAVAILABLE,
-                       "This node has not caught up with what it has shown before; try again "
-                       "later, or another node.");
+                       "This node has not caught up since it started; try again later, or back up "
+                       "another node.");
     else
         read_chunk(call);
 }

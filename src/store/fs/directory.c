@@ -62,8 +62,8 @@ static int check_empty(const struct directory *directory, struct failure *failur
             return directory_refused(failure, directory->path, "can't be read", r);
         if (data)
             return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                               "%s holds data, but no file `identity` that says whose: it is not "
-                               "a data directory of raftkvd, or that file was lost.",
+                               "%s is not empty and has no file `identity`, so it is not a valid "
+                               "raftkvd data directory.",
                                directory->path);
     }
     return 0;
@@ -143,14 +143,15 @@ int directory_read_identity(struct directory *directory, const char *name,
     if (directory->fresh)
         return check_empty(directory, failure);
     if (r < 0 && r != -EBADMSG)
-        return directory_refused(failure, directory->path, "has an identity that can't be read", r);
+        return directory_refused(failure, directory->path, "has an unreadable identity file", r);
     if (r == 0)
         r = store_text_get_number(text, "format", &format);
     if (r == 0 && format > FORMAT_VERSION)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "%s has format %" PRIu64 ", written by a newer version of raftkvd; "
-                           "this one knows formats up to %d.",
-                           directory->path, format, FORMAT_VERSION);
+        return failure_set(
+            failure, ERROR_INVALID_ARGUMENT,
+            "%s has format %" PRIu64
+            ", written by a newer version of raftkvd; this version reads formats up to %d.",
+            directory->path, format, FORMAT_VERSION);
     if (r == 0)
         r = parse_identity(text, directory);
     if (r < 0)
@@ -263,11 +264,9 @@ static int check_original(const struct directory *directory, struct failure *fai
         return 0;
     return failure_set(
         failure, ERROR_ALREADY_EXISTS,
-        "%s is out of date: node %s has run on another copy of it, and has confirmed "
-        "what this one lacks. To add this machine to the cluster, start it with an "
-        "empty directory; if %s does not run elsewhere, remove that member first. "
-        "To use what the directory holds, run `raftkvd --recover %s`, which makes a "
-        "cluster of its own.",
+        "%s is out of date: node %s has since run on another copy of it. To add this machine to "
+        "the cluster, start it with an empty directory; if %s does not run elsewhere, remove that "
+        "member first. To use the data in a separate cluster, run `raftkvd --recover %s`.",
         directory->path, directory->name, directory->name, directory->name);
 }
 

@@ -26,7 +26,7 @@ static int open_stopped(struct directory *directory, const char *name, struct fa
     /* As directory_open(): before the lock, and under it. */
     r = directory_read_identity(directory, name, failure);
     if (r == 0 && directory->fresh)
-        return failure_set(failure, ERROR_NOT_FOUND, "%s is empty: no node was started on it yet.",
+        return failure_set(failure, ERROR_NOT_FOUND, "%s is empty: no node has used it yet.",
                            directory->path);
     if (r == 0)
         r = directory_take_lock(directory, failure);
@@ -131,8 +131,8 @@ static int check_restorable(struct directory *directory, struct failure *failure
     /* With an identity, a damaged one, or something else. */
     if (r == 0 || r == ERROR_INVALID_ARGUMENT)
         return failure_set(failure, ERROR_ALREADY_EXISTS,
-                           "%s holds data: a backup is restored into an empty directory only. Move "
-                           "it away first.",
+                           "%s is not empty: a backup can be restored into an empty directory "
+                           "only. Move it away first.",
                            directory->path);
     return r;
 }

@@ -29,7 +29,7 @@ static void end_by_failed_sync(void) {
     char reason[160];
 
     snprintf(reason, sizeof reason,
-             "A sync of the disk failed (%s): what was written may be lost, so the node stops.",
+             "A sync of the disk failed (%s). Stopping, because written data may have been lost.",
              strerror(errno));
     sync_failed(reason);
     _exit(EXIT_FAILURE);

@@ -138,7 +138,7 @@ static int look_at(const char *directory, uint32_t file, bool *ret_begun, uint32
     if (!*ret_begun)
         return 0;
     if (header.magic != FILE_MAGIC || header.length != sizeof header)
-        return log_damaged(failure, directory, file, "does not begin as a log file does");
+        return log_damaged(failure, directory, file, "has an invalid header");
     /* The library itself makes its files one byte shorter than it says. */
     if (st.st_size + 1 < (off_t)header.file_size)
         return log_damaged(failure, directory, file, "is too short: %jd of %" PRIu32 " bytes",
@@ -169,7 +169,7 @@ int log_files_list(const char *directory, uint32_t first, struct log_files *ret,
             return r;
         if (begun && files.begun + 1 < file && file > files.first)
             return log_damaged(failure, directory, files.begun ? files.begun + 1 : files.first,
-                               "reads as zeros");
+                               "contains only zeros");
         if (begun)
             files.begun = file;
     }

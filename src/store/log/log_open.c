@@ -60,13 +60,13 @@ static int judge_floor(struct log_store *log, struct opening *opening, int r,
         return refused(log, "the file floor can't be read", r, failure);
     if (opening->floor.member_id != log->member_id)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "%s: the log of member %016" PRIx64
-                           ", but this is the directory of member %016" PRIx64 ".",
+                           "%s: this log belongs to member %016" PRIx64
+                           ", but the data directory belongs to member %016" PRIx64 ".",
                            log->directory, opening->floor.member_id, log->member_id);
     if (opening->floor.file > files->last)
         return log_damaged(failure, log->directory, opening->floor.file, "is missing");
     if (opening->floor.file > files->begun)
-        return log_damaged(failure, log->directory, opening->floor.file, "reads as zeros");
+        return log_damaged(failure, log->directory, opening->floor.file, "contains only zeros");
     if (opening->floor.first < files->first)
         return log_damaged(failure, log->directory, opening->floor.first, "is missing");
     return 0;
@@ -75,7 +75,7 @@ static int judge_floor(struct log_store *log, struct opening *opening, int r,
 static int judge_emptiness(const struct log_store *log, const struct opening *opening,
                            struct failure *failure) {
     if (opening->files.last > 1)
-        return log_damaged(failure, log->directory, 1, "is missing or reads as zeros");
+        return log_damaged(failure, log->directory, 1, "is missing or contains only zeros");
     if (opening->options->applied_index > 0 && !opening->options->installed)
         return log_damaged(failure, log->directory, 0,
                            "the log is empty, but entry %" PRIu64 " was applied already",
@@ -143,7 +143,7 @@ static int find_end(struct log_store *log, const struct opening *opening, struct
         return 0;
     if (!scan->any || scan->last.file + 1 != files->begun)
         return log_damaged(failure, log->directory, scan->any ? behind.file + 1 : files->first,
-                           "holds no record that can be read");
+                           "contains no readable record");
     r = log_file_search(log->directory, behind, &rest);
     if (r < 0)
         return refused(log, "a file of the log can't be read", r, failure);
@@ -172,8 +172,8 @@ static int judge_rest(const struct log_store *log, struct position from,
                            log->directory, from.file, rest.record.member_id, log->member_id);
     if (rest.found && rest.record.durable > opening->scan.sequence)
         return log_damaged(failure, log->directory, log->end.file,
-                           "the record at offset %" PRIu32
-                           " is damaged; it had been durable, says the one at %" PRIu32 "/%" PRIu32,
+                           "the record at offset %" PRIu32 " is damaged; the record at %" PRIu32
+                           "/%" PRIu32 " shows that it had been synced",
                            log->end.offset, rest.position.file, rest.position.offset);
     *ret = rest;
     return 0;
@@ -200,7 +200,7 @@ static int judge_end(const struct log_store *log, struct opening *opening,
     if (r == 0 && opening->floor.sequence > opening->scan.sequence)
         r = log_damaged(failure, log->directory, log->end.file,
                         "ends at offset %" PRIu32 " with record %" PRIu64
-                        ", but the log had come to record %" PRIu64 " at least",
+                        ", but records up to %" PRIu64 " had been synced",
                         log->end.offset, opening->scan.sequence, opening->floor.sequence);
     return r;
 }
@@ -213,7 +213,8 @@ static int judge_range(const struct log_store *log, const struct opening *openin
 
     if (content->index.first_index > content->mark.index + 1)
         return log_damaged(failure, log->directory, opening->files.first,
-                           "begins with entry %" PRIu64 ", but the mark is at entry %" PRIu64,
+                           "begins with entry %" PRIu64
+                           ", but the log was compacted only up to entry %" PRIu64,
                            content->index.first_index, content->mark.index);
     if (content->index.last_index < options->applied_index && !options->installed)
         return log_damaged(failure, log->directory, log->end.file,
@@ -222,8 +223,8 @@ static int judge_range(const struct log_store *log, const struct opening *openin
     if (content->mark.index > options->applied_index)
         return log_damaged(failure, log->directory, 0,
                            "the state ends with entry %" PRIu64
-                           ", but the log needs no entry up to %" PRIu64
-                           " any more: the state is an old copy",
+                           ", but the log was compacted up to entry %" PRIu64
+                           ": the state is an old copy",
                            options->applied_index, content->mark.index);
     if (opening->scan.any && opening->scan.run >= options->incarnation)
         return log_damaged(failure, log->directory, log->end.file,
@@ -249,7 +250,7 @@ static int settle(struct log_store *log, const struct opening *opening, struct f
     if (r == 0 && opening->cut.file > log->end.file)
         r = log_file_clean(log->directory, opening->cut.file, 0, 0);
     if (r < 0)
-        return refused(log, "the end of the log can't be cleaned", r, failure);
+        return refused(log, "cannot clear the end of the log", r, failure);
     log->sequence = log->put_sequence = log->durable_sequence = scan->sequence;
     log->put_file = scan->last.file;
     log->floor_file = opening->floor.file;
@@ -301,9 +302,9 @@ static void describe_cut(const struct opening *opening, struct log_recovery *rec
     recovery->cut_file = opening->cut.file;
     recovery->cut_offset = opening->cut.offset;
     snprintf(recovery->cut_message, sizeof recovery->cut_message,
-             "The log was cut at %" PRIu32 "/%" PRIu32 " (%" PRIu32
-             " bytes): its last flush is torn or damaged there. If this node is the only voter, "
-             "the writes that it acknowledged last may be gone.",
+             "The log was truncated at %" PRIu32 "/%" PRIu32 " (%" PRIu32
+             " bytes): its last flush is incomplete or damaged. If this node is the only voter, "
+             "its last acknowledged writes may be lost.",
              opening->cut.file, opening->cut.offset,
              opening->rest.nonzero_end - opening->cut.offset);
 }

@@ -152,12 +152,13 @@ static int scan_record(struct log_store *log, struct log_scan *scan, const DBT *
                            position.offset, record.sequence, scan->sequence);
     if (record.run < scan->run)
         return log_damaged(failure, log->directory, position.file,
-                           "the record at offset %" PRIu32 " is of an earlier run (%" PRIu64
+                           "the record at offset %" PRIu32 " is from an earlier run (%" PRIu64
                            " after %" PRIu64 ")",
                            position.offset, record.run, scan->run);
     if (scan_content(&log->content, scan, &record, position) < 0)
         return log_damaged(failure, log->directory, position.file,
-                           "the record at offset %" PRIu32 " does not follow from those before it",
+                           "the record at offset %" PRIu32
+                           " is inconsistent with the previous records",
                            position.offset);
     if (!scan->any || record.first || record.durable != scan->durable)
         scan->flush_position = position;
@@ -189,8 +190,8 @@ static int check_last(struct log_store *log, DB_LOGC *cursor, const struct log_s
                            "the end of the log can't be read (%s)", reason(log, error));
     if (!scan->any || lsn.file != scan->last.file || lsn.offset != scan->last.offset)
         return log_damaged(failure, log->directory, lsn.file,
-                           "the log goes on there up to offset %" PRIu32
-                           ", but can't be read further than %" PRIu32 "/%" PRIu32,
+                           "contains data up to offset %" PRIu32
+                           ", but the log is unreadable after %" PRIu32 "/%" PRIu32,
                            lsn.offset, scan->last.file, scan->last.offset);
     return 0;
 }

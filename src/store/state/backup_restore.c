@@ -48,10 +48,9 @@ static int check_empty(const char *directory, struct failure *failure) {
         failure_set(failure, ERROR_INTERNAL, "Can't read the directory %s: %s.", directory,
                     strerror(-r));
     if (r == 0)
-        return failure_set(failure, ERROR_ALREADY_EXISTS,
-                           "%s holds something already: a backup is restored into an empty "
-                           "directory only.",
-                           directory);
+        return failure_set(
+            failure, ERROR_ALREADY_EXISTS,
+            "%s is not empty: a backup can be restored into an empty directory only.", directory);
     return r < 0 ? r : 0;
 }
 

@@ -154,7 +154,7 @@ static int put_shared(struct stage *stage, const struct snapshot_shared *shared)
 static int lost(struct stage *stage, int error, struct failure *failure) {
     stage->failed = true;
     failure_set(failure, error == -ENOSPC ? ERROR_NO_SPACE : ERROR_INTERNAL,
-                "Can't write what was received to %s: %s%s%s.", stage->path, strerror(-error),
+                "Cannot write the received state to %s: %s%s%s.", stage->path, strerror(-error),
                 stage->message[0] ? ": " : "", stage->message);
     return error;
 }

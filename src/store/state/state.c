@@ -221,9 +221,10 @@ static int make_first_directory(struct state *state, struct failure *failure) {
     int r = state_begin_first(state->directory, FIRST_DIRECTORY);
 
     if (r == -EEXIST)
-        return failure_set(failure, ERROR_INTERNAL,
-                           "%s/current is missing, but the directory holds states. " STATE_REJOIN,
-                           state->directory);
+        return failure_set(
+            failure, ERROR_INTERNAL,
+            "%s/current is missing, but the directory contains state data. " STATE_REJOIN,
+            state->directory);
     if (r < 0)
         return failure_set(failure, r == -ENOSPC ? ERROR_NO_SPACE : ERROR_INTERNAL,
                            "Can't create the state in %s: %s.", state->environment_directory,
@@ -247,7 +248,7 @@ static int find_environment(struct state *state, bool *ret_new, struct failure *
         return make_first_directory(state, failure);
     if (stat(state->environment_directory, &status) < 0)
         return failure_set(failure, ERROR_INTERNAL,
-                           "%s, which %s/current names, can't be used: %s. " STATE_REJOIN,
+                           "%s (named in %s/current) can't be used: %s. " STATE_REJOIN,
                            state->environment_directory, state->directory, strerror(errno));
     return 0;
 }
@@ -293,9 +294,10 @@ int state_open_environment(struct state *state, bool new, struct failure *failur
         return unusable(state, r, failure);
     check(!new || r == ERROR_NOT_FOUND);
     if (r == ERROR_NOT_FOUND && !new)
-        return failure_set(failure, ERROR_INTERNAL,
-                           "The state in %s is damaged: it has lost its format. " STATE_REJOIN,
-                           state->environment_directory);
+        return failure_set(
+            failure, ERROR_INTERNAL,
+            "The state in %s is damaged: its format record is missing. " STATE_REJOIN,
+            state->environment_directory);
     if (r == 0 && (format < STATE_FORMAT || format > STATE_FORMAT_OF_LEASE_CHECKPOINTS))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "The state in %s has format %" PRIu64

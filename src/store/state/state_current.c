@@ -46,12 +46,12 @@ int state_read_current(const char *directory, char **ret_name, struct failure *f
     if (r == -ENOENT)
         return r;
     if (r == -EBADMSG)
-        return damaged(failure, directory, "it is not what raftkv wrote");
+        return damaged(failure, directory, "its contents are invalid");
     if (r < 0)
         return failure_set(failure, ERROR_INTERNAL, "Can't read %s/" CURRENT ": %s.", directory,
                            strerror(-r));
     if (store_text_get_number(text, "format", &format) < 0)
-        return damaged(failure, directory, "it does not say its format");
+        return damaged(failure, directory, "the format version is missing");
     if (format != FORMAT_VERSION)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "%s/" CURRENT " says that the state has format %" PRIu64
@@ -145,8 +145,8 @@ void state_say_left_over(const char *directory, int error) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_STATE_LEFT_OVER);
 
     journal_field(&event, "RAFTKV_PATH=%s", directory);
-    journal_with(LOG_WARNING, event.fields, "Can't remove what is not needed any more in %s: %s.",
-                 directory, strerror(-error));
+    journal_with(LOG_WARNING, event.fields, "Cannot remove obsolete files in %s: %s.", directory,
+                 strerror(-error));
 }
 
 int state_remove_leftovers(const char *directory, const char *current) {

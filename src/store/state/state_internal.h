@@ -12,9 +12,9 @@
 #include "store/state/table.h"
 
 /* What an administrator does with a node whose state can't be used. */
-#define STATE_REJOIN                                                                    \
-    "To let the node rejoin: stop it; on another node `raftkvctl remove-server NAME`; " \
-    "move the data directory away; start it; there again `raftkvctl add-voter NAME ADDRESS`."
+#define STATE_REJOIN                                                                          \
+    "To rejoin: stop this node; run `raftkvctl remove-server NAME` on another one; move the " \
+    "data directory away; start it; run `raftkvctl add-voter NAME ADDRESS`."
 
 /* One file of the environment's own log. Small, so that what a checkpoint made needless goes soon.
  */

@@ -56,7 +56,7 @@ static int read_flushed(struct state *state, struct position *ret, struct failur
         store_text_get_number(text, "log-offset", &offset) < 0 || file > UINT32_MAX ||
         offset > UINT32_MAX)
         return failure_set(failure, ERROR_INTERNAL,
-                           "%s/" FLUSHED " is damaged: it is not what raftkv wrote. " STATE_REJOIN,
+                           "%s/" FLUSHED " is damaged: its contents are invalid. " STATE_REJOIN,
                            directory);
     *ret = (struct position){(uint32_t)file, (uint32_t)offset};
     return 0;
@@ -196,7 +196,7 @@ int state_cut_tail(struct state *state, struct failure *failure) {
     r = cut(state, end, last);
     if (r < 0)
         return failure_set(failure, r == -ENOSPC ? ERROR_NO_SPACE : ERROR_INTERNAL,
-                           "Can't cut the end of the state's log in %s: %s.",
+                           "Cannot truncate the state's log in %s: %s.",
                            state->environment_directory, strerror(-r));
     return 0;
 }

@@ -25,17 +25,17 @@ struct verification {
 static const char *wrong_with(const struct verification *verification, size_t key_size,
                               const struct state_record *record) {
     if (key_size == 0 || key_size > KEY_SIZE_MAX)
-        return "its key has an impossible size";
+        return "its key has an invalid size";
     if (record->value_size > VALUE_SIZE_MAX)
         return "its value is too large";
     if (record->create_revision == 0 || record->create_revision > record->modify_revision)
-        return "its revisions can't be";
+        return "its revisions are invalid";
     if (record->modify_revision > verification->summary.applied_index)
         return "its revision is above the applied index";
     if (record->version == 0)
         return "its version is 0";
     if (record->lease >= record->modify_revision)
-        return "its lease is not older than itself";
+        return "its lease is not older than the record";
     return NULL;
 }
 
@@ -47,8 +47,7 @@ static bool check_record(void *data, const uint8_t *key, size_t key_size,
 
     if (wrong) {
         snprintf(verification->reason, sizeof verification->reason,
-                 "record %" PRIu64 " in the order of keys is wrong: %s", summary->records + 1,
-                 wrong);
+                 "record %" PRIu64 " (in key order) is invalid: %s", summary->records + 1, wrong);
         return false;
     }
     summary->records++;
@@ -67,7 +66,7 @@ static bool check_shared(void *data, struct bytes name, struct bytes content) {
 
     if (name.size > SHARED_NAME_MAX || content.size > SHARED_DATA_MAX) {
         snprintf(verification->reason, sizeof verification->reason,
-                 "shared record %" PRIu64 " in the order of names is too large",
+                 "shared record %" PRIu64 " (in name order) is too large",
                  summary->shared_records + 1);
         return false;
     }
@@ -113,7 +112,7 @@ static int check_records(struct verification *verification, struct failure *fail
     if (summary->installed_index > summary->applied_index ||
         summary->configuration_index > summary->applied_index)
         return damaged(failure, state->environment_directory, "meta",
-                       "it says more than was applied", "");
+                       "it refers to an entry that was not applied", "");
     r = state_walk(state, NULL, 0, check_record, verification);
     r = judge(verification, STATE_KEYS, r, failure);
     if (r != 0)
@@ -174,8 +173,7 @@ static int check_pages(struct verification *verification, const char *directory,
         return failure_set(failure, ERROR_INTERNAL, "Can't verify %s/%s: %s%s%s.", directory, file,
                            strerror(r), state->message[0] ? ": " : "", state->message);
     if (r < 0)
-        return damaged(failure, directory, file, "its pages are not as they should be",
-                       state->message);
+        return damaged(failure, directory, file, "its pages failed verification", state->message);
     return 0;
 }
 
