@@ -91,10 +91,10 @@ def test_three_nodes_without_packages_do_what_is_shown(directory):
         assert not reader.place.exists() and shell.run("jobs -r") == []
 
 
-def operating_block(containing):
-    """The block of docs/guide/operating.md that has this in it."""
-    page = (REPOSITORY / "docs/guide/operating.md").read_text()
-    return next(block for block in blocks(page) if containing in block)
+def guide_block(page):
+    """The only block of commands on this page of the guide."""
+    [block] = blocks((REPOSITORY / "docs/guide" / page).read_text())
+    return block
 
 
 class Administrator:
@@ -118,7 +118,7 @@ class Administrator:
 
 def test_a_node_asks_to_join_and_is_accepted_as_shown(make_cluster):
     cluster = make_cluster(1)
-    asks, pending, accept = operating_block("Join=").splitlines()
+    asks, pending, accept = guide_block("members.md").splitlines()
     node = cluster.make_node("nodeB")
     administrator = Administrator(cluster)
     node.settings = [administrator.own(asks.removeprefix("# on the new node: "))]
@@ -136,9 +136,9 @@ def test_the_log_is_cut_and_the_state_saved_as_shown(make_cluster):
     cluster = make_cluster(2)
     administrator = Administrator(cluster)
     with administrator.shell() as shell:
-        [cut] = operating_block("snapshot").splitlines()
+        [cut] = guide_block("disk-space.md").splitlines()
         assert re.match(r"index \d+", shell.run(administrator.own(cut))[-1])
-        save, check, pipe = operating_block("backup").splitlines()
+        save, check, pipe = guide_block("backups.md").splitlines()
         saved = shell.run(administrator.own(save))[-1]
         assert re.match(r"index \d+, \d+ keys", saved)
         assert shell.run(administrator.own(check)) == [saved]
@@ -147,7 +147,7 @@ def test_the_log_is_cut_and_the_state_saved_as_shown(make_cluster):
 
 
 def test_the_examples_of_a_configuration_are_valid(directory):
-    for path, heading, kind in [("docs/guide/operating.md", "## Configuration", "ini"), ("man/raftkv.conf.5.scd", "# EXAMPLE", "")]:
+    for path, heading, kind in [("docs/guide/configuration.md", "## Configure a node", "ini"), ("man/raftkv.conf.5.scd", "# EXAMPLE", "")]:
         [example] = blocks(section(path, heading), kind)
         file = directory / "nodeA.conf"
         file.write_text(example)
