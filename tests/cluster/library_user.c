@@ -313,6 +313,7 @@ static void run_watch(char **words) {
 }
 
 struct copy {
+    bool loaded;
     struct raftkv_mirror *mirror;
     int changes, done;
 };
@@ -320,9 +321,11 @@ struct copy {
 static void on_copied(void *data, const struct raftkv_item *before,
                       const struct raftkv_item *after) {
     struct copy *copy = data;
+    bool reloading = copy->loaded && raftkv_mirror_revision(copy->mirror) == 0;
 
     must(!before || !after ||
-         (before->key.size == after->key.size && before->modify_revision < after->modify_revision));
+         (before->key.size == after->key.size &&
+          (reloading || before->modify_revision < after->modify_revision)));
     must(!copy->mirror || !raftkv_mirror_failure(copy->mirror));
     copy->changes++;
 }
@@ -335,6 +338,7 @@ static void run_mirror(char **words) {
 
     copy.mirror = raftkv_mirror_new(client, raftkv_prefix(words[0]), on_copied, &copy);
     must(raftkv_mirror_wait(copy.mirror, -1) == 0);
+    copy.loaded = true;
     printf("exact %" PRIu64 "\n", raftkv_mirror_revision(copy.mirror));
     fflush(stdout);
     while (!raftkv_mirror_get(copy.mirror, end) || raftkv_mirror_revision(copy.mirror) == 0)

@@ -228,7 +228,8 @@ def test_a_mirror_reloads_after_a_restore(make_cluster: Callable[[int], Cluster]
         raftkvd(node, f"--restore={backup}")
         node.start()
         cluster.put(node, b"mirror/end", b"new")
-        assert [mirroring.line().split()[:2] for _ in range(2)] == [["mirror/a", "saved"], ["mirror/end", "new"]]
+        copy = [mirroring.line().split()[:2] for _ in range(2)]
+        assert copy == [["mirror/a", "saved"], ["mirror/end", "new"]]
 
 
 # ---- leases and sessions ----
