@@ -433,17 +433,21 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	Flushes the node's state to disk and discards the log entries that it covers, except for the trailing entries. Prints the index
 	of the snapshot and the time taken. Nodes also take snapshots automatically; see *raftkv.conf*(5).
 
-*backup* [*--require-leader* | *--stale*] _FILE_
+*backup* _FILE_
 	Writes a consistent copy of all data to _FILE_, or to standard output for "-", while writes continue. The backup holds every
 	write that was acknowledged before the command started. If the node does not catch up with the leader within *--timeout*=,
 	the command fails with _Timeout_.
 
 	If no leader answers within 5 s, the backup holds what the node has, is marked as possibly stale, and a warning is printed.
-	With *--require-leader* the command waits up to *--timeout*= for a leader and then fails with _NoLeader_. With *--stale* it
-	neither waits nor warns.
 
 	_FILE_, or its target if it is a symbolic link, is replaced only by a complete, synced backup. Only its owner can read it.
-	*--timeout*= applies to each step, not to the whole backup. To restore it, see *raftkvd*(8).
+	The timeout applies to each step, not to the whole backup. To restore it, see *raftkvd*(8).
+
+	*--require-leader*
+		Wait for a leader until the timeout, then fail with _NoLeader_. Use this for scheduled backups.
+
+	*--stale*
+		Save what the node has, without waiting and without a warning.
 
 *check* _FILE_
 	Verifies the backup in _FILE_, or on standard input for "-". Shows what it holds, when it was taken (in UTC) and whether it
@@ -705,9 +709,9 @@ Take a backup and verify it:
 
 ```
 $ raftkvctl backup saved.raftkv
-index 14, 2 keys with 32 bytes, of cluster 8d1b1f06c5a5f10e, written by raftkv 0.1.0
+index 14, 2 keys with 32 bytes, of cluster 8d1b1f06c5a5f10e, written by raftkv 0.1.0, taken 2026-12-01T03:00:00Z
 $ raftkvctl check saved.raftkv
-index 14, 2 keys with 32 bytes, of cluster 8d1b1f06c5a5f10e, written by raftkv 0.1.0
+index 14, 2 keys with 32 bytes, of cluster 8d1b1f06c5a5f10e, written by raftkv 0.1.0, taken 2026-12-01T03:00:00Z
 ```
 
 Create a key only if it does not exist, then delete by prefix:
