@@ -162,7 +162,8 @@ static int apply_entry(struct writer *writer, const struct log_entry *entry,
 static int apply_entries(struct state *state, struct recorder *recorder, uint64_t first_index,
                          const struct log_entry *entries, size_t count, uint64_t weight_max,
                          struct kv_result *results, size_t *ret_done) {
-    struct writer writer = {.state = state, .recorder = recorder};
+    size_t answered = 0;
+    struct writer writer = {.state = state, .answered = &answered, .recorder = recorder};
     uint64_t weight = state_weight(state);
     size_t done = 0;
     int r;
@@ -171,7 +172,7 @@ static int apply_entries(struct state *state, struct recorder *recorder, uint64_
         writer.revision = first_index + done;
         r = apply_entry(&writer, &entries[done], &results[done]);
         done++;
-    } while (r >= 0 && done < count && state_weight(state) - weight < weight_max);
+    } while (r >= 0 && done < count && state_weight(state) - weight + answered < weight_max);
     if (r >= 0)
         recorder_end(recorder, first_index + done - 1);
     *ret_done = done;

@@ -118,7 +118,7 @@ int kv_apply(struct state *state, uint64_t first_index, const struct log_entry *
 
 /*
  * The same for as many of them, at least one, as add about `weight_max` to state_weight():
- * a few bytes that delete or replace a large value weigh as much as the value. What they
+ * a few bytes that delete, replace or return a large value weigh as much as the value. What they
  * change goes to *ret_changes too, unless that is NULL.
  */
 int kv_apply_some(struct state *state, uint64_t first_index, const struct log_entry *entries,

@@ -322,6 +322,8 @@ int transaction_run(const struct writer *writer, const Raftkv__V1__TransactionRe
         r = run_operations(&run, request->otherwise, request->n_otherwise,
                            OPERATIONS_OF_TRANSACTION_MAX, response);
     }
+    if (writer->answered)
+        *writer->answered += run.bytes;
     if (r == 0)
         *ret = response;
     else

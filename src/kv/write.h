@@ -11,6 +11,7 @@
 struct writer {
     struct state *state;
     struct recorder *recorder;
+    size_t *answered; /* transactions add the bytes of their results; may be NULL */
     uint64_t revision;
     uint32_t operation; /* as of struct kv_change */
     uint64_t user;      /* as in Command: whose leases he may use */

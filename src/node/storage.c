@@ -133,6 +133,14 @@ bool storage_waits_for_space(struct node *node, struct retry *retry, int result)
     return result == -ENOSPC;
 }
 
+/* A node that catches up may have gigabytes of results in one batch, and no caller for them. */
+static void drop_unwanted_results(struct node *node) {
+    if (member_awaits_results(node->member, node->apply_first + node->apply_done - 1))
+        return;
+    for (size_t i = node->apply_done - node->apply_part; i < node->apply_done; i++)
+        kv_result_deinit(&node->apply_results[node->apply_turn].items[i]);
+}
+
 static void submit_apply(struct node *node);
 
 static void apply_done(struct job *job) {
@@ -153,6 +161,7 @@ static void apply_done(struct job *job) {
     tell_changes(node);
     node->apply_done += node->apply_part;
     if (node->apply_done < node->apply_count) {
+        drop_unwanted_results(node);
         submit_apply(node);
         return;
     }

@@ -100,6 +100,8 @@ void member_set_replacement(struct member *member, unsigned voters, uint64_t sil
 /* Completions of effects. `results` has one element of result_size bytes for each applied entry. */
 void member_persisted(struct member *member);
 void member_applied(struct member *member, const void *results, size_t result_size);
+/* Whether a proposal of this member waits for the result of an entry up to this index. */
+bool member_awaits_results(const struct member *member, uint64_t index);
 /* count 0: the entries are no longer in the log. */
 void member_loaded(struct member *member, uint64_t cookie, uint64_t first_index,
                    const struct log_entry *entries, size_t count);

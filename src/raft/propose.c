@@ -249,6 +249,13 @@ static void complete_orphans(struct member *member, uint64_t first_index,
     }
 }
 
+bool member_awaits_results(const struct member *member, uint64_t index) {
+    for (const struct proposal *orphan = member->orphans; orphan; orphan = orphan->next)
+        if (orphan->index <= index)
+            return true;
+    return member->in_log.first && member->in_log.first->index <= index;
+}
+
 void propose_applied(struct member *member, uint64_t first_index, const struct log_entry *entries,
                      size_t count, const void *results, size_t result_size) {
     uint64_t last_index = first_index + count - 1;

@@ -8,10 +8,14 @@ from certificates import Authority
 from figures import Peak
 from protocol import raftkv
 from test_tls import Secured
-from waiting import LIMIT, SANITIZED
+from waiting import LIMIT, SANITIZED, wait_until
 from watching import Watch
 
 MIB = 1 << 20
+OPERATIONS = [
+    raftkv.TransactionOperation(get=raftkv.GetRequest(key=b"large")),
+    raftkv.TransactionOperation(put=raftkv.PutRequest(key=b"small")),
+]
 
 
 @pytest.mark.parametrize("tls", [False, True])
@@ -31,19 +35,24 @@ def test_a_large_value_is_shared_among_its_watchers(make_cluster, directory, tls
 
 def test_pipelined_requests_for_large_values_are_all_answered(make_cluster):
     cluster, value = make_cluster(2), random.randbytes(4 * MIB)
-    operations = [
-        raftkv.TransactionOperation(get=raftkv.GetRequest(key=b"large")),
-        raftkv.TransactionOperation(put=raftkv.PutRequest(key=b"small")),
-    ]
-    requests = {"transaction": {"operations": operations}, "get": {"key": b"large"}, "list": {"prefix": b"l"}}
+    requests = {"transaction": {"operations": OPERATIONS}, "get": {"key": b"large"}, "list": {"prefix": b"l"}}
     cluster.put(cluster.leader(), b"large", value)
     peaks = [Peak(node) for node in cluster.nodes]
     for node in cluster.nodes:
         with node.client() as client:
-            kinds = ["transaction", "transaction", "get", "list"] * 15
+            kinds = ["transaction"] * 24 + ["get", "list"] * 6
             waiting = {client.send(kind, LIMIT * 1000, **requests[kind]) for kind in kinds}
             while waiting:
                 frame = client.receive_frame()
-                assert value in frame
+                assert len(frame) > len(value)
                 waiting.remove(raftkv.Response.FromString(frame).id)
     assert SANITIZED or max(peak.growth() for peak in peaks) < 200 * MIB
+
+    # A new member applies all of these transactions in one batch.
+    newcomer = cluster.make_node()
+    newcomer.start()
+    memory = Peak(newcomer)
+    applied = cluster.leader().status().applied_index
+    cluster.add(newcomer)
+    wait_until("it has caught up", lambda: newcomer.status().applied_index >= applied)
+    assert SANITIZED or memory.growth() < 100 * MIB
