@@ -2,6 +2,7 @@ lib_net = static_library(
   'net',
   [
     'backpressure.c',
+    'caller.c',
     'connection.c',
     'frame.c',
     'listen.c',

@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "base/without_const.h"
+#include "net/caller.h"
 #include "service/watch/watcher.h"
 
 enum {
@@ -120,39 +121,14 @@ static bool has_too_much(struct client_session *session) {
 
 /* ---- who asks ---- */
 
-static bool is_same_machine(const struct sockaddr_storage *a, const struct sockaddr_storage *b) {
-    const struct sockaddr_in6 *a6 = (const void *)a, *b6 = (const void *)b;
-    const struct sockaddr_in *a4 = (const void *)a, *b4 = (const void *)b;
-
-    if (a->ss_family != b->ss_family)
-        return false;
-    return a->ss_family == AF_INET6 ? IN6_ARE_ADDR_EQUAL(&a6->sin6_addr, &b6->sin6_addr)
-                                    : a4->sin_addr.s_addr == b4->sin_addr.s_addr;
-}
-
-/* Whether what it sends goes over no network. */
-static bool comes_from_here(const uv_tcp_t *tcp) {
-    struct sockaddr_storage from = {0}, to = {0};
-    int from_size = sizeof from, to_size = sizeof to;
-
-    return uv_tcp_getpeername(tcp, (struct sockaddr *)&from, &from_size) == 0 &&
-           uv_tcp_getsockname(tcp, (struct sockaddr *)&to, &to_size) == 0 &&
-           (listen_is_loopback(&from) || is_same_machine(&from, &to));
-}
-
 /* Once the first request is there; with TLS a certificate came before it. */
 static void identify(struct client_session *session) {
-    const char *name = connection_peer_name(&session->connection);
     struct asker *asker = &session->asker;
 
     session->identified = true;
     connection_describe(&session->connection, asker->address, sizeof asker->address);
-    asker->exposed = !session->sessions->plain_passwords &&
-                     !connection_is_secure(&session->connection) &&
-                     !comes_from_here(&session->connection.tcp);
-    /* A longer one is no user's, and not that of whom it begins with. */
-    if (name && strlen(name) <= USER_NAME_MAX)
-        strcpy(asker->user, name);
+    asker->exposed = !session->sessions->plain_passwords && caller_is_exposed(&session->connection);
+    snprintf(asker->user, sizeof asker->user, "%s", caller_user(&session->connection));
 }
 
 /* What comes from now on is asked by the user who has said who he is. */

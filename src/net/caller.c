@@ -1,0 +1,33 @@
+#include "net/caller.h"
+
+#include "base/limits.h"
+#include "net/listen.h"
+
+static bool is_same_machine(const struct sockaddr_storage *a, const struct sockaddr_storage *b) {
+    const struct sockaddr_in6 *a6 = (const void *)a, *b6 = (const void *)b;
+    const struct sockaddr_in *a4 = (const void *)a, *b4 = (const void *)b;
+
+    if (a->ss_family != b->ss_family)
+        return false;
+    return a->ss_family == AF_INET6 ? IN6_ARE_ADDR_EQUAL(&a6->sin6_addr, &b6->sin6_addr)
+                                    : a4->sin_addr.s_addr == b4->sin_addr.s_addr;
+}
+
+static bool is_local(const uv_tcp_t *tcp) {
+    struct sockaddr_storage from = {0}, to = {0};
+    int from_size = sizeof from, to_size = sizeof to;
+
+    return uv_tcp_getpeername(tcp, (struct sockaddr *)&from, &from_size) == 0 &&
+           uv_tcp_getsockname(tcp, (struct sockaddr *)&to, &to_size) == 0 &&
+           (listen_is_loopback(&from) || is_same_machine(&from, &to));
+}
+
+bool caller_is_exposed(const struct connection *connection) {
+    return !connection_is_secure(connection) && !is_local(&connection->tcp);
+}
+
+const char *caller_user(const struct connection *connection) {
+    const char *name = connection_peer_name(connection);
+
+    return name && strlen(name) <= USER_NAME_MAX ? name : "";
+}

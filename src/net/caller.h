@@ -1,0 +1,10 @@
+/* caller: what a connection proves about its client, whatever protocol it carries. */
+#pragma once
+
+#include "net/connection.h"
+
+/* Whether others on the network can read what the client sends: it is remote and uses no TLS. */
+bool caller_is_exposed(const struct connection *connection);
+/* The user name in the client's certificate, valid until the connection closes. Empty if there is
+ * none, or if it is longer than USER_NAME_MAX: a truncated name could be another user's. */
+const char *caller_user(const struct connection *connection);
