@@ -313,7 +313,7 @@ def test_a_client_that_is_turned_away_is_told_that_nothing_happened(make_cluster
             answer = client.receive()
             assert answer.id == 0 and answer.error.nothing_happened
     assert result.returncode == 19 and "Nothing happened" in result.stderr and "unknown" not in result.stderr
-    assert "Clients are turned away" in node.said()
+    assert "Refusing new clients" in node.said()
 
 
 # Endpoints, and when a request is sent again

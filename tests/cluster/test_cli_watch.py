@@ -241,4 +241,4 @@ def test_a_watch_that_no_node_serves_fails_at_once(scripted):
 def test_a_watch_that_gives_up_says_where_it_can_go_on(scripted):
     result = watch(scripted([changes(5, b"a", up_to=8)]), options=["--timeout=1"])
     assert result.returncode == 22 and result.stdout == "5\tput\ta\n"
-    assert "--from-revision=9 goes on" in result.stderr
+    assert "use --from-revision=9." in result.stderr

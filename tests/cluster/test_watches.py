@@ -80,9 +80,9 @@ REFUSED: dict[str, dict[str, Any]] = {
     "neither keys nor ranges": {},
     "ends before it begins": {"ranges": [raftkv.KeyRange(**{"from": b"b", "to": b"a"})]},
     "must not overlap": {"keys": [b"ab"], "ranges": [raftkv.KeyRange(prefix=b"a")]},
-    "has at most 128": {"keys": [b"%d" % i for i in range(129)]},
+    "the limit is 128": {"keys": [b"%d" % i for i in range(129)]},
     "1 to 4096 bytes": {"keys": [b""]},
-    "never say anything": {"keys": [b"a"], "without_puts": True, "without_deletes": True},
+    "cannot exclude both": {"keys": [b"a"], "without_puts": True, "without_deletes": True},
     "is only at revision": {"keys": [b"a"], "from_revision": 1 << 60, "timeout_ms": 1},
 }
 

@@ -348,7 +348,7 @@ static void try_methods(struct fixture *f, sd_bus *nobody, const char *path, con
         append_arguments(message, vtable->x.method.signature);
         reply = call_message(f, nobody, message);
         if (polkit.count == 0 && strcmp(interface, "org.raftkv1.Watch") == 0) {
-            assert_error(reply, DENIED, "another connection's");
+            assert_error(reply, DENIED, "another connection");
             note_permission(interface, vtable->x.method.member, "creator");
             continue;
         }

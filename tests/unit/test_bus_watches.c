@@ -219,13 +219,13 @@ static void only_who_made_a_watch_starts_and_stops_it(void **state) {
     uint64_t revision, id;
 
     start = call_watch(f, other, path, "Start");
-    assert_error(start, "org.raftkv1.Error.PermissionDenied", "another connection's");
+    assert_error(start, "org.raftkv1.Error.PermissionDenied", "another connection");
     stop = call_watch(f, other, path, "Stop");
-    assert_error(stop, "org.raftkv1.Error.PermissionDenied", "another connection's");
+    assert_error(stop, "org.raftkv1.Error.PermissionDenied", "another connection");
     started = start_watch(f, path, 41, NULL);
     id = fake.last->id;
     again = call_watch(f, f->client, path, "Start");
-    assert_error(again, INVALID, "started before");
+    assert_error(again, INVALID, "already been started");
     stopped = call_watch(f, f->client, path, "Stop");
     assert_true(sd_bus_message_read(stopped, "t", &revision) > 0);
     assert_int_equal(revision, 41);

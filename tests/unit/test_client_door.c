@@ -462,7 +462,7 @@ static void whoever_has_all_answers_is_told_that_the_node_stops(void **state) {
     world->closed = false;
     client_door_close(world->door, on_door_closed, world);
     send_get(&wire, 2); /* too late, and no reason for a reset that would swallow the goodbye */
-    expect_rejection(&wire, ERROR_UNAVAILABLE, "did not happen");
+    expect_rejection(&wire, ERROR_UNAVAILABLE, "had no effect");
     assert_int_equal(world->service.handled, 1);
     wire_close(&wire);
     run_until(&world->loop, is_closed, world);
@@ -480,12 +480,12 @@ static void whoever_waits_for_an_answer_gets_it_before_the_goodbye(void **state)
     send_get(&busy, 1);
     await_count(world, &world->service.holding, 1);
     client_door_drain(world->door);
-    expect_rejection(&idle, ERROR_UNAVAILABLE, "did not happen");
+    expect_rejection(&idle, ERROR_UNAVAILABLE, "had no effect");
     connect_wire(world, &late);
-    expect_rejection(&late, ERROR_UNAVAILABLE, "did not happen");
+    expect_rejection(&late, ERROR_UNAVAILABLE, "had no effect");
     answer_held(&world->service);
     expect_answer(&busy, 1);
-    expect_rejection(&busy, ERROR_UNAVAILABLE, "did not happen");
+    expect_rejection(&busy, ERROR_UNAVAILABLE, "had no effect");
     wire_close(&busy);
     wire_close(&idle);
     wire_close(&late);
@@ -505,7 +505,7 @@ static void whoever_has_just_connected_to_a_door_that_closes_is_told_so(void **s
     world->closed = false;
     client_door_close(world->door, on_door_closed, world);
     for (int i = 0; i < COUNT; i++) {
-        expect_rejection(&wires[i], ERROR_UNAVAILABLE, "did not happen");
+        expect_rejection(&wires[i], ERROR_UNAVAILABLE, "had no effect");
         wire_close(&wires[i]);
     }
     run_until(&world->loop, is_closed, world);

@@ -195,7 +195,7 @@ def check_journal(page, ids, catalog):
 
 # Who may say something that has no id: nothing there is about elections, the membership, states or peers.
 PLAIN = ("src/base/", "src/api/dbus/", "src/daemon/", "src/service/", "src/node/space.c", "src/node/storage.c",
-         "src/api/native/client_door.c")  # fmt: skip
+         "src/net/backpressure.c")  # fmt: skip
 
 
 def check_ids_of_messages(repository):

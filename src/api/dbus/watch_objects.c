@@ -42,8 +42,7 @@ static struct bus_watch *own_watch(const struct method_call *call) {
 static int refuse(const struct method_call *call, sd_bus_message **ret) {
     struct failure failure;
 
-    failure_set(&failure, ERROR_PERMISSION_DENIED,
-                "This watch is another connection's, which alone may start and stop it.");
+    failure_set(&failure, ERROR_PERMISSION_DENIED, "This watch belongs to another connection.");
     return failure_answer(call->message, &failure, ret);
 }
 

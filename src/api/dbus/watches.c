@@ -178,8 +178,7 @@ struct bus_watch *bus_watches_find(const struct bus_watches *watches, uint64_t n
 int bus_watch_start(struct bus_watches *watches, struct bus_watch *watch, sd_bus_message *call,
                     struct failure *failure) {
     if (!watch->request)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The watch was started before; each is started once.");
+        return failure_set(failure, ERROR_INVALID_ARGUMENT, "The watch has already been started.");
     if (!watches->watcher)
         watches->watcher = watcher_new(
             watches->service,
@@ -222,7 +221,7 @@ void bus_watches_go_on(struct bus_watches *watches) {
 }
 
 void bus_watches_end(struct bus_watches *watches) {
-    static char reason[] = "The node leaves the bus.";
+    static char reason[] = "The node is disconnecting from the bus.";
     Raftkv__V1__Error error;
     struct bus_watch *watch;
 

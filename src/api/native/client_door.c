@@ -28,8 +28,8 @@ static void drop_largest_input(struct network *network) {
         largest = session;
     if (largest)
         client_session_reject(largest, ERROR_BUSY,
-                              "Too many requests are being received at the same time; nothing of "
-                              "the last one happened.");
+                              "Too many requests are being received at once; the last request on "
+                              "this connection had no effect.");
 }
 
 /* ---- connections ---- */
@@ -44,7 +44,7 @@ static void log_turned_away(struct client_door *door) {
     journal_field(&event, "RAFTKV_CONNECTIONS=%zu", door->connections);
     journal_field(&event, "RAFTKV_PORT=%u", door->listener.port);
     journal_with(LOG_WARNING, event.fields,
-                 "Clients are turned away: there are %zu connections, and MaxConnections= is %u.",
+                 "Refusing new clients: %zu connections are open, and MaxConnections= is %u.",
                  door->connections, door->max_connections);
 }
 
@@ -53,8 +53,7 @@ static void turn_away(struct client_door *door, struct client_session *session) 
 
     log_turned_away(door);
     snprintf(text, sizeof text,
-             "This node has %u client connections already, as many as it may. Nothing happened; "
-             "try again.",
+             "This node has reached its limit of %u client connections; try again later.",
              door->max_connections);
     if (door->turned_away > TURNED_AWAY_MAX)
         client_session_reject_at_once(session, ERROR_BUSY, text);

@@ -98,7 +98,7 @@ void client_session_reject_at_once(struct client_session *session, enum error_co
 void client_session_drain(struct client_session *session) {
     if (session->in_flight == 0)
         client_session_reject(session, ERROR_UNAVAILABLE,
-                              "This node is stopping; what it has not answered did not happen.");
+                              "This node is stopping; unanswered requests had no effect.");
 }
 
 /* ---- requests and answers ---- */
@@ -271,7 +271,7 @@ static void on_too_large(struct connection *connection, size_t length) {
 
     if (tls_begins_with((uint8_t)(length >> 24)))
         complain_of(session, "the other side speaks TLS, and this node has no certificate");
-    snprintf(text, sizeof text, "The frame's length is %zu; a frame has at most %d bytes.", length,
+    snprintf(text, sizeof text, "The frame has %zu bytes; at most %d are allowed.", length,
              CLIENT_FRAME_SIZE_MAX);
     client_session_reject(session, ERROR_TOO_LARGE, text);
 }
@@ -280,8 +280,9 @@ static void on_refused(struct connection *connection, const char *reason) {
     struct client_session *session = container_of(connection, struct client_session, connection);
 
     complain_of(session, reason);
-    client_session_reject(session, ERROR_UNAUTHENTICATED,
-                          "The connection is plain, and this port requires TLS; nothing happened.");
+    client_session_reject(
+        session, ERROR_UNAUTHENTICATED,
+        "The connection is plain, and this port requires TLS; the request had no effect.");
 }
 
 static void on_grace_over(struct deadline *deadline) {

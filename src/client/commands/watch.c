@@ -86,8 +86,7 @@ static int report(const struct watch *watch, const struct follow *follow, int r,
     else
         fprintf(errors, "raftkvctl: no node could be reached: %s\n", failure->message);
     if (r != ERROR_COMPACTED && follow->next > 0)
-        fprintf(errors, "raftkvctl: --from-revision=%" PRIu64 " goes on from here.\n",
-                follow->next);
+        fprintf(errors, "raftkvctl: to resume, use --from-revision=%" PRIu64 ".\n", follow->next);
     return status;
 }
 
@@ -140,8 +139,8 @@ int run_watch(struct session *session, const struct arguments *arguments) {
     };
 
     if (fill(&request, arguments, keys, ranges) < 0) {
-        fputs("raftkvctl: watch takes KEY, --prefix=PREFIX (all keys when it is empty), or --from= "
-              "and --to=.\n",
+        fputs("raftkvctl: watch requires KEY, --prefix=, --from= or --to=. An empty prefix selects "
+              "all keys.\n",
               session->errors);
         return EXIT_STATUS_USAGE;
     }

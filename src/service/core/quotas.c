@@ -60,8 +60,8 @@ int quota_charge(struct service *service, const struct asker *asker, enum quota_
     if (used->count >= limit->count || used->bytes + bytes > limit->bytes) {
         quota->refused++;
         return failure_set(failure, ERROR_BUSY,
-                           "User %s has %zu %s with %zu bytes under way on member %s, and one user "
-                           "may have %zu with %zu bytes; nothing happened.",
+                           "User %s has %zu %s (%zu bytes) open on member %s; the limit per user "
+                           "is %zu (%zu bytes). The request had no effect.",
                            quota->name, used->count, kinds[kind].name, used->bytes,
                            service->identity->name, limit->count, limit->bytes);
     }

@@ -81,17 +81,17 @@ static int check_limits(const struct watcher *watcher, const Raftkv__V1__WatchRe
 
     if (watcher->count >= WATCHES_OF_WATCHER_MAX)
         return failure_set(failure, ERROR_BUSY,
-                           "This connection has %d watches, as many as it may; end some, or open "
-                           "another connection.",
+                           "This connection has reached its limit of %d watches; cancel some, or "
+                           "open another connection.",
                            WATCHES_OF_WATCHER_MAX);
     if (watches->count >= WATCHES_MAX)
         return failure_set(failure, ERROR_BUSY,
-                           "Member %s has %d watches, as many as it may; watch on another member.",
+                           "Member %s has reached its limit of %d watches; use another member.",
                            watcher->service->identity->name, WATCHES_MAX);
     if (watches->bytes + count_bytes(request) > WATCH_KEYS_BYTES_MAX)
         return failure_set(failure, ERROR_BUSY,
-                           "The watches of member %s have keys and ranges of %zu bytes, and %d are "
-                           "allowed; watch on another member.",
+                           "The keys watched on member %s take %zu bytes, and this watch would "
+                           "exceed the limit of %d; use another member.",
                            watcher->service->identity->name, watches->bytes, WATCH_KEYS_BYTES_MAX);
     return 0;
 }
@@ -104,8 +104,8 @@ static int check_revision(struct service *service, uint64_t from_revision,
     member_get_view(service->member, &view);
     if (from_revision == 0 && !view.readable)
         return failure_set(failure, ERROR_UNAVAILABLE,
-                           "Member %s has not caught up yet with what it knew before its restart; "
-                           "watch from a revision, or on another member.",
+                           "Member %s has not caught up since its restart; specify a start "
+                           "revision, or use another member.",
                            service->identity->name);
     if (view.serving && from_revision > view.last_index + 1 &&
         member_hears_majority(service->member))
@@ -134,15 +134,16 @@ static int validate_watch(const Raftkv__V1__WatchRequest *watch, struct failure 
     int r = 0;
 
     if (count == 0)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The watch names neither keys nor ranges; an empty range is all keys.");
+        return failure_set(
+            failure, ERROR_INVALID_ARGUMENT,
+            "The watch has neither keys nor ranges; use an empty range to watch all keys.");
     if (count > WATCH_KEYS_MAX)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The watch has %zu keys and ranges; it has at most %d.", count,
+                           "The watch has %zu keys and ranges; the limit is %d.", count,
                            WATCH_KEYS_MAX);
     if (watch->without_puts && watch->without_deletes)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "A watch without puts and without deletes would never say anything.");
+                           "A watch cannot exclude both puts and deletes.");
     for (size_t j = 0; j < count; j++) {
         struct kv_range range = watched(watch, j);
 
@@ -152,10 +153,10 @@ static int validate_watch(const Raftkv__V1__WatchRequest *watch, struct failure 
             return r;
         for (size_t i = 0; i < j; i++)
             if (overlap(watch, i, j))
-                return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                                   "Numbers %zu and %zu of the watch's keys and ranges hold the "
-                                   "same key; they must not overlap.",
-                                   i + 1, j + 1);
+                return failure_set(
+                    failure, ERROR_INVALID_ARGUMENT,
+                    "The keys and ranges of a watch must not overlap, but items %zu and %zu do.",
+                    i + 1, j + 1);
     }
     return 0;
 }
@@ -179,8 +180,8 @@ static int check_watch(struct watcher *watcher, const Raftkv__V1__Request *reque
     int r;
 
     if (service->draining)
-        return failure_set(failure, ERROR_UNAVAILABLE,
-                           "Member %s is stopping; watch on another one.", service->identity->name);
+        return failure_set(failure, ERROR_UNAVAILABLE, "Member %s is stopping; use another member.",
+                           service->identity->name);
     r = validate_watch(request->watch, failure);
     if (r == 0 && roles_known_for(service, &watcher->options.asker))
         r = check_rights(watcher, request, failure);
@@ -192,10 +193,10 @@ static int check_watch(struct watcher *watcher, const Raftkv__V1__Request *reque
         return r;
     /* An error with that id is the end of the other one. */
     watch_remove(same);
-    return failure_set(failure, ERROR_ALREADY_EXISTS,
-                       "This connection has a watch with the id %llu already. Both have ended: "
-                       "their answers could not be told apart.",
-                       (unsigned long long)request->id);
+    return failure_set(
+        failure, ERROR_ALREADY_EXISTS,
+        "This connection already has a watch with the id %llu; both watches were cancelled.",
+        (unsigned long long)request->id);
 }
 
 static void begin_watch(struct watcher *watcher, const Raftkv__V1__Request *request) {
@@ -236,8 +237,7 @@ static void handle_unwatch(struct watcher *watcher, const Raftkv__V1__Request *r
     struct failure failure;
 
     if (!watch) {
-        failure_set(&failure, ERROR_NOT_FOUND,
-                    "This connection has no watch with the id %llu (any more).",
+        failure_set(&failure, ERROR_NOT_FOUND, "This connection has no watch with the id %llu.",
                     (unsigned long long)request->unwatch->watch);
         watcher_send_error(watcher, request->id, &failure, 0);
         return;

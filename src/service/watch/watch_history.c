@@ -152,8 +152,7 @@ static void end_unreadable(struct service *service, int error) {
     struct failure failure;
 
     failure_set(&failure, error == -ENOSPC ? ERROR_NO_SPACE : ERROR_INTERNAL,
-                "The history of member %s could not be read: %s. The watch can go on at another "
-                "one.",
+                "Member %s cannot read its history: %s. Resume the watch on another member.",
                 service->identity->name, strerror(-error));
     while (!list_empty(&service->watches->behind)) {
         struct watch *watch = container_of(service->watches->behind.next, struct watch, link);

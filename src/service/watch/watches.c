@@ -193,7 +193,7 @@ void watch_end_compacted(struct watch *watch) {
 
     failure_set(&failure, ERROR_COMPACTED,
                 "The changes of revision %llu are no longer retained on member %s; list the keys "
-                "again, and watch from behind the revision of that list.",
+                "again, and watch from the revision of that list plus 1.",
                 (unsigned long long)watch->next.revision, watch->watcher->service->identity->name);
     watch_end(watch, &failure, 0);
 }
@@ -264,7 +264,7 @@ void watches_drain(struct service *service) {
     struct failure failure;
 
     failure_set(&failure, ERROR_UNAVAILABLE,
-                "Member %s is stopping; the watch can go on at another one.",
+                "Member %s is stopping; resume the watch on another member.",
                 service->identity->name);
     end_all(service, &failure);
 }
@@ -537,9 +537,8 @@ void watches_state_replaced(struct service *service, uint64_t index) {
     struct failure failure;
 
     failure_set(&failure, ERROR_UNAVAILABLE,
-                "Member %s was too far behind, and got the state of another one: what was changed "
-                "in between it does not know. The watch can go on at another member, or the keys "
-                "be listed again.",
+                "Member %s caught up from a snapshot and lacks the changes before it; resume the "
+                "watch on another member, or list the keys again.",
                 service->identity->name);
     end_all(service, &failure);
     service->watches->newest = index;
