@@ -125,21 +125,25 @@ def test_a_watch_reports_that_its_node_has_no_leader_and_continues(make_cluster,
     leader, (node,) = cluster.leader(), cluster.followers()
     with leader.client() as client:
         words = ["alone", f"--from-revision={client.put(b'alone', b'1').revision}"]
-    (directory / "bus").mkdir()
-    watches = [Watching(place, [node.client_address], *words) for place in (directory, directory / "bus")]
+        client.put(b"elections/alone/1", b"elected")
+    watches = []
+    for name in ("tcp", "bus", "elect"):
+        (directory / name).mkdir()
+        watches.append(Watching(directory / name, [node.client_address], *words))
+    watches[2].command[2:] = ["elect", "alone", "--follow"]
     watches[1].command[1:2] = [f"--bus={cluster.bus.address}", f"--node={node.name}"]
 
     def all_report(text):
         wait_until(f"all report: {text}", lambda: all(text in each.errors.read_text() for each in watches))
 
-    with watches[0], watches[1]:
+    with watches[0], watches[1], watches[2]:
         assert all(each.lines(1) for each in watches)
         leader.kill()
         all_report("the node has no leader")
         leader.start()
         all_report("a leader is available again")
         cluster.put(node, b"alone", b"2")
-        assert all(each.lines(2)[1].endswith("alone\t2") for each in watches)
+        assert all(each.lines(2)[1].endswith("alone\t2") for each in watches[:2])
 
 
 # Stand-ins

@@ -11,6 +11,7 @@
 #include "client/lock/elected.h"
 #include "client/output/json.h"
 #include "client/output/text.h"
+#include "client/transport/follow.h"
 #include "library/lock.h"
 #include "library/mirror.h"
 #include "library/ordered.h"
@@ -146,6 +147,7 @@ static void run_mirror(const struct follower *follower, struct raftkv_client *cl
     struct pollfd entries[] = {{.fd = raftkv_client_descriptor(client), .events = POLLIN},
                                {.fd = signals, .events = POLLIN},
                                {.fd = STDOUT_FILENO}};
+    bool no_leader = false;
 
     while (fflush(file) == 0) {
         if (raftkv_mirror_failure(follower->mirror))
@@ -153,6 +155,8 @@ static void run_mirror(const struct follower *follower, struct raftkv_client *cl
         if (poll(entries, 3, -1) > 0 && (entries[1].revents || entries[2].revents))
             return;
         raftkv_client_process(client);
+        if (!raftkv_mirror_failure(follower->mirror))
+            follow_report_leader(&no_leader, raftkv_mirror_no_leader(follower->mirror));
     }
     if (errno == EPIPE) { /* the reader has all that it wants */
         __fpurge(file);
