@@ -17,6 +17,7 @@ enum flow_kind { FLOW_READS, FLOW_WRITES, FLOW_KINDS };
 struct flow_queue {
     struct list calls; /* that wait */
     struct list link;  /* in the service's list, while calls wait */
+    size_t count;      /* of the calls that wait */
     size_t reserved;   /* bytes, for the responses of calls in flight */
     size_t estimate;   /* of the next response */
 };
@@ -26,7 +27,7 @@ struct flow {
     /* Whether the caller can take a large response now. Polled in each turn of the loop while calls
      * wait; must not call the service. */
     bool (*has_room)(struct flow *flow);
-    size_t waiting_bytes; /* of the requests that wait; read no more of them while this is high */
+    size_t waiting_bytes; /* of the requests that wait */
     struct flow_queue queues[FLOW_KINDS];
 };
 
@@ -37,4 +38,14 @@ static inline void flow_init(struct flow *flow, bool (*has_room)(struct flow *fl
         list_init(&flow->queues[i].link);
         flow->queues[i].estimate = VALUE_SIZE_MAX;
     }
+}
+
+/* Whether to stop reading requests. Further ones would only take memory and use up their timeout.
+ */
+static inline bool flow_is_backed_up(const struct flow *flow) {
+    enum { REQUEST_BYTES_MAX = 8 * 1024 * 1024, RESPONSE_BYTES_MAX = 64 * 1024 * 1024 };
+    const struct flow_queue *writes = &flow->queues[FLOW_WRITES];
+
+    return flow->waiting_bytes > REQUEST_BYTES_MAX ||
+           writes->count * writes->estimate > RESPONSE_BYTES_MAX;
 }

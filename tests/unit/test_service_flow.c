@@ -67,7 +67,9 @@ static void small_responses_widen_the_window(void **state) {
     for (size_t i = 0; i < CALLERS; i++)
         submit(&flow, i, delete_with_previous());
     assert_int_equal(world.proposed_count, FIRST_WINDOW);
+    assert_true(flow_is_backed_up(&flow));
     apply_all();
+    assert_false(flow_is_backed_up(&flow));
     assert_int_equal(world.proposed_count, CALLERS - FIRST_WINDOW);
     apply_all();
 }

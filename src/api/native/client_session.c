@@ -13,7 +13,6 @@ enum {
     DEAD_AFTER_S = 120,
     GRACE_MS = 5000, /* for the requests in flight of a client that is no longer trusted */
     TURN_WATCH_KEYS_MAX = 2048, /* indexed for one connection before others get their turn */
-    WAITING_BYTES_MAX = 8 * 1024 * 1024, /* of requests that wait for room for their responses */
 };
 
 struct client_request {
@@ -114,8 +113,7 @@ static bool takes_responses(struct flow *flow) {
 /* A client that has read all its responses may always send requests: most responses are small. */
 static bool has_too_much(struct client_session *session) {
     return session->grace.active || session->in_flight >= session->sessions->max_in_flight ||
-           session->flow.waiting_bytes > WAITING_BYTES_MAX ||
-           session->watch_keys >= TURN_WATCH_KEYS_MAX ||
+           flow_is_backed_up(&session->flow) || session->watch_keys >= TURN_WATCH_KEYS_MAX ||
            (connection_pending(&session->connection) > 0 && !has_room(session, CLIENT_OUTPUT_MAX));
 }
 

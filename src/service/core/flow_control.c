@@ -77,6 +77,7 @@ static void leave_queue(struct call *call) {
     struct flow_queue *queue = queue_of(call);
 
     list_remove(&call->link);
+    queue->count--;
     call->flow->waiting_bytes -= call->bytes;
     if (list_empty(&queue->calls))
         list_remove(&queue->link);
@@ -109,6 +110,7 @@ static void enter_queue(struct call *call) {
     if (list_empty(&queue->calls))
         list_append(&call->service->flow_control.queues[kind_of(call)], &queue->link);
     call->stage = &stage_queued;
+    queue->count++;
     call->flow->waiting_bytes += call->bytes;
     list_append(&queue->calls, &call->link);
 }
