@@ -163,7 +163,7 @@ unless it is a number.
 
 	If the node fails, stops responding or is cut off from the cluster, the watch resumes at the next endpoint without losing or
 	repeating a change. With *--bus*=, it resumes when the node is back. If no endpoint responds within *--timeout*=, the command
-	fails and prints the revision to resume from.
+	fails and prints the revision to resume from. A warning is printed when the node has had no leader for 3 seconds.
 
 	The exit status is 0 after SIGINT or SIGTERM, or when the output is closed. It is 21 (Compacted) if the next changes are no
 	longer retained. In that case, *list* the keys again and watch from the list's revision plus one.
