@@ -160,7 +160,7 @@ def on_a_terminal(node, *words):
 
 def test_a_terminal_shows_how_it_comes_on(asked, newcomer):
     shown = on_a_terminal(asked, "add-voter", "newcomer", newcomer.peer_address)
-    assert "\033[Kbegun" in shown
+    assert "\033[Kstarted" in shown
     assert "configuration index" in shown.rsplit("\033[K", 1)[1]
 
 

@@ -178,8 +178,8 @@ static void a_certificate_that_ends_soon_is_a_warning(void **state) {
     certificate_list_end(&list);
     fclose(output.file);
     fclose(errors);
-    assert_non_null(strstr(warnings, "of nodeA ends soon"));
-    assert_non_null(strstr(warnings, "of nodeA has ended"));
+    assert_non_null(strstr(warnings, "of nodeA expires at"));
+    assert_non_null(strstr(warnings, "of nodeA expired at"));
     assert_null(strchr(strchr(strchr(warnings, '\n') + 1, '\n') + 1, '\n'));
     free(shown);
     free(warnings);
