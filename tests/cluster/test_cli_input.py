@@ -17,8 +17,10 @@ from waiting import LIMIT, wait_until
 
 @pytest.fixture
 def ctl(cluster):
+    variables = {"RAFTKV_ENDPOINTS": cluster.nodes[0].client_address}
+
     def call(*words, program=RAFTKVCTL, **options):
-        return run(program, *words, variables={"RAFTKV_ENDPOINTS": cluster.nodes[0].client_address}, **options)
+        return run(program, *words, variables=variables, **options)
 
     wait_until("transactions are supported", lambda: call("put", "k", "v", "--previous").returncode == 0)
     return call
@@ -77,7 +79,7 @@ def test_the_other_programs_check_their_options_too(ctl, tmp_path):
     assert result.returncode == 2 and "--config requires a value" in result.stderr
     result = run(RAFTKVD, "--config=none", "--restore=a", "--restore=b", cwd=tmp_path)
     assert result.returncode == 2 and "--restore can be given only once" in result.stderr
-    result = ctl("put", "--keys=2", "--keys=1", "--loaded", "--seconds=0.1", "--warmup=0", program=RAFTKV_BENCH)
+    result = ctl(*"put --keys=2 --keys=1 --loaded --seconds=0.1 --warmup=0".split(), program=RAFTKV_BENCH)
     assert "--keys is given more than once" in result.stderr and "--loaded has no effect" in result.stderr
 
 
@@ -130,12 +132,16 @@ def test_an_export_of_etcd_is_decoded(cluster, ctl, tmp_path):
     ]
     (tmp_path / "export").write_text(json.dumps({"header": {}, "kvs": items, "more": True, "count": 9}))
     result = ctl("import", tmp_path / "export")
-    assert result.stdout == "imported 2 keys, left out 1 with a lease\n" and result.stderr.count("incomplete") == 1
+    assert result.stdout == "imported 2 keys, left out 1 with a lease\n"
+    assert result.stderr.count("incomplete") == 1
     assert stored(cluster, b"etcd/") == {b"etcd/empty": b"", b"etcd/\xff": b"\0\1"}
 
 
 def test_an_export_of_consul_is_decoded(cluster, ctl):
-    items = [{"key": "consul/", "flags": 0, "value": ""}, {"key": "consul/a", "flags": 42, "value": encoded(b"one")}]
+    items = [
+        {"key": "consul/", "flags": 0, "value": ""},
+        {"key": "consul/a", "flags": 42, "value": encoded(b"one")},
+    ]
     result = ctl("import", "-", input=json.dumps(items))
     assert result.returncode == 0 and "flags are not imported" in result.stderr
     assert stored(cluster, b"consul/") == {b"consul/": b"", b"consul/a": b"one"}
@@ -191,8 +197,9 @@ def test_an_interrupted_import_says_how_to_resume(cluster, ctl, number):
 
 
 def test_an_interrupted_import_reports_the_batch_in_flight():
-    with closing(FakeNode("silent")) as node, unfinished_import(node.address, many_keys("k"), signal.SIGINT) as process:
-        wait_until("a batch is sent", lambda: any(request.HasField("transaction") for request in node.requests))
+    node = FakeNode("silent")
+    with closing(node), unfinished_import(node.address, many_keys("k"), signal.SIGINT) as process:
+        wait_until("a batch is sent", lambda: any(sent.HasField("transaction") for sent in node.requests))
         process.send_signal(signal.SIGINT)
         assert process.wait(LIMIT) != 0 and "128 keys may have been written" in process.stderr.read()
 
@@ -225,8 +232,9 @@ class NodeWithControlCharacters(FakeNode):
         if request.HasField("who_am_i"):
             response.who_am_i.roles.append(CONTROLS)
         else:
-            member = raftkv.MemberStatus(name=CONTROLS, error=CONTROLS, peer_address=CONTROLS, unprotected=True)
-            response.status.self.CopyFrom(member)
+            member = response.status.self
+            member.name = member.error = member.peer_address = CONTROLS
+            member.unprotected = True
         return response
 
 

@@ -94,11 +94,11 @@ static int batch_send(struct import *import) {
     request.transaction = &transaction;
     import_report_update(import->written, batch->items);
     status = writes_call(&import->writes, &request, &response);
-    if (status == EXIT_STATUS_LOCAL ||
-        (response && response->error && !response->error->outcome_unknown))
-        import_report_update(import->written, 0);
     if (status == 0)
         import->revision = response->transaction->revision;
+    else if (status == EXIT_STATUS_LOCAL ||
+             (response && response->error && !response->error->outcome_unknown))
+        import_report_update(import->written, 0);
     return status;
 }
 
