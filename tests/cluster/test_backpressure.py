@@ -7,7 +7,7 @@ import pytest
 from certificates import Authority
 from figures import Peak
 from protocol import raftkv
-from test_tls import Secured
+from secured import Secured
 from waiting import LIMIT, SANITIZED, wait_until
 from watching import Watch
 
