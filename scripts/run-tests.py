@@ -129,6 +129,19 @@ def run_meson(counts, directory, suite, without=(), **environment):
     report.unlink(missing_ok=True)
 
 
+def fault_offset() -> str:
+    """Selects the calls that fault injection fails: RAFTKV_FAULT_OFFSET, or a number taken from the commit."""
+    command = ["git", "-c", "safe.directory=*", "rev-parse", "--verify", "--quiet", "HEAD"]
+    commit = subprocess.run(command, cwd=REPOSITORY, capture_output=True, text=True).stdout
+    return os.environ.get("RAFTKV_FAULT_OFFSET", str(int(commit[:4] or "0", 16)))
+
+
+def run_fault_injection(counts: Counts, directory: Path) -> None:
+    offset = fault_offset()
+    print(f"Fault injection runs with RAFTKV_FAULT_OFFSET={offset}", flush=True)
+    run_meson(counts, directory, "failing", RAFTKV_FAULT_OFFSET=offset)
+
+
 def run_pytest(counts, directory, arguments):
     pytest(counts, "cluster", arguments, environment={"RAFTKV_BUILD": str(directory)})
 
@@ -188,7 +201,7 @@ def run_suite(counts, suite, arguments):
     elif suite == "unit":
         directory = build("build-test")
         run_meson(counts, directory, "unit")
-        run_meson(counts, directory, "failing")
+        run_fault_injection(counts, directory)
     elif suite == "sim":
         run_meson(counts, build("build-test"), suite)
     elif suite == "cluster":
@@ -200,13 +213,13 @@ def run_suite(counts, suite, arguments):
     elif suite == "asserts":
         directory = build("build-asserts")
         run_meson(counts, directory, "unit")
-        run_meson(counts, directory, "failing")
+        run_fault_injection(counts, directory)
         run_meson(counts, directory, "sim")
         run_meson(counts, directory, "seeds")
     elif suite == "sanitize":
         directory = build("build-sanitize")
         run_meson(counts, directory, "unit")
-        run_meson(counts, directory, "failing")
+        run_fault_injection(counts, directory)
         run_meson(counts, directory, "sim", without=["without-sanitizers"])
         run_cluster(counts, directory, arguments)
     elif suite == "system":

@@ -177,16 +177,27 @@ static unsigned long step_of_calls(void) {
     return __lsan_do_recoverable_leak_check ? SANITIZED_STEP : STEP;
 }
 
+/* The call that fails first. scripts/test derives the offset from the commit, so that successive
+ * commits cover all calls. */
+static unsigned long first_call(unsigned long step) {
+    const char *offset = getenv("RAFTKV_FAULT_OFFSET");
+
+    return 1 + (offset ? strtoul(offset, NULL, 10) % step : 0);
+}
+
 static void fail_each(const struct failing_scenario *scenario, enum failing_kind kind, int error) {
-    struct series series = {.scenario = scenario, .kind = kind, .error = error, .n = 1};
-    unsigned long step = step_of_calls(), failed = 0;
+    unsigned long step = step_of_calls(), first = first_call(step), failed = 0;
+    struct series series = {.scenario = scenario, .kind = kind, .error = error, .n = first};
 
     series.run =
         mmap(NULL, sizeof *series.run, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     assert_true(series.run != MAP_FAILED);
+    /* A short scenario may make fewer calls than the offset skips. */
+    while (first > 1 && !fail_one(&series))
+        series.n = first /= 2;
     for (; fail_one(&series); series.n += step)
         failed++;
-    print_message("%lu calls failed.\n", failed);
+    print_message("%lu calls failed: number %lu, %lu, ...\n", failed, first, first + step);
     assert_int_equal(series.wrong, 0);
     assert_true(failed * step > 2);
     munmap(series.run, sizeof *series.run);
