@@ -143,6 +143,7 @@ struct raftkv_pending *call_new(struct raftkv_client *client, const Raftkv__V1__
         .awaits = request_awaits(message),
         .has_password = request_has_password(message),
         .receiver = receiver,
+        .option = request_newest_option(message),
         .hooks = &no_hooks,
         .deadline = timeout_ms == CALL_WITHOUT_TIMEOUT ? LOOP_NEVER : loop_now() + timeout_ms,
         .margin = answer_margin(timeout_ms),

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "library/client.h"
+#include "library/probe.h"
 #include "library/lock.h"
 #include "library/mirror.h"
 #include "library/session.h"
@@ -41,7 +42,7 @@ static void dispatch(struct raftkv_client *client) {
     if (client->current)
         connection_refresh(client->current);
     if (client->current) {
-        while ((call = login_next_call(client->current)))
+        while ((call = login_next_call(client->current)) && probe_permits(client->current, call))
             connection_send(client->current, call);
     } else if (client->dial_at > loop_now()) {
         loop_wake(&client->loop, client->dial_at);

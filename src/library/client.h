@@ -29,6 +29,7 @@
 #include "library/response.h"
 #include "library/secure.h"
 #include "proto/unpack.h"
+#include "proto/versions.h"
 
 enum {
     /* Room before an encoded body for the length of the frame, for the fields that each sending has
@@ -86,6 +87,8 @@ struct raftkv_pending {
     unsigned field; /* of the request, that the body is; 0: there is the whole request */
     size_t begin;   /* where the frame begins, once it has a head */
 
+    struct request_option option; /* the newest one that it uses */
+
     uint64_t id; /* on its connection */
     uint64_t deadline, sent_at, not_before;
     unsigned tries;
@@ -130,6 +133,8 @@ struct connection {
     struct call_list watches; /* that are sent */
     LIST_HEAD(, raftkv_pending) buckets[BUCKETS];
     uint64_t next_id;
+    uint32_t protocol; /* the node speaks at least this version */
+    bool probing;      /* for its exact version */
     struct buffer input;
     uint64_t heard;   /* when something came last */
     uint64_t vouched; /* when the node showed last that it has a leader */

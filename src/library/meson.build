@@ -19,6 +19,7 @@ lib_library = static_library(
     'mirror.c',
     'ordered.c',
     'position.c',
+    'probe.c',
     'requests.c',
     'response.c',
     'secure.c',

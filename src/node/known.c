@@ -54,6 +54,12 @@ uint64_t known_cluster_of(const struct node *node, uint64_t member_id) {
     return known ? known->cluster_id : 0;
 }
 
+uint32_t known_member_protocol(void *data, uint64_t member_id) {
+    const struct known_member *known = find(data, member_id);
+
+    return known ? known->protocol : 0;
+}
+
 static uint32_t find_common_protocol(const struct node *node) {
     uint32_t common = PROTOCOL_MAX;
     struct configuration peers;

@@ -329,6 +329,7 @@ int node_open(struct node **ret, struct host *host, const struct node_options *o
         .backup_read = backups_read,
         .backup_end = backups_end,
         .common_protocol = known_common_protocol,
+        .member_protocol = known_member_protocol,
         .state_failed = status_state_failed,
         .fill_status = status_fill,
         .measure = measure_start,

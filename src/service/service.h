@@ -146,6 +146,8 @@ struct service_node {
     int (*backup_end)(void *data, uint64_t token, struct failure *failure);
     /* The newest version of the peers' protocol that all members speak; 0: not all were met yet. */
     uint32_t (*common_protocol)(void *data);
+    /* The version that one member speaks; 0: it was not met yet. */
+    uint32_t (*member_protocol)(void *data, uint64_t member);
     /* A read of the state failed, and not for want of space: the node can't go on. */
     void (*state_failed)(void *data, int error);
     /* Fills in what the status says of snapshots; what it allocates goes to the message. */

@@ -234,6 +234,7 @@ net_test_libraries = [lib_native, lib_peer, journal_fields, lib_proto, lib_proto
 net_test_dependencies = [dep_proto, libuv, libprotobuf_c, cmocka, threads]
 net_tests = {
   'unpack': ['test_unpack.c'],
+  'versions': ['test_versions.c'],
   'frame': ['test_frame.c'],
   'send-queue': ['test_send_queue.c'],
   'link-queue': ['test_link_queue.c'],

@@ -434,6 +434,12 @@ static uint32_t common_protocol(void *data) {
     return world.common_protocol;
 }
 
+static uint32_t member_protocol(void *data, uint64_t member) {
+    (void)data;
+    (void)member;
+    return world.leader_protocol;
+}
+
 void kv_encode_transaction(const Raftkv__V1__TransactionRequest *transaction, uint8_t **ret_data,
                            size_t *ret_size) {
     *ret_data = pack(&transaction->base, 0, ret_size);
@@ -549,13 +555,14 @@ int world_setup(void **state) {
         .compact = compact_nothing,
         .compacting = tell_pages,
         .common_protocol = common_protocol,
+        .member_protocol = member_protocol,
         .state_failed = count_state_failure,
         .fill_status = fill_nothing,
         .measure = count_measurement,
         .add_statistics = add_log_entries,
     };
     world.now = 1000000;
-    world.common_protocol = PROTOCOL_MAX;
+    world.common_protocol = world.leader_protocol = PROTOCOL_MAX;
     world.progress.phase = "";
     world.jobs_end = &world.jobs;
     world.identity = (struct identity){.cluster_id = 77, .member_id = NODE_A, .incarnation = 1};

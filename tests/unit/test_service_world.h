@@ -73,6 +73,7 @@ struct world {
     uint64_t next_range_delete; /* the state has a delete of a range with keys left; 0: none */
     struct kv_access *access;   /* what the state has of users and roles */
     uint64_t lease_user;        /* whose the leases are */
+    uint32_t leader_protocol;
     uint32_t applied_protocol, common_protocol; /* the latter 2 unless a test says otherwise */
 
     struct service *service;

@@ -242,6 +242,7 @@ static void collection_finish(struct call *call) {
     set_lags(collection);
     set_roles(collection);
     status.self = collection->self;
+    status.protocol = PROTOCOL_MAX;
     status.n_members = collection->count;
     status.members = collection->members;
     response.body_case = RAFTKV__V1__RESPONSE__BODY_STATUS;
@@ -348,6 +349,7 @@ static void execute_status(struct call *call) {
         return;
     }
     status.self = service_local_status(call->service);
+    status.protocol = PROTOCOL_MAX;
     if (call->from)
         add_roles(call->service, &status);
     response.body_case = RAFTKV__V1__RESPONSE__BODY_STATUS;

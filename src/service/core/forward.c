@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/defect.h"
 #include "base/memory.h"
+#include "proto/versions.h"
 #include "service/core/core.h"
 #include "service/core/forward.h"
 #include "service/core/operations.h"
@@ -227,11 +228,30 @@ void service_member_begins(struct service *service, uint64_t member) {
         forward_recall_reads(service, 0);
 }
 
+/* Fails the call if it has an option that the leader would ignore. */
+static bool leader_understands(struct call *call, uint64_t leader) {
+    const struct service_node *node = call->service->node;
+    uint32_t protocol = node->member_protocol(node->data, leader);
+    struct request_option option;
+    struct failure failure;
+
+    if (protocol >= PROTOCOL_MAX)
+        return true;
+    option = request_newest_option(call->request);
+    if (option.protocol <= protocol)
+        return true;
+    request_option_refuse(option, &failure);
+    call_fail(call, &failure);
+    return false;
+}
+
 void forward_call(struct call *call, uint64_t leader) {
     struct service *service = call->service;
     uint64_t now = service->host->now(service->host);
     uint64_t left = call->deadline.time > now ? call->deadline.time - now : 1;
 
+    if (!leader_understands(call, leader))
+        return;
     /* The link drops what its queue has no room for: half of it is left to raft. */
     if (service->host->backlog(service->host, leader) + call->bytes > LINK_QUEUE_SIZE_MAX / 2) {
         call_fail_with(call, ERROR_BUSY,

@@ -1,5 +1,6 @@
 #include "service/core/protocol.h"
 
+#include "proto/versions.h"
 #include "service/core/core.h"
 
 bool members_all_speak(const struct service *service, uint32_t protocol) {
@@ -23,4 +24,10 @@ bool members_speak(struct call *call, uint32_t protocol, const char *what) {
                    "that supports them. Nothing happened.",
                    what, call->service->identity->name);
     return false;
+}
+
+bool members_understand_options(struct call *call) {
+    return members_all_speak(call->service, PROTOCOL_MAX) ||
+           members_speak(call, request_newest_option(call->request).protocol,
+                         "the options of this request");
 }

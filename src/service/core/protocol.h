@@ -10,3 +10,5 @@ bool service_has_transactions(const struct service *service);
 bool members_understand(struct call *call, const char *what);
 /* The same for what came with this version of the peers' protocol. */
 bool members_speak(struct call *call, uint32_t protocol, const char *what);
+/* The same for the options of a write, which every member has to apply in the same way. */
+bool members_understand_options(struct call *call);

@@ -76,7 +76,7 @@ void write_propose(struct call *call, uint8_t *data, size_t size) {
     };
     uint64_t access = call->service->authorizer->version(call->service->access, &call->asker);
 
-    if (write.session > 0 && !members_understand(call, "sessions")) {
+    if (!members_understand_options(call)) {
         free(data);
         return;
     }

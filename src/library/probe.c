@@ -1,0 +1,97 @@
+#include "library/probe.h"
+
+#include "base/limits.h"
+
+enum { TRIAL_TIMEOUT_MS = 2000, REDIAL_DELAY_MS = 100 };
+
+static void send_request(struct connection *connection, const Raftkv__V1__Request *request,
+                         uint32_t timeout_ms, call_taker take) {
+    struct raftkv_pending *call = call_new(connection->client, request, timeout_ms,
+                                           (struct receiver){.take = take, .data = connection});
+
+    call->here = true;
+    connection_send(connection, call);
+}
+
+static void conclude(struct connection *connection, uint32_t protocol) {
+    struct raftkv_client *client = connection->client;
+    struct raftkv_pending *call, *next;
+
+    connection->probing = false;
+    connection->protocol = protocol;
+    if (client->current != connection)
+        return;
+    for (call = TAILQ_FIRST(&client->waiting); call; call = next) {
+        struct failure failure;
+
+        next = TAILQ_NEXT(call, entry);
+        if (call->option.protocol <= protocol)
+            continue;
+        request_option_refuse(call->option, &failure);
+        call->asked = true;
+        call_fail(call, &failure);
+    }
+}
+
+/* Writes in flight still get their answers on this one. */
+static void try_another_connection(struct connection *connection, const struct failure *failure) {
+    struct raftkv_client *client = connection->client;
+
+    if (client->current != connection)
+        return;
+    client->unreachable = *failure;
+    client->dial_at = loop_now() + REDIAL_DELAY_MS;
+    client_abandon(connection, failure);
+}
+
+static void take_trial(void *data, Raftkv__V1__Response **response, const struct failure *failure) {
+    if (!*response)
+        try_another_connection(data, failure);
+    else if (failure && failure->code == ERROR_UNSUPPORTED)
+        conclude(data, PROTOCOL_MIN);
+    else
+        conclude(data, PROTOCOL_OF_USERS);
+}
+
+/* Versions 1 and 3 were released without reporting their number. A read-only transaction tells them
+ * apart. It also reveals a leader of version 1, to which a node of version 3 forwards any option.
+ */
+static void send_trial(struct connection *connection) {
+    Raftkv__V1__TransactionRequest body = RAFTKV__V1__TRANSACTION_REQUEST__INIT;
+    Raftkv__V1__Compare compare = RAFTKV__V1__COMPARE__INIT, *compares = &compare;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    uint8_t key[] = "raftkv-version-probe";
+
+    compare.key = (ProtobufCBinaryData){.data = key, .len = sizeof key - 1};
+    compare.target_case = RAFTKV__V1__COMPARE__TARGET_EXISTS;
+    body.compares = &compares;
+    body.n_compares = 1;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_TRANSACTION;
+    request.transaction = &body;
+    send_request(connection, &request, TRIAL_TIMEOUT_MS, take_trial);
+}
+
+static void take_status(void *data, Raftkv__V1__Response **response,
+                        const struct failure *failure) {
+    if (failure)
+        try_another_connection(data, failure);
+    else if ((*response)->status->protocol > 0)
+        conclude(data, (*response)->status->protocol);
+    else
+        send_trial(data);
+}
+
+bool probe_permits(struct connection *connection, const struct raftkv_pending *call) {
+    Raftkv__V1__StatusRequest body = RAFTKV__V1__STATUS_REQUEST__INIT;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+
+    if (call->option.protocol <= connection->protocol)
+        return true;
+    if (connection->probing)
+        return false;
+    connection->probing = true;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_STATUS;
+    request.status = &body;
+    send_request(connection, &request, connection->client->timeout_ms, take_status);
+    return false;
+}
