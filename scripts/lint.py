@@ -1,4 +1,4 @@
-"""Checks new files with clang-tidy, shellcheck, flake8 and mypy; scripts/test runs it as the suite "lint".
+"""Checks new files with clang-format, clang-tidy, shellcheck, flake8 and mypy: the suite "lint".
 
 Files that scripts/lint-exempt lists are left alone: those of the first release. The list is part of the
 repository, so a shallow clone checks the same files.
@@ -50,11 +50,11 @@ def run(command: list[str]) -> str:
 
 
 def clang_tidy(sources: list[str], headers: list[str], build: Path) -> str:
-    """Headers are checked in the sources that include them. Sources that no target builds are left out."""
-    compiled = (build / "compile_commands.json").read_text()
-    sources = [name for name in sources if f'{name}"' in compiled]
+    """Headers are checked in the sources that include them. For a source that this build leaves out, such
+    as a fuzz target, clang-tidy takes the compiler options of a similar one."""
     pattern = "|".join(re.escape(name) for name in headers) or "none"
     command = ["clang-tidy", "-p", str(build), "--quiet", f"--header-filter=({pattern})$"]
+    command += [f"--extra-arg=-I{build / 'proto'}"]
     with ThreadPoolExecutor(os.cpu_count()) as pool:
         return "".join(pool.map(lambda name: run([*command, name]), sources))
 
@@ -64,6 +64,7 @@ def lint(build: Path) -> dict[str, str]:
     files = new_files()
     programs = [name for name in files["py"] if not name.startswith("tests/")]
     return {
+        "clang-format": run(["clang-format", "--dry-run", "--Werror", *files["c"], *files["h"]]),
         "clang-tidy": clang_tidy(files["c"], files["h"], build),
         "shellcheck": run(["shellcheck", *files["sh"]]) if files["sh"] else "",
         "flake8": run(["/usr/bin/flake8", *files["py"]]) if files["py"] else "",
