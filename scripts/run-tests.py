@@ -17,7 +17,7 @@ ON_DEMAND = ["unit", "sim", "long"]
 BESIDE = "system"
 # Most of the cluster tests run with sanitizers, and with nodes that are units; when all suites run, cluster has only
 # those that neither allows.
-CLUSTER_IN_ALL = ["-k", "test_disk_errors or valgrind"]
+CLUSTER_IN_ALL = ["-k", "test_disk_errors or valgrind or abidiff"]
 
 BUILDS = {
     "build-test": ["--buildtype=debugoptimized"],

@@ -107,6 +107,7 @@ class Node:
         self.journal = directory / f"{name}.journal"
         self.bootstrap = bootstrap
         self.settings = settings
+        self.program = RAFTKVD
         self.process = None
         self.tls = None  # an SSLContext for its clients
         self.journal.touch()
@@ -136,7 +137,7 @@ class Node:
 
     def command(self):
         bus = self.bus.address if self.bus else "none"
-        return [RAFTKVD, f"--config={self.configuration}", f"--bus={bus}", self.name]
+        return [self.program, f"--config={self.configuration}", f"--bus={bus}", self.name]
 
     # Beginning and end. Only the main thread may start nodes: they end with the thread that did.
 
@@ -259,6 +260,7 @@ class Cluster:
         self.directory = make_directory()
         self.bus = bus
         self.settings = settings
+        self.program = RAFTKVD  # of the nodes that are made from now on
         self.nodes = []
         self.outsiders = []  # nodes that were made but not added
 
@@ -269,6 +271,7 @@ class Cluster:
         """A node that is not started and not a member."""
         name = name or "node" + chr(ord("A") + len(self.nodes) + len(self.outsiders))
         node = Node(self.directory, name, self.bus, settings=self.settings, **options)
+        node.program = self.program
         self.outsiders.append(node)
         return node
 

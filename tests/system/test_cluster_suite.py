@@ -15,6 +15,8 @@ LIMIT = 1800  # seconds
 PASSED_AT_LEAST = 450  # tests; fewer were not all that there are
 # These stand in for systemd, for the disk or for the clock themselves, and need nodes of their own for it.
 APART = ["test_service_manager.py", "test_space.py"]
+# It builds earlier releases. test_packages.py upgrades nodes that are units.
+APART += ["test_releases.py"]
 # These are about clients, and about requests that are refused before the daemon does anything.
 OTHER_THINGS = [
     "test_bad_input.py", "test_cli.py", "test_cli_keys.py", "test_cli_watch.py", "test_commands.py",

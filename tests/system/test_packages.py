@@ -8,17 +8,36 @@ import pytest
 
 from cluster import Cluster, Load, Node
 from hosts import Host, wait_until
-from packages import NEWER
+from packages import in_directory
+from releases import LATEST, build_release
 
 
 @pytest.fixture
-def host(work, root, bare_hosts, packages):
-    """A host of the test's own, with raftkv."""
-    host = Host(work, root, 9)
-    host.boot()
-    packages.install(host)
-    yield host
-    host.scrap()
+def make_host(work, root, bare_hosts):
+    """Boots hosts of the test's own, with the given packages."""
+    hosts = []
+
+    def make(packages):
+        host = Host(work, root, 21 + len(hosts))
+        host.boot()
+        hosts.append(host)
+        packages.install(host)
+        return host
+
+    yield make
+    for host in hosts:
+        host.scrap()
+
+
+@pytest.fixture
+def host(make_host, packages):
+    return make_host(packages)
+
+
+@pytest.fixture
+def released():
+    """The packages of the latest release."""
+    return in_directory(build_release(LATEST, "packages"))
 
 
 @pytest.mark.skipif(not shutil.which("lintian"), reason="lintian is missing; scripts/deps system installs it")
@@ -51,13 +70,17 @@ def assert_has_all(node, load):
     assert node.ctl("--output=json", "list", "--limit=100000", "load-").count('"key"') == load.written
 
 
-def test_an_upgrade_node_by_node_loses_no_request(cluster, packages):
+def test_an_upgrade_node_by_node_loses_no_request(make_host, released, packages):
+    cluster = Cluster([make_host(released) for _ in range(3)])
+    cluster.begin()
+    cluster.heal()
+    old_version = installed_version(cluster.nodes[0])
     seen = []
     with Load(cluster, cluster.nodes[0].host) as load:
         for node in [*cluster.followers(), cluster.leader()]:
             process = node.show("MainPID")
             load.wait_for(10)
-            packages.newer.install(node.host)
+            packages.install(node.host)
             wait_until("it runs as another process", lambda: node.answers() and node.show("MainPID") != process)
             cluster.leader()
             cluster.wait_until_equal()
@@ -66,7 +89,7 @@ def test_an_upgrade_node_by_node_loses_no_request(cluster, packages):
     load.assert_whole()
     assert seen == [2, 2, 1], "versions that ran together"
     for node in cluster.nodes:
-        assert installed_version(node).endswith(NEWER)
+        assert installed_version(node) != old_version
         assert_has_all(node, load)
 
 
@@ -76,7 +99,8 @@ def test_an_installation_starts_and_enables_nothing(host):
     assert host.run("getent", "passwd", "raftkv").split(":")[6].strip() == "/usr/sbin/nologin"
 
 
-def test_an_upgrade_restarts_the_running_nodes_of_a_host_one_after_the_other(host, packages):
+def test_an_upgrade_restarts_the_running_nodes_of_a_host_one_after_the_other(make_host, released, packages):
+    host = make_host(released)
     stopped = Node("stopped", host, settings=["Bootstrap=yes"], clients=5711, peers=5712)
     stopped.configure()
     stopped.systemctl("start")
@@ -93,7 +117,7 @@ def test_an_upgrade_restarts_the_running_nodes_of_a_host_one_after_the_other(hos
 
     with Load(cluster, host) as load:
         load.wait_for(10)
-        packages.newer.install(host)
+        packages.install(host)
         load.wait_for(10)
     load.assert_whole()
     wait_for_versions(cluster)
