@@ -3,31 +3,35 @@
 <node>
   <!--
       org.raftkv1.Access:
-      @short_description: Users, and the roles that say what they may do
+      @short_description: Users and roles
 
-      Implemented by /org/raftkv1 of each node, on the bus name org.raftkv1.NAME. Users and roles are replicated, so every
-      node has the same. While there is no role everyone may do everything; from the first one on a caller who is neither root nor the
-      user that the daemon runs as has to be a user, by the id of his account, whose roles allow what he asks for.
+      Implemented by /org/raftkv1 on each node, under the bus name org.raftkv1.NAME. Users and roles are replicated to
+      all nodes. Creating the first role enables access control. From then on, a caller's Unix user ID must be the
+      account of a user whose roles allow the request. Root and the daemon's user are exempt.
 
-      Anyone may call WhoAmI, root and the user that the daemon runs as all methods. On the system bus polkit decides
-      whether others may: its action is org.raftkv1.manage-cluster, by default for administrators. Who may not gets
-      org.raftkv1.Error.PermissionDenied; who is no user, Unauthenticated.
+      A node that may not have the current roles, for example while it joins or catches up, delays stale reads, watches,
+      snapshots and backups by callers that are not exempt. After 5 s these calls fail with Unavailable.
 
-      Options that a node does not know are refused with org.raftkv1.Error.InvalidArgument; results may get further
-      entries. The limits on calls under way, and the errors of all methods, are those of org.raftkv1.KV.
+      Anyone may call WhoAmI. For the other methods, callers on the system bus that are not exempt need the polkit
+      action org.raftkv1.manage-cluster, which administrators have by default. Unauthorized calls fail with
+      org.raftkv1.Error.PermissionDenied, or with Unauthenticated if the account belongs to no user.
+
+      Unknown options fail with InvalidArgument, and later versions may add entries to the results. The call limits and
+      common errors of org.raftkv1.KV apply.
   -->
   <interface name="org.raftkv1.Access">
     <!--
         SetRole:
-        @role: name (s): 1 to 64 letters, digits and the characters . _ - @ +; administer (b): allows everything; permissions (an array of
-            a{sv}, at most 64), each with: range (a{sv}: prefix, from, to, as of DeleteRange; without it all keys), read (b), write (b)
-        @options: none yet
-        @results: revision (t): of this change
+        @role: name (s): 1 to 64 letters, digits and the characters . _ - @ +; administer (b): allow everything;
+            permissions (aa{sv}): up to 64 permissions, each with read (b), write (b) and range (a{sv}, as for
+            DeleteRange; all keys if omitted)
+        @options: none are defined
+        @results: revision (t): the revision of this change
 
-        Makes a role, or replaces the one of this name.
+        Creates or replaces a role.
 
-        Errors: org.raftkv1.Error.CompareFailed (nobody could administer the cluster after that: first make a user with a
-        password or an account who has a role that may), TooLarge (there would be too many).
+        Errors: org.raftkv1.Error.CompareFailed if no administrator with a password or an account would exist afterwards
+        (create that user first); TooLarge if there would be too many roles.
     -->
     <method name="SetRole">
       <arg name="role" type="a{sv}" direction="in"/>
@@ -37,13 +41,13 @@
 
     <!--
         RemoveRole:
-        @name: its name
-        @options: none yet
-        @results: revision (t): of this change
+        @name: the name of the role
+        @options: none are defined
+        @results: revision (t): the revision of this change
 
-        Removes a role. Without the last one everyone may do everything again.
+        Removes a role. Removing the last role disables access control.
 
-        Errors: org.raftkv1.Error.NotFound, CompareFailed as for SetRole.
+        Errors: org.raftkv1.Error.NotFound; CompareFailed as for SetRole.
     -->
     <method name="RemoveRole">
       <arg name="name" type="s" direction="in"/>
@@ -53,16 +57,17 @@
 
     <!--
         SetUser:
-        @user: name (s): as of a role; roles (as): at most 32; account (u): the id of the user's account on the machines of
-            the nodes, 0: none
-        @options: password (s): at most 1024 bytes, of which only a hash is kept; remove_password (b); only_password (b): roles and
-            account stay as they are
-        @results: revision (t): of this change
+        @user: name (s): same syntax as a role name; roles (as): up to 32 role names; account (u): the Unix user ID on
+            the nodes' machines, or 0 for none
+        @options: password (s): the new password, up to 1024 bytes, stored only as a hash; remove_password (b);
+            only_password (b): leave the roles and account unchanged
+        @results: revision (t): the revision of this change
 
-        Makes a user, or replaces the roles and the account of the one of this name. The password stays as it is without an option.
+        Creates a user, or replaces the roles and account of an existing one. The password changes only if an option
+        requests it.
 
-        Errors: org.raftkv1.Error.AlreadyExists (another user has the account), NotFound (with only_password),
-        CompareFailed as for SetRole, TooLarge.
+        Errors: org.raftkv1.Error.AlreadyExists (the account belongs to another user), NotFound (with only_password),
+        CompareFailed (as for SetRole), TooLarge.
     -->
     <method name="SetUser">
       <arg name="user" type="a{sv}" direction="in"/>
@@ -72,13 +77,13 @@
 
     <!--
         RemoveUser:
-        @name: his name
-        @options: none yet
-        @results: revision (t): of this change
+        @name: the name of the user
+        @options: none are defined
+        @results: revision (t): the revision of this change
 
-        Removes a user. His leases end when their time is over.
+        Removes a user. The user's leases remain until they expire.
 
-        Errors: org.raftkv1.Error.NotFound, CompareFailed as for SetRole.
+        Errors: org.raftkv1.Error.NotFound; CompareFailed as for SetRole.
     -->
     <method name="RemoveUser">
       <arg name="name" type="s" direction="in"/>
@@ -88,10 +93,10 @@
 
     <!--
         GetAccess:
-        @options: none yet
-        @results: roles and users (arrays of a{sv}): as SetRole and SetUser take them; of a user also has_password (b)
+        @options: none are defined
+        @results: roles, users (aa{sv}): in the format of SetRole and SetUser; each user also includes has_password (b)
 
-        All users and roles.
+        Returns all users and roles.
     -->
     <method name="GetAccess">
       <arg name="options" type="a{sv}" direction="in"/>
@@ -100,11 +105,12 @@
 
     <!--
         WhoAmI:
-        @options: none yet
-        @results: user (s): the caller's name, empty: none; roles (as): those of his that there are; administers (b): he may do
-            everything; open (b): there are no roles, so everyone may
+        @options: none are defined
+        @results: user (s): the caller's user name, or empty; roles (as): the caller's roles, omitting any that do not
+            exist; administers (b): whether the caller may do everything; open (b): whether access control is disabled
+            because no role exists
 
-        Who the caller is, as this node knows it.
+        Returns the caller's identity according to this node.
     -->
     <method name="WhoAmI">
       <arg name="options" type="a{sv}" direction="in"/>

@@ -3,25 +3,27 @@
 <node>
   <!--
       org.raftkv1.Cluster:
-      @short_description: The members of the cluster
+      @short_description: Cluster membership
 
-      Implemented by /org/raftkv1 of each node, on the bus name org.raftkv1.NAME. Every node answers every method: but
-      for GetConfigurationStale the leader carries them out, one change at a time.
+      Implemented by /org/raftkv1 on each node, under the bus name org.raftkv1.NAME. Any node accepts any method. All
+      methods except GetConfigurationStale require a leader, which performs one change at a time.
 
-      A member's name has at most 63 characters, A-Z, a-z, 0-9 and underscore, and does not begin with a digit. The
-      configuration index is the index, in the replicated log, of the entry that made the configuration what it is.
-      Where a method takes an expected configuration index, it is either 0 or must be the current one; otherwise the
-      method answers org.raftkv1.Error.ConfigurationConflict and changes nothing.
+      A member name consists of up to 63 ASCII letters, digits and underscores, and does not start with a digit. The
+      configuration index is the log index of the latest membership change. If expected_configuration_index is neither 0
+      nor the current index, the method fails with org.raftkv1.Error.ConfigurationConflict and changes nothing.
 
-      Anyone may call GetConfigurationStale and GetPending, root and the user that the daemon runs as all methods. On
-      the system bus polkit decides whether others may: its action is org.raftkv1.manage-cluster, for GetConfiguration,
-      which writes to the cluster's log as every linearizable read, org.raftkv1.read-keys, by default for administrators. Who may not gets org.raftkv1.Error.PermissionDenied. The
-      limits on calls under way are those of org.raftkv1.KV; of changes, transfers and snapshots a user may have 16. When a sender leaves the bus or stops waiting, a change that was begun goes on, and ends in one of two states: done or not done.
+      Anyone may call GetConfigurationStale and GetPending. Root and the daemon's user may call all methods. On the
+      system bus, other callers need the polkit action org.raftkv1.read-keys for GetConfiguration, and
+      org.raftkv1.manage-cluster for the rest. Administrators have both by default.
 
-      Errors of all methods: org.raftkv1.Error.InvalidArgument (the message says what is allowed), NoLeader (no leader
-      was known in time; nothing happened), NotLeader (the leader changed), Busy (another change is under way, or too
-      many calls; nothing happened), Timeout (no answer in time), Unavailable (this node can't answer now), Internal
-      (see the node's journal), PermissionDenied. A change whose outcome is unknown says so in its message.
+      The call limits of org.raftkv1.KV apply. A user may have 16 membership changes, leadership transfers and snapshots
+      in flight. A change that has started continues if the caller disconnects or stops waiting, and takes effect either
+      completely or not at all.
+
+      Errors of all methods: org.raftkv1.Error.InvalidArgument, NoLeader, NotLeader (the leader changed), Busy (another
+      change is in progress, or there are too many calls), Timeout, Unavailable, Internal (see the node's journal),
+      Unauthenticated, PermissionDenied. After NoLeader and Busy, nothing has changed. If the outcome of a change is
+      unknown, the message says so.
   -->
   <interface name="org.raftkv1.Cluster">
     <!--
@@ -31,14 +33,14 @@
         @expected_configuration_index: the current configuration index, or 0 for any
         @configuration_index: the index of the configuration in which it is a voter
 
-        Adds a node as a voter: contacts it, checks who it is, adds it as a non-voter, lets it catch up and promotes
-        it. Answered when it is promoted, which can outlast D-Bus's usual time limit of 25 s: call it with a longer
-        one (busctl with the option timeout=600). Asking again for a node that is already a voter under this name and
-        address succeeds.
+        Adds a node as a voter. The leader contacts the node, verifies its identity, adds it as a non-voter, and
+        promotes it once it has caught up. The method returns after the promotion. This can take longer than the default
+        D-Bus timeout of 25 s, so call it with a longer one (for example, set busctl's timeout option to 600). The call
+        also succeeds if the node is already a voter with this name and address.
 
-        Errors: org.raftkv1.Error.InvalidArgument (not a name or an address, or another node listens there),
-        AlreadyExists (the name or the address is taken), Unavailable (no answer from that address),
-        ConfigurationConflict, Timeout (not promoted within an hour).
+        Errors: org.raftkv1.Error.InvalidArgument (the name or address is invalid, or a different node listens there),
+        AlreadyExists (the name or address is in use), Unavailable (the node does not respond), ConfigurationConflict,
+        Timeout (not promoted within an hour).
     -->
     <method name="AddVoter">
       <arg name="name" type="s" direction="in"/>
@@ -54,13 +56,13 @@
         @expected_configuration_index: the current configuration index, or 0 for any
         @configuration_index: the index of the configuration in which it is a non-voter
 
-        Adds a node as a non-voter, which replicates and does not count in majorities: contacts it, checks who it is
-        and adds it. Answered when that configuration is committed; the node catches up after that. Asking again for a
-        node that is already a non-voter under this name and address succeeds.
+        Adds a node as a non-voter, which replicates the data but does not count towards the majority. The leader first
+        contacts the node and verifies its identity. The method returns when the change is committed, and the node
+        catches up afterwards. The call also succeeds if the node is already a non-voter with this name and address.
 
-        Errors: org.raftkv1.Error.InvalidArgument (not a name or an address, or another node listens there),
-        AlreadyExists (the name or the address is taken, or the member is a voter), Unavailable (no answer from that
-        address), ConfigurationConflict.
+        Errors: org.raftkv1.Error.InvalidArgument (the name or address is invalid, or a different node listens there),
+        AlreadyExists (the name or address is in use, or the member is a voter), Unavailable (the node does not
+        respond), ConfigurationConflict.
     -->
     <method name="AddNonvoter">
       <arg name="name" type="s" direction="in"/>
@@ -71,10 +73,11 @@
 
     <!--
         GetPending:
-        @nodes: for each node: name, id, peer address, client address, milliseconds since it asked this leader first
+        @nodes: for each node: name, ID, peer address, client address, milliseconds since its first request to this
+            leader
 
-        The nodes that ask to join the cluster (Join= in their configuration) and wait to be accepted, because of
-        AllowJoin=ask. Each asks the leader again every few seconds and is forgotten when it does not.
+        Lists the nodes that have requested to join (Join=) and are waiting for approval (AllowJoin=ask). Each node
+        repeats its request every few seconds, and is dropped from the list when it stops doing so.
     -->
     <method name="GetPending">
       <arg name="nodes" type="a(stsst)" direction="out"/>
@@ -82,13 +85,13 @@
 
     <!--
         Accept:
-        @name: the name of a node that asks to join
+        @name: the name of a node that has requested to join
         @expected_configuration_index: the current configuration index, or 0 for any
         @configuration_index: the index of the configuration in which it is a voter
 
-        Adds the node as AddVoter does, with the name and the address that it says.
+        Like AddVoter, with the name and address from the node's join request.
 
-        Errors: org.raftkv1.Error.NotFound (no node of this name asks), and those of AddVoter.
+        Errors: org.raftkv1.Error.NotFound (no such join request), and those of AddVoter.
     -->
     <method name="Accept">
       <arg name="name" type="s" direction="in"/>
@@ -98,13 +101,13 @@
 
     <!--
         AcceptNonvoter:
-        @name: the name of a node that asks to join
+        @name: the name of a node that has requested to join
         @expected_configuration_index: the current configuration index, or 0 for any
         @configuration_index: the index of the configuration in which it is a non-voter
 
-        Adds the node as AddNonvoter does, with the name and the address that it says.
+        Like AddNonvoter, with the name and address from the node's join request.
 
-        Errors: org.raftkv1.Error.NotFound (no node of this name asks), and those of AddNonvoter.
+        Errors: org.raftkv1.Error.NotFound (no such join request), and those of AddNonvoter.
     -->
     <method name="AcceptNonvoter">
       <arg name="name" type="s" direction="in"/>
@@ -114,12 +117,12 @@
 
     <!--
         Reject:
-        @name: the name of a node that asks to join
+        @name: the name of a node that has requested to join
 
-        Does not add the node: it is told so, and no longer listed while it goes on asking this leader. It can still
-        be accepted.
+        Rejects a join request and notifies the node. This leader no longer lists the node while it repeats its request,
+        but it can still be accepted.
 
-        Errors: org.raftkv1.Error.NotFound (no node of this name asks).
+        Errors: org.raftkv1.Error.NotFound (no such join request).
     -->
     <method name="Reject">
       <arg name="name" type="s" direction="in"/>
@@ -131,7 +134,7 @@
         @expected_configuration_index: the current configuration index, or 0 for any
         @configuration_index: the index of the configuration without it
 
-        Removes a member, voter or not. Answered when the new configuration is committed.
+        Removes a voter or non-voter. Returns when the change is committed.
 
         Errors: org.raftkv1.Error.NotFound (no such member), WouldLoseQuorum (too few live voters would be left),
         ConfigurationConflict.
@@ -148,12 +151,12 @@
         @expected_configuration_index: the current configuration index, or 0 for any
         @configuration_index: the index of the configuration without it
 
-        As RemoveServer, but begun even if fewer than a majority of the voters that would remain answer now. It is
-        committed, and writes go on, only when enough of them answer again: if they never do, the cluster is lost. So
-        call it with a longer time limit than usual. The last voter can't be removed by force either.
+        Like RemoveServer, but proceeds even if fewer than a majority of the remaining voters are responding. Neither
+        the change nor any write can be committed until enough of them return, so use a long timeout. If they never
+        return, the cluster is lost. The last voter cannot be removed.
 
-        Errors: org.raftkv1.Error.NotFound (no such member), WouldLoseQuorum (it is the last voter, or the leader and
-        no other voter answers), ConfigurationConflict, Timeout (not committed within an hour).
+        Errors: org.raftkv1.Error.NotFound (no such member), WouldLoseQuorum (the member is the last voter, or it is the
+        leader and no other voter responds), ConfigurationConflict, Timeout (not committed within an hour).
     -->
     <method name="ForceRemoveServer">
       <arg name="name" type="s" direction="in"/>
@@ -167,8 +170,8 @@
         @expected_configuration_index: the current configuration index, or 0 for any
         @configuration_index: the index of the configuration in which it is a non-voter
 
-        Makes a voter a non-voter: it goes on to replicate, but does not count in majorities any more. Answered when
-        the new configuration is committed.
+        Demotes a voter to non-voter. It keeps replicating the data, but no longer counts towards the majority. Returns
+        when the change is committed.
 
         Errors: org.raftkv1.Error.NotFound (no such member), WouldLoseQuorum (too few live voters would be left),
         ConfigurationConflict.
@@ -185,8 +188,8 @@
         @expected_configuration_index: the current configuration index, or 0 for any
         @configuration_index: the index of the configuration in which it is a non-voter
 
-        As DemoteVoter, but begun even if fewer than a majority of the voters that would remain answer now; see
-        ForceRemoveServer.
+        Like DemoteVoter, but proceeds even if fewer than a majority of the remaining voters are responding. See
+        ForceRemoveServer for the risks.
 
         Errors: those of ForceRemoveServer.
     -->
@@ -198,12 +201,13 @@
 
     <!--
         TransferLeadership:
-        @name: the voter that shall lead; empty: the most up-to-date one besides the leader
+        @name: the voter to become leader; empty to select the most up-to-date other voter
         @leader: the name of the new leader
 
-        Hands leadership over. Answered when the new leader is known.
+        Transfers leadership. Returns when the new leader is known.
 
-        Errors: org.raftkv1.Error.NotFound (no such voter), Timeout (it did not take over; the old leader goes on).
+        Errors: org.raftkv1.Error.NotFound (no such voter), Timeout (the voter did not take over, and the leader is
+        unchanged).
     -->
     <method name="TransferLeadership">
       <arg name="name" type="s" direction="in"/>
@@ -212,12 +216,13 @@
 
     <!--
         GetConfiguration:
-        @members: for each member: name, id, role ("voter" or "non-voter"), peer address, client address, whether it
-            is the leader, whether it is being promoted (a non-voter that becomes a voter as soon as it has caught up)
+        @members: for each member: name, ID, role ("voter" or "non-voter"), peer address, client address, whether it is
+            the leader, whether it is being promoted (a non-voter that becomes a voter as soon as it has caught up)
         @configuration_index: the index of this configuration
-        @cluster_id: the id of the cluster
+        @cluster_id: the cluster ID
 
-        The committed configuration, linearizably: it shows every change that was answered before the call.
+        Returns the committed configuration. The read is linearizable: it reflects every change that was acknowledged
+        before the call.
     -->
     <method name="GetConfiguration">
       <arg name="members" type="a(stsssbb)" direction="out"/>
@@ -227,12 +232,12 @@
 
     <!--
         GetConfigurationStale:
-        @members: for each member: name, id, role ("voter" or "non-voter"), peer address, client address, whether it
-            is the leader, whether it is being promoted (a non-voter that becomes a voter as soon as it has caught up)
+        @members: for each member: name, ID, role ("voter" or "non-voter"), peer address, client address, whether it is
+            the leader, whether it is being promoted (a non-voter that becomes a voter as soon as it has caught up)
         @configuration_index: the index of this configuration
-        @cluster_id: the id of the cluster
+        @cluster_id: the cluster ID
 
-        The committed configuration as this node knows it, however old that is. It needs no leader.
+        Returns this node's copy of the committed configuration, which may be out of date. No leader is required.
     -->
     <method name="GetConfigurationStale">
       <arg name="members" type="a(stsssbb)" direction="out"/>

@@ -5,49 +5,56 @@
       org.raftkv1.KV:
       @short_description: Keys and values
 
-      Implemented by /org/raftkv1 of each node, on the bus name org.raftkv1.NAME. Every node answers every method:
-      what only the leader can do is forwarded to it.
+      Implemented by /org/raftkv1 on each node, under the bus name org.raftkv1.NAME. Any node accepts any method, and
+      forwards it to the leader if necessary.
 
-      A key has 1 to 4096 bytes, a value 0 to 4194304 (4 MiB), any bytes. The methods without "Bytes" are for text:
-      UTF-8 without NUL and without Unicode's noncharacters, as D-Bus strings are. Where a stored key or value is not
-      text they answer org.raftkv1.Error.InvalidArgument with a message that names the method to use instead.
+      A key is 1 to 4096 bytes long, and a value 0 to 4194304 (4 MiB). Both may contain any bytes. Methods with string
+      arguments handle only text that is valid in D-Bus: UTF-8 without NUL or Unicode noncharacters. If a stored key or
+      value is not text, they fail with InvalidArgument, and the message names the "Bytes" method to use instead.
 
-      A revision is the index of the write in the replicated log: it grows with every write to the cluster.
+      The revision of a write is its index in the replicated log. It increases with every write to the cluster.
 
-      The methods whose names end in "WithOptions", DeleteRange, Transact and those of leases take text as well as bytes:
-      where a key or value stands in a variant, an option included, it is a string (s) or an array of bytes (ay). Options
-      that are left out are 0, false or empty. One that there is not, or that has another type, is
-      org.raftkv1.Error.InvalidArgument, with a message that names what is allowed. Their results are a dictionary, to
-      which newer versions may add; in it keys and values are always bytes, and an item is (ayayttt): key, value, create
-      revision, modify revision, version (how often it was written since its creation, from 1). Where a key has a lease, it
-      stands beside the item under the item's name with "_lease" behind it, as in item_lease (t); beside several items, as
-      in items_leases (at), there is one for each, 0 for none. Other methods do not tell leases.
+      Options: the "WithOptions" methods, DeleteRange, Transact and the lease methods take a dictionary of options.
+      Omitted options default to 0, false or empty. An unknown option or a wrong type fails with InvalidArgument, and
+      the message says what is allowed. A key or value in a variant, including in an option, may be a string (s) or a
+      byte array (ay).
 
-      A lease lives as long as it is renewed, and its keys are deleted when it ends. A session is a lease whose owner can send
-      a write again when its outcome is unknown: it takes effect once, and gets the same answer. Methods that write and
-      have options take for it: session (t): the lease; number (t): of the write, from 1, the same when it is sent again;
-      answered (t): the caller has the answers of all writes up to this number. Errors of such a write:
-      org.raftkv1.Error.SessionEnded when the lease has ended, and it is unknown whether an earlier try took effect;
-      TooLarge when the results would have more than 64 KiB; nothing happened.
+      Results: these methods return a dictionary, to which later versions may add entries. Keys and values in it are
+      always byte arrays. An item has the type (ayayttt): key, value, create revision, modify revision and version (the
+      number of writes since its creation, starting at 1). If the key has a lease, its ID is in a separate entry named
+      after the item, such as item_lease (t). For an array of items, an entry such as items_leases (at) has one ID per
+      item, with 0 for no lease. Other methods do not return leases.
 
-      A condition (a{sv}) holds when what the key has now stands in the given relation to what the condition names. It
-      names one of: exists (b); create_revision, modify_revision, version (t), which are 0 for a missing key; value (s or
-      ay), where none holds for a missing key. The relation (s) is "equal" unless it is given as "not-equal", "less" or
-      "greater", as in "version less 5".
+      Sessions: a lease expires unless it is renewed, and its keys are then deleted. A lease can also serve as a
+      session, which makes it safe to retry a write whose outcome is unknown: the write takes effect once, and each
+      attempt returns the same result. Write methods with options accept session (t): the lease ID; number (t): the
+      sequence number of the write, starting at 1 and unchanged on a retry; answered (t): the number up to which the
+      caller has received all replies. If the lease has ended, the write fails with SessionEnded, and an earlier attempt
+      may or may not have taken effect. If the results would exceed 64 KiB, it fails with TooLarge and changes nothing.
 
-      Root and the user that the daemon runs as may call these methods. On the system bus polkit decides whether others
-      may: its actions are org.raftkv1.read-keys and org.raftkv1.write-keys, by default for administrators. A write that
-      answers what was there before, or compares it, or belongs to a session, takes both. Who may not gets org.raftkv1.Error.PermissionDenied. A sender may have 256 calls and 16 MiB of arguments under way at a time, a user
-      through all connections 1024 calls and 32 MiB, all users together 4096 calls and 128 MiB; above that a call is answered with org.raftkv1.Error.Busy and nothing
-      happens. Answers wait in the node while their caller has 8 MiB of others, or its user 32 MiB, to read. Calls that may have
-      large results are delayed until then. When a sender leaves the bus, its calls are dropped; a write that was begun goes on. That is also so for
-      calls that want no reply: their sender has to stay until they took effect.
+      Conditions: a condition (a{sv}) compares one attribute of a key with a given value. It contains one of exists (b),
+      create_revision (t), modify_revision (t), version (t) and value (s or ay). The optional entry relation (s) is
+      "equal" (the default), "not-equal", "less" or "greater". For example, {version: 5, relation: "less"} is true if
+      the key's version is below 5. For a missing key, the revisions and the version are 0, and every comparison of the
+      value is false.
 
-      Errors of all methods: org.raftkv1.Error.InvalidArgument (the message says what is allowed), TooLarge (a key or
-      value above its limit), NoLeader (no leader was known within 20 s; nothing happened), NotLeader (the leader
-      changed; nothing happened), Busy (nothing happened), NoSpace (the disks of a majority are full), Unavailable
-      (this node can't answer now), Timeout (no answer within 20 s), Internal (a defect or a failed disk; see the
-      node's journal), PermissionDenied. A write whose outcome is unknown says so in its message.
+      Permissions: root and the daemon's user may call all methods. On the system bus, other callers need the polkit
+      action org.raftkv1.read-keys or org.raftkv1.write-keys, which administrators have by default. A write needs both
+      if it returns or compares the previous value, or belongs to a session. Unauthorized calls fail with
+      PermissionDenied.
+
+      Limits: a connection may have 256 calls with 16 MiB of arguments in flight, a user 1024 calls with 32 MiB, and all
+      users together 4096 calls with 128 MiB. Further calls fail with Busy. While a connection has 8 MiB of unread
+      replies, or its user 32 MiB, the node holds back further replies and delays calls that may have large results.
+
+      When a caller disconnects, its calls are dropped, although a write that has already started continues. A caller
+      that requests no reply must therefore stay connected until its calls have taken effect.
+
+      Errors of all methods: org.raftkv1.Error.InvalidArgument, TooLarge (a key or value exceeds its limit), NoLeader
+      (no leader within 20 s), NotLeader (the leader changed), Busy, NoSpace (too few voters have disk space),
+      Unavailable, Timeout (no result within 20 s), Internal (see the node's journal), Unauthenticated,
+      PermissionDenied. After NoLeader, NotLeader and Busy, nothing has changed. If the outcome of a write is unknown,
+      the message says so.
   -->
   <interface name="org.raftkv1.KV">
     <!--
@@ -55,9 +62,9 @@
         @key: the key, as text
         @value: its new value, as text
         @revision: the revision of this write
-        @created: whether the key was not there before
+        @created: whether the key was created
 
-        Sets a key. Answered once a majority of the voters has it on disk and the leader has applied it.
+        Sets a key. Returns once a majority of the voters has the write on disk and the leader has applied it.
     -->
     <method name="Put">
       <arg name="key" type="s" direction="in"/>
@@ -71,9 +78,9 @@
         @key: the key
         @value: its new value
         @revision: the revision of this write
-        @created: whether the key was not there before
+        @created: whether the key was created
 
-        As Put, for any bytes.
+        Like Put, but for binary data.
     -->
     <method name="PutBytes">
       <arg name="key" type="ay" direction="in"/>
@@ -86,12 +93,12 @@
         Get:
         @key: the key, as text
         @value: its value, as text
-        @revision: the revision of the state that answered
+        @revision: the revision of the data that was read
 
-        Reads a key, linearizably: it sees every write that was acknowledged before the call.
+        Reads a key. The read is linearizable: it sees every write that was acknowledged before the call.
 
-        Errors: org.raftkv1.Error.NotFound when there is no such key; InvalidArgument when the value is not text: use
-        GetBytes.
+        Errors: org.raftkv1.Error.NotFound if the key does not exist; InvalidArgument if the value is not text (use
+        GetBytes).
     -->
     <method name="Get">
       <arg name="key" type="s" direction="in"/>
@@ -105,12 +112,12 @@
         @value: its value
         @create_revision: the revision of the write that created the key
         @modify_revision: the revision of the last write to it
-        @version: how often it was written since its creation, from 1
-        @revision: the revision of the state that answered
+        @version: the number of writes since its creation, starting at 1
+        @revision: the revision of the data that was read
 
-        As Get, for any bytes.
+        Like Get, but for binary data.
 
-        Errors: org.raftkv1.Error.NotFound when there is no such key.
+        Errors: org.raftkv1.Error.NotFound if the key does not exist.
     -->
     <method name="GetBytes">
       <arg name="key" type="ay" direction="in"/>
@@ -125,12 +132,13 @@
         GetStale:
         @key: the key, as text
         @value: its value, as text
-        @revision: the revision of the state that answered
+        @revision: the revision of the data that was read
 
-        Reads a key from this node's own state, however old that is: the revision says. It needs no leader.
+        Reads a key from this node's local data, which may be out of date. No leader is required.
 
-        Errors: org.raftkv1.Error.NotFound when that state has no such key; InvalidArgument when the value is not
-        text: use GetStaleBytes; Unavailable until a restarted node has caught up with what it may have shown before.
+        Errors: org.raftkv1.Error.NotFound if the key does not exist locally; InvalidArgument if the value is not text
+        (use GetStaleBytes); Unavailable after a restart, until the node has caught up with any data that it may have
+        served before.
     -->
     <method name="GetStale">
       <arg name="key" type="s" direction="in"/>
@@ -144,13 +152,12 @@
         @value: its value
         @create_revision: the revision of the write that created the key
         @modify_revision: the revision of the last write to it
-        @version: how often it was written since its creation, from 1
-        @revision: the revision of the state that answered
+        @version: the number of writes since its creation, starting at 1
+        @revision: the revision of the data that was read
 
-        As GetStale, for any bytes.
+        Like GetStale, but for binary data.
 
-        Errors: org.raftkv1.Error.NotFound when that state has no such key; Unavailable until a restarted node has
-        caught up with what it may have shown before.
+        Errors: org.raftkv1.Error.NotFound and Unavailable, as for GetStale.
     -->
     <method name="GetStaleBytes">
       <arg name="key" type="ay" direction="in"/>
@@ -165,7 +172,7 @@
         Delete:
         @key: the key, as text
         @revision: the revision of this delete
-        @existed: whether the key was there
+        @existed: whether the key existed
 
         Deletes a key. Deleting a missing key succeeds and changes nothing.
     -->
@@ -179,9 +186,9 @@
         DeleteBytes:
         @key: the key
         @revision: the revision of this delete
-        @existed: whether the key was there
+        @existed: whether the key existed
 
-        As Delete, for any bytes.
+        Like Delete, but for binary data.
     -->
     <method name="DeleteBytes">
       <arg name="key" type="ay" direction="in"/>
@@ -191,18 +198,18 @@
 
     <!--
         List:
-        @prefix: list the keys that begin with this; empty: all
-        @from: start at the first key that is not less than this; empty: at the first
-        @limit: the most items to give, at most 10000; 0: 1000
-        @items: keys and values, in the order of the keys' bytes
-        @continuation: empty when the list is complete, else the key to give as "from" for the next page
-        @revision: the revision of the state that answered
+        @prefix: list only keys with this prefix; empty for all keys
+        @from: the key to start at (inclusive); empty to start at the first key
+        @limit: the maximum number of items, up to 10000; 0 means 1000
+        @items: the keys and values, sorted by key in byte order
+        @continuation: the "from" argument for the next page; empty after the last page
+        @revision: the revision of the data that was read
 
-        Lists keys with their values, linearizably. A page holds up to 1 MiB of keys and values, but at least one
-        item. A later page may see later writes.
+        Lists keys and their values with a linearizable read. A page holds up to 1 MiB of keys and values, or one larger
+        item. Later pages may reflect later writes.
 
-        Errors: org.raftkv1.Error.InvalidArgument when a key or value of the page, or the key to continue from, is not
-        text. The message names the key, and the next one to list from; ListBytes lists all.
+        Errors: org.raftkv1.Error.InvalidArgument if a key or value in the page, or the continuation key, is not text.
+        The message names that key and the next key to continue from. Use ListBytes to include such keys.
     -->
     <method name="List">
       <arg name="prefix" type="s" direction="in"/>
@@ -215,17 +222,17 @@
 
     <!--
         ListBytes:
-        @prefix: list the keys that begin with this; empty: all
-        @from: start at the first key that is not less than this; empty: at the first
-        @limit: the most items to give, at most 10000; 0: 1000
-        @max_bytes: the most bytes of keys and values to give, at most 4194304 (4 MiB), but at least one item is given;
-            0: 1048576 (1 MiB)
-        @continuation: empty, or what the previous page returned; it replaces "from"
-        @items: for each key, in the order of the keys' bytes: key, value, create revision, modify revision, version
-        @next_continuation: empty when the list is complete, else what to give as "continuation" for the next page
-        @revision: the revision of the state that answered
+        @prefix: list only keys with this prefix; empty for all keys
+        @from: the key to start at (inclusive); empty to start at the first key
+        @limit: the maximum number of items, up to 10000; 0 means 1000
+        @max_bytes: the maximum total size of keys and values, up to 4194304 (4 MiB); 0 means 1 MiB. The first item is
+            returned even if it is larger
+        @continuation: empty, or the "next_continuation" of the previous page, which overrides "from"
+        @items: for each key, in byte order: key, value, create revision, modify revision, version
+        @next_continuation: the "continuation" argument for the next page; empty after the last page
+        @revision: the revision of the data that was read
 
-        As List, for any bytes.
+        Like List, but for binary data.
     -->
     <method name="ListBytes">
       <arg name="prefix" type="ay" direction="in"/>
@@ -240,17 +247,16 @@
 
     <!--
         ListStale:
-        @prefix: list the keys that begin with this; empty: all
-        @from: start at the first key that is not less than this; empty: at the first
-        @limit: the most items to give, at most 10000; 0: 1000
-        @items: keys and values, in the order of the keys' bytes
-        @continuation: empty when the list is complete, else the key to give as "from" for the next page
-        @revision: the revision of the state that answered
+        @prefix: list only keys with this prefix; empty for all keys
+        @from: the key to start at (inclusive); empty to start at the first key
+        @limit: the maximum number of items, up to 10000; 0 means 1000
+        @items: the keys and values, sorted by key in byte order
+        @continuation: the "from" argument for the next page; empty after the last page
+        @revision: the revision of the data that was read
 
-        As List, from this node's own state, however old that is: the revision says. It needs no leader.
+        Like List, but reads this node's local data, which may be out of date. No leader is required.
 
-        Errors: those of List, which name ListStaleBytes; Unavailable until a restarted node has caught up with what it may
-        have shown before.
+        Errors: org.raftkv1.Error.InvalidArgument as for List (use ListStaleBytes); Unavailable as for GetStale.
     -->
     <method name="ListStale">
       <arg name="prefix" type="s" direction="in"/>
@@ -263,19 +269,19 @@
 
     <!--
         ListStaleBytes:
-        @prefix: list the keys that begin with this; empty: all
-        @from: start at the first key that is not less than this; empty: at the first
-        @limit: the most items to give, at most 10000; 0: 1000
-        @max_bytes: the most bytes of keys and values to give, at most 4194304 (4 MiB), but at least one item is given;
-            0: 1048576 (1 MiB)
-        @continuation: empty, or what the previous page returned; it replaces "from"
-        @items: for each key, in the order of the keys' bytes: key, value, create revision, modify revision, version
-        @next_continuation: empty when the list is complete, else what to give as "continuation" for the next page
-        @revision: the revision of the state that answered
+        @prefix: list only keys with this prefix; empty for all keys
+        @from: the key to start at (inclusive); empty to start at the first key
+        @limit: the maximum number of items, up to 10000; 0 means 1000
+        @max_bytes: the maximum total size of keys and values, up to 4194304 (4 MiB); 0 means 1 MiB. The first item is
+            returned even if it is larger
+        @continuation: empty, or the "next_continuation" of the previous page, which overrides "from"
+        @items: for each key, in byte order: key, value, create revision, modify revision, version
+        @next_continuation: the "continuation" argument for the next page; empty after the last page
+        @revision: the revision of the data that was read
 
-        As ListStale, for any bytes.
+        Like ListStale, but for binary data.
 
-        Errors: org.raftkv1.Error.Unavailable until a restarted node has caught up with what it may have shown before.
+        Errors: org.raftkv1.Error.Unavailable as for GetStale.
     -->
     <method name="ListStaleBytes">
       <arg name="prefix" type="ay" direction="in"/>
@@ -292,16 +298,16 @@
         PutWithOptions:
         @key: the key (s or ay)
         @value: its new value (s or ay)
-        @options: only_if (a{sv}): a condition of this key; previous (b): answer with what it was before; lease (t): delete
-            the key when this lease ends; 0: keep it, also when it had a lease before
-        @results: revision (t): of this write; created (b): whether the key was not there before; previous (an item):
-            where it was asked for, and the key was there
+        @options: only_if (a{sv}): a condition on this key; previous (b): return the previous item; lease (t): attach
+            the key to this lease, or with 0 detach it from any lease
+        @results: revision (t): the revision of this write; created (b): whether the key was created; previous (an
+            item): present if requested and the key existed
 
-        Sets a key, as Put. For example, with the options only_if = {exists: false} it only creates it, and with only_if =
-        {modify_revision: 17} it changes it only if nobody else has since that revision.
+        Sets a key, like Put. For example, only_if = {exists: false} only creates a new key, and only_if =
+        {modify_revision: 17} updates the key only if it was last changed at revision 17.
 
-        Errors: org.raftkv1.Error.CompareFailed when the condition does not hold; NotFound when there is no such lease;
-        TooLarge when it would have more than 10,000 keys or 64 MiB of them; nothing happened.
+        Errors: org.raftkv1.Error.CompareFailed if the condition is false; NotFound if the lease does not exist;
+        TooLarge if the lease would have more than 10,000 keys or 64 MiB. Nothing is changed.
     -->
     <method name="PutWithOptions">
       <arg name="key" type="v" direction="in"/>
@@ -313,15 +319,15 @@
     <!--
         GetWithOptions:
         @key: the key (s or ay)
-        @options: stale (b): from this node's own state, as GetStale; min_revision (t): wait until the state that
-            answers has come that far
-        @results: item (an item): the key with its value; item_lease (t): its lease, if it has one; revision (t): of the
-            state that answered
+        @options: stale (b): read local data, like GetStale; min_revision (t): wait until the node has reached this
+            revision
+        @results: item (an item): the key and its value; item_lease (t): its lease, if any; revision (t): the revision
+            of the data that was read
 
-        Reads a key, as Get.
+        Reads a key, like Get.
 
-        Errors: org.raftkv1.Error.NotFound when there is no such key; Timeout when the state did not come that far within
-        20 s.
+        Errors: org.raftkv1.Error.NotFound if the key does not exist; Timeout if min_revision is not reached within 20
+        s.
     -->
     <method name="GetWithOptions">
       <arg name="key" type="v" direction="in"/>
@@ -332,13 +338,13 @@
     <!--
         DeleteWithOptions:
         @key: the key (s or ay)
-        @options: only_if (a{sv}): a condition of this key; previous (b): answer with what it was before
-        @results: revision (t): of this delete; existed (b): whether the key was there; deleted (t): how many keys that
-            were; previous (an array of items): where it was asked for
+        @options: only_if (a{sv}): a condition on this key; previous (b): return the deleted item
+        @results: revision (t): the revision of this delete; existed (b): whether the key existed; deleted (t): the
+            number of deleted keys; previous (an array of items): empty unless requested
 
-        Deletes a key, as Delete.
+        Deletes a key, like Delete.
 
-        Errors: org.raftkv1.Error.CompareFailed when the condition does not hold; nothing happened.
+        Errors: org.raftkv1.Error.CompareFailed if the condition is false. Nothing is changed.
     -->
     <method name="DeleteWithOptions">
       <arg name="key" type="v" direction="in"/>
@@ -348,16 +354,15 @@
 
     <!--
         DeleteRange:
-        @range: prefix, from, to (s or ay): the keys that begin with the one, are not less than the next and less than
-            the last. What is left out bounds nothing: an empty range is all keys
-        @options: previous (b): answer with what was deleted
-        @results: those of DeleteWithOptions; at_least (b): there were more keys than "deleted", which were not all counted
-            within 20 s
+        @range: prefix (s or ay): the prefix of the keys; from (s or ay): the start key, inclusive; to (s or ay): the
+            end key, exclusive. Each is optional, and an empty dictionary selects all keys
+        @options: previous (b): return the deleted items
+        @results: as for DeleteWithOptions, and at_least (b): "deleted" is a lower bound, because counting did not
+            finish within 20 s
 
-        Deletes some of the keys at once: no read sees some of them gone and others not. Watches are told of more than 100
-        keys in portions.
+        Deletes a range of keys atomically. If there are more than 100 keys, watches receive the events in batches.
 
-        Errors: org.raftkv1.Error.TooLarge when "previous" would be more than 6 MiB, or 10,000 keys; nothing happened.
+        Errors: org.raftkv1.Error.TooLarge if "previous" would exceed 6 MiB or 10,000 keys. Nothing is changed.
     -->
     <method name="DeleteRange">
       <arg name="range" type="a{sv}" direction="in"/>
@@ -367,18 +372,18 @@
 
     <!--
         ListWithOptions:
-        @options: prefix, from, to (s or ay): as the range of DeleteRange; reverse (b): the last keys first; limit (u): the
-            most items to give, at most 10000, 0: 1000; max_bytes (t): as for ListBytes; keys_only (b): leave the values
-            out; count_only (b): only count the keys, up to 100000 a page; continuation (ay): of the previous page's
-            results, to the same list; stale (b): from this node's own state, as ListStale; min_revision (t): wait until
-            the state that answers has come that far
-        @results: items (an array of items); items_leases (at): the lease of each, 0 for none, if any has one; continuation
-            (ay): empty when the list is complete; next (ay): the first key of the next page, as it is now; count (t): with
-            count_only, the keys of this page; revision (t): of the state that answered
+        @options: prefix, from, to (s or ay): as for DeleteRange; reverse (b): use descending order; limit (u),
+            max_bytes (t): as for ListBytes; keys_only (b): omit the values; count_only (b): only count the keys, up to
+            100000 per page; continuation (ay): from the previous page of the same list; stale (b): read local data,
+            like ListStale; min_revision (t): wait until the node has reached this revision
+        @results: items (an array of items); items_leases (at): the lease of each item or 0, present if any item has a
+            lease; continuation (ay): empty after the last page; next (ay): the key that currently starts the next page;
+            count (t): with count_only, the number of keys in this page; revision (t): the revision of the data that was
+            read
 
-        Lists keys in the order of their bytes, as List.
+        Lists keys in byte order, like List.
 
-        Errors: org.raftkv1.Error.Timeout when the state did not come that far within 20 s.
+        Errors: org.raftkv1.Error.Timeout if min_revision is not reached within 20 s.
     -->
     <method name="ListWithOptions">
       <arg name="options" type="a{sv}" direction="in"/>
@@ -387,22 +392,23 @@
 
     <!--
         Transact:
-        @compares: conditions, each with the key that it is about as "key" (s or ay); at most 128
-        @operations: what to do when all conditions hold; at most 128
-        @options: otherwise (an array as operations): what to do when one does not
-        @results: succeeded (b): whether all conditions held; failed_compare (u): otherwise the first that did not, from
-            0; revision (t): of what was written, or of the state that was read; results (an array): of each operation
-            that was carried out its name and its results, in their order
+        @compares: up to 128 conditions, each with an additional entry "key" (s or ay)
+        @operations: up to 128 operations to run if all conditions are true
+        @options: otherwise (a(sa{sv})): the operations to run if a condition is false
+        @results: succeeded (b): whether all conditions were true; failed_compare (u): if not, the zero-based index of
+            the first false one; revision (t): the revision of the writes, or of the data that was read; results (an
+            array): the name and results of each operation that ran, in order
 
-        Carries out several operations, all or none, in their order, with no other write in between. An operation is
-        (sa{sv}), its name and its arguments. They are "get", "put", "delete" and "list", with the arguments, options and
-        results of GetWithOptions, PutWithOptions, DeleteWithOptions and ListWithOptions by their names; "delete" takes
-        instead of "key" a "range" (a{sv}), as DeleteRange. An operation has no condition of its own (only_if), and reads
-        neither stale, nor from a revision, nor with a continuation. A "get" of a missing key has no "item" in its results.
-        Each key is written once at most, and all that is written has one revision.
+        Runs several operations atomically and in order. Each key may be written at most once, and all writes share one
+        revision.
 
-        Errors: org.raftkv1.Error.CompareFailed when a condition does not hold and there is nothing to do otherwise;
-        TooLarge when the results would have more than 6 MiB; nothing happened.
+        An operation (sa{sv}) consists of a name and a dictionary of arguments and options. "get", "put", "delete" and
+        "list" use the same argument, option and result names as the corresponding "WithOptions" methods, except that
+        only_if, stale, min_revision and continuation are not allowed. "delete" accepts a "range" (a{sv}), as for
+        DeleteRange, instead of "key". A "get" of a missing key returns no "item".
+
+        Errors: org.raftkv1.Error.CompareFailed if a condition is false and "otherwise" is empty; TooLarge if the
+        results would exceed 6 MiB. Nothing is changed.
     -->
     <method name="Transact">
       <arg name="compares" type="aa{sv}" direction="in"/>
@@ -413,16 +419,16 @@
 
     <!--
         Watch:
-        @options: keys (as or aay), ranges (aa{sv}, each as for DeleteRange): what to watch, together at least one and at
-            most 128; from_revision (t): the first revision that is wanted, at most one above the newest, 0: from now on;
-            keys_only (b): leave the values out; previous (b): also tell what a key was before; without_puts,
-            without_deletes (b)
+        @options: keys (as or aay), ranges (aa{sv}, each as for DeleteRange): what to watch, 1 to 128 in total;
+            from_revision (t): the first revision to deliver, at most the latest plus one, or 0 to start now; keys_only
+            (b): omit the values; previous (b): include the previous item; without_puts, without_deletes (b): omit these
+            events
         @watch: the path of an object with the interface org.raftkv1.Watch
 
-        Makes an object that tells of changes once its method Start is called, to this caller alone. What is wrong with
-        the options' values is told by Start.
+        Creates a watch object. Once its Start method is called, it sends changes to this caller only. Invalid option
+        values are reported by Start.
 
-        Errors: org.raftkv1.Error.Busy (the user has too many watches).
+        Errors: org.raftkv1.Error.Busy if the user has too many watches.
     -->
     <method name="Watch">
       <arg name="options" type="a{sv}" direction="in"/>
@@ -431,13 +437,15 @@
 
     <!--
         GrantLease:
-        @ttl_ms: its time to live in milliseconds, 1000 to 2592000000 (30 days)
-        @options: those of sessions
-        @results: lease (t): its id
+        @ttl_ms: the time to live in milliseconds, from 1000 to 2592000000 (30 days)
+        @options: the session options described above
+        @results: lease (t): the lease ID
 
-        Begins a lease. It never ends by itself when it is renewed at least once in its time to live.
+        Creates a lease, which expires unless it is renewed within its time to live.
 
-        Errors: org.raftkv1.Error.Busy when there are 1,000,000 leases; nothing happened.
+        Errors: org.raftkv1.Error.Busy if a lease limit is reached. A cluster may have 1,000,000 leases. Once a role
+        exists, some of them are reserved, a user who is not an administrator may have 250,000, and a user without a
+        role 1,000.
     -->
     <method name="GrantLease">
       <arg name="ttl_ms" type="t" direction="in"/>
@@ -447,11 +455,12 @@
 
     <!--
         RenewLeases:
-        @leases: their ids, 1 to 10000
-        @options: none yet
-        @results: ended (at): those that there are no longer; all others were renewed
+        @leases: 1 to 10000 lease IDs
+        @options: none are defined
+        @results: ended (at): the leases that no longer exist; all others were renewed
 
-        Gives leases their whole time to live again, counted from before this call.
+        Resets the remaining time of each lease to its time to live. The caller should count that time from when it sent
+        the call.
     -->
     <method name="RenewLeases">
       <arg name="leases" type="at" direction="in"/>
@@ -461,13 +470,13 @@
 
     <!--
         RevokeLease:
-        @lease: its id
-        @options: those of sessions
-        @results: revision (t): of this write; deleted (t): how many keys the lease had
+        @lease: the lease ID
+        @options: the session options described above
+        @results: revision (t): the revision of this write; deleted (t): the number of deleted keys
 
-        Ends a lease now, and deletes its keys.
+        Revokes a lease and deletes its keys.
 
-        Errors: org.raftkv1.Error.NotFound when there is no such lease.
+        Errors: org.raftkv1.Error.NotFound if the lease does not exist.
     -->
     <method name="RevokeLease">
       <arg name="lease" type="t" direction="in"/>
@@ -477,15 +486,15 @@
 
     <!--
         ListLeases:
-        @options: lease (t): only this one, with its keys; from (t): the first id that is wanted; limit (u): the most leases
-            to give, at most 10000, 0: 1000
-        @results: leases (an array of a{sv}), each with: id, ttl_ms, remaining_ms (until it ends, unless it is renewed),
-            key_count (t); keys (aay): where one lease was asked for, its first 1000. next (t): list again from this id on,
-            0: these were the last ones
+        @options: lease (t): return only this lease, with its keys; from (t): the ID to start at; limit (u): the maximum
+            number of leases, up to 10000, where 0 means 1000
+        @results: leases (aa{sv}): the leases; next (t): the "from" option for the next page, or 0 after the last page
 
-        Lists leases in the order of their ids, as the leader knows them.
+        Lists the leases known to the leader, sorted by ID. Each has the entries id, ttl_ms, remaining_ms (the time
+        until it expires) and key_count, all of type t. If a single lease was requested, keys (aay) holds its first 1000
+        keys, except those that the caller may not read.
 
-        Errors: org.raftkv1.Error.NotFound when there is no such lease.
+        Errors: org.raftkv1.Error.NotFound if the requested lease does not exist.
     -->
     <method name="ListLeases">
       <arg name="options" type="a{sv}" direction="in"/>

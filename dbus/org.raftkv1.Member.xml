@@ -3,16 +3,17 @@
 <node>
   <!--
       org.raftkv1.Member:
-      @short_description: One member of the cluster, as a node sees it
+      @short_description: A node's view of one cluster member
 
-      Implemented by /org/raftkv1/member/NAME of each node, one object for each member in the committed configuration, this
-      node included. Anyone on the bus may read it. /org/raftkv1 is an org.freedesktop.DBus.ObjectManager: it announces
-      members that come and go. Changes of one member are announced by PropertiesChanged at most ten times a second.
+      Implemented by /org/raftkv1/member/NAME on each node. There is one object for each member of the committed
+      configuration, including the node itself. Anyone may read the properties. /org/raftkv1 implements
+      org.freedesktop.DBus.ObjectManager, and signals when members are added or removed. PropertiesChanged is emitted at
+      most ten times a second per member.
 
-      An id is a decimal number on D-Bus, and 16 hexadecimal digits in raftkvctl and in the journal. Both are understood in
-      place of NAME in the path, and raftkvctl members takes both.
+      IDs appear in decimal on D-Bus, and as 16 hexadecimal digits in raftkvctl and the journal. Both forms are accepted
+      in place of NAME in the path, and by "raftkvctl members".
 
-      All this is the node's own view, and nobody is asked for it. What only the leader knows is unknown elsewhere.
+      The properties show local information; the node does not query other members. Some are known only on the leader.
   -->
   <interface name="org.raftkv1.Member">
     <!--
@@ -23,7 +24,8 @@
     </property>
 
     <!--
-        ID: its id. A member whose disk was lost comes back under its old name with another id, as a new object.
+        ID: the member's ID. A member that is added again after losing its disk has the same name, but a new ID and a
+        new object.
     -->
     <property name="ID" type="t" access="read">
       <annotation name="org.freedesktop.DBus.Property.EmitsChangedSignal" value="const"/>
@@ -50,28 +52,30 @@
     <property name="Leader" type="b" access="read"/>
 
     <!--
-        Reachable: whether this node has a link to it; of itself, true. A loss is noticed within seconds.
+        Reachable: whether this node is connected to the member; always true for the node itself. A lost connection is
+        detected within seconds.
     -->
     <property name="Reachable" type="b" access="read"/>
 
     <!--
-        SnapshotProgress: how many bytes have arrived, of about how many, of the state that this node sends to the member
-        because the log no longer holds what it lacks; of this node itself, of the state that it receives. 0 and 0 when there
-        is none.
+        SnapshotProgress: the bytes transferred and the estimated total of the snapshot being sent to the member, which
+        needs entries that are no longer in the log. For the node itself, this describes the snapshot being received.
+        Both are 0 if there is no transfer.
     -->
     <property name="SnapshotProgress" type="(tt)" access="read"/>
 
     <!--
-        MatchIndex: the index up to which it has the leader's log on its disk. 0 when this node is not the leader, or the
-        leader does not know yet. Changes are not announced.
+        MatchIndex: the index up to which the member has stored the leader's log. 0 if this node is not the leader or
+        does not know yet. Changes are not signalled.
     -->
     <property name="MatchIndex" type="t" access="read">
       <annotation name="org.freedesktop.DBus.Property.EmitsChangedSignal" value="false"/>
     </property>
 
     <!--
-        LastContactMilliseconds: how long ago it answered the leader last; of the leader itself, 0. 18446744073709551615
-        when this node is not the leader, or it never answered. Changes are not announced.
+        LastContactMilliseconds: the time since the member last responded to the leader; 0 for the leader itself.
+        18446744073709551615 if this node is not the leader or the member has never responded. Changes are not
+        signalled.
     -->
     <property name="LastContactMilliseconds" type="t" access="read">
       <annotation name="org.freedesktop.DBus.Property.EmitsChangedSignal" value="false"/>

@@ -3,32 +3,29 @@
 <node>
   <!--
       org.raftkv1.Node:
-      @short_description: One node, as it sees itself
+      @short_description: Status and maintenance of a node
 
-      Implemented by /org/raftkv1 of each node, on the bus name org.raftkv1.NAME. Anyone on the bus may read it.
+      Implemented by /org/raftkv1 on each node, under the bus name org.raftkv1.NAME. Anyone may read the properties,
+      which always show the node's local view.
 
-      The properties are the node's own view and are never forwarded. Those that change seldom are announced by
-      org.freedesktop.DBus.Properties.PropertiesChanged with their new values, at most ten times a second. CommitIndex, AppliedIndex and LastIndex change with every write, and
-      what is said of snapshots as they go on; these are not announced: read them.
+      Properties that rarely change emit org.freedesktop.DBus.Properties.PropertiesChanged with their new values, at
+      most ten times a second. CommitIndex, AppliedIndex, LastIndex and the snapshot properties change too often for
+      that, and must be polled.
   -->
   <interface name="org.raftkv1.Node">
     <!--
         GetStatus:
-        @members: for each member, in the configuration's order: name (s); id (t); role (s: "voter", "non-voter" or
-            "none"); state (s: "leader", "follower", "candidate" or "unknown"); term (t); the leader's name as this
-            member sees it, empty when it knows none (s); commit index (t); applied index, which is the revision of
-            its state (t); last index of its log (t); lag: how far its applied index is behind the highest commit
-            index among the members (t); whether it answers (b); why it does not, else empty (s); version of its
-            software (s); peer address (s); client address (s); first index of its log (t); id of its cluster, 0 when
-            it has not joined one yet (t); what is wrong with it, as the property Alarm (s); compactions of its log
-            since it started (t); index up to which the last one went, 0 when there was none (t); how many milliseconds
-            that took (t); bytes of the entries that it covered and the one before did not (t); the state that it is
-            being sent, as the property Receiving (a(stttut)); those that it sends, as the property Sending (a(stttut))
+        @members: for each member, in configuration order: name (s); ID (t); Role (s); State (s); Term (t); Leader (s);
+            CommitIndex (t); AppliedIndex (t); LastIndex (t); lag of the applied index behind the highest commit index
+            of any member (t); whether it responded (b); the reason if it did not, otherwise empty (s); Version (s);
+            PeerAddress (s); ClientAddress (s); first index of its log (t); ClusterID (t); Alarm (s); SnapshotCount (t);
+            SnapshotIndex (t); SnapshotMilliseconds (t); SnapshotBytes (t); Receiving (a(stttut)); Sending (a(stttut)).
+            Capitalized names refer to the properties of this interface on that member
 
-        The status of all members. Each is asked in turn; one that does not answer within 2 s is given with what the
-        configuration says of it. A node that is not in a cluster yet gives itself only; one that knows no configuration
-        with itself in it, as for a moment after a restart, gives itself behind the others. At most 64 calls of one user
-        and 256 of all may be under way.
+        Queries the status of all members. For a member that does not respond within 2 s, only the information from the
+        configuration is returned. A node that has not joined a cluster returns only itself. A node that is missing from
+        its own configuration, as happens briefly after a restart, lists itself last. At most 64 calls per user, and 256
+        in total, may be in flight.
 
         Errors: org.raftkv1.Error.Busy, Unavailable, Internal.
     -->
@@ -38,14 +35,15 @@
 
     <!--
         Snapshot:
-        @index: up to which the state holds the log
-        @milliseconds: how long it took
+        @index: the index of the last log entry included in the snapshot
+        @milliseconds: the duration
 
-        Compacts this node's log now, as the node does by itself when enough has gathered (SnapshotEntries=,
-        SnapshotBytes=): its state is flushed, and what of the log the state holds is dropped, but for the trailing
-        entries. Never forwarded; returns at once when nothing was applied since the last time. It can take longer than
-        D-Bus waits by default (25 s) when the state is large: give busctl a longer timeout. For root and the user that the
-        daemon runs as, and for whom polkit permits org.raftkv1.manage-cluster on the system bus.
+        Flushes this node's state and compacts its log, retaining the trailing entries. The node also does this
+        automatically (see SnapshotEntries= and SnapshotBytes=). The call is never forwarded, and returns immediately if
+        nothing was applied since the last snapshot. With a large state it can exceed the default D-Bus timeout of 25 s,
+        so use a longer one.
+
+        Callers other than root and the daemon's user need the polkit action org.raftkv1.manage-cluster.
 
         Errors: org.raftkv1.Error.Busy, NoSpace, Timeout, Unavailable, PermissionDenied, Internal.
     -->
@@ -56,21 +54,26 @@
 
     <!--
         ReadBackup:
-        @token: 0 begins a backup and asks for its first chunk; after that what the first answer gave
-        @sequence: which chunk: 0, 1, 2 and so on; the one given last may be asked for again
-        @token: of the backup, for the calls to come
-        @header: with chunk 0 what a backup file says of itself, an encoded BackupHeader of proto/snapshot.proto; otherwise
-            empty
-        @chunk: a chunk as it stands in a backup file, at most 6 MiB
-        @last: whether it is the last one
+        @token: 0 to start a backup; in later calls, the token from the first reply
+        @sequence: the chunk number, starting at 0; the most recent chunk may be requested again
+        @token: the token for subsequent calls
+        @header: with chunk 0, the header of the backup file (an encoded BackupHeader, see proto/snapshot.proto);
+            otherwise empty
+        @chunk: a chunk in the backup file format, up to 6 MiB
+        @last: whether this is the last chunk
 
-        Gives the whole state of this node at one index, chunk by chunk, while writes go on: the caller asks for the next
-        one when it has taken this one, and makes a file of them, as raftkvctl backup does. Never forwarded. A follower may lag.
-        The backup holds all acknowledged writes if the index in its header is at least the revision that a call of ListBytes
-        returned just before; raftkvctl waits for that. A node has two backups open at a time. One ends with
-        EndBackup, when its caller leaves the bus, or when the next chunk was not asked for in 30 s, or less than 64 KiB a
-        second were taken since it began, but for the first minute (Timeout). For root and the user that the daemon runs
-        as, and for whom polkit permits org.raftkv1.read-keys on the system bus.
+        Returns this node's full state at one index, while writes continue. The caller requests the chunks one at a time
+        and writes them to a file, as "raftkvctl backup" does.
+
+        The call is never forwarded, and a follower may lag. To be sure that the backup includes all acknowledged
+        writes, call ListBytes first, and check that the index in the header is at least the returned revision.
+        raftkvctl waits until this is the case.
+
+        A node allows two concurrent backups. A backup ends when the caller calls EndBackup or disconnects. It fails
+        with Timeout if no chunk is requested for 30 s, or if the average rate is below 64 KiB per second, after a grace
+        period of one minute.
+
+        Callers other than root and the daemon's user need the polkit action org.raftkv1.read-keys.
 
         Errors: org.raftkv1.Error.Busy, InvalidArgument, NotFound, NoSpace, Timeout, Unavailable, PermissionDenied,
         Internal.
@@ -86,11 +89,11 @@
 
     <!--
         EndBackup:
-        @token: of the backup
+        @token: the token of the backup
 
-        Lets go of a backup, whether it was read to its end or not. NotFound when there is none.
+        Releases a backup, whether or not it was read completely.
 
-        Errors: org.raftkv1.Error.NotFound, InvalidArgument, PermissionDenied.
+        Errors: org.raftkv1.Error.NotFound (no such backup), InvalidArgument, PermissionDenied.
     -->
     <method name="EndBackup">
       <arg name="token" type="t" direction="in"/>
@@ -98,71 +101,72 @@
 
     <!--
         Stats:
-        @statistics: by name; a number (t), or how often each of many values was seen: how many values there were, their
-            mean, the greatest one, and those which 50 %, 90 %, 99 % and 99.9 % of them are not above, off by less than
-            1 % (ttttttt)
+        @statistics: the statistics by name. Each is a number (t) or a distribution (ttttttt): count, mean, maximum, and
+            the 50th, 90th, 99th and 99.9th percentiles, accurate to within 1%
 
-        What this node has counted and measured since it started. Anyone may call it; at most 64 calls of one user
-        and 256 of all may be under way. Names are only ever added. What is not known, or never was, is left out. REQUEST is a kind of
-        request, by its name as a command of raftkvctl; OUTCOME is OK or the name of an error.
+        Returns this node's statistics since it started. Anyone may call it. At most 64 calls per user, and 256 in
+        total, may be in flight.
+
+        Later versions may add names, but do not remove any. Statistics without a known value are omitted. REQUEST is a
+        request type, named like the raftkvctl command. OUTCOME is OK or an error name.
 
         raft.term: the current term;
         raft.commit_index: the highest index known to be committed;
         raft.applied_index: the index up to which the log is applied;
         raft.first_index: the first index of the log;
         raft.last_index: the last index of the log;
-        raft.leader_contact (ms): since the last message of a leader; not on the leader;
-        raft.peers.MEMBER.contact (ms): since the last answer of this member; on the leader only;
-        raft.peers.MEMBER.match_index: how far this member has the log; on the leader only;
-        raft.peers.MEMBER.reachable: 1 while this node has a link to this member, else 0;
-        raft.elections: elections that this node called;
-        raft.elections_won: how often it became the leader;
-        raft.transfers: how often it handed leadership over when asked to;
-        raft.transfers_failed: how often that came to nothing;
+        raft.leader_contact (ms): time since the last message from a leader (not on the leader);
+        raft.peers.MEMBER.contact (ms): time since the member's last response (leader only);
+        raft.peers.MEMBER.match_index: the last index replicated to the member (leader only);
+        raft.peers.MEMBER.reachable: 1 if this node is connected to the member, otherwise 0;
+        raft.elections: elections started by this node;
+        raft.elections_won: elections won by this node;
+        raft.transfers: requested leadership transfers that succeeded;
+        raft.transfers_failed: requested leadership transfers that failed;
         log.entries: entries in the log;
-        log.bytes (bytes): the files of the log;
-        log.files: files of the log;
+        log.bytes (bytes): size of the log files;
+        log.files: number of log files;
         log.flushes: flushes of the log to the disk;
-        log.write_latency (us): how long a write to the log took, with its flush;
-        state.keys: keys;
-        state.bytes (bytes): the pages that hold them;
+        log.write_latency (us): duration of log writes, including the flush;
+        state.keys: number of keys;
+        state.bytes (bytes): size of the pages that hold the keys;
         state.cache_hits: pages found in the cache;
         state.cache_misses: pages read from the disk;
-        leases.count: leases; on the leader only;
+        leases.count: number of leases (leader only);
         leases.renewed: renewals that this node accepted;
-        leases.lapsed: leases that this node ended because their time was over;
+        leases.lapsed: leases expired by this node;
         snapshots.count: compactions of the log;
-        snapshots.index: up to which the last one went;
-        snapshots.bytes (bytes): of the entries that the last one covered;
-        snapshots.duration (ms): how long the last one took;
+        snapshots.index: index of the last compaction;
+        snapshots.bytes (bytes): size of the entries covered by the last compaction;
+        snapshots.duration (ms): duration of the last compaction;
         disk.free (bytes): free space for log and state;
-        disk.ballast (bytes): set aside for when other programs fill the disk;
-        requests.under_way: requests without an answer yet;
-        requests.bytes (bytes): the requests in memory;
-        requests.of_members: requests that other members have sent on to this one;
-        requests.answered.REQUEST.OUTCOME: requests of users with this outcome;
-        requests.latency.REQUEST (us): how long users waited for an answer;
+        disk.ballast (bytes): space reserved in case other programs fill the disk;
+        requests.under_way: requests in flight;
+        requests.bytes (bytes): size of the requests in memory;
+        requests.of_members: requests forwarded by other members;
+        requests.answered.REQUEST.OUTCOME: client requests with this outcome;
+        requests.latency.REQUEST (us): response time of client requests;
         watches.open: watches on this node;
-        watches.behind: those that have not been sent all that is applied;
-        watches.bytes (bytes): the keys and ranges of them;
+        watches.behind: watches with undelivered changes;
+        watches.bytes (bytes): size of the watched keys and ranges;
         watches.events: changes sent to watches so far;
-        users.USER.requests: requests of this user under way;
+        users.USER.requests: the user's requests in flight;
         users.USER.bytes (bytes): size of these requests;
         users.USER.watches: open watches of this user;
-        users.USER.refused: requests and watches beyond this user's limits so far;
+        users.USER.refused: requests and watches refused because of the user's quota;
         clients.connections: open client connections;
-        clients.accepted: client connections so far;
+        clients.accepted: client connections accepted;
         clients.turned_away: connections refused because there were too many;
-        clients.received (bytes): from clients;
-        clients.sent (bytes): to clients;
-        peers.connections: connections with other nodes, either way;
-        peers.received (bytes): from other nodes;
-        peers.sent (bytes): to other nodes;
-        bus.connections: D-Bus connections that call or have called;
-        bus.calls_under_way: D-Bus calls without a reply yet;
+        clients.received (bytes): data received from clients;
+        clients.sent (bytes): data sent to clients;
+        peers.connections: incoming and outgoing peer connections;
+        peers.received (bytes): data received from other nodes;
+        peers.sent (bytes): data sent to other nodes;
+        bus.connections: D-Bus connections that have made calls;
+        bus.calls_under_way: D-Bus calls in flight;
         bus.calls: D-Bus calls so far;
-        bus.received (bytes): the arguments of D-Bus calls;
-        bus.sent (bytes): the results of D-Bus calls.
+        bus.received (bytes): size of the arguments of D-Bus calls;
+        bus.sent (bytes): size of the results of D-Bus calls.
 
         Errors: org.raftkv1.Error.Busy, Timeout, Unavailable.
     -->
@@ -172,11 +176,12 @@
 
     <!--
         Barrier:
-        @index: of the entry
+        @index: the index of the barrier entry
 
-        Writes an entry that does nothing to the replicated log, and waits until the leader has applied it: then
-        everything that was proposed before is applied too. Any node may be asked. For root and the user that the daemon
-        runs as, and for whom polkit permits org.raftkv1.manage-cluster on the system bus.
+        Appends a no-op entry to the replicated log and waits until the leader has applied it, and therefore all earlier
+        entries. Any node accepts this call.
+
+        Callers other than root and the daemon's user need the polkit action org.raftkv1.manage-cluster.
 
         Errors: org.raftkv1.Error.Busy, NoLeader, Timeout, Unavailable, PermissionDenied, Internal.
     -->
@@ -187,11 +192,12 @@
     <!--
         VerifyLeader:
         @leader: the leader's name
-        @term: in which it leads
+        @term: the leader's term
 
-        Has the leader confirm with a majority of the voters that it leads, after the call came. Any node may be asked.
-        For root and the user that the daemon runs as, and for whom polkit permits org.raftkv1.manage-cluster on the system
-        bus.
+        Makes the leader confirm its leadership with a majority of the voters, after the call has arrived. Any node
+        accepts this call.
+
+        Callers other than root and the daemon's user need the polkit action org.raftkv1.manage-cluster.
 
         Errors: org.raftkv1.Error.Busy, NoLeader, Timeout, Unavailable, PermissionDenied, Internal.
     -->
@@ -208,19 +214,19 @@
     </property>
 
     <!--
-        MemberID: the node's random id, made with its data directory; never 0.
+        MemberID: the node's random ID, generated with its data directory; never 0.
     -->
     <property name="MemberID" type="t" access="read">
       <annotation name="org.freedesktop.DBus.Property.EmitsChangedSignal" value="const"/>
     </property>
 
     <!--
-        ClusterID: the id of the cluster; 0 when the node has not joined one yet.
+        ClusterID: the cluster ID; 0 if the node has not joined a cluster.
     -->
     <property name="ClusterID" type="t" access="read"/>
 
     <!--
-        Role: "voter", "non-voter" (replicates, does not count in majorities) or "none" (not a member).
+        Role: "voter", "non-voter" (replicates, but does not count towards the majority) or "none" (not a member).
     -->
     <property name="Role" type="s" access="read"/>
 
@@ -235,75 +241,74 @@
     <property name="Term" type="t" access="read"/>
 
     <!--
-        Leader: the name of the leader as far as this node knows; empty when it knows none.
+        Leader: the name of the leader according to this node; empty if unknown.
     -->
     <property name="Leader" type="s" access="read"/>
 
     <!--
-        CommitIndex: the highest index of the log that is known to be committed. Changes are not announced.
+        CommitIndex: the highest index of the log that is known to be committed. Changes are not signalled.
     -->
     <property name="CommitIndex" type="t" access="read">
       <annotation name="org.freedesktop.DBus.Property.EmitsChangedSignal" value="false"/>
     </property>
 
     <!--
-        AppliedIndex: the index up to which the log is applied, which is the revision of this node's state. Changes
-        are not announced.
+        AppliedIndex: the index up to which the log is applied, which is the revision of this node's state. Changes are
+        not signalled.
     -->
     <property name="AppliedIndex" type="t" access="read">
       <annotation name="org.freedesktop.DBus.Property.EmitsChangedSignal" value="false"/>
     </property>
 
     <!--
-        LastIndex: the last index of this node's log. Changes are not announced.
+        LastIndex: the last index of this node's log. Changes are not signalled.
     -->
     <property name="LastIndex" type="t" access="read">
       <annotation name="org.freedesktop.DBus.Property.EmitsChangedSignal" value="false"/>
     </property>
 
     <!--
-        SnapshotCount: how often the log was compacted since the node started. Changes are not announced.
+        SnapshotCount: the number of log compactions since the node started. Changes are not signalled.
     -->
     <property name="SnapshotCount" type="t" access="read">
       <annotation name="org.freedesktop.DBus.Property.EmitsChangedSignal" value="false"/>
     </property>
 
     <!--
-        SnapshotIndex: the index up to which the last compaction went; 0 when there was none. Changes are not announced.
+        SnapshotIndex: the index of the last compaction; 0 if there was none. Changes are not signalled.
     -->
     <property name="SnapshotIndex" type="t" access="read">
       <annotation name="org.freedesktop.DBus.Property.EmitsChangedSignal" value="false"/>
     </property>
 
     <!--
-        SnapshotMilliseconds: how long the last compaction took. Changes are not announced.
+        SnapshotMilliseconds: how long the last compaction took. Changes are not signalled.
     -->
     <property name="SnapshotMilliseconds" type="t" access="read">
       <annotation name="org.freedesktop.DBus.Property.EmitsChangedSignal" value="false"/>
     </property>
 
     <!--
-        SnapshotBytes: bytes of the entries that the last compaction covered and the one before did not, as SnapshotBytes=
-        counts them; entries that were applied before the node started are not counted. Changes are not announced.
+        SnapshotBytes: the size of the entries between the last two compactions, as counted for SnapshotBytes=. Entries
+        applied before the node started are excluded. Changes are not signalled.
     -->
     <property name="SnapshotBytes" type="t" access="read">
       <annotation name="org.freedesktop.DBus.Property.EmitsChangedSignal" value="false"/>
     </property>
 
     <!--
-        Receiving: the state that the leader sends to this node because the log no longer holds what it lacks, empty
-        when there is none: name of the leader (s); bytes that have arrived (t); about how many there are, an estimate
-        from when it began (t); milliseconds since then (t); percent of the estimate, 100 at most (u); bytes a second
-        since it began (t). Changes are not announced.
+        Receiving: the snapshot that this node is receiving because it needs entries that are no longer in the leader's
+        log; empty if there is none. The fields are: leader's name (s); bytes transferred (t); total bytes as estimated
+        at the start (t); elapsed milliseconds (t); percentage of the estimate, at most 100 (u); average bytes per
+        second (t). Changes are not signalled.
     -->
     <property name="Receiving" type="a(stttut)" access="read">
       <annotation name="org.freedesktop.DBus.Property.EmitsChangedSignal" value="false"/>
     </property>
 
     <!--
-        Sending: the states that this node sends to others: name of the member (s); bytes that have arrived there
-        (t); about how many there are, an estimate from when it began (t); milliseconds since then (t); percent of the
-        estimate, 100 at most (u); bytes a second since it began (t). Changes are not announced.
+        Sending: the snapshots that this node is sending. The fields are those of Receiving, with the name of the
+        receiving member. Changes are not signalled.
     -->
     <property name="Sending" type="a(stttut)" access="read">
       <annotation name="org.freedesktop.DBus.Property.EmitsChangedSignal" value="false"/>
@@ -331,9 +336,9 @@
     </property>
 
     <!--
-        Alarm: what is wrong with the node: "no-space" while its disk has less free space than ReserveBytes= says, or
-        something could not be written for want of space, which ends by itself when there is space; "certificate-ends" when
-        its certificate for TLS or a CA in its chain expires soon or has expired; otherwise empty.
+        Alarm: the active alarm, or empty. "no-space" means that free disk space is below ReserveBytes= or that a write
+        failed for lack of space; it clears automatically. "certificate-ends" means that the node's TLS certificate or a
+        CA in its chain expires soon or has expired.
     -->
     <property name="Alarm" type="s" access="read"/>
   </interface>

@@ -3,28 +3,30 @@
 <node>
   <!--
       org.raftkv1.Operation:
-      @short_description: A request that may take long
+      @short_description: A long-running request
 
-      Implemented by /org/raftkv1/operation/N of each node, one object for each change of the membership, transfer of
-      leadership, snapshot or backup that this node was asked for, however it was asked: while it is under way, and for 5
-      minutes after its end. A backup is one operation from its first chunk to its last. N is its token as a decimal number; the 16 hexadecimal digits that
-      raftkvctl shows are understood, too, and raftkvctl understands this path. A node has at most 64 at a time; those that ended make room before
-      their time. /org/raftkv1 is an org.freedesktop.DBus.ObjectManager: it announces operations as they begin and as they
-      are forgotten. Changes of one are announced by PropertiesChanged at most ten times a second. Anyone on the bus may
-      read and await them.
+      Implemented by /org/raftkv1/operation/N on each node. There is one object for each membership change, leadership
+      transfer, snapshot or backup requested from this node through any interface. All chunks of a backup belong to one
+      operation. N is the operation's token, in decimal or as the 16 hexadecimal digits that raftkvctl shows. raftkvctl
+      also accepts the object path.
+
+      An object remains for 5 minutes after its operation finishes. A node keeps at most 64, and discards finished ones
+      early if necessary. /org/raftkv1 implements org.freedesktop.DBus.ObjectManager, and signals when operations are
+      added or removed. PropertiesChanged is emitted at most ten times a second per operation. Anyone may read the
+      properties and call Await.
   -->
   <interface name="org.raftkv1.Operation">
     <!--
         Await:
-        @results: what the method that began the operation returns, by the names of its results: "configuration_index" (t)
-            of a change of the membership, "leader" (s) of a transfer, "index" (t) and "milliseconds" (t) of a snapshot,
-            "last" (b) of a backup that was read to its end
+        @results: the results of the method that started the operation: configuration_index (t) for a membership change,
+            leader (s) for a transfer, index (t) and milliseconds (t) for a snapshot, last (b) for a completed backup
 
-        Returns when the operation has ended, also to those who ask later, with its own error, if it failed. It can take
-        longer than D-Bus waits by default (25 s): give busctl a longer timeout. Anyone may call it; at most 64 calls
-        of one user and 256 of all may be under way.
+        Waits until the operation has finished, if it has not already, and returns its results or its error. This can
+        take longer than the default D-Bus timeout of 25 s, so call it with a longer one. At most 64 calls per user, and
+        256 in total, may be in flight.
 
-        Errors: that of the operation; org.raftkv1.Error.NotFound, Busy, Timeout (not within an hour), Unavailable.
+        Errors: the operation's own error; org.raftkv1.Error.NotFound, Busy, Timeout (not finished within an hour),
+        Unavailable.
     -->
     <method name="Await">
       <arg name="results" type="a{sv}" direction="out"/>
@@ -33,57 +35,61 @@
     <!--
         Cancel:
 
-        Whoever waits for the operation is told Unavailable. What waited for a leader does not happen. What was begun
-        goes on: RemoveServer takes back an addition that is under way. A backup ends. Nothing happens to one that has ended. For root
-        and the user that the daemon runs as, and for whom polkit permits org.raftkv1.manage-cluster on the system bus.
+        Cancels the operation. Calls that are waiting for it fail with Unavailable. An operation that is still waiting
+        for a leader is dropped, and a backup is aborted. Other operations continue if they have started; use
+        RemoveServer to undo an addition that is in progress. Finished operations are not affected.
+
+        Callers other than root and the daemon's user need the polkit action org.raftkv1.manage-cluster.
 
         Errors: org.raftkv1.Error.NotFound, Busy, Unavailable, PermissionDenied.
     -->
     <method name="Cancel"/>
 
     <!--
-        Kind: what was asked for, as a command of raftkvctl: "add-voter", "snapshot" ...
+        Kind: the type of operation, as a raftkvctl command such as "add-voter" or "snapshot".
     -->
     <property name="Kind" type="s" access="read">
       <annotation name="org.freedesktop.DBus.Property.EmitsChangedSignal" value="const"/>
     </property>
 
     <!--
-        Subject: the name of the member that it is about; may be empty.
+        Subject: the name of the affected member; may be empty.
     -->
     <property name="Subject" type="s" access="read">
       <annotation name="org.freedesktop.DBus.Property.EmitsChangedSignal" value="const"/>
     </property>
 
     <!--
-        AskedBy: "TCP", "D-Bus", "join" (an addition by AllowJoin=), or the member that sent it on.
+        AskedBy: the origin of the request: "TCP", "D-Bus", "join" (accepted by AllowJoin=), or the member that
+        forwarded it.
     -->
     <property name="AskedBy" type="s" access="read">
       <annotation name="org.freedesktop.DBus.Property.EmitsChangedSignal" value="const"/>
     </property>
 
     <!--
-        State: "running", "done" or "failed". Why it failed is the error of Await.
+        State: "running", "done" or "failed". Await returns the error of a failed operation.
     -->
     <property name="State" type="s" access="read"/>
 
     <!--
-        Phase: what it does now, in words; may be empty.
+        Phase: a description of the current step; may be empty.
     -->
     <property name="Phase" type="s" access="read"/>
 
     <!--
-        Progress: how much is done, of how much; 0 and 0 when that is not known.
+        Progress: the completed and total amounts of work; both 0 if unknown.
     -->
     <property name="Progress" type="(tt)" access="read"/>
 
     <!--
-        Unit: what Progress counts: "entries" of the log, "bytes" of a state, or "pages" of a state that is written to the disk; empty when Progress is not known.
+        Unit: the unit of Progress: "entries" of the log, "bytes" of a snapshot, or "pages" flushed to disk; empty if
+        the progress is unknown.
     -->
     <property name="Unit" type="s" access="read"/>
 
     <!--
-        Milliseconds: since it began, or until it ended. Changes are not announced.
+        Milliseconds: the elapsed time, or the total duration of a finished operation. Changes are not signalled.
     -->
     <property name="Milliseconds" type="t" access="read">
       <annotation name="org.freedesktop.DBus.Property.EmitsChangedSignal" value="false"/>

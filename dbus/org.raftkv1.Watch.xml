@@ -3,30 +3,31 @@
 <node>
   <!--
       org.raftkv1.Watch:
-      @short_description: The changes of some keys
+      @short_description: Notification of changes to keys
 
-      Implemented by /org/raftkv1/watch/N, one object for each watch that the method Watch of org.raftkv1.KV made. Only the
-      connection that made it can start and stop it, and its signals go to that connection alone; no match rule is
-      needed on the bus. It ends with that connection, too.
+      Implemented by /org/raftkv1/watch/N, which is created by the Watch method of org.raftkv1.KV. Only the connection
+      that created a watch can start and stop it. Signals are sent only to that connection, so no match rule is needed.
+      The watch ends when the connection closes.
 
-      A caller listens to the object's signals first, and calls Start then: no signal comes before the answer to Start. A
-      user may have 1024 watches with 4 MiB of keys, all users together 4096 watches with 16 MiB. A connection that does not
-      read gets no further signals while it has 8 MiB of others to read. The watch goes on behind them, and misses nothing
-      unless it is so late that the node no longer retains the changes; then it ends.
+      Install the signal handlers before calling Start. No signal is sent before the reply to Start.
 
-      When the node leaves the bus its name has no owner any more (the signal NameOwnerChanged of org.freedesktop.DBus),
-      and its watches have ended, whether or not they could still say so.
+      A user may have 1024 watches with 4 MiB of keys, and all users together 4096 watches with 16 MiB. Signals are
+      paused while a connection has 8 MiB of unread data. The watch then resumes without missing a change, or ends if
+      the node no longer retains the changes.
+
+      When the node disconnects from the bus, its watches end, possibly without an Ended signal. Use the
+      NameOwnerChanged signal of org.freedesktop.DBus to detect this.
   -->
   <interface name="org.raftkv1.Watch">
     <!--
         Start:
-        @revision: changes are seen from the next revision on, or from the one that was asked for
+        @revision: changes after this revision are delivered, unless from_revision was given
 
-        Begins to watch. Each watch is started once. A watch that can't begin is gone.
+        Starts the watch. A watch can be started only once. If it fails to start, the object is removed.
 
-        Errors: org.raftkv1.Error.InvalidArgument (keys, ranges or the revision to begin with are wrong; the message says
-        what is allowed), Compacted (the changes since that revision are no longer retained), Busy (the node has too many
-        watches), Unavailable, PermissionDenied (it is another connection's).
+        Errors: org.raftkv1.Error.InvalidArgument (invalid keys, ranges or start revision), Compacted (the changes since
+        that revision are no longer retained), Busy (the node has too many watches), NoLeader (the node has not reached
+        that revision and has no leader), Unavailable, PermissionDenied (the watch belongs to another connection).
     -->
     <method name="Start">
       <arg name="revision" type="t" direction="out"/>
@@ -34,11 +35,11 @@
 
     <!--
         Stop:
-        @revision: everything up to it was sent; 0: the watch was not started
+        @revision: all changes up to this revision were sent; 0 if the watch was not started
 
-        Ends the watch. The signal Ended does not follow.
+        Stops the watch. No Ended signal is sent.
 
-        Errors: org.raftkv1.Error.PermissionDenied (it is another connection's).
+        Errors: org.raftkv1.Error.PermissionDenied (the watch belongs to another connection).
     -->
     <method name="Stop">
       <arg name="revision" type="t" direction="out"/>
@@ -46,16 +47,19 @@
 
     <!--
         Changed:
-        @events: in the order of their revisions, each with: kind (s): "put" or "delete"; item (an item as in org.raftkv1.KV):
-            the key with its new value, of a delete only the key and the delete's revision as modify revision; previous
-            (an item): what the key was before, where it was asked for, and there was one; previous_lost (b): there was
-            one, but its value is no longer retained; item_lease (t): of a put, the lease of the key, where it has one;
-            ended_lease (t): of a delete, the lease whose end deleted the key, 0: somebody deleted it
-        @revision: everything up to it was sent
-        @more: the next signal has further events of the last event's revision
+        @events: the changes, in revision order
+        @revision: all changes up to this revision have been sent
+        @more: whether the next signal has more events with the same revision as the last event
 
-        None of the changes is left out, and none comes twice. Without events the signal only tells how far the watch has
-        come.
+        Delivers each change exactly once. A signal without events only reports progress.
+
+        Each event has kind (s), which is "put" or "delete", and item (see org.raftkv1.KV). For a put, the item holds
+        the new value, and item_lease (t) is the key's lease, if any. For a delete, the item holds only the key and, as
+        its modify revision, the revision of the delete; ended_lease (t) is the lease whose end deleted the key, or 0
+        for an explicit delete.
+
+        If previous items were requested and the key existed, the event also has previous (an item). previous_lost (b)
+        is true if the previous value is no longer retained.
     -->
     <signal name="Changed">
       <arg name="events" type="aa{sv}"/>
@@ -76,13 +80,13 @@
 
     <!--
         Ended:
-        @error: why, as the name of an error: org.raftkv1.Error.Compacted, Unavailable (the node stops, or got a new
-            state) ...
-        @message: the same as a sentence
-        @resume_revision: a new watch with this as from_revision misses nothing and repeats nothing; 0: the keys have to be
-            listed again
+        @error: the error name, such as org.raftkv1.Error.Compacted, or Unavailable if the node is stopping or has
+            installed a snapshot
+        @message: a description of the error
+        @resume_revision: the from_revision with which a new watch continues without gaps or duplicates; 0 if the keys
+            must be listed again
 
-        The watch has ended by itself, and the object is gone.
+        The node has ended the watch and removed the object.
     -->
     <signal name="Ended">
       <arg name="error" type="s"/>

@@ -1,12 +1,11 @@
 #!/usr/bin/python3
-"""Writes the source of org.raftkv1(5) from the documented introspection XML in dbus/ and the errors in
-proto/raftkv.proto.
+"""Generates the scdoc source of org.raftkv1(5).
 
 Usage: dbus_page.py PROTO-FILE XML-FILE...
 
-The file permissions beside the XML is the one place that says who may call what. The XML is the one place where the
-interfaces are described (tests/unit/test_bus_introspection.py sees to it that it
-describes all that is served), so the page is made from it.
+The interfaces come from the comments in the introspection XML, the permission table from the file "permissions" in
+the same directory, and the errors from the proto file. tests/unit/test_bus_introspection.py checks that the XML is
+complete.
 """
 
 import os
@@ -23,36 +22,39 @@ org.raftkv1 - the D-Bus interfaces of raftkvd
 
 # DESCRIPTION
 
-A node with the name _NAME_ offers the object _/org/raftkv1_ under the bus name _org.raftkv1.NAME_, on the system bus unless
-*raftkvd*(8) was told otherwise. Types are those of the D-Bus specification; *busctl*(1) shows them with
-*busctl introspect org.raftkv1.NAME /org/raftkv1*. A method replies once, when what it does is done.
+The node _NAME_ exports the object _/org/raftkv1_ under the bus name _org.raftkv1.NAME_. It uses the system bus unless
+*raftkvd*(8) is started with another *--bus*. Types are given as D-Bus signatures, as shown by
+*busctl introspect org.raftkv1.NAME /org/raftkv1*. Each method replies once, when it has completed.
 
-An error's name is _org.raftkv1.Error._ with the name that the sections below give it, see *ERRORS*; its message is a sentence
-that says what was wrong and what is allowed.
+All error names below have the prefix _org.raftkv1.Error._; see *ERRORS*. The error message explains what was wrong
+and what is allowed.
 
-The object _/org/freedesktop/LogControl1_ has the interface of *org.freedesktop.LogControl1*(5), so that *systemctl
-service-log-level* shows and changes how much the node logs.
+The object _/org/freedesktop/LogControl1_ implements *org.freedesktop.LogControl1*(5), so
+*systemctl service-log-level* can show and change the node's log level.
 
 # PERMISSIONS
 
-Anyone may read a node's properties, status and statistics, the members as it knows them, and who asks to join, and see and
-await its operations. Root and the daemon's user may do everything. On the system bus, *polkit*(8)
-decides about others:
+Anyone may read a node's properties, status, statistics, local member list and pending join requests, and may list
+and wait for its operations. Root and the daemon's user may do everything. On the system bus, other callers need
+these *polkit*(8) actions:
 
 *org.raftkv1.read-keys*
-	Read keys and values, all of them in a backup, and the members as the leader has them confirmed.
+	Read and watch keys, list leases, take backups, and read the member list as confirmed by the leader.
 
 *org.raftkv1.write-keys*
-	Change and delete keys. A call that also answers what was there, or compares it with a value, takes
-	*org.raftkv1.read-keys*, too.
+	Write and delete keys, and grant, renew and revoke leases. A write also needs *org.raftkv1.read-keys* if it
+	returns or compares the previous value, or belongs to a session. A read-only transaction needs only
+	*org.raftkv1.read-keys*.
 
 *org.raftkv1.manage-cluster*
-	Change the members, hand leadership over, have it confirmed, write a barrier, compact the log, cancel operations, set how
-	much the node logs.
+	Manage members, users and roles, transfer or verify leadership, write a barrier, compact the log, cancel
+	operations, and set the log level.
 
-By default administrators (in Debian, the members of the group _sudo_) may do all that after an agent of polkit has asked for
-their password: that of a desktop, or *pkttyagent*(1) at a terminal, for the process that is to call. In a file in
-_/etc/polkit-1/rules.d_ it can be permitted without; for example, to the members of the group _operators_ to write:
+Once a role exists, the caller's roles must also allow the request; see the interface *org.raftkv1.Access*.
+
+By default, polkit grants all three actions to administrators (on Debian, the group _sudo_) after asking for their
+password. This requires an authentication agent: the desktop's, or *pkttyagent*(1) started for the calling process.
+A rule in _/etc/polkit-1/rules.d_ can grant an action without a password. This one lets the group _operators_ write:
 
 ```
 polkit.addRule(function(action, subject) {
@@ -65,18 +67,74 @@ polkit.addRule(function(action, subject) {
 TAIL = """
 # EXAMPLES
 
+_$NODE_ is the name of the node, and _$BUS_ is the address of its bus. Omit *--address*= for the system bus.
+
+## Keys
+
+Write a key, read it, and change it only if it still has the same value. Then read a property:
+
 ```
 $ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.KV Put ss colour blue
-tb 10 true
+tb 3 true
 $ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.KV Get s colour
-st "blue" 11
+st "blue" 3
 $ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.KV PutWithOptions 'vva{sv}' s colour s red 1 only_if 'a{sv}' 1 value s blue
-a{sv} 2 "revision" t 12 "created" b false
+a{sv} 2 "revision" t 4 "created" b false
 $ busctl --address=$BUS get-property org.raftkv1.$NODE /org/raftkv1 org.raftkv1.Node Role
 s "voter"
 ```
 
-On the system bus *--address*= is left out.
+## Transactions
+
+Create two keys atomically, provided that _job/owner_ does not exist. Then delete both. *busctl* expects the number
+of elements before each array or dictionary.
+
+```
+$ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.KV Transact 'aa{sv}a(sa{sv})a{sv}' 1 2 key s job/owner exists b false 2 put 2 key s job/owner value s alice put 2 key s job/state value s running 0
+a{sv} 4 "revision" t 5 "succeeded" b true "failed_compare" u 0 "results" a(sa{sv}) 2 "put" 2 "revision" t 5 "created" b true "put" 2 "revision" t 5 "created" b true
+$ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.KV DeleteRange 'a{sv}a{sv}' 1 prefix s job/ 0
+a{sv} 5 "revision" t 6 "existed" b true "deleted" t 2 "previous" a(ayayttt) 0 "at_least" b false
+```
+
+## Leases
+
+Grant a lease for 60 seconds and save its ID, which is the last word of the reply. Attach a key to the lease, renew
+it, and revoke it, which deletes the key:
+
+```
+$ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.KV GrantLease 'ta{sv}' 60000 0 | cut -d' ' -f5 > lease.id
+$ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.KV PutWithOptions 'vva{sv}' s workers/1 s up 1 lease t $(cat lease.id)
+a{sv} 2 "revision" t 8 "created" b true
+$ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.KV RenewLeases 'ata{sv}' 1 $(cat lease.id) 0
+a{sv} 1 "ended" at 0
+$ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.KV RevokeLease 'ta{sv}' $(cat lease.id) 0
+a{sv} 2 "revision" t 9 "deleted" t 1
+```
+
+## Users and roles
+
+Run these commands as root. The first role enables access control for the whole cluster, so start by creating an
+administrator, here with the Unix user ID 1500. Then create that user's role, and a role that may read _config/_:
+
+```
+$ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.Access SetUser 'a{sv}a{sv}' 3 name s alice roles as 1 admin account u 1500 0
+a{sv} 1 "revision" t 10
+$ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.Access SetRole 'a{sv}a{sv}' 2 name s admin administer b true 0
+a{sv} 1 "revision" t 11
+$ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.Access SetRole 'a{sv}a{sv}' 2 name s reader permissions 'aa{sv}' 1 2 range 'a{sv}' 1 prefix s config/ read b true 0
+a{sv} 1 "revision" t 12
+```
+
+To disable access control again, remove them in reverse order:
+
+```
+$ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.Access RemoveRole 'sa{sv}' reader 0
+a{sv} 1 "revision" t 13
+$ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.Access RemoveRole 'sa{sv}' admin 0
+a{sv} 1 "revision" t 14
+$ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.Access RemoveUser 'sa{sv}' alice 0
+a{sv} 1 "revision" t 15
+```
 
 # SEE ALSO
 
@@ -86,8 +144,8 @@ On the system bus *--address*= is left out.
 
 def write_permissions(path):
     """A table of the members and who may call each."""
-    print("Who may call each member, besides root and the daemon's user; of a watch only the connection that made it:\n")
-    print("[[ *Member*\n:[ *Who*")
+    print("The table shows what each member requires. _creator_ is the connection that created the watch.\n")
+    print("[[ *Member*\n:[ *Permission*")
     with open(path, encoding="utf-8") as file:
         for line in file:
             if not line.startswith("#"):
@@ -125,7 +183,9 @@ class Comment:
                 argument[1] += " " + line
             elif line:
                 plain.append(line)
-        if plain:
+        if all(re.match(r"\w+\.[\w.]+( \(\w+\))?: ", line) for line in plain):
+            self.paragraphs += plain  # a list of statistics, one per line
+        else:
             self.paragraphs.append(" ".join(plain))
 
 
@@ -171,7 +231,7 @@ def write_interface(interface, comment):
 
 
 def write_errors(path):
-    """The codes of enum ErrorCode but OK, each with the comment behind it."""
+    """Each code of enum ErrorCode except OK, with its trailing comment."""
     with open(path, encoding="utf-8") as file:
         codes = re.findall(r"^    ERROR_CODE_(\w+) = [1-9]\d*; *// (.+)$", file.read(), re.MULTILINE)
     print("\n# ERRORS\n")
