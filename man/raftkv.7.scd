@@ -6,101 +6,115 @@ raftkv - a replicated, strongly consistent key-value store
 
 # DESCRIPTION
 
-A raftkv cluster is a few nodes, mostly three or five. Each runs *raftkvd*(8) and keeps all the data. A write is acknowledged
-when a majority of the nodes has it on disk. So the cluster goes on, without losing an acknowledged write, as long as a
-majority of its nodes runs, and nothing acknowledged is lost as long as a majority of the disks survives. The algorithm is
-Raft.
+A raftkv cluster usually has three or five nodes. Each node runs *raftkvd*(8) and stores all the data, which is
+replicated with the Raft algorithm. A write is acknowledged once a majority of the voters has it on disk. The cluster is
+available while a majority of them is running, and no acknowledged write is lost as long as a majority of their disks
+survives.
 
-Keys are 1 to 4096 bytes, values up to 4 MiB, any bytes.
+Keys and values may contain any bytes. A key is 1 to 4096 bytes long, and a value up to 4 MiB.
 
 ## Leader and followers
 
-One node is the leader; the others follow it. Every node answers every request: a follower sends writes on to the
-leader, and reads from its own state once that is as new as the leader says it must be. When the leader fails, the others elect a new one, mostly within one or two
-seconds (_ElectionTimeoutSec_=). Each election raises the _term_.
+One node is the leader, and the others are followers. Any node accepts any request. A follower forwards writes to the
+leader, and serves reads itself after checking with the leader that its data is current.
+
+If the leader fails, the other nodes elect a new one, usually within one or two seconds (see _ElectionTimeoutSec_=).
+Each election increases the _term_.
 
 ## Revisions
 
-The _revision_ of a write is its index in the replicated log. It grows with every write to the cluster. Some indexes are used by
-the cluster itself, so that there are gaps. Each key carries the revision that created it, that of its last change, and its
-version, which counts the writes since it was created.
+The _revision_ of a write is its index in the replicated log, so it increases with every write. There are gaps, because
+the cluster also writes entries of its own. Each key records the revision at which it was created, the revision of its
+last change, and its _version_: the number of writes since its creation.
+
+After a restore or a recovery, revisions continue far above those of the old cluster. Store revisions, lease IDs and
+fencing tokens as 64-bit integers.
 
 ## Reads
 
-A read is _linearizable_ unless it asks otherwise: it sees every write that was acknowledged before it began. A _stale_ read is
-answered by the asked node from its own state, without a leader, and says at which revision; it may be old. With a least
-revision it waits until the node has come that far, so a client reads its own writes on any node. No read writes to the log.
+Reads are _linearizable_ by default: a read sees every write that was acknowledged before it started. A _stale_ read
+needs no leader. It returns the node's local data, which may be out of date, and the revision of that data. If the
+client specifies a minimum revision, the node waits until it has reached it, so a client can read its own writes on any
+node. Reads never write to the log.
 
 ## Ranges
 
-Keys are ordered by their bytes. Lists, deletes and watches take a prefix, or the keys from one key up to before another. A list
-comes in pages, forwards or backwards; a delete of a range takes effect at one revision.
+Keys are sorted in byte order. Lists, deletes and watches accept a prefix, or a range that includes its start key and
+excludes its end key. Lists are returned in pages, in ascending or descending order. A range is deleted atomically, at
+one revision.
 
 ## Conditions and transactions
 
-A put or a delete may depend on its key being absent, or having a given revision or value. A _transaction_ compares keys, and then
-carries out one of two lists of up to 128 gets, lists, puts and deletes. All of it happens at one revision.
+A put or delete can require that its key does not exist, or has a given revision or value. A _transaction_ tests
+conditions on keys, and then runs one of two branches of up to 128 gets, lists, puts and deletes. It takes effect
+atomically, at one revision.
 
 ## Watches
 
-A _watch_ gets each change of some keys once, in the order of the revisions, from now on or from a revision that is still in the
-log. Every node serves watches. One that can't go on ends with the reason and with the revision to go on from; none skips a
-change silently.
+A _watch_ delivers each change to a set of keys exactly once, in revision order. It starts at the present, or at any
+revision that is still in the log. Every node serves watches. A watch never skips a change silently: if it cannot
+continue, it ends with an error and the revision from which to resume. If the node has had no leader for 3 seconds, it
+notifies the client and keeps the watch open.
 
 ## Leases, sessions and locks
 
-A _lease_ lives as long as its owner renews it, and never ends early. Keys that were put with it are deleted when it ends. A
-_session_ is a lease whose owner numbers its writes, so that one that is sent twice takes effect once. Locks and elections are made
-of keys with leases; each holder gets a higher _fencing token_ than the one before.
+A _lease_ expires unless its owner renews it within its time to live. The keys attached to it are then deleted. A lease
+may expire late, but never early. Time without a leader does not count. A new leader continues with the last
+saved remaining time, so a crash of the leader can extend a lease.
 
-## Who gets in
+A _session_ is a lease whose owner numbers each write, so that a write that is sent twice takes effect only once. Locks
+and elections are built from keys with leases. Each holder receives a higher _fencing token_ than the previous one.
 
-Nodes with certificates speak TLS 1.3 on both ports. Once there is a _role_, each request needs a _user_ whose roles allow it. A
-user is known by certificate, by password or token, or over D-Bus by account. See *certificate*, *user* and *role* in *raftkvctl*(1).
+## Security
 
-## Outcomes
+Nodes that have certificates use TLS 1.3 on the client and peer ports, and support certificate revocation lists. Once a
+_role_ exists, a request must come from a _user_ whose roles allow it; status queries and health checks remain public. A
+user is identified by a certificate, a password or token, or on D-Bus by a Unix account. See *certificate*, *user* and
+*role* in *raftkvctl*(1).
 
-A request that is refused did not happen, with one exception that is always marked: when the outcome is unknown, because the
-node that was asked or the leader failed or no answer came in time, a write may or may not take effect. Only writes of a
-session are sent again by raftkv itself.
+## Failed requests
+
+A failed request has no effect, unless the error says that the outcome is unknown. This can happen when the contacted
+node or the leader fails, or when the request times out. The write may then still take effect. raftkv retries such a
+write only if it belongs to a session.
 
 ## Members
 
-A _voter_ counts in majorities; a _non-voter_ only replicates. A member has a name, a random id made with its data directory, and
-two addresses, for peers and for clients. A node whose disk was lost is a new member: remove the old one, then add the new one
-under the old name. A cluster has at most 32 members.
+A _voter_ counts towards the majority. A _non-voter_ only replicates the data. Each member has a name, a peer address, a
+client address, and a random ID that is generated with its data directory. A node that has lost its disk is therefore a
+new member: remove the old member, then add the new one under the same name. A cluster has at most 32 members.
 
-A member may move: started with other addresses in its configuration, it says so to the others, and the cluster takes them over.
-Voters move one at a time: those that all move at once don't find each other.
+To move a member, restart it with new addresses in its configuration. It announces them to the cluster. Move voters one
+at a time: if all of them move at once, they cannot find each other.
 
-A new node is added by an administrator (*raftkvctl add-voter*, *add-nonvoter*), or asks to be taken in, with _Join=_ in its
-configuration; the leader's _AllowJoin=_ says whether it is refused, waits for an administrator, or is added. Give all members
-the same setting, for each of them may lead. With
-_AutoPromote=_ a non-voter that has caught up takes the place of a voter that has been silent for long. See *raftkv.conf*(5).
+An administrator adds a node with *raftkvctl add-voter* or *add-nonvoter*. A node can also request to join, with
+_Join=_. The leader's _AllowJoin=_ setting determines whether the request is refused, held for an administrator, or
+accepted. Use the same setting on all members, since any of them may become leader. With _AutoPromote=_, an up-to-date
+non-voter replaces a voter that has stopped responding. See *raftkv.conf*(5).
 
-# DOORS
+# INTERFACES
 
-There are four ways to ask a node:
+There are four ways to access a node:
 
-- *raftkvctl*(1), over TCP or D-Bus;
-- D-Bus on the same machine, bus name _org.raftkv1.NAME_, see *org.raftkv1*(5): with *busctl*(1) or any D-Bus library;
-- *libraftkv*(3), from programs in C;
-- a small protobuf protocol over TCP, described in _/usr/share/raftkv/raftkv.proto_.
+- *raftkvctl*(1), over TCP or D-Bus.
+- *busctl*(1) or any D-Bus library on the same machine, with the bus name _org.raftkv1.NAME_. See *org.raftkv1*(5).
+- *libraftkv*(3), for C programs.
+- A small protobuf protocol over TCP, defined in _/usr/share/raftkv/raftkv.proto_.
 
 # FILES
 
 _/etc/raftkv/NAME.conf_
-	The configuration of a node, see *raftkv.conf*(5).
+	A node's configuration. See *raftkv.conf*(5).
 
 _/usr/share/doc/raftkv_
-	How to begin, how it works, and an example of a configuration with all keys and their defaults.
+	Guides, design documents, and an example configuration with all keys and their defaults.
 
 _/usr/share/raftkv/raftkv.proto_
-	The protocol for clients, with every error. Beside it _snapshot.proto_: what a backup holds. The
-	package of the client has both in _/usr/share/raftkv-client_.
+	The client protocol, including all errors. _snapshot.proto_ in the same directory defines the contents of a backup. The
+	client package installs both in _/usr/share/raftkv-client_.
 
 _/var/lib/raftkv/NAME_
-	The data of a node.
+	A node's data directory.
 
 # SEE ALSO
 

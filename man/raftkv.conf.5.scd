@@ -12,124 +12,146 @@ _/etc/raftkv/NAME.conf.d/\*.conf_
 
 # DESCRIPTION
 
-Each node _NAME_ reads its own file, then the drop-ins in the order of their names. What comes later wins. The format is that
-of an INI file in UTF-8: sections in brackets and _Key=value_, each value in one line. A comment begins with "#" or ";", on a line
-of its own or behind a value, after a blank. A value may stand in quotation marks, and has to when it is a path that holds a
-blank with "#" or ";" behind it. An empty value is the default. An empty file is a valid configuration; a
-missing one ends the start.
+The node _NAME_ reads its configuration file, and then the drop-ins sorted by name. Later settings override earlier
+ones. The file must exist, but may be empty.
 
-A value that is not allowed ends the start, with file, line and what is allowed. So does a key that stands in the wrong section
-or is spelled almost like another one, with what is meant; capitals count. Another key that is unknown is warned about.
-*raftkvd --check-config* _NAME_ says all this without starting anything, and which value each key has, with file and line.
+The files use INI syntax in UTF-8, with section names in brackets and one _Key=value_ per line. An empty value selects
+the default. A comment starts with "#" or ";", either on its own line or after a value and a space. Values may be
+quoted. A path must be quoted if it contains a space followed by "#" or ";".
 
-Sizes are bytes, or end with B, K, M, G or T (K is 1024 bytes, M 1024 K, and so on). A time span is a number with a unit (ms, s,
-min, h, d), or several of them as in _1min 30s_; a number alone is seconds.
+If a value is invalid, the node does not start, and reports the file, the line and the allowed values. A key that is in
+the wrong section or looks like a misspelling is also an error, and the message suggests a correction. Keys are
+case-sensitive. Other unknown keys cause a warning. *raftkvd --check-config* _NAME_ runs these checks without starting
+the node, and prints the value and origin of each key.
+
+A size is a number of bytes with an optional suffix B, K, M, G or T (base 1024). A time span is one or more numbers with
+a unit (ms, s, min, h, d), as in _1min 30s_. A number without a unit means seconds.
+
+Changes require a restart, unless the description of the key mentions a reload (*systemctl reload raftkv@NAME*).
 
 # [NODE] SECTION
 
 *Name*=
-	The node's name; the same as on the command line, which is the default. Allowed is a name of letters, digits and \_, not
-	beginning with a digit, at most 63 characters.
+	The node's name: up to 63 letters, digits and underscores, not starting with a digit. It must match the name on the
+	command line, which is the default.
 
 *ListenClients*=
-	Where to listen for clients, _HOST:PORT_. Without TLS (below) whoever reaches this port can read and write everything, so that
-	it belongs on loopback or on a network where everyone may. The node listens at all addresses of the host that this machine
-	has; _localhost_ is 127.0.0.1 and ::1. Debian has 127.0.1.1 for the machine's own name in /etc/hosts: no other machine
-	reaches that, and the node logs a warning. Default: _127.0.0.1:4711_.
+	The _HOST:PORT_ on which to listen for clients. Without TLS or roles, anyone who can reach this port can read and write
+	all keys, so use a loopback address or a trusted network. The node listens on every local address that _HOST_ resolves
+	to; _localhost_ means 127.0.0.1 and ::1. Debian's /etc/hosts maps the machine's own name to 127.0.1.1, which other
+	machines cannot reach; the node logs a warning in that case. Default: _127.0.0.1:4711_.
 
 *ListenPeers*=
-	Where to listen for the other nodes, _HOST:PORT_. The same holds. Default: _127.0.0.1:4712_.
+	The _HOST:PORT_ on which to listen for other nodes, resolved as for _ListenClients_=. Without TLS, anyone who can reach
+	this port can pose as a member and gain full access. Default: _127.0.0.1:4712_.
 
 *AdvertiseClients*=
-	Where clients reach this node; needed when it listens on a wildcard such as 0.0.0.0:4711. Default: what _ListenClients_= says.
+	The address at which clients reach this node. Required if the node listens on a wildcard address such as 0.0.0.0:4711.
+	Default: the value of _ListenClients_=.
 
 *AdvertisePeers*=
-	Where the other nodes reach this one; needed when it listens on a wildcard. Default: what _ListenPeers_= says.
+	The address at which other nodes reach this node. Required if the node listens on a wildcard address. Default: the
+	value of _ListenPeers_=.
 
 *DataDirectory*=
-	Where log and state are kept; allowed is an absolute path of less than 4096 bytes. Under _raftkv@NAME.service_ another place
-	than the default has to belong to the user raftkv, and needs a drop-in of the unit with _ReadWritePaths=_. Default:
-	_/var/lib/raftkv/NAME_.
+	The directory for the log and the state. Takes an absolute path of less than 4096 bytes. With _raftkv@NAME.service_, a
+	directory other than the default must be owned by the user raftkv, and listed in _ReadWritePaths=_ in a drop-in for the
+	unit. Default: _/var/lib/raftkv/NAME_.
 
 *Bootstrap*=
-	With _yes_ a node with an empty data directory makes a new cluster, of which it is the only member. Set it on the first node
-	of a new cluster only; it is safe to leave afterwards. With _no_ it waits to be added. Default: _no_.
+	If _yes_, a node with an empty data directory creates a new cluster with itself as the only member. If _no_, it waits
+	to be added. Enable this only on the first node of a new cluster. It has no effect while the node has data, but creates
+	another cluster if the directory is emptied. Default: _no_.
 
 *Join*=
-	Nodes of a cluster that this node, with an empty data directory, asks to be taken in: 1 to 16 times _HOST:PORT_, with blanks
-	between, where they listen for peers. It goes from one to the next until it finds the leader, and asks again every few
-	seconds; what becomes of it says _AllowJoin_= there. Without effect, and safe to leave, once it was added; not together
-	with _Bootstrap=yes_. Default: nobody is asked.
+	The peer addresses of a cluster to join if the data directory is empty: 1 to 16 _HOST:PORT_ entries, separated by
+	spaces. The node tries them in turn until it finds the leader, and repeats its request every few seconds. The leader's
+	_AllowJoin_= determines the result. The setting is ignored once the node has been added, and cannot be combined with
+	_Bootstrap=yes_. Default: none.
 
 *AllowJoin*=
-	What becomes of nodes that ask this one, while it leads, to be taken in: _no_ refuses them, _ask_ lists them for an
-	administrator to accept or reject (*raftkvctl members --pending*), _nonvoter_ and _voter_ add them. With the last two, whoever
-	reaches the peer port becomes a member, or with TLS every node with a certificate of the authority. The leader's own setting
-	counts, so it should be the same on all nodes: nobody compares them. The node that asks says in its journal who refused it; the
-	leader says in its own whom this setting accepted. Default: _ask_. A reload takes it over.
+	How this node handles join requests while it is the leader. _no_ refuses them. _ask_ holds them for an administrator to
+	accept or reject (see *raftkvctl members --pending*). _nonvoter_ and _voter_ add the node automatically, so anyone who
+	can reach the peer port can become a member; with TLS, this requires a node certificate from a trusted CA. Use the same
+	setting on all nodes; raftkv does not check this. The leader logs the nodes that it accepts, and a refused node logs
+	which member refused it. Default: _ask_.
+	A reload takes it over.
 
 *MaxConnections*=
-	Client connections at a time; allowed is a whole number from 1 to 10000. Default: _10000_. A reload takes it over.
+	The maximum number of concurrent client connections. Takes a whole number from 1 to 10000. Default: _10000_.
+	A reload takes it over.
 
 *MaxInFlight*=
-	Requests under way on one client connection; further ones wait. Allowed is a whole number from 1 to 1024. Default: _1024_. A reload takes it over.
+	The maximum number of requests in flight on one client connection. Further requests wait. Takes a whole number from 1
+	to 1024. Default: _1024_.
+	A reload takes it over.
 
 *PlainPasswords*=
-	Takes passwords of users from other machines also without TLS, where everyone on the way can read them:
-	_yes_ is for networks where nobody else is. Default: _no_.
+	If _yes_, the node accepts passwords from other machines without TLS. Anyone on the network path can read them, so
+	enable this only on a private network. Default: _no_.
 
 *StateCacheBytes*=
-	Memory for pages of the state; allowed is a size from 1M to 64G. Default: _16M_.
-	Recent writes take about as much again, up to some 64M, until writes pause.
+	The size of the page cache for the state. Until writes pause, recent writes use about the same amount of memory in
+	addition, up to roughly 64M. Takes a size from 1M to 64G. Default: _16M_.
 
 *EntryCacheBytes*=
-	Memory for recent log entries, from which followers are served; allowed is a size from 1M to 64G. Default: _8M_.
+	The size of the cache of recent log entries, which is used for replication to followers. Takes a size from 1M to 64G.
+	Default: _8M_.
 
 *StopTimeoutSec*=
-	How long a stop may wait for what is under way; allowed is a time span from 0s to 10min. Default: _10s_. A reload takes it over.
+	How long a shutdown waits for requests in flight. Takes a time span from 0s to 10min. Default: _10s_.
+	A reload takes it over.
 
 *ReserveBytes*=
-	Free space that the disk has to keep; allowed is a size from 32M to 64G. Below it the node hands leadership over, and while
-	fewer than a majority of the voters have more, writes that need space are refused (NoSpace); deleting keys always works.
-	Default: _64M_. A reload takes it over.
+	The disk space to keep free. A leader with less free space transfers leadership. Unless a majority of the voters has
+	this much, writes that need space fail with NoSpace. Keys can always be deleted. Takes a size from 32M to 64G. Default:
+	_64M_.
+	A reload takes it over.
 
-The addresses of a member may change: stop it, change them here, start it. It tells the leader, the configuration of the
-cluster follows, and clients are sent to the new ones. One member at a time: at least one other has to be where the members
-know it.
+To change a member's addresses, stop it, edit its configuration, and start it again. It notifies the leader, which
+updates the cluster configuration so that clients are directed to the new address. Move one member at a time: at least
+one other member must remain at its known address.
 
 # [RAFT] SECTION
 
 *ElectionTimeoutSec*=
-	How long a follower waits for its leader before it calls an election; allowed is a time span from 50ms to 1min. Shorter
-	elects a new leader sooner, and takes a slow network or disk for a dead leader. The same on all nodes. Default: _1s_.
+	How long a follower waits for a message from the leader before it starts an election. A shorter timeout speeds up
+	failover, but a slow network or disk is then more likely to cause needless elections. Use the same value on all nodes.
+	Takes a time span from 50ms to 1min. Default: _1s_.
 
 *HeartbeatSec*=
-	How often a leader shows that it is there; allowed is a time span from 10ms to 20s, and at most a third of the election
-	timeout. Default: _100ms_.
+	The interval between the leader's heartbeats. Takes a time span from 10ms to 20s, and must not exceed a third of the
+	election timeout. Default: _100ms_.
 
 *SnapshotEntries*=
-	Entries after which the state is flushed and the log cut; allowed is a whole number from 10 to 1000000000.
-	Default: _100000_. A reload takes it over.
+	The number of new log entries that triggers a snapshot, which flushes the state and compacts the log. Takes a whole
+	number from 10 to 1000000000. Default: _100000_.
+	A reload takes it over.
 
 *SnapshotBytes*=
-	Bytes of entries after which the same is done; allowed is a size from 1M to 64G. Default: _64M_. A reload takes it over.
+	The total size of new log entries that triggers a snapshot. Takes a size from 1M to 64G. Default: _64M_.
+	A reload takes it over.
 
 *TrailingEntries*=
-	Entries that the log keeps when it is cut, for followers that are behind; one that is further behind is sent the whole
-	state. Allowed is a whole number from 1 to 1000000000. Default: _10240_. A reload takes it over.
+	The number of entries that compaction retains for lagging followers. A follower that is further behind receives a full
+	snapshot. Takes a whole number from 1 to 1000000000. Default: _10240_.
+	A reload takes it over.
 
 *TrailingBytes*=
-	At most so many bytes of them; allowed is a size from 1M to 64G. Default: _64M_. A reload takes it over.
+	The maximum total size of the entries that compaction retains. Takes a size from 1M to 64G. Default: _64M_.
+	A reload takes it over.
 
 *AutoPromote*=
-	Voters that are to answer; allowed is a whole number from 0 to 32, and odd ones make sense. While fewer do, the leader
-	lets a non-voter that has caught up take the place of a voter that has been silent for *AutoPromoteAfterSec*=: the one
-	becomes a voter, then the other a non-voter, which it stays when it is back. The leader's own setting counts, so it
-	should be the same on all nodes. 0 replaces nobody. Default: _0_. A reload takes it over.
+	The number of responsive voters to maintain, preferably odd; 0 disables the feature. If there are fewer, the leader
+	replaces a voter that has not responded for *AutoPromoteAfterSec*=. It first promotes an up-to-date non-voter, and then
+	demotes the unresponsive member, which remains a non-voter when it returns. Only the leader's setting applies, so use
+	the same value on all nodes. Takes a whole number from 0 to 32. Default: _0_.
+	A reload takes it over.
 
 *AutoPromoteAfterSec*=
-	How long a voter has to be silent to be replaced, or how long the leader has led if that is less; allowed is a time span
-	from 1s to 7d, and at least four election timeouts. Default: _5min_. A reload takes it over.
+	How long a voter must be unresponsive before it is replaced. The count restarts when a new leader is elected. Takes a
+	time span from 1s to 7d, and must be at least four election timeouts. Default: _5min_.
+	A reload takes it over.
 
 # [TLS] SECTION
 
@@ -146,14 +168,15 @@ A reload reads the files again and closes connections whose certificates are rev
 unusable, the node keeps the current ones. systemd credentials change only at a restart.
 
 *Certificate*=
-	The node's certificate in PEM, with the ones between it and the authority behind it; allowed is an absolute path of less than
+	The node's certificate in PEM format, followed by any intermediate certificates. Takes an absolute path of less than
 	4096 bytes. Default: _/etc/raftkv/NAME/tls.crt_.
 
 *Key*=
-	Its private key in PEM, without a passphrase. A file that every user can read is refused. Default: _/etc/raftkv/NAME/tls.key_.
+	The node's private key in PEM format, without a passphrase. The file must not be world-readable. Default:
+	_/etc/raftkv/NAME/tls.key_.
 
 *Authority*=
-	The certificates of one or more authorities in PEM: whom they have signed is trusted. Default: _/etc/raftkv/NAME/ca.crt_.
+	The certificates of one or more trusted CAs in PEM format. Default: _/etc/raftkv/NAME/ca.crt_.
 
 *RevocationList*=
 	Certificate revocation lists (CRLs) in PEM or DER format. If this is set, the file must exist; otherwise a _ca.crl_ next to
@@ -161,20 +184,23 @@ unusable, the node keeps the current ones. systemd credentials change only at a 
 	An expired CRL stays in force. Default: _/etc/raftkv/NAME/ca.crl_.
 
 *ClientCertificates*=
-	Whether clients show a certificate: _require_ refuses who has none, _allow_ checks one that is shown, _no_ asks for none. It
-	needs the extended key usage clientAuth. Default: _require_. A reload takes it over.
+	Whether clients must present a certificate. _require_ refuses clients without one, _allow_ verifies a certificate if
+	one is presented, and _no_ does not request one. A client certificate needs the extended key usage clientAuth. Default:
+	_require_.
+	A reload takes it over.
 
 *AllowPlain*=
-	With _yes_ the node also serves clients and nodes that speak no TLS, and turns to nodes without it when they don't know it.
-	That protects nothing: it is for moving a running cluster to TLS, node by node. Default: _no_.
+	If _yes_, the node also accepts unencrypted connections from clients and nodes, and connects without TLS to nodes that
+	do not use it. This removes the protection of TLS. Use it only while migrating a running cluster to TLS, one node at a
+	time. Default: _no_.
 
 *Required*=
-	With _yes_ a node without a certificate does not start, rather than speak no TLS. The example configuration sets it.
-	Default: _no_.
+	If _yes_, a node without a certificate refuses to start instead of running without TLS. The example configuration
+	enables this. Default: _no_.
 
 # EXAMPLE
 
-The first node of a cluster of three, which others reach from elsewhere:
+The first node of a three-node cluster, reachable from other machines:
 
 ```
 [Node]
