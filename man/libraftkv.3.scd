@@ -63,11 +63,13 @@ a node refused for a temporary reason.
 If no endpoint can be reached, requests fail immediately, unless *raftkv_client_set_wait_for_nodes*() was called. Watches, mirrors,
 sessions and locks that have already started wait until a node is back.
 
+If a node is too old for an option of a request, the request fails with Unsupported and changes nothing.
+
 If memory runs out, the library calls *abort*(3).
 
 # TLS AND AUTHENTICATION
 
-By default, a client uses TLS if it finds the same files as *raftkvctl*(1); *raftkvctl certificate* creates them.
+By default, a client uses TLS if it finds certificates (see *ENVIRONMENT*); *raftkvctl certificate* creates them.
 *raftkv_client_set_tls*() selects other files, or turns TLS off:
 
 ```
@@ -117,7 +119,8 @@ While the node has no leader, changes may be delayed. *raftkv_answer_no_leader*(
 # SESSIONS
 
 A session is a lease that the client renews automatically. Keys attached to it are deleted when the program frees the session, or
-when it has not been renewed for its time to live (TTL). After five sixths of the TTL, its state becomes _RAFTKV_SESSION_UNSURE_.
+when it has not been renewed for its time to live (TTL). After five sixths of the TTL without a renewal, its
+state becomes _RAFTKV_SESSION_UNSURE_.
 This leaves the program time to stop exclusive work before the lease expires.
 
 A write that belongs to a session takes effect at most once, however often it is retried. Its outcome is therefore known as soon
@@ -127,7 +130,7 @@ Sessions are renewed only while the program is inside the library. Keep each cal
 *raftkv_client_process*(), well below a third of the TTL.
 
 A backlog of events or answers does not endanger a session: the library repeats an overdue renewal over a second connection,
-between callbacks. It may wait for that renewal for a quarter of the time that the last callback took, up to 250 ms.
+between callbacks. This can delay the next callback by a quarter of the previous one's duration, but at most by 250 ms.
 
 # LOCKS AND ELECTIONS
 

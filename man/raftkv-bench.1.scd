@@ -10,8 +10,11 @@ raftkv-bench - measure a raftkv cluster
 
 # DESCRIPTION
 
-*raftkv-bench* measures the throughput and latency of a cluster. Each client has one request in flight. The clients share up to 100
-connections. *get* and *mixed* write the keys first. The keys remain in the cluster unless *--remove* is given.
+*raftkv-bench* measures the throughput and latency of a cluster. Each client has one request in flight. Up to 100 clients get a
+connection each; more clients share 100 connections.
+
+*put* writes keys, *get* reads them, and *mixed* does both. *get* and *mixed* write all keys before the measurement starts. The keys
+remain in the cluster unless *--remove* is given.
 
 # OPTIONS
 

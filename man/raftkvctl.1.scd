@@ -19,10 +19,10 @@ also move on if a node does not respond within 2 s.
 
 *put*, *delete*, *txn* and *import* are retried in the same way. They take effect only once, because each write belongs to a session
 that lets the cluster detect duplicates. Opening the session costs one extra write per invocation, so use *txn* or *import* for many
-keys. Over D-Bus, or while some members do not support sessions, a write with an unknown outcome is reported instead of retried.
-The same always applies to membership changes.
+keys. There is no session over D-Bus, or if the cluster cannot grant one. *put*, *delete* and *txn* then report an unknown outcome
+instead of retrying. Membership changes with an unknown outcome are never retried.
 
-On a terminal, long-running commands show their progress, and control characters in values are escaped. They are always escaped in
+On a terminal, long-running commands show their progress, and control characters in values are escaped. Control characters are always escaped in
 tables, JSON and messages. Output to a pipe is plain text in a stable format.
 
 # COMMANDS
@@ -82,7 +82,7 @@ unless it is a number.
 *delete* [_KEY_]
 	Deletes the key. A key that does not exist is not an error.
 
-	With *--prefix*=, or *--from*= and *--to*=, deletes any number of keys atomically and prints how many. If the timeout expires
+	With *--prefix*=, or *--from*= and *--to*=, deletes all selected keys atomically and prints how many. If the timeout expires
 	while they are being counted, the output says "at least"; all of them are still deleted.
 
 	*--if-revision*=_REVISION_
@@ -148,7 +148,7 @@ unless it is a number.
 	A regular file is validated before anything is written. From a pipe, keys that precede an error may already be written.
 	The timeout applies to each response. A batch with an unknown outcome is retried, even over D-Bus.
 
-	If an error, SIGINT, SIGTERM or SIGHUP stops the import, it reports which keys were written and how to resume, and fails.
+	If an error, SIGINT, SIGTERM or SIGHUP stops the import, the command fails and reports what it wrote and how to resume.
 
 	*--skip*=_NUMBER_
 		Skip this many keys at the start of the input, to resume an import.
@@ -281,7 +281,7 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	The command's environment contains RAFTKV_LOCK_NAME, RAFTKV_LOCK_KEY (the holder's key) and RAFTKV_LOCK_TOKEN, a fencing token
 	that increases with each new holder. A machine that was suspended can run on for a moment after it has lost the lock. To be
 	safe from that, the protected resource must refuse a token lower than the highest it has seen.
-	_/usr/share/doc/raftkv-client/examples_ has such a store, and a unit that runs on one machine at a time.
+	_/usr/share/doc/raftkv-client/examples_ has a script that does so, and a unit that runs on one machine at a time.
 
 	The lock has a lease, which is renewed through any endpoint. If renewals fail, the command gets SIGTERM after two thirds of the
 	time to live and SIGKILL after five sixths, before another client can acquire the lock. The same happens if *raftkvctl* is
@@ -289,8 +289,9 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	cases the exit status is 4. If *raftkvctl* is killed, so is the command, and the lock is free when the lease expires.
 
 	These signals reach all descendants of the command, whatever their process group or session. Descendants that are still running
-	when the command exits are killed before the lock is released; after a signal, they first get 2 s to exit. This is the job of
-	a helper process named *raftkv-job*, which needs _/proc_. It cannot kill processes of another user, such as those started by *sudo*(8).
+	when the command exits are killed before the lock is released; if *raftkvctl* received a signal, they first get 2 s to exit.
+	A helper process named *raftkv-job* tracks the descendants through _/proc_. It cannot kill processes of another user, such as
+	those started by *sudo*(8).
 
 	SIGTERM, SIGINT, SIGHUP and SIGQUIT are passed on to all descendants. SIGUSR1 and SIGUSR2 are passed on to the command, and to
 	its descendants in the process group of *raftkvctl*. Prompts, pagers, Ctrl-C and *nohup*(1) work as with *flock*(1). A command
@@ -298,7 +299,7 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 
 	*--ttl*=_SECONDS_
 		Time to live of the lease: how long others must wait after the holder's machine fails. The default is 10 s. Below 5 s, a
-		slow leader election in the cluster can cost the lock.
+		slow leader election in the cluster can make the holder lose the lock.
 
 	*--nonblock*
 		Exit with status 5 if the lock is held, instead of waiting.
@@ -338,7 +339,7 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 
 *health*
 	Exits with 0 if a majority of the voters confirms the leader, so that the cluster can serve reads and writes. Otherwise exits
-	with 15 or 17, or with 1 if no node can be reached. Intended for scripts and load balancers. The default timeout is 5 s.
+	with 15 (NoLeader) or 17 (Timeout), or with 1 if no node can be reached. Intended for scripts and load balancers. The default timeout is 5 s.
 	The JSON output has _healthy_, and either _leader_ and _term_ or _error_ and _message_.
 
 *members* [_MEMBER_]
@@ -430,7 +431,8 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	_p99_ and _p999_.
 
 *snapshot*
-	Flushes the node's state to disk and discards the log entries that it covers, except for the trailing entries. Prints the index
+	Compacts the node's log: flushes the state to disk and discards old entries, keeping the last _TrailingEntries_=.
+	This does not create a backup. Prints the index
 	of the snapshot and the time taken. Nodes also take snapshots automatically; see *raftkv.conf*(5).
 
 *backup* _FILE_
@@ -475,9 +477,9 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 		Sign a request and print the certificate, followed by the CA certificate. The subject is shown on standard error.
 
 	*install* [_FILE_]
-		Validate a certificate and install it next to its key. Root CAs in the file are added to _ca.crt_, unless an intermediate CA
-		is the trust anchor there. If there is neither a root nor a _ca.crt_, the last CA of the chain becomes the trust anchor. CRLs
-		in the file are added to _ca.crl_.
+		Validate a certificate and install it next to its key. CRLs in the file are added to _ca.crl_. Root CAs are added to _ca.crt_,
+		unless that file already trusts an intermediate CA of the chain instead. If the file has no root CA and _ca.crt_ does not
+		exist, the last CA of the chain is trusted.
 
 	*renew* [_NODE_]
 		Renew a node's certificate, or your own, keeping the names and the key.
@@ -493,7 +495,7 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	*show* [_FILE_...]
 		Show the subject, issuer and expiry date of certificates and signing requests.
 
-	*sign* and *install* read standard input if _FILE_ is omitted or "-".
+	*sign*, *install*, *revoke* and *show* read standard input if _FILE_ is omitted or "-".
 
 	A node's files are in _/etc/raftkv/NAME_, and yours are in _$RAFTKV\_TLS_ or _~/.config/raftkv_. _tls.key_ is the key, _tls.crt_
 	the certificate, and _ca.crt_ contains the trusted CAs. A CA's directory contains _ca.key_ and _ca.crt_. Node keys are readable
@@ -582,7 +584,7 @@ the transaction fails with CompareFailed and changes nothing.
 *delete* _KEY_ [*--previous*], *delete --prefix*=_PREFIX_, *delete --from*=_KEY_ *--to*=_KEY_
 
 *list* [_PREFIX_] [*--from*=_KEY_] [*--to*=_KEY_] [*--reverse*] [*--limit*=_NUMBER_] [*--keys-only*] [*--count*]
-	These work like the commands of the same name. The limit is 128 operations and 128 comparisons. Two operations must not write
+	These work like the commands of the same name. The limit is 128 comparisons, and 128 operations in each branch. Two operations must not write
 	the same key.
 
 Words are separated by spaces. Use double quotes around a word that contains spaces, is empty, or starts with "--". The escapes are
@@ -646,7 +648,7 @@ _RAFTKV_TLS_
 |  18
 :  TooLarge: a key, value or request exceeds its limit
 |  19
-:  Busy: too much work is in progress; nothing was changed
+:  Busy: a quota or a limit on concurrent work was reached; nothing was changed
 |  20
 :  NoSpace: too few voters have free disk space
 |  21
@@ -654,7 +656,7 @@ _RAFTKV_TLS_
 |  22
 :  Unavailable: the node cannot serve the request now
 |  23
-:  Unauthenticated: a login is required, or the user name or password is invalid
+:  Unauthenticated: a login or TLS is required, or the user name or password is invalid
 |  24
 :  PermissionDenied: the user is not allowed to do this
 |  25
@@ -662,7 +664,7 @@ _RAFTKV_TLS_
 |  26
 :  WouldLoseQuorum: the change would leave too few live voters
 |  27
-:  Unsupported: the node does not support this request
+:  Unsupported: a node does not support the request or one of its options
 |  28
 :  Internal: a bug or a disk failure; see the node's journal
 |  29
