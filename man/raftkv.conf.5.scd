@@ -75,16 +75,16 @@ Changes require a restart, unless the description of the key mentions a reload (
 	can reach the peer port can become a member; with TLS, this requires a node certificate from a trusted CA. Use the same
 	setting on all nodes; raftkv does not check this. The leader logs the nodes that it accepts, and a refused node logs
 	which member refused it. Default: _ask_.
-	A reload takes it over.
+	Changes take effect on reload.
 
 *MaxConnections*=
 	The maximum number of concurrent client connections. Takes a whole number from 1 to 10000. Default: _10000_.
-	A reload takes it over.
+	Changes take effect on reload.
 
 *MaxInFlight*=
 	The maximum number of requests in flight on one client connection. Further requests wait. Takes a whole number from 1
 	to 1024. Default: _1024_.
-	A reload takes it over.
+	Changes take effect on reload.
 
 *PlainPasswords*=
 	If _yes_, the node accepts passwords from other machines without TLS. Anyone on the network path can read them, so
@@ -100,13 +100,13 @@ Changes require a restart, unless the description of the key mentions a reload (
 
 *StopTimeoutSec*=
 	How long a shutdown waits for requests in flight. Takes a time span from 0s to 10min. Default: _10s_.
-	A reload takes it over.
+	Changes take effect on reload.
 
 *ReserveBytes*=
 	The disk space to keep free. A leader with less free space transfers leadership. Unless a majority of the voters has
 	this much, writes that need space fail with NoSpace. Keys can always be deleted. Takes a size from 32M to 64G. Default:
 	_64M_.
-	A reload takes it over.
+	Changes take effect on reload.
 
 To change a member's addresses, stop it, edit its configuration, and start it again. It notifies the leader, which
 updates the cluster configuration so that clients are directed to the new address. Move one member at a time: at least
@@ -126,32 +126,32 @@ one other member must remain at its known address.
 *SnapshotEntries*=
 	The number of new log entries that triggers a snapshot, which flushes the state and compacts the log. Takes a whole
 	number from 10 to 1000000000. Default: _100000_.
-	A reload takes it over.
+	Changes take effect on reload.
 
 *SnapshotBytes*=
 	The total size of new log entries that triggers a snapshot. Takes a size from 1M to 64G. Default: _64M_.
-	A reload takes it over.
+	Changes take effect on reload.
 
 *TrailingEntries*=
 	The number of entries that compaction retains for lagging followers. A follower that is further behind receives a full
 	snapshot. Takes a whole number from 1 to 1000000000. Default: _10240_.
-	A reload takes it over.
+	Changes take effect on reload.
 
 *TrailingBytes*=
 	The maximum total size of the entries that compaction retains. Takes a size from 1M to 64G. Default: _64M_.
-	A reload takes it over.
+	Changes take effect on reload.
 
 *AutoPromote*=
 	The number of responsive voters to maintain, preferably odd; 0 disables the feature. If there are fewer, the leader
 	replaces a voter that has not responded for *AutoPromoteAfterSec*=. It first promotes an up-to-date non-voter, and then
 	demotes the unresponsive member, which remains a non-voter when it returns. Only the leader's setting applies, so use
 	the same value on all nodes. Takes a whole number from 0 to 32. Default: _0_.
-	A reload takes it over.
+	Changes take effect on reload.
 
 *AutoPromoteAfterSec*=
 	How long a voter must be unresponsive before it is replaced. The count restarts when a new leader is elected. Takes a
 	time span from 1s to 7d, and must be at least four election timeouts. Default: _5min_.
-	A reload takes it over.
+	Changes take effect on reload.
 
 # [TLS] SECTION
 
@@ -187,7 +187,7 @@ unusable, the node keeps the current ones. systemd credentials change only at a 
 	Whether clients must present a certificate. _require_ refuses clients without one, _allow_ verifies a certificate if
 	one is presented, and _no_ does not request one. A client certificate needs the extended key usage clientAuth. Default:
 	_require_.
-	A reload takes it over.
+	Changes take effect on reload.
 
 *AllowPlain*=
 	If _yes_, the node also accepts unencrypted connections from clients and nodes, and connects without TLS to nodes that

@@ -168,7 +168,7 @@ def check_configuration(page, raftkvd):
             text = explained.get((name.upper(), key), "")
             if not default.startswith("<") and f"Default: {default}." not in text:
                 yield f"raftkv.conf.5: [{name}] {key}= does not say that its default is {default}"
-            if ("A reload takes it over." in text) != ((name, key) in reloaded):
+            if ("Changes take effect on reload." in text) != ((name, key) in reloaded):
                 yield f"raftkv.conf.5: [{name}] {key}= is wrong about whether a reload takes it over"
             allowed = allowed_values(raftkvd, name, key, directory)
             if re.search(r"^a .* from ", allowed) and allowed.partition(", such as")[0] not in text:
