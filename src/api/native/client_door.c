@@ -53,7 +53,7 @@ static void turn_away(struct client_door *door, struct client_session *session) 
 
     log_turned_away(door);
     snprintf(text, sizeof text,
-             "This node has reached its limit of %u client connections; try again later.",
+             "This node has reached its limit of %u client connections. Nothing happened.",
              door->max_connections);
     if (door->turned_away > TURNED_AWAY_MAX)
         client_session_reject_at_once(session, ERROR_BUSY, text);
