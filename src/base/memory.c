@@ -76,7 +76,9 @@ uint8_t *buffer_reserve(struct buffer *buffer, size_t size) {
 void buffer_append(struct buffer *buffer, const void *data, size_t size) {
     if (size == 0)
         return;
-    memcpy(buffer_reserve(buffer, size), data, size);
+    if (buffer->capacity - buffer->size < size)
+        buffer_reserve(buffer, size);
+    memcpy(buffer->data + buffer->size, data, size);
     buffer->size += size;
 }
 
