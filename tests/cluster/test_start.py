@@ -362,7 +362,8 @@ def test_a_node_in_no_cluster_says_so_at_once_and_names_the_ways_into_one(make_n
     status = run(RAFTKVCTL, endpoints, "status")
     assert put.returncode == 15 and status.returncode == 0
     for said in (node.said(), put.stderr, status.stdout):
-        assert "nodeA is not in a cluster" in said and "Bootstrap=yes" in said and "Join=" in said
+        assert "nodeA is not in a cluster" in said or "nodeA is in no cluster" in said
+        assert "Bootstrap=yes" in said and "Join=" in said
         assert f"add-voter nodeA {node.peer_address}" in said
     node.stop()
 

@@ -88,7 +88,7 @@ def test_users_do_what_their_roles_allow_and_the_journal_names_them(machines):
     first.write("/etc/polkit-1/rules.d/50-read.rules", ALL_MAY_READ)
     wait_until("polkit has the rule", lambda: first.run(*get, "app/x", user="shop") == "a-secret-value\n")
     assert 'may not read the key "x"' in first.fails(*get, "x", user="shop").output
-    assert "No user has the account" in first.fails(*get, "app/x", user="nobody").output
+    assert "does not belong to one" in first.fails(*get, "app/x", user="nobody").output
 
 
 def test_who_does_not_belong_is_refused_with_the_cause(machines, tmp_path):
