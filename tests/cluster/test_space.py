@@ -206,7 +206,7 @@ def test_a_node_that_waits_for_space_can_be_stopped(small_disks):
     wait_until("it knows", lambda: ballast_of(full) == 0)
 
     def waits():
-        put(leader, b"small")
+        put(leader, b"filler", bytes(MIB // 16))
         return "disk of the log is full" in full.said()
 
     wait_until("its log is full", waits)
