@@ -73,7 +73,7 @@ def test_users_do_what_their_roles_allow_and_the_journal_names_them(machines):
     first.run(*ctl("put", "app/x", "a-secret-value", files=shop))
     assert first.run(*ctl("get", "app/x", files=shop, at="db3.example:4711")) == "a-secret-value\n"
     assert 'may not write the key "x"' in first.fails(*ctl("put", "x", "a-secret-value", files=shop)).output
-    assert 'only a part of this range: the keys from "app/"' in first.fails(*ctl("list", files=shop)).output
+    assert 'only part of this range: the keys from "app/"' in first.fails(*ctl("list", files=shop)).output
     assert "There is no user guest" in first.fails(*ctl("get", "app/x", files=guest)).output
     logged(machines, "add-voter db3", "RAFTKV_USER=admin", "RAFTKV_SUBJECT=db3")
     logged(machines, "set-role app", "RAFTKV_USER=admin")
