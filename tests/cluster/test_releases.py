@@ -1,6 +1,7 @@
 """Upgrades from earlier releases, whose real programs are built from the Git history."""
 
 import re
+import shutil
 import subprocess
 
 import pytest
@@ -261,10 +262,11 @@ def test_the_table_of_option_versions_matches_the_released_schema(release):
 
 
 @pytest.mark.skipif(SANITIZED, reason="sanitizers add symbols")
-def test_abidiff_finds_only_additions_to_the_library():
+def test_abidiff_finds_only_additions_to_the_library(directory):
     released = build_release(LATEST)
     command = ["abidiff", "--no-added-syms", "--fail-no-debug-info", "--drop-private-types"]
-    for number, sources in enumerate((released.parent, REPOSITORY), 1):
-        command += [f"--header-file{number}", sources / "src/library/raftkv.h"]
+    # Types are public if a file of this name declares them. With --header-file, abidiff 2.2 finds none.
+    shutil.copy(REPOSITORY / "src/library/raftkv.h", directory)
+    command += ["--headers-dir1", directory, "--headers-dir2", directory]
     result = run(*command, *(build / "src/library/libraftkv.so" for build in (released, BUILD)))
     assert result.returncode == 0, result.stdout + result.stderr
