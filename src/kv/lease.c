@@ -8,6 +8,8 @@
 #include "kv/keys.h"
 #include "kv/kv.h"
 
+enum { STORED_LEASE_SIZE_MAX = 8 * (1 + VARINT_SIZE_MAX) }; /* eight numbers with their tags */
+
 static int decode(struct bytes data, Raftkv__V1__StoredLease *ret) {
     Raftkv__V1__StoredLease *stored = raftkv__v1__stored_lease__unpack(NULL, data.size, data.data);
 
@@ -45,7 +47,7 @@ int lease_read_for(struct state *state, uint64_t user, uint64_t lease,
 
 int lease_write(struct state *state, uint64_t lease, const Raftkv__V1__StoredLease *stored) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
-    uint8_t data[8 * (1 + VARINT_SIZE_MAX)]; /* eight numbers with their tags */
+    uint8_t data[STORED_LEASE_SIZE_MAX];
     size_t size = raftkv__v1__stored_lease__pack(stored, data);
 
     return state_put_shared(state, shared_name(SHARED_LEASE, lease, (struct bytes){0}, &memory),
@@ -75,15 +77,17 @@ int lease_grant(struct state *state, uint64_t user, uint64_t lease, uint64_t ttl
     return r != 0 ? r : lease_write(state, lease, &stored);
 }
 
-int lease_remove(struct state *state, uint64_t lease, struct buffer *names) {
-    _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
-    int r = shared_find(state, SHARED_ANSWER, lease, names);
+int lease_remove(struct state *state, uint64_t lease, struct bytes key_names) {
+    _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL, answers = BUFFER_NULL;
+    struct bytes name = shared_name(SHARED_LEASE, lease, (struct bytes){0}, &memory);
+    int r = state_delete_known_shared(state, name, STORED_LEASE_SIZE_MAX);
 
+    while (r == 0 && shared_next_name(&key_names, &name))
+        r = state_delete_known_shared(state, name, sizeof(uint64_t));
     if (r == 0)
-        r = shared_delete(state, buffer_bytes(names));
+        r = shared_find(state, SHARED_ANSWER, lease, &answers);
     if (r == 0)
-        r = state_delete_shared(state,
-                                shared_name(SHARED_LEASE, lease, (struct bytes){0}, &memory));
+        r = shared_delete(state, buffer_bytes(&answers));
     return r != 0 ? r : count_lease(state, -1);
 }
 

@@ -15,8 +15,8 @@ int lease_write(struct state *state, uint64_t lease, const Raftkv__V1__StoredLea
 /* ERROR_BUSY: there are LEASES_MAX already. */
 int lease_grant(struct state *state, uint64_t user, uint64_t lease, uint64_t ttl_ms);
 /* Removes an existing lease, its list of keys, and the answers of its session, but not the keys
- * themselves. `names` holds that list as shared_find() returned it, and is appended to. */
-int lease_remove(struct state *state, uint64_t lease, struct buffer *names);
+ * themselves. `key_names` is that list, as shared_find() returned it. */
+int lease_remove(struct state *state, uint64_t lease, struct bytes key_names);
 
 /*
  * Moves a key that is written from the lease that it had to the one that it gets, which may be the

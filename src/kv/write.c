@@ -153,7 +153,7 @@ int write_end_lease(const struct writer *writer, uint64_t lease, uint64_t *ret_d
             r = remove_deleted(writer, shared_key_of(name), false, &removed);
     }
     if (r == 0)
-        r = lease_remove(writer->state, lease, &names);
+        r = lease_remove(writer->state, lease, buffer_bytes(&names));
     if (r == 0)
         *ret_deleted = deleted;
     return r;

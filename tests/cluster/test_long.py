@@ -429,7 +429,8 @@ def test_writes_go_on_during_compactions(make_cluster, long):
 
 @pytest.mark.long
 @pytest.mark.parametrize("size", [1, 3])
-def test_leases_expire_at_25000_a_second(make_cluster, size):
+@pytest.mark.parametrize("keys", [0, 1])
+def test_leases_expire_at_25000_a_second(make_cluster, size, keys):
     count, batch = 100_000, 500
     cluster = make_cluster(size, settings=PATIENT)
     leases = []
@@ -443,9 +444,9 @@ def test_leases_expire_at_25000_a_second(make_cluster, size):
             for _ in range(batch):
                 client.send("grant_lease", ttl_ms=20_000)
             leases += [client.receive().grant_lease.lease for _ in range(batch)]
-            for lease in leases[-batch:]:
+            for lease in leases[-batch:] * keys:
                 client.send("put", key=b"leased/%d" % lease, value=b"value", lease=lease)
-            assert all(client.receive().HasField("put") for _ in range(batch))
+            assert all(client.receive().HasField("put") for _ in range(batch * keys))
             if len(leases) % 10_000 == 0:
                 renew_all(client)
 
@@ -457,5 +458,5 @@ def test_leases_expire_at_25000_a_second(make_cluster, size):
         wait_until("all leases have expired", lambda: remaining() == 0, limit=600, interval=0.02)
         rate = round(left / (time.monotonic() - began))
         assert not client.list(b"leased/").items
-    record(f"lease expiry, {size} nodes", True, leases=count, per_second=rate)
+    record(f"lease expiry, {size} nodes, {keys} keys", True, leases=count, per_second=rate)
     assert rate >= 25_000 or SANITIZED

@@ -91,6 +91,9 @@ int state_get_header(struct state *state, const void *key, size_t key_size,
 int state_put_shared(struct state *state, struct bytes name, struct bytes data);
 int state_delete_shared(struct state *state, struct bytes name);
 int state_get_shared(struct state *state, struct bytes name, struct bytes *ret);
+/* Deletes a record that the caller has just read, without another lookup. `size` is about that of
+ * its data, for state_weight(). */
+int state_delete_known_shared(struct state *state, struct bytes name, size_t size);
 /* From the first name >= from, until the callback returns false. */
 typedef bool (*state_visit_shared)(void *data, struct bytes name, struct bytes content);
 int state_walk_shared(struct state *state, struct bytes from, state_visit_shared visit, void *data);

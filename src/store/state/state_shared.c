@@ -45,6 +45,12 @@ int state_delete_shared(struct state *state, struct bytes name) {
     return state_remove_if_there(state, STATE_TREE_META, key_of(name, &key));
 }
 
+int state_delete_known_shared(struct state *state, struct bytes name, size_t size) {
+    struct state_shared_key key;
+
+    return state_remove(state, STATE_TREE_META, key_of(name, &key), size);
+}
+
 int state_get_shared(struct state *state, struct bytes name, struct bytes *ret) {
     struct state_shared_key memory;
     struct bytes key = key_of(name, &memory);
