@@ -284,7 +284,7 @@ int bench_options_parse(struct bench_options *options, const char *program,
                                       .seed = 1};
     while ((c = command_line_next(&line, &value)) != COMMAND_LINE_END) {
         if (c == OPTION_HELP) {
-            print_help(&line, default_endpoint);
+            print_help(&line, is_raftkv ? "$RAFTKV_ENDPOINTS or 127.0.0.1:4711" : default_endpoint);
             return 1;
         }
         if (c == OPTION_VERSION) {

@@ -299,7 +299,7 @@
         @key: the key (s or ay)
         @value: its new value (s or ay)
         @options: only_if (a{sv}): a condition on this key; previous (b): return the previous item; lease (t): attach
-            the key to this lease, or with 0 detach it from any lease
+            the key to this lease, or detach it if the value is 0
         @results: revision (t): the revision of this write; created (b): whether the key was created; previous (an
             item): present if requested and the key existed
 

@@ -51,7 +51,7 @@ atomically, at one revision.
 
 ## Watches
 
-A _watch_ delivers each change to a set of keys exactly once, in revision order. It starts at the present, or at any
+A _watch_ delivers each change to a set of keys exactly once, in revision order. It starts at the current revision, or at any
 revision that is still in the log. Every node serves watches. A watch never skips a change silently: if it cannot
 continue, it ends with an error and the revision from which to resume. If the node has had no leader for 3 seconds, it
 notifies the client and keeps the watch open.

@@ -91,8 +91,8 @@ Changes require a restart, unless the description of the key mentions a reload (
 	enable this only on a private network. Default: _no_.
 
 *StateCacheBytes*=
-	The size of the page cache for the state. Until writes pause, recent writes use about the same amount of memory in
-	addition, up to roughly 64M. Takes a size from 1M to 64G. Default: _16M_.
+	The size of the page cache for the state. Under write load, recent writes use about as much memory
+	again, up to roughly 64M. Takes a size from 1M to 64G. Default: _16M_.
 
 *EntryCacheBytes*=
 	The size of the cache of recent log entries, which is used for replication to followers. Takes a size from 1M to 64G.

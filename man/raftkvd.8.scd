@@ -43,7 +43,7 @@ terminal and as a service.
 	_Name_= is set.
 
 *--bus*=_BUS_
-	Select the D-Bus to connect to: _system_ (the default), _session_, a bus address, or _none_. If the bus is unreachable
+	Select the bus to connect to: _system_ (the default), _session_, a bus address, or _none_. If the bus is unreachable
 	at startup and this option was not given, or if the connection is lost later, the node serves TCP and keeps trying to
 	connect.
 

@@ -1,6 +1,5 @@
 /*
- * version: of the programs that this is part of. Only version.c is compiled for it, so the programs
- * of another version come from the same objects (scripts/package --newer).
+ * version: the version of the programs. Only version.c is recompiled when it changes.
  */
 #pragma once
 

@@ -31,7 +31,7 @@ const struct option_key option_keys[KEY_COUNT] = {
         {"Node", "Bootstrap", OPTION_BOOLEAN, AT(bootstrap), "no", 0, 0,
          "Create a single-node cluster if the data directory is empty; otherwise ignored.",
          .reloads = false},
-    [KEY_JOIN] = {"Node", "Join", OPTION_ADDRESSES, AT(join), "<nobody>", 0, 0,
+    [KEY_JOIN] = {"Node", "Join", OPTION_ADDRESSES, AT(join), "<none>", 0, 0,
                   "Join the cluster of these nodes (HOST:PORT ...) if the data directory is empty.",
                   .reloads = false},
     [KEY_ALLOW_JOIN] =
@@ -57,10 +57,9 @@ const struct option_key option_keys[KEY_COUNT] = {
                                .reloads = false},
     [KEY_STOP_TIMEOUT] = {"Node", "StopTimeoutSec", OPTION_SPAN, AT(stop_timeout), "10s", 0, 600000,
                           "How long a shutdown waits for requests in flight.", .reloads = true},
-    [KEY_RESERVE_BYTES] = {"Node", "ReserveBytes", OPTION_SIZE, AT(reserve_bytes), "64M", 32 * MIB,
-                           65536 * MIB,
-                           "Minimum free disk space; below it, a leader transfers leadership.",
-                           true},
+    [KEY_RESERVE_BYTES] =
+        {"Node", "ReserveBytes", OPTION_SIZE, AT(reserve_bytes), "64M", 32 * MIB, 65536 * MIB,
+         "Minimum free disk space. Puts fail unless a majority of the voters has this much.", true},
     [KEY_ELECTION_TIMEOUT] =
         {"Raft", "ElectionTimeoutSec", OPTION_SPAN, AT(election_timeout), "1s", 50, 60000,
          "How long a follower waits for the leader before it starts an election.",
@@ -83,7 +82,7 @@ const struct option_key option_keys[KEY_COUNT] = {
                             "Maximum size of the entries kept after compaction.", .reloads = true},
     [KEY_AUTO_PROMOTE] =
         {"Raft", "AutoPromote", OPTION_COUNT, AT(auto_promote), "0", 0, MEMBERS_MAX,
-         "If fewer voters respond, replace an unresponsive one with a non-voter; 0 disables this.",
+         "Desired number of responding voters; non-voters replace unresponsive ones. 0 disables.",
          .reloads = true},
     [KEY_AUTO_PROMOTE_AFTER] =
         {"Raft", "AutoPromoteAfterSec", OPTION_SPAN, AT(auto_promote_after), "5min", 1000,

@@ -135,7 +135,7 @@ def test_a_transaction_does_what_its_lines_say(ctl):
         "revision N", "the first one", "there is no such key", "deleted N key", "N",
     ]  # fmt: skip
     result = ctl("txn", input=lines)
-    assert result.returncode == 14 and "Compare 1 of 3 does not hold" in result.stderr
+    assert result.returncode == 14 and "Comparison 1 of 3 is false" in result.stderr
     result = ctl("txn", input=lines + "otherwise\nget txn/lock")
     assert result.returncode == 3 and result.stdout == "the first one\n" and not result.stderr
 

@@ -46,7 +46,8 @@ const struct command commands[] = {
      "[--count]\n"
      "  otherwise\n\n"
      "If a comparison is false, the operations after \"otherwise\" run instead, and the exit "
-     "status is 3. Use double quotes around a word that contains spaces. See raftkvctl(1) for the "
+     "status is 3. Without that branch, it fails with CompareFailed. "
+     "Use double quotes around a word that contains spaces. See raftkvctl(1) for the "
      "JSON format.",
      OPTION_BIT(OPTION_FILE), 0, 0, run_transaction},
     {"import", "FILE", "Import keys from a JSON file",
@@ -97,8 +98,8 @@ const struct command commands[] = {
     {"lock", "NAME -- COMMAND...", "Run a command while holding a lock",
      "Acquires the lock NAME, runs the command, and exits with the command's status. Waits "
      "indefinitely unless --timeout or --nonblock is given; the exit status is 5 if it gives up. "
-     "If the lock is lost, the command and all its descendants are terminated before another "
-     "client can acquire it, and the exit status is 4.\n\n"
+     "If the lock is lost, the command and all its descendants are terminated, "
+     "and the exit status is 4.\n\n"
      "The command's environment contains RAFTKV_LOCK_NAME, RAFTKV_LOCK_KEY and RAFTKV_LOCK_TOKEN, "
      "a fencing token that increases with each new holder. \"raftkvctl list locks/NAME/\" shows "
      "the holder and the waiters.",
@@ -181,8 +182,8 @@ const struct command commands[] = {
      "and term.",
      0, 0, 0, run_exchange},
     {"snapshot", "", "Compact the log of a node",
-     "Flushes the node's state to disk and discards the log entries that it covers, except for the "
-     "trailing entries. Prints the index of the snapshot and the time taken. Nodes also take "
+     "Compacts the node's log, keeping the last TrailingEntries= entries. This does not create a "
+     "backup. Prints the index of the snapshot and the time taken. Nodes also take "
      "snapshots automatically.",
      0, 0, 0, run_exchange},
     {"backup", "FILE", "Save a backup to a file",

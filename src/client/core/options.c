@@ -52,7 +52,8 @@ static const struct command_option descriptions[OPTION_COUNT] = {
     [OPTION_EXPECTED_INDEX] = {"expected-index", "INDEX",
                                .help =
                                    "Only if this is the current configuration index (see members)"},
-    [OPTION_FORCE] = {"force", NULL, .help = "Override the safety check described above"},
+    [OPTION_FORCE] = {"force", NULL,
+                      .help = "Skip the quorum check; for certificate, replace existing files"},
     [OPTION_PENDING] = {"pending", NULL, .help = "List the nodes that are waiting to join"},
     [OPTION_NONVOTER] = {"nonvoter", NULL, .help = "Add the node as a non-voter"},
     [OPTION_REQUIRE_LEADER] = {"require-leader", NULL, .help = "Fail if there is no leader"},

@@ -197,8 +197,8 @@ static int validate_backup(const Raftkv__V1__Request *request, struct failure *f
 
     if (backup->token == 0 && (backup->sequence != 0 || backup->end))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "A backup is begun with its first chunk, number 0; later ones go with "
-                           "the token that came with it.");
+                           "A backup must start with chunk 0. Later requests need "
+                           "the token from the first reply.");
     return 0;
 }
 

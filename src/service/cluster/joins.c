@@ -246,7 +246,7 @@ void service_join(struct service *service, const struct identity *newcomer, enum
     else if (policy != JOIN_ASK)
         add_unless_adding(service, join, policy, ret);
     else
-        announce_reply_set(ret, ERROR_OK, "An administrator of the cluster has to accept %s.",
+        announce_reply_set(ret, ERROR_OK, "An administrator of the cluster must accept %s.",
                            join->name);
     if (join && is_new && policy == JOIN_ASK)
         say_asks(service, join);

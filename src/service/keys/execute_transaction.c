@@ -149,7 +149,7 @@ static void fail_compare(struct call *call, const Raftkv__V1__TransactionRespons
 
     if (request->body_case == RAFTKV__V1__REQUEST__BODY_TRANSACTION) {
         deny(request->transaction->compares[response->failed_compare], denied);
-        call_fail_with(call, ERROR_COMPARE_FAILED, "Compare %u of %zu does not hold: %s.",
+        call_fail_with(call, ERROR_COMPARE_FAILED, "Comparison %u of %zu is false: %s.",
                        response->failed_compare + 1, request->transaction->n_compares, denied);
         return;
     }
