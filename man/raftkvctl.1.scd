@@ -441,6 +441,7 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	the command fails with _Timeout_.
 
 	If no leader answers within 5 s, the backup holds what the node has, is marked as possibly stale, and a warning is printed.
+	This does not work with *--user*=, because a login needs a leader. Use a certificate or *--bus*= instead.
 
 	_FILE_, or its target if it is a symbolic link, is replaced only by a complete, synced backup. Only its owner can read it.
 	The timeout applies to each step, not to the whole backup. To restore it, see *raftkvd*(8).

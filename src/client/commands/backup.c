@@ -340,6 +340,11 @@ int run_backup(struct session *session, const struct arguments *arguments) {
     if (status == 0)
         status = receive_all(&transfer);
     progress_line_clear(&session->progress);
+    if (status == error_exit_status(ERROR_NO_LEADER) && arguments->login.user &&
+        !arguments->require_leader)
+        fputs("raftkvctl: A login needs a leader. Use an administrator's certificate instead, or "
+              "run this as root on the node's machine with --bus=system --node=NAME.\n",
+              session->errors);
     let_go(&transfer);
     if (status == 0) {
         r = target_finish(&transfer.target);
