@@ -131,6 +131,10 @@ Sessions are renewed only while the program is inside the library. Keep each cal
 
 A backlog of events or answers does not endanger a session: the library repeats an overdue renewal over a second connection,
 between callbacks. This can delay the next callback by a quarter of the previous one's duration, but at most by 250 ms.
+If the renewal fails, the callbacks of the session and its locks run ahead of the backlog.
+
+The second connection has to log in, and a busy node can take seconds to verify a password. With a TTL of a few seconds, use a
+token or a certificate instead.
 
 # LOCKS AND ELECTIONS
 

@@ -82,6 +82,16 @@ static void free_closed(struct raftkv_client *client) {
     }
 }
 
+/* With a backlog, one turn can outlast a lease. Neither its renewal nor the report that it is in
+ * doubt can wait for the end of the turn. */
+static void after_callback(struct raftkv_client *client, uint64_t started) {
+    if (!spare_is_due(client))
+        return;
+    spare_run(client, started);
+    sessions_turn(client, loop_now());
+    locks_turn(client);
+}
+
 static void on_turned(struct loop *loop) {
     struct raftkv_client *client = container_of(loop, struct raftkv_client, loop);
     struct connection *connection, *next;
@@ -96,7 +106,7 @@ static void on_turned(struct loop *loop) {
         sessions_turn(client, now);
         locks_turn(client);
     } while (!TAILQ_EMPTY(&client->ended));
-    client->after_callback = LIST_EMPTY(&client->sessions) ? NULL : spare_run;
+    client->after_callback = LIST_EMPTY(&client->sessions) ? NULL : after_callback;
     spare_trim(client);
     leader_check(client, now);
     dispatch(client);

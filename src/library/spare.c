@@ -20,15 +20,19 @@ static struct raftkv_client *spare_new(const struct raftkv_client *client) {
     return spare;
 }
 
+bool spare_is_due(struct raftkv_client *client) {
+    uint64_t now = loop_now();
+
+    if (now < client->spare_at)
+        return false;
+    client->spare_at = now + INTERVAL_MS;
+    return sessions_any_overdue(client, now);
+}
+
 void spare_run(struct raftkv_client *client, uint64_t callback_started) {
     uint64_t now = loop_now(), wait = (now - callback_started) / 4;
     uint64_t until = now + (wait < WAIT_MAX_MS ? wait : WAIT_MAX_MS);
 
-    if (now < client->spare_at)
-        return;
-    client->spare_at = now + INTERVAL_MS;
-    if (!sessions_any_overdue(client, now))
-        return;
     if (!client->spare)
         client->spare = spare_new(client);
     if (!client->spare)

@@ -10,7 +10,9 @@
 
 #include "library/client.h"
 
-/* To be called after each callback of the program, with the time at which it started. */
+/* Whether a renewal is overdue. Checks only every few milliseconds, and is false in between. */
+bool spare_is_due(struct raftkv_client *client);
+/* Repeats overdue renewals after a callback of the program, given the time at which it started. */
 void spare_run(struct raftkv_client *client, uint64_t callback_started);
 /* Frees the spare client if no session needs it. */
 void spare_trim(struct raftkv_client *client);

@@ -163,18 +163,58 @@ static void slow_watches(void) {
         EXPECT(raftkv_client_wait(client, -1) == 0);
 }
 
-static void slow_mirror(void) {
-    struct raftkv_lock *lock;
+static void put_backlog(void) {
     char key[32];
 
     for (int i = 0; i < BACKLOG; i++) {
         snprintf(key, sizeof key, "backlog/%d", i);
         put(client, key);
     }
+}
+
+static void slow_mirror(void) {
+    struct raftkv_lock *lock;
+
+    put_backlog();
     lock = acquire(raftkv_session_new(client, SHORT_TTL_MS, NULL, NULL));
     EXPECT(raftkv_mirror_wait(raftkv_mirror_new(client, raftkv_prefix("backlog/"), on_item, lock),
                               -1) == 0);
     EXPECT(callbacks >= BACKLOG);
+}
+
+static void revoke_then_work(void *data, const struct raftkv_item *before,
+                             const struct raftkv_item *after) {
+    struct raftkv_client *other;
+
+    (void)before;
+    (void)after;
+    if (callbacks++ == 0) {
+        EXPECT(raftkv_client_new(&other, endpoints) == 0);
+        EXPECT(raftkv_call(other, raftkv_revoke_lease(raftkv_session_lease(data)), NULL) == 0);
+        raftkv_client_free(other);
+    }
+    poll(NULL, 0, CALLBACK_MS);
+}
+
+static void free_client_unless_held(void *data, struct raftkv_lock *lock, int state) {
+    (void)data;
+    (void)lock;
+    if (state != RAFTKV_LOCK_HELD)
+        client = raftkv_client_free(client);
+}
+
+static void lost_in_backlog(void) {
+    struct raftkv_session *session;
+    struct raftkv_lock *lock;
+
+    put_backlog();
+    session = raftkv_session_new(client, SHORT_TTL_MS, NULL, NULL);
+    lock = raftkv_lock_new(session, scenario, raftkv_text(""), free_client_unless_held, NULL);
+    EXPECT(raftkv_lock_wait(lock, -1) == 0);
+    raftkv_mirror_new(client, raftkv_prefix("backlog/"), revoke_then_work, session);
+    while (client)
+        raftkv_client_wait(client, -1);
+    EXPECT(callbacks < BACKLOG);
 }
 
 int main(int argc, char **argv) {
@@ -184,7 +224,7 @@ int main(int argc, char **argv) {
     } scenarios[] = {
         {"child-frees", child_frees},       {"child-takes-over", child_takes_over},
         {"callbacks-free", callbacks_free}, {"slow-watches", slow_watches},
-        {"slow-mirror", slow_mirror},
+        {"slow-mirror", slow_mirror},       {"lost-in-backlog", lost_in_backlog},
     };
     size_t i = 0;
 

@@ -281,6 +281,10 @@ def test_a_lock_is_kept_during_a_backlog(cluster: Cluster) -> None:
         list(pool.map(lambda scenario: hold(cluster, scenario), ["slow-watches", "slow-mirror"]))
 
 
+def test_the_loss_of_a_lock_is_reported_during_a_backlog(cluster: Cluster) -> None:
+    hold(cluster, "lost-in-backlog")
+
+
 def test_one_instance_of_a_service_leads(cluster: Cluster) -> None:
     endpoints = {"RAFTKV_ENDPOINTS": addresses(cluster.nodes)}
     variables = environment(**endpoints)
