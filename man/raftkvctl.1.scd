@@ -297,6 +297,8 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	its descendants in the process group of *raftkvctl*. Prompts, pagers, Ctrl-C and *nohup*(1) work as with *flock*(1). A command
 	that is suspended with Ctrl-Z keeps the lock. A suspended waiter lets the others go first.
 
+	As with *flock*(1), *kill 0* in the command also signals the calling script. To avoid that, start the command with *setsid*(1).
+
 	*--ttl*=_SECONDS_
 		Time to live of the lease: how long others must wait after the holder's machine fails. The default is 10 s. Below 5 s, a
 		slow leader election in the cluster can make the holder lose the lock.
