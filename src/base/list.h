@@ -38,7 +38,9 @@ static inline struct list *list_pop(struct list *list) {
 
     if (element == list)
         return NULL;
-    list_remove(element);
+    list->next = element->next;
+    list->next->previous = list;
+    list_init(element);
     return element;
 }
 

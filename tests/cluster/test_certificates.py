@@ -70,7 +70,8 @@ def test_three_commands_make_what_mutual_tls_needs(tmp_path, umask):
     modes = {str(path.relative_to(tmp_path)): path.stat().st_mode & 0o777 for path in tmp_path.glob("**/*")}
     assert modes.pop("nodeA/tls.key") in (0o600, 0o640)  # the group may read it where there is a group raftkv
     assert modes == {
-        "authority": 0o700, "authority/ca.crt": 0o644, "authority/ca.key": 0o600, "authority/issued.crt": 0o644,
+        "authority": 0o700, "authority/ca.crt": 0o644, "authority/ca.key": 0o600,
+        "authority/issued.crt": 0o644,
         "nodeA": 0o755, "nodeA/ca.crt": 0o644, "nodeA/tls.crt": 0o644,
         "alice": 0o700, "alice/ca.crt": 0o644, "alice/tls.crt": 0o644, "alice/tls.key": 0o600,
     }  # fmt: skip

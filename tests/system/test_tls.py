@@ -1,4 +1,4 @@
-"""A cluster with TLS between fresh hosts, made as docs/guide/certificates.md says; who gets in, and who does not."""
+"""A cluster with TLS on fresh hosts, set up as in docs/guide/certificates.md."""
 
 import json
 import subprocess

@@ -51,7 +51,7 @@ static void take(void *data, Raftkv__V1__Response **response, const struct failu
     struct tcp_follow *f = data;
     const Raftkv__V1__WatchResponse *changes = failure ? NULL : (*response)->watch;
 
-    if (changes)
+    if (!failure)
         follow_report_leader(&f->follow->no_leader, changes->no_leader);
     if (failure) {
         *f->failure = *failure;

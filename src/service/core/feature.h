@@ -26,6 +26,13 @@ enum request_needs {
  */
 struct request_handler {
     Raftkv__V1__Request__BodyCase body;
+    /* The operation spans several calls, so execute() creates it instead of the core. */
+    bool own_operation;
+    /* Needs nothing, but its answer depends on the roles; see known_roles.h. */
+    bool shows_roles;
+    /* Unless it writes, followers execute it too, and it is authorized only by the state that
+     * `reader` reads. */
+    bool reads_state;
 
     /* ---- admission, on each node that the request passes ---- */
 
@@ -35,8 +42,6 @@ struct request_handler {
     bool (*returns_values)(const Raftkv__V1__Request *request);
     /* For an operation: the name of the member that it is about. */
     const char *(*subject)(const Raftkv__V1__Request *request);
-    /* The operation spans several calls, so execute() creates it instead of the core. */
-    bool own_operation;
     /* Does work that must precede routing, and then calls route_call(). */
     void (*prepare)(struct call *call);
 
@@ -47,16 +52,11 @@ struct request_handler {
     enum request_needs (*needs_of)(const Raftkv__V1__Request *request);
     /* For NEEDS_KEYS: passes all that is read or written to look_at_key() or look_at_range(). */
     void (*keys)(struct look *look, const Raftkv__V1__Request *request);
-    /* Needs nothing, but its answer depends on the roles; see known_roles.h. */
-    bool shows_roles;
 
     /* ---- execution ---- */
 
     /* Runs on the serving leader, or on the receiving node if no leader is needed. */
     void (*execute)(struct call *call);
-    /* Unless it writes, followers execute it too, and it is authorized only by the state that
-     * `reader` reads. */
-    bool reads_state;
     /* After read_index_wait(): confirmed() is called if it is set; otherwise `reader` runs. */
     void (*confirmed)(struct call *call);
     const struct reader *reader;
