@@ -100,6 +100,10 @@ void links_incoming_gone(struct links *links, uint64_t member_id) {
     check(member_id != 0);
 }
 
+void links_incoming_distrusted(struct links *links, uint64_t member_id) {
+    links_incoming_gone(links, member_id);
+}
+
 int listener_accept(struct listener *listener, uv_tcp_t *to) {
     (void)listener;
     (void)to;
