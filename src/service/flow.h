@@ -17,7 +17,7 @@ enum flow_kind { FLOW_READS, FLOW_WRITES, FLOW_KINDS };
 struct flow_queue {
     struct list calls; /* that wait */
     struct list link;  /* in the service's list, while calls wait */
-    size_t count;      /* of the calls that wait */
+    size_t count;      /* of the waiting calls whose responses may be large */
     size_t reserved;   /* bytes, for the responses of calls in flight */
     size_t estimate;   /* of the next response */
 };

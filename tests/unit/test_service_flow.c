@@ -133,6 +133,35 @@ static void a_large_answer_to_a_member_waits_until_the_link_has_room(void **stat
     assert_int_equal(answer(0)->response->get->item->value.len, MIB);
 }
 
+static void reads_that_wait_for_a_revision_hold_no_reservation(void **state) {
+    (void)state;
+    room = false;
+    world.value_size = VALUE_SIZE_MAX;
+    for (size_t i = 0; i < CALLERS; i++) {
+        Raftkv__V1__Request *request = get_request("key", true);
+
+        if (i > 0 && i < CALLERS - 1)
+            request->get->min_revision = UINT32_MAX;
+        submit(&flow, i, request);
+        run_jobs();
+    }
+    room = true;
+    pass(1);
+    while (run_jobs() > 0)
+        ;
+    assert_body(&callers[CALLERS - 1], RAFTKV__V1__RESPONSE__BODY_GET);
+}
+
+static void plain_writes_in_the_queue_do_not_stop_the_reading_of_requests(void **state) {
+    (void)state;
+    room = false;
+    submit(&flow, 0, delete_with_previous());
+    for (size_t i = 1; i < CALLERS; i++)
+        submit(&flow, i, put_request("key", "value"));
+    assert_int_equal(world.proposed_count, 0);
+    assert_false(flow_is_backed_up(&flow));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void) {
@@ -143,6 +172,8 @@ int main(void) {
         TEST(a_write_that_never_gets_room_has_no_effect),
         TEST(only_large_reads_wait_for_room),
         TEST(a_large_answer_to_a_member_waits_until_the_link_has_room),
+        TEST(reads_that_wait_for_a_revision_hold_no_reservation),
+        TEST(plain_writes_in_the_queue_do_not_stop_the_reading_of_requests),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

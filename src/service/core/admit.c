@@ -26,15 +26,6 @@ static bool within_limits(struct service *service) {
     return false;
 }
 
-/* A forwarded request that is refused here may find the next leader; whoever forwarded it looks for
- * one when it is told NotLeader. */
-static void refuse_draining(struct call *call) {
-    bool other_may = call->from && call->needs_leader;
-
-    call_fail_with(call, other_may ? ERROR_NOT_LEADER : ERROR_UNAVAILABLE,
-                   "This node is stopping; nothing happened.");
-}
-
 /* One that is refused anyway takes no place from others. Where users and roles are not up to date
  * here it may be one that goes on without a place. */
 static bool begin_operation(struct call *call) {
@@ -92,7 +83,7 @@ static void begin(struct call *call) {
     call->grows = call->writes && request_grows(call->request);
     call->needs_leader = request_needs_leader(call->request);
     if (service->draining) {
-        refuse_draining(call);
+        call_refuse_stopping(call);
         return;
     }
     if (!within_limits(service)) {

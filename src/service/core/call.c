@@ -208,6 +208,12 @@ void call_expire(struct call *call) {
     call_fail(call, &failure);
 }
 
+/* NotLeader makes the member that forwarded the call look for the next leader. */
+void call_refuse_stopping(struct call *call) {
+    call_fail_with(call, call->from && call->needs_leader ? ERROR_NOT_LEADER : ERROR_UNAVAILABLE,
+                   "This node is stopping; nothing happened.");
+}
+
 void call_abort(struct call *call) {
     struct failure failure;
 

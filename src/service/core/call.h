@@ -109,5 +109,7 @@ bool call_tries_again(struct call *call, bool outcome_unknown);
 uint64_t call_time_allowed(const struct call *call);
 /* Its deadline has come. */
 void call_expire(struct call *call);
+/* Refuses a call that has not started, because this node is stopping. */
+void call_refuse_stopping(struct call *call);
 /* The service goes down. */
 void call_abort(struct call *call);

@@ -77,7 +77,7 @@ static void leave_queue(struct call *call) {
     struct flow_queue *queue = queue_of(call);
 
     list_remove(&call->link);
-    queue->count--;
+    queue->count -= needs_reservation(call);
     call->flow->waiting_bytes -= call->bytes;
     if (list_empty(&queue->calls))
         list_remove(&queue->link);
@@ -110,7 +110,7 @@ static void enter_queue(struct call *call) {
     if (list_empty(&queue->calls))
         list_append(&call->service->flow_control.queues[kind_of(call)], &queue->link);
     call->stage = &stage_queued;
-    queue->count++;
+    queue->count += needs_reservation(call);
     call->flow->waiting_bytes += call->bytes;
     list_append(&queue->calls, &call->link);
 }
@@ -168,7 +168,7 @@ static void resume_queues(struct list *queues, void (*dispatch)(struct call *cal
         list_append(&remaining, element);
         leave_queue(call);
         call->stage = &stage_routing;
-        (draining ? call_abort : dispatch)(call);
+        (draining ? call_refuse_stopping : dispatch)(call);
     }
 }
 

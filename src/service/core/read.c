@@ -187,6 +187,11 @@ static const struct stage stage_behind = {
 
 /* Waits until this node has applied the revision that the read wants at least. */
 static void wait_behind(struct call *call) {
+    /* That may take an hour, in which the reservation would hold up the reads of others. */
+    if (call->reserved > 0) {
+        flow_control_release_flow(call);
+        flow_control_release_node(call);
+    }
     call->stage = &stage_behind;
     list_append(&call->service->behind, &call->link);
 }
