@@ -275,6 +275,9 @@ void connection_free(struct connection *connection);
 /* To be called in each turn: ends it when the node does not answer the handshake of TLS. */
 void connection_check_handshake(struct connection *connection, uint64_t now);
 void connection_send(struct connection *connection, struct raftkv_pending *call);
+/* Sends a request that concerns this connection, and so is never repeated on another one. */
+void connection_ask(struct connection *connection, const Raftkv__V1__Request *request,
+                    uint32_t timeout_ms, struct receiver receiver);
 /* Writes as much as the kernel takes. */
 void connection_flush(struct connection *connection);
 /* Takes what has come. False: nothing had. */

@@ -114,6 +114,14 @@ void connection_send(struct connection *connection, struct raftkv_pending *call)
     call_move(call, &connection->output);
 }
 
+void connection_ask(struct connection *connection, const Raftkv__V1__Request *request,
+                    uint32_t timeout_ms, struct receiver receiver) {
+    struct raftkv_pending *call = call_new(connection->client, request, timeout_ms, receiver);
+
+    call->here = true;
+    connection_send(connection, call);
+}
+
 static size_t frame_size(const struct raftkv_pending *call) {
     return FRAME_HEAD_MAX - call->begin + call->size;
 }

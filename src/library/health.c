@@ -27,16 +27,13 @@ static void take_answer(void *data, Raftkv__V1__Response **response,
 static void ask(struct connection *connection, uint64_t now) {
     Raftkv__V1__VerifyLeaderRequest body = RAFTKV__V1__VERIFY_LEADER_REQUEST__INIT;
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
-    struct raftkv_pending *call;
 
     request.body_case = RAFTKV__V1__REQUEST__BODY_VERIFY_LEADER;
     request.verify_leader = &body;
-    call = call_new(connection->client, &request, QUESTION_MS,
-                    (struct receiver){.take = take_answer, .data = connection});
-    call->here = true;
+    connection_ask(connection, &request, QUESTION_MS,
+                   (struct receiver){.take = take_answer, .data = connection});
     connection->asked = now;
     connection->doubted = false;
-    connection_send(connection, call);
     connection_flush(connection);
 }
 

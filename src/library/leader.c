@@ -13,11 +13,8 @@ static void look_later(struct raftkv_client *client) {
 
 static void begin(struct raftkv_client *client, const Raftkv__V1__Request *request,
                   call_taker take) {
-    struct raftkv_pending *call =
-        call_new(client, request, LOOK_MS, (struct receiver){.take = take, .data = client});
-
-    call->here = true;
-    connection_send(client->current, call);
+    connection_ask(client->current, request, LOOK_MS,
+                   (struct receiver){.take = take, .data = client});
 }
 
 static void take_members(void *data, Raftkv__V1__Response **response,

@@ -89,19 +89,16 @@ static void authenticate(struct connection *connection, const char *user, const 
                          call_taker take) {
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
     Raftkv__V1__AuthenticateRequest body;
-    struct raftkv_pending *call;
 
     raftkv__v1__authenticate_request__init(&body);
     body.user = without_const(user);
     body.password = without_const(password);
     request.body_case = RAFTKV__V1__REQUEST__BODY_AUTHENTICATE;
     request.authenticate = &body;
-    call = call_new(connection->client, &request, login_timeout(connection->client),
-                    (struct receiver){.take = take, .data = connection});
-    call->here = true;
+    connection_ask(connection, &request, login_timeout(connection->client),
+                   (struct receiver){.take = take, .data = connection});
     connection->logs_in = true;
     connection->login_started = loop_now();
-    connection_send(connection, call);
 }
 
 /* An error that closes the connection, as from a port that requires TLS, has no response. */

@@ -4,15 +4,6 @@
 
 enum { TRIAL_TIMEOUT_MS = 2000, REDIAL_DELAY_MS = 100 };
 
-static void send_request(struct connection *connection, const Raftkv__V1__Request *request,
-                         uint32_t timeout_ms, call_taker take) {
-    struct raftkv_pending *call = call_new(connection->client, request, timeout_ms,
-                                           (struct receiver){.take = take, .data = connection});
-
-    call->here = true;
-    connection_send(connection, call);
-}
-
 static void conclude(struct connection *connection, uint32_t protocol) {
     struct raftkv_client *client = connection->client;
     struct raftkv_pending *call, *next;
@@ -68,7 +59,8 @@ static void send_trial(struct connection *connection) {
     body.n_compares = 1;
     request.body_case = RAFTKV__V1__REQUEST__BODY_TRANSACTION;
     request.transaction = &body;
-    send_request(connection, &request, TRIAL_TIMEOUT_MS, take_trial);
+    connection_ask(connection, &request, TRIAL_TIMEOUT_MS,
+                   (struct receiver){.take = take_trial, .data = connection});
 }
 
 static void take_status(void *data, Raftkv__V1__Response **response,
@@ -92,6 +84,7 @@ bool probe_permits(struct connection *connection, const struct raftkv_pending *c
     connection->probing = true;
     request.body_case = RAFTKV__V1__REQUEST__BODY_STATUS;
     request.status = &body;
-    send_request(connection, &request, connection->client->timeout_ms, take_status);
+    connection_ask(connection, &request, connection->client->timeout_ms,
+                   (struct receiver){.take = take_status, .data = connection});
     return false;
 }

@@ -38,17 +38,14 @@ static void watch_end(struct raftkv_pending *call) {
     Raftkv__V1__UnwatchRequest body = RAFTKV__V1__UNWATCH_REQUEST__INIT;
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
     struct connection *connection = call->connection;
-    struct raftkv_pending *unwatch;
 
     if (!connection || connection->source.fd < 0)
         return;
     body.watch = call->id;
     request.body_case = RAFTKV__V1__REQUEST__BODY_UNWATCH;
     request.unwatch = &body;
-    unwatch = call_new(call->client, &request, call->client->timeout_ms,
-                       (struct receiver){.take = call_ignore});
-    unwatch->here = true;
-    connection_send(connection, unwatch);
+    connection_ask(connection, &request, call->client->timeout_ms,
+                   (struct receiver){.take = call_ignore});
 }
 
 /* ---- answers ---- */
