@@ -144,6 +144,7 @@ struct raftkv_pending *call_new(struct raftkv_client *client, const Raftkv__V1__
         .has_password = request_has_password(message),
         .receiver = receiver,
         .option = request_newest_option(message),
+        .needs_leader = request_needs_leader(message),
         .hooks = &no_hooks,
         .deadline = timeout_ms == CALL_WITHOUT_TIMEOUT ? LOOP_NEVER : loop_now() + timeout_ms,
         .margin = answer_margin(timeout_ms),

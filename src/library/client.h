@@ -88,6 +88,7 @@ struct raftkv_pending {
     size_t begin;   /* where the frame begins, once it has a head */
 
     struct request_option option; /* the newest one that it uses */
+    bool needs_leader;
 
     uint64_t id; /* on its connection */
     uint64_t deadline, sent_at, not_before;

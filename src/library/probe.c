@@ -2,7 +2,7 @@
 
 #include "base/limits.h"
 
-enum { TRIAL_TIMEOUT_MS = 2000, REDIAL_DELAY_MS = 100 };
+enum { TRIAL_TIMEOUT_MS = 1000, REDIAL_DELAY_MS = 100 };
 
 static void conclude(struct connection *connection, uint32_t protocol) {
     struct raftkv_client *client = connection->client;
@@ -35,13 +35,35 @@ static void try_another_connection(struct connection *connection, const struct f
     client_abandon(connection, failure);
 }
 
+/* The node is of version 3, but its next leader may not be. It gets the calls that it answers
+ * itself; the others are retried, with a new probe. */
+static void conclude_without_leader(struct connection *connection, const struct failure *failure) {
+    struct raftkv_pending *call, *next;
+
+    conclude(connection, PROTOCOL_OF_USERS);
+    connection->protocol = PROTOCOL_MIN;
+    if (connection->client->current != connection)
+        return;
+    for (call = TAILQ_FIRST(&connection->client->waiting); call; call = next) {
+        next = TAILQ_NEXT(call, entry);
+        if (call->needs_leader)
+            call_lost(call, failure, true);
+        else if (call->option.protocol > 0)
+            connection_send(connection, call);
+    }
+    client_leave(connection);
+}
+
 static void take_trial(void *data, Raftkv__V1__Response **response, const struct failure *failure) {
     if (!*response)
         try_another_connection(data, failure);
     else if (failure && failure->code == ERROR_UNSUPPORTED)
         conclude(data, PROTOCOL_MIN);
-    else
+    else if (!failure || failure->code == ERROR_UNAUTHENTICATED ||
+             failure->code == ERROR_PERMISSION_DENIED)
         conclude(data, PROTOCOL_OF_USERS);
+    else
+        conclude_without_leader(data, failure);
 }
 
 /* Versions 1 and 3 were released without reporting their number. A read-only transaction tells them

@@ -226,6 +226,16 @@ def test_the_options_that_the_latest_release_knows_are_sent_to_it(released_clust
     assert ctl(node, "lock", "job", "--", "echo", "held").stdout.strip() == "held"
 
 
+def test_a_released_node_without_a_leader_still_gets_stale_reads_with_options(released_cluster):
+    cluster = released_cluster(LATEST, 2)
+    leader, (follower,) = cluster.leader(), cluster.followers()
+    cluster.put(leader, b"owner", b"alice")
+    cluster.wait_until_all_are_equal()
+    leader.kill()
+    assert ctl(follower, "list", "--count", "--stale").stdout.strip() == "1"
+    assert ctl(follower, "--timeout=5", "list", "--count").returncode == 10 + raftkv.ERROR_CODE_NO_LEADER
+
+
 # ---- interfaces ----
 
 
