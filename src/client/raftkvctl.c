@@ -95,12 +95,18 @@ static int dispatch(struct arguments *arguments) {
     return status != 0 ? status : run(arguments);
 }
 
+static void restore_stderr(void) {
+    fclose(stderr);
+    stderr = raw_stderr;
+}
+
 int main(int argc, char **argv) {
     struct arguments arguments;
     int status = EXIT_STATUS_USAGE;
 
     raw_stderr = stderr;
     stderr = safe_stream_open(raw_stderr); /* glibc allows this assignment */
+    atexit(restore_stderr);
     if (login_check_options(argv, stderr) < 0)
         return EXIT_STATUS_USAGE;
     if (arguments_parse(&arguments, argc, argv, commands) == 0)
