@@ -88,7 +88,6 @@ struct raftkv_pending {
     size_t begin;   /* where the frame begins, once it has a head */
 
     struct request_option option; /* the newest one that it uses */
-    bool needs_leader;
 
     uint64_t id; /* on its connection */
     uint64_t deadline, sent_at, not_before;
@@ -116,6 +115,7 @@ struct raftkv_pending {
     struct failure *reason; /* why the last try did not succeed; NULL: it is the first */
 
     struct receiver receiver;
+    bool needs_leader;
     bool is_rest; /* only the frame of a call that has ended while it was written */
 };
 
