@@ -134,7 +134,7 @@ enum {
     UNREACHED_MS = 30 * 1000,          /* until a node that could not be asked who it is is asked */
     UNREACHED_MAX_MS = 10 * 60 * 1000, /* again by itself; twice as long each time, up to this */
     PROTOCOL_MIN = 1,
-    PROTOCOL_MAX = 4,
+    PROTOCOL_MAX = 5,
     PROTOCOL_OF_TRANSACTIONS = 2, /* the first that knows them */
     PROTOCOL_OF_CONFIRMATIONS = 2,
     PROTOCOL_OF_LEASES = 2, /* and of sessions */
