@@ -18,7 +18,7 @@ def _is_sanitized():
 
 SANITIZED = _is_sanitized()
 # Only a test that fails waits that long. Generous, because the machine may have much else to do.
-LIMIT = 300 if SANITIZED else 180
+LIMIT = int(os.environ.get("RAFTKV_WAIT_SECONDS", 300 if SANITIZED else 180))
 
 # For tests in which leadership moves only as they say: on a machine that has much else to do a leader
 # may be silent for a second.
