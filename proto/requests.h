@@ -10,7 +10,7 @@
 #include "proto/unpack.h"
 
 /* The field numbers of all request bodies are below this. */
-enum { REQUEST_BODY_LIMIT = 64 };
+enum { REQUEST_BODY_LIMIT = 80 };
 
 struct request_kind {
     const char *name;                      /* in messages, statistics and the journal */

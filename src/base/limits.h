@@ -129,6 +129,11 @@ enum {
     OPERATION_KEPT_MS = 5 * 60 * 1000, /* after its end */
     OPERATION_PROGRESS_MS = 500,       /* between two words of how one comes on */
     JOIN_ADDRESSES_MAX = 16,           /* of Join= */
+    ETCD_URL_MAX = 8 + ADDRESS_MAX,    /* characters of https://HOST:PORT */
+    VERIFICATIONS_MAX = 4,             /* in flight on the leader */
+    VERIFY_SEC_DEFAULT = 24 * 3600,    /* of VerifySec= */
+    USAGE_GROUPS_DEFAULT = 50,         /* in one response */
+    USAGE_GROUPS_MAX = 1000,
     JOIN_REQUESTS_MAX = 32,            /* nodes that ask to join a cluster */
     JOIN_KEPT_MS = 20 * 1000,          /* after one has asked last */
     UNREACHED_MS = 30 * 1000,          /* until a node that could not be asked who it is is asked */
@@ -137,8 +142,10 @@ enum {
     PROTOCOL_MAX = 5,
     PROTOCOL_OF_TRANSACTIONS = 2, /* the first that knows them */
     PROTOCOL_OF_CONFIRMATIONS = 2,
-    PROTOCOL_OF_LEASES = 2, /* and of sessions */
-    PROTOCOL_OF_USERS = 3,  /* and of roles */
+    PROTOCOL_OF_LEASES = 2,         /* and of sessions */
+    PROTOCOL_OF_USERS = 3,          /* and of roles */
+    PROTOCOL_OF_ACCESS_EDITS = 5,   /* and of tickets */
+    PROTOCOL_OF_MEMBER_RECORDS = 5, /* and of hashes */
     PROTOCOL_OF_LEASE_CHECKPOINTS = 4,
     FORMAT_VERSION = 1, /* of the data directory */
 };

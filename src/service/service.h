@@ -43,6 +43,7 @@ typedef void (*service_reply)(void *data, const Raftkv__V1__Response *response);
 struct asker {
     char user[USER_NAME_MAX + 1]; /* a user's name; may be empty */
     uint64_t password_revision;   /* of the password by which he is known; 0: it is none */
+    uint8_t ticket_hash[32];      /* see auth/ticket.h */
     uint32_t account;             /* or the id of his account, over D-Bus; 0: none */
     bool machine;   /* root, the user that the node runs as, or the node: may do everything */
     bool unvouched; /* the node that has forwarded the request is no member */
@@ -126,6 +127,10 @@ void service_set_doors(struct service *service, service_doors doors, void *data)
 void service_set_alarm(struct service *service, const char *alarm);
 /* Has the status say that other machines can reach the node without TLS. */
 void service_set_unprotected(struct service *service);
+/* Publishes this node's etcd URL to the other members. The string is copied. */
+void service_set_etcd_url(struct service *service, const char *url);
+/* How often this node compares the members' data while it leads; 0, the default: never. */
+void service_set_verify_interval(struct service *service, uint64_t milliseconds);
 
 /* ---- for the node room (src/node), which makes and feeds the service ---- */
 

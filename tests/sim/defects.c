@@ -47,6 +47,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_DELETE_HIDDEN_BY_PUT] = "delete-hidden-by-put",
     [DEFECT_ALLOWED_BY_OLDER_ROLES] = "allowed-by-older-roles",
     [DEFECT_OLD_ROLES_TRUSTED] = "old-roles-trusted",
+    [DEFECT_HASH_OF_LATEST_REVISION] = "hash-of-latest-revision",
     [DEFECT_FROZEN_TABLE_NOT_READ] = "frozen-table-not-read",
     [DEFECT_MERGE_NOT_ATOMIC] = "merge-not-atomic",
 };
