@@ -40,3 +40,5 @@ dep_proto = declare_dependency(
   dependencies: libprotobuf_c.partial_dependency(compile_args: true, includes: true),
   include_directories: [includes, include_directories('.')],
 )
+
+subdir('etcd')
