@@ -51,6 +51,7 @@ enum {
     WATCHES_OF_WATCHER_MAX = 10000,          /* on one connection */
     WATCH_KEYS_MAX = 128,                    /* keys and ranges of one watch */
     WATCH_KEYS_BYTES_MAX = 64 * 1024 * 1024, /* of the keys and ranges of all watches of a node */
+    WATCH_PROGRESS_REQUESTS_MAX = 64,        /* waiting on one connection */
     MEMBER_NAME_MAX = 63,                    /* characters: [A-Za-z_][A-Za-z0-9_]* */
     ADDRESS_MAX = 261,                       /* characters of HOST:PORT; a host has at most 253 */
     MEMBERS_MAX = 32,                        /* voters and non-voters of one cluster */
@@ -121,6 +122,8 @@ enum {
     TRAILING_ENTRIES_DEFAULT = 10240,          /* of TrailingEntries= */
     TRAILING_BYTES_DEFAULT = 64 * 1024 * 1024, /* of TrailingBytes= */
     RESERVE_BYTES_DEFAULT = 64 * 1024 * 1024,  /* of ReserveBytes= */
+    HISTORY_MS_DEFAULT = 15 * 60 * 1000,       /* of HistorySec= */
+    HISTORY_BYTES_DEFAULT = 1 << 30,           /* of HistoryBytes= */
     BACKUPS_MAX = 2,                           /* that clients read at a time from one node */
     BACKUP_IDLE_MS = 30 * 1000,  /* without a request for a further chunk; then it is given up, */
     BACKUP_PACE = 64 * 1024,     /* and when fewer bytes a second were taken in all, */
@@ -146,6 +149,7 @@ enum {
     PROTOCOL_OF_USERS = 3,          /* and of roles */
     PROTOCOL_OF_ACCESS_EDITS = 5,   /* and of tickets */
     PROTOCOL_OF_MEMBER_RECORDS = 5, /* and of hashes */
+    PROTOCOL_OF_HISTORY = 5,
     PROTOCOL_OF_LEASE_CHECKPOINTS = 4,
     FORMAT_VERSION = 1, /* of the data directory */
 };
