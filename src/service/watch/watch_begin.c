@@ -97,8 +97,9 @@ static int check_limits(const struct watcher *watcher, const Raftkv__V1__WatchRe
 }
 
 /* A follower may not have come as far as whoever asks knows; the leader has what there is. */
-static int check_revision(struct service *service, uint64_t from_revision,
+static int check_revision(const struct watcher *watcher, uint64_t from_revision,
                           struct failure *failure) {
+    struct service *service = watcher->service;
     struct member_view view;
 
     member_get_view(service->member, &view);
@@ -107,7 +108,7 @@ static int check_revision(struct service *service, uint64_t from_revision,
                            "Member %s has not caught up since its restart; specify a start "
                            "revision, or use another member.",
                            service->identity->name);
-    if (view.serving && from_revision > view.last_index + 1 &&
+    if (view.serving && from_revision > view.last_index + 1 && !watcher->options.allows_future &&
         member_hears_majority(service->member))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "Cannot watch from revision %llu: the cluster is only at revision %llu.",
@@ -188,7 +189,7 @@ static int check_watch(struct watcher *watcher, const Raftkv__V1__Request *reque
     if (r == 0)
         r = check_limits(watcher, request->watch, failure);
     if (r == 0)
-        r = check_revision(service, request->watch->from_revision, failure);
+        r = check_revision(watcher, request->watch->from_revision, failure);
     if (r != 0 || !same)
         return r;
     /* An error with that id is the end of the other one. */
@@ -222,11 +223,7 @@ static void begin_watch(struct watcher *watcher, const Raftkv__V1__Request *requ
         watch_suspend(watch);
         return;
     }
-    if (watch->next.revision > watches->newest + 1) {
-        watch_move_to(watch, WATCH_EARLY);
-        return;
-    }
-    watch_settle(watch);
+    watch_start(watch);
     watch_history_advance(service);
 }
 

@@ -35,12 +35,8 @@ static void resume_all(struct service *service) {
     struct watch *watch;
 
     watches_check_rights(service);
-    while ((watch = first_suspended(service))) {
-        if (!watch->begun && watch->next.revision > service->watches->newest + 1)
-            watch_move_to(watch, WATCH_EARLY);
-        else
-            watch_settle(watch);
-    }
+    while ((watch = first_suspended(service)))
+        watch_start(watch);
     watch_history_advance(service);
 }
 

@@ -32,11 +32,16 @@ struct watcher_options {
      * then. */
     bool (*takes)(void *data);
     void *data;
+    /* Its watches may start at any future revision: they get their first response at once. */
+    bool allows_future;
 };
 struct watcher *watcher_new(struct service *service, const struct watcher_options *options);
 /* Takes over a decoded request with the body watch or unwatch. What is wrong with it is answered as
  * an error. */
 void watcher_handle(struct watcher *watcher, Raftkv__V1__Request *request);
+/* Whether all its watches have been sent everything that this node has applied, which is then
+ * *ret_revision. That is at least the revision of any read on this node. Takes constant time. */
+bool watcher_is_current(const struct watcher *watcher, uint64_t *ret_revision);
 /* Somebody else asks from now on: watches that he may not have end. */
 void watcher_set_asker(struct watcher *watcher, const struct asker *asker);
 /* It takes more again. Costs nothing when it always has. */

@@ -87,6 +87,8 @@ void watch_move_to(struct watch *watch, enum watch_stage stage) {
         lower(&watches->early_expiry, watch->expires_at);
     }
     list_remove(&watch->link);
+    watch->watcher->live -= watch->stage == WATCH_LIVE;
+    watch->watcher->live += stage == WATCH_LIVE;
     watch->stage = stage;
     list_append(lists[stage], &watch->link);
 }
@@ -108,6 +110,16 @@ void watch_settle(struct watch *watch) {
         watch->begun = true;
         send_progress(watch, watches->newest);
     }
+}
+
+void watch_start(struct watch *watch) {
+    const struct watcher *watcher = watch->watcher;
+
+    if (!watch->begun && watch->next.revision > watcher->service->watches->newest + 1 &&
+        !watcher->options.allows_future)
+        watch_move_to(watch, WATCH_EARLY);
+    else
+        watch_settle(watch);
 }
 
 /* ---- a watcher's watches ---- */
@@ -280,6 +292,13 @@ struct watcher *watcher_new(struct service *service, const struct watcher_option
     list_init(&watcher->held);
     list_append(&service->watches->watchers, &watcher->link);
     return watcher;
+}
+
+bool watcher_is_current(const struct watcher *watcher, uint64_t *ret_revision) {
+    if (!watcher->service || watcher->live < watcher->count)
+        return false;
+    *ret_revision = watcher->service->watches->newest;
+    return true;
 }
 
 void watcher_resume(struct watcher *watcher) {

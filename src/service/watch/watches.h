@@ -81,6 +81,7 @@ struct watcher {
     struct list link; /* of watches->watchers */
     struct list watches, held;
     size_t count;
+    size_t live;    /* how many of them are */
     void *by_id;    /* a tree of tsearch(3) */
     uint64_t feed;  /* the last one that matched, ... */
     size_t matches; /* ... and how often */
@@ -178,6 +179,8 @@ void watch_send(struct watch *watch, Raftkv__V1__WatchResponse *response);
 void watch_fall_behind(struct watch *watch, struct change_place next);
 /* Puts it where `next` belongs. */
 void watch_settle(struct watch *watch);
+/* The same for a new or resumed watch, which may be early. */
+void watch_start(struct watch *watch);
 /* Ends it with an error, and the revision from which another watch can go on; 0: there is none. */
 void watch_end(struct watch *watch, const struct failure *failure, uint64_t resume_revision);
 /* The same because changes that it wants are no longer known. */
