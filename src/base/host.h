@@ -16,10 +16,11 @@
 
 /*
  * A lane is a serial queue of blocking work: its jobs run one after another in the order of their
- * submission, off the loop thread. The log lane appends and flushes, the state lane alone touches
- * the B-trees, the background lane makes checkpoints, and that of passwords only computes.
+ * submission, off the loop thread. The log lane appends and flushes, the state lane applies and
+ * reads, the merge lane writes the state's files, the background lane does all other disk work, and
+ * that of passwords only computes.
  */
-enum lane { LANE_LOG, LANE_STATE, LANE_BACKGROUND, LANE_PASSWORDS, LANE_COUNT };
+enum lane { LANE_LOG, LANE_STATE, LANE_BACKGROUND, LANE_MERGE, LANE_PASSWORDS, LANE_COUNT };
 
 /* One piece of work. Embed it; whoever submits it owns the memory, and frees it in done() at the
  * earliest. */
