@@ -43,6 +43,7 @@ int failure_set(struct failure *f, enum error_code code, const char *format, ...
     if (!f)
         return code;
     f->code = code;
+    f->reason = 0;
     f->outcome_unknown = false;
     va_start(arguments, format);
     vsnprintf(f->message, sizeof f->message, format, arguments);

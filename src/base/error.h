@@ -48,6 +48,7 @@ int error_exit_status(enum error_code code);
 /* A failure with its explanation, for a person. */
 struct failure {
     enum error_code code;
+    unsigned reason;      /* a raftkv.v1.ErrorReason, or 0 */
     bool outcome_unknown; /* the write may or may not take effect */
     char message[512];    /* one sentence: what was wrong, where, and what is allowed */
 };

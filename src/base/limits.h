@@ -21,6 +21,11 @@ enum {
     OPERATIONS_OF_TRANSACTION_MAX = 128,       /* in each of its lists; also of its compares */
     RANGE_DELETE_KEYS_MAX = 10000,             /* in all ranges that one transaction deletes */
     RANGE_DELETE_BYTES_MAX = 16 * 1024 * 1024, /* of those keys and their values */
+    LEASE_KEYS_V5_MAX = 100000, /* replaces LEASE_KEYS_MAX once all members speak protocol 5 */
+    TRANSACTION_DEPTH_MAX = 16,
+    TRANSACTION_PARTS_MAX = 2048, /* comparisons and operations on all levels */
+    TRANSACTION_SCAN_KEYS_MAX = 1000000, /* that a transaction with writes may read, */
+    TRANSACTION_SCAN_BYTES_MAX = 256 * 1024 * 1024, /* and the bytes of those that it compares */
     RANGE_DELETES_MAX = 64,              /* deletes of ranges whose keys are not all removed yet */
     DELETE_STEP_KEYS = 100,              /* of a range, that are removed at once */
     DELETE_STEP_BYTES = 4 * 1024 * 1024, /* of them and their values, but for the last one */
@@ -145,6 +150,7 @@ enum {
     PROTOCOL_MAX = 5,
     PROTOCOL_OF_TRANSACTIONS = 2, /* the first that knows them */
     PROTOCOL_OF_CONFIRMATIONS = 2,
+    PROTOCOL_OF_NESTED_TRANSACTIONS = 5, /* and of chosen lease IDs and response limits */
     PROTOCOL_OF_LEASES = 2,         /* and of sessions */
     PROTOCOL_OF_USERS = 3,          /* and of roles */
     PROTOCOL_OF_ACCESS_EDITS = 5,   /* and of tickets */
@@ -154,4 +160,4 @@ enum {
     FORMAT_VERSION = 1, /* of the data directory */
 };
 
-#define LEASE_TTL_MAX_MS (30ull * 24 * 3600 * 1000)
+#define LEASE_TTL_MAX_MS 9000000000000ull

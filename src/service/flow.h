@@ -27,6 +27,8 @@ struct flow {
     /* Whether the caller can take a large response now. Polled in each turn of the loop while calls
      * wait; must not call the service. */
     bool (*has_room)(struct flow *flow);
+    /* Set it after flow_init() if writes need not take effect in the order of their arrival. */
+    bool unordered;
     size_t waiting_bytes; /* of the requests that wait */
     struct flow_queue queues[FLOW_KINDS];
 };

@@ -305,6 +305,7 @@ static void pass_failure_on(struct call *call, const Raftkv__V1__Error *error) {
     unsigned code = (unsigned)error->code;
 
     failure_set(&failure, code < ERROR_CODE_COUNT ? code : ERROR_INTERNAL, "%s", error->message);
+    failure.reason = error->reason;
     call_fail(call, &failure);
 }
 

@@ -48,6 +48,7 @@ Raftkv__V1__Error response_error(struct service *service, const struct failure *
     check(failure->code > ERROR_OK && failure->code < ERROR_CODE_COUNT);
     raftkv__v1__error__init(&error);
     error.code = (Raftkv__V1__ErrorCode)failure->code;
+    error.reason = failure->reason;
     error.message = borrow(failure->message);
     error.outcome_unknown = failure->outcome_unknown;
     error.in_no_cluster = failure->code == ERROR_NO_LEADER && service_is_outside(service);

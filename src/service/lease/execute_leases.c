@@ -308,7 +308,7 @@ static int validate_grant_lease(const Raftkv__V1__Request *request, struct failu
     if (grant->ttl_ms < LEASE_TTL_MIN_MS || grant->ttl_ms > LEASE_TTL_MAX_MS)
         return failure_set(
             failure, ERROR_INVALID_ARGUMENT,
-            "A TTL of %llu ms is out of range; it must be between %d ms and %llu ms (30 days).",
+            "A TTL of %llu ms is out of range; it must be between %d ms and %llu ms.",
             (unsigned long long)grant->ttl_ms, LEASE_TTL_MIN_MS, LEASE_TTL_MAX_MS);
     return 0;
 }
