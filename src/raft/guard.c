@@ -36,6 +36,10 @@ static raft_index trail_last_index(const struct raft_trail *trail) {
     return trail->records[last].index;
 }
 
+raft_term guard_last_term(const struct raft *raft) {
+    return trail_term_of(&raft->trail, trail_last_index(&raft->trail));
+}
+
 static const struct raft_server *find_server(const struct raft_configuration *configuration,
                                              raft_id id) {
     for (unsigned i = 0; i < configuration->n; i++) {

@@ -180,11 +180,8 @@ static void step_vote_of_standby(struct member *member, struct raft_message *mes
         step_message(member, message);
         return;
     }
-    if (silent && raft->follower_state.current_leader.id != 0) {
-        raft->follower_state.current_leader.id = 0;
-        raft_free(raft->follower_state.current_leader.address);
-        raft->follower_state.current_leader.address = NULL;
-    }
+    if (silent)
+        failover_forget_leader(raft);
     self->role = RAFT_VOTER;
     step_message(member, message);
     own_server(raft)->role = RAFT_STANDBY;
@@ -258,7 +255,8 @@ int member_receive(struct member *member, uint64_t from, const Raftkv__V1__PeerM
         removing_note_added(member, &message.append_entries);
         if (message.append_entries.term >= member->raft.current_term)
             member_note_access(member, peer->append_entries->access_revision);
-    } else if (member->expelled || stays_out_of(member, &message)) {
+    } else if (member->expelled || stays_out_of(member, &message) ||
+               failover_ignores(member, &message)) {
         codec_free(&message);
         return 0;
     }
@@ -316,7 +314,7 @@ void member_tick(struct member *member) {
 
 uint64_t member_deadline(const struct member *member) {
     const uint64_t others[] = {membership_deadline(member), propose_deadline(member),
-                               send_deadline(member)};
+                               send_deadline(member), failover_deadline(member)};
     uint64_t deadline = raft_deadline(member);
 
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
@@ -328,6 +326,8 @@ uint64_t member_deadline(const struct member *member) {
 void member_flush(struct member *member) {
     if (member->failed)
         return;
+    if (failover_advance(member))
+        fire_timeout(member);
     removing_advance(member);
     promotion_advance(member);
     confirm_advance(member);

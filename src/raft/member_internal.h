@@ -86,6 +86,18 @@ struct replacement {
     uint64_t not_before; /* host time; after a change that failed */
 };
 
+struct candidate {
+    uint64_t last_term, last_index, id;
+};
+
+/* An early election (failover.c). Times are host times. */
+struct failover {
+    uint64_t suspect;      /* the leader, while it is disconnected and may still reconnect */
+    uint64_t due;          /* when its grace ends, or pre-votes are requested again; 0: never */
+    uint64_t term, until;  /* the election lasts while the term is unchanged, until this time */
+    struct candidate best; /* of those seen so far, including this member */
+};
+
 struct member {
     struct host *host;
     const struct member_effects *effects;
@@ -189,6 +201,7 @@ struct member {
     uint64_t aside_at;   /* ... and not before this host time again */
 
     struct replacement replacement;
+    struct failover failover;
 
     /* promotion.c */
     uint64_t promotion_since; /* host time since when this leader waits for a promoting standby; 0:
@@ -219,6 +232,15 @@ const struct raft_server *member_newest_server(const struct member *member, uint
 uint64_t member_newest_configuration_index(const struct member *member);
 /* Whether the cluster has removed this member, and has not added it again. */
 bool member_awaits_adding(const struct member *member);
+
+/* failover.c */
+/* Returns true if it has made libraft's election timer expire. */
+bool failover_advance(struct member *member);
+uint64_t failover_deadline(const struct member *member);
+/* Whether to drop a pre-vote message, so that only the best candidate starts an election. */
+bool failover_ignores(struct member *member, const struct raft_message *message);
+/* A follower grants votes only while it knows no leader. */
+void failover_forget_leader(struct raft *raft);
 
 /* confirm.c */
 void confirm_advance(struct member *member);

@@ -7,6 +7,7 @@ lib_raft = static_library(
     'configuration.c',
     'confirm.c',
     'entries.c',
+    'failover.c',
     'guard.c',
     'member.c',
     'membership.c',

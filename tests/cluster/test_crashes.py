@@ -29,6 +29,18 @@ def test_nothing_acknowledged_is_lost_when_the_leader_is_killed_under_ten_writer
     cluster.assert_serves()
 
 
+def test_a_killed_leader_is_replaced_before_the_election_timeout(make_cluster):
+    timeout = 30
+    cluster = make_cluster(settings=["[Raft]", f"ElectionTimeoutSec={timeout}"])
+    killed = cluster.leader()
+    term = killed.status().term
+    began = time.monotonic()
+    killed.kill()
+    cluster.put(cluster.running()[0], b"key", b"value")
+    assert time.monotonic() - began < timeout - 1
+    assert cluster.leader().status().term == term + 1
+
+
 def test_nothing_acknowledged_is_lost_when_all_nodes_are_killed_at_once(make_cluster):
     cluster = make_cluster()
     for round_ in range(3):

@@ -447,6 +447,7 @@ void stand_start(const struct configuration *configuration) {
         .send = host_send,
         .backlog = host_backlog,
         .linked = host_linked,
+        .hears = host_linked,
         .set_peers = host_set_peers,
         .identify = host_identify,
         .fatal = host_fatal,

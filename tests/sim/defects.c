@@ -35,6 +35,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_FAREWELL_TO_ALL] = "farewell-to-all",
     [DEFECT_CACHE_WITHOUT_LIMIT] = "cache-without-limit",
     [DEFECT_WINDOW_WITHOUT_LIMIT] = "window-without-limit",
+    [DEFECT_ONE_LINK_DEPOSES] = "one-link-deposes",
     [DEFECT_COPY_TAKES_PART] = "copy-takes-part",
     [DEFECT_READ_INDEX_WITHOUT_ROUND] = "read-index-without-round",
     [DEFECT_RUNS_FORGOTTEN] = "runs-forgotten",

@@ -6,7 +6,6 @@ sim_rooms = files(
   'calls.c',
   'clients.c',
   'copies.c',
-  'defects.c',
   'disk.c',
   'faults.c',
   'figures.c',
@@ -27,10 +26,12 @@ sim_rooms = files(
   'watchers.c',
   'world.c',
 )
-sim_sources = [sim_rooms, files('main.c', 'seed.c')]
+lib_sim = static_library('sim', sim_rooms, dependencies: [dep_proto, node_dependencies], include_directories: includes)
+sim_sources = files('defects.c', 'main.c', 'seed.c')
 raftkv_sim = executable(
   'raftkv-sim',
   sim_sources,
+  link_whole: lib_sim,
   link_with: [node_rooms, lib_peer],
   dependencies: [dep_proto, node_dependencies],
   include_directories: includes,
@@ -49,6 +50,7 @@ foreach name : [
   'doors',
   'entries',
   'execute_leases',
+  'failover',
   'flow_control',
   'forward',
   'frame',
@@ -82,6 +84,7 @@ raftkv_sim_defects = executable(
   'raftkv-sim-defects',
   [sim_sources, defect_sources],
   c_args: ['-DRAFTKV_DEFECTS'],
+  link_whole: lib_sim,
   link_with: [node_rooms, lib_peer],
   dependencies: [dep_proto, node_dependencies],
   include_directories: includes,
@@ -175,6 +178,18 @@ foreach defect, how : {
 endforeach
 
 if cmocka.found()
+  test_failover = executable(
+    'test_failover',
+    ['test_failover.c', 'defects/failover.c'],
+    c_args: ['-DRAFTKV_DEFECTS'],
+    link_whole: lib_sim,
+    link_with: [node_rooms, lib_peer],
+    dependencies: [cmocka, dep_proto, node_dependencies],
+    include_directories: includes,
+  )
+  foreach voters : ['3', '5']
+    test('failover-' + voters, test_failover, args: voters, suite: 'sim', timeout: 120)
+  endforeach
   test(
     'linearizability',
     executable(
@@ -191,7 +206,8 @@ if cmocka.found()
     'wipe',
     executable(
       'test_wipe',
-      ['test_wipe.c', sim_rooms],
+      'test_wipe.c',
+      link_whole: lib_sim,
       link_with: [node_rooms, lib_peer],
       dependencies: [cmocka, dep_proto, node_dependencies],
       include_directories: includes,

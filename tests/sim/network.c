@@ -740,6 +740,9 @@ static void notice(struct happening *happening) {
     struct noticing *noticing = container_of(happening, struct noticing, happening);
 
     break_connection(noticing->connection);
+    machine_turn(noticing->connection->from);
+    if (noticing->connection->to)
+        machine_turn(noticing->connection->to);
     free(noticing);
 }
 

@@ -67,6 +67,13 @@ static size_t host_backlog(struct host *host, uint64_t id) {
     return node_of(host)->backlog;
 }
 
+/* Failures are silent here: no incoming connection closes. */
+static bool host_hears(struct host *host, uint64_t id) {
+    (void)host;
+    (void)id;
+    return true;
+}
+
 static bool host_linked(struct host *host, uint64_t id) {
     return !node_of(host)->cut && world_node(id)->member && !world_node(id)->cut;
 }
@@ -286,6 +293,7 @@ static void make_node(uint64_t id) {
         .send = host_send,
         .backlog = host_backlog,
         .linked = host_linked,
+        .hears = host_hears,
         .set_peers = host_set_peers,
         .identify = host_identify,
         .fatal = host_fatal,

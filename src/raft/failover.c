@@ -1,0 +1,121 @@
+/*
+ * Early elections. When a leader's process ends, the kernel closes its connections, so the
+ * followers need not wait for the election timeout (docs/internals/membership.md#early-elections).
+ *
+ * This only changes when pre-votes are requested and which are granted, so it cannot affect safety.
+ */
+#include "base/defect.h"
+#include "raft/member_internal.h"
+
+/* Fractions of the election timeout. */
+enum {
+    GRACE_DIVISOR = 12, /* a live leader has this long to reconnect */
+    RETRY_DIVISOR = 50, /* between requests; the others may notice the loss a little later */
+    PERIOD_DIVISOR = 2, /* then ordinary elections take over */
+};
+
+void failover_forget_leader(struct raft *raft) {
+    raft->follower_state.current_leader.id = 0;
+    raft_free(TAKE(raft->follower_state.current_leader.address));
+}
+
+static uint64_t followed_leader(const struct raft *raft) {
+    return raft->state == RAFT_FOLLOWER ? raft->follower_state.current_leader.id : 0;
+}
+
+static bool can_run(const struct member *member) {
+    const struct raft_server *self = member_newest_server(member, member->id);
+
+    return self && self->role == RAFT_VOTER && !member->abstains && !member->expelled &&
+           !member->installing;
+}
+
+static bool is_active(const struct member *member) {
+    return member->failover.term == member->raft.current_term &&
+           member_now(member) < member->failover.until && !member_is_leader(member) &&
+           followed_leader(&member->raft) == 0;
+}
+
+static void begin(struct member *member) {
+    struct raft *raft = &member->raft;
+    uint64_t now = member_now(member);
+
+    failover_forget_leader(raft);
+    member->failover = (struct failover){
+        .term = raft->current_term,
+        .until = now + member->election_timeout / PERIOD_DIVISOR,
+        .due = now,
+        .best = {guard_last_term(raft), raft_last_index(raft), member->id},
+    };
+}
+
+static void watch_leader(struct member *member, uint64_t leader) {
+    struct failover *failover = &member->failover;
+    struct host *host = member->host;
+
+    if (host->linked(host, leader) || host->hears(host, leader) || !can_run(member))
+        *failover = (struct failover){0};
+    else if (failover->suspect != leader)
+        *failover = (struct failover){
+            .suspect = leader,
+            .due = member_now(member) + member->election_timeout / GRACE_DIVISOR,
+        };
+    else if (member_now(member) >= failover->due)
+        begin(member);
+}
+
+bool failover_advance(struct member *member) {
+    struct failover *failover = &member->failover;
+    struct raft *raft = &member->raft;
+
+    if (followed_leader(raft) != 0)
+        watch_leader(member, followed_leader(raft));
+    if (followed_leader(raft) != 0 || failover->due == 0)
+        return false;
+    if (!is_active(member) || failover->best.id != member->id || !can_run(member)) {
+        failover->due = failover->suspect = 0;
+        return false;
+    }
+    if (member_now(member) < failover->due)
+        return false;
+    failover->due = member_now(member) + member->election_timeout / RETRY_DIVISOR + 1;
+    if (raft->state == RAFT_FOLLOWER)
+        raft->follower_state.randomized_election_timeout = 0;
+    else
+        raft->candidate_state.randomized_election_timeout = 0;
+    return true;
+}
+
+uint64_t failover_deadline(const struct member *member) {
+    return member->failover.due != 0 ? member->failover.due : UINT64_MAX;
+}
+
+/* The newer log wins, as in Raft; the id breaks ties. */
+static bool ranks_below(const struct candidate *a, const struct candidate *b) {
+    if (a->last_term != b->last_term)
+        return a->last_term < b->last_term;
+    if (a->last_index != b->last_index)
+        return a->last_index < b->last_index;
+    return a->id < b->id;
+}
+
+static bool ignores_request(struct member *member, const struct raft_request_vote *request) {
+    struct candidate candidate = {request->last_log_term, request->last_log_index,
+                                  request->candidate_id};
+
+    if (DEFECT(ONE_LINK_DEPOSES) && followed_leader(&member->raft) != 0)
+        failover_forget_leader(&member->raft);
+    if (!request->pre_vote || request->term <= member->raft.current_term || !is_active(member))
+        return false;
+    if (ranks_below(&candidate, &member->failover.best))
+        return true;
+    member->failover.best = candidate;
+    return false;
+}
+
+bool failover_ignores(struct member *member, const struct raft_message *message) {
+    if (message->type == RAFT_REQUEST_VOTE)
+        return ignores_request(member, &message->request_vote);
+    return message->type == RAFT_REQUEST_VOTE_RESULT && message->request_vote_result.vote_granted &&
+           is_active(member) && member->failover.best.id != member->id;
+}

@@ -1,0 +1,158 @@
+/* Early elections in virtual time: when they happen, and when they must not. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "admin.h"
+#include "base/defect.h"
+#include "network.h"
+#include "oracle.h"
+#include "store/fs/sync.h"
+
+enum { ROUNDS = 21, ELECTION_TIMEOUT = SECOND, HEARTBEAT = 100 * MS };
+
+enum defect defect_chosen;
+
+static struct machine *leader;
+
+static uint64_t term(void) {
+    struct member_view view;
+
+    assert_non_null(oracle_leader());
+    member_get_view(node_member(oracle_leader()->node), &view);
+    return view.term;
+}
+
+/* Returns the time that it took. */
+static uint64_t run_until(bool (*condition)(void)) {
+    uint64_t start = world_now();
+
+    while (!condition()) {
+        assert_true(world_now() - start < 60 * (uint64_t)SECOND);
+        assert_true(world_step());
+    }
+    return world_now() - start;
+}
+
+static void run_for(uint64_t time) {
+    for (uint64_t end = world_now() + time; world_now() < end;)
+        assert_true(world_step());
+}
+
+static bool is_settled(void) {
+    return admin_settled() && oracle_agree();
+}
+
+static bool another_leads(void) {
+    return oracle_leader() && oracle_leader() != leader;
+}
+
+static void settle(void) {
+    network_heal();
+    run_until(is_settled);
+    run_for(10 * (uint64_t)SECOND); /* until all links are back */
+    leader = oracle_leader();
+}
+
+static void close_connections(struct machine *follower) {
+    network_break(leader->number, follower->number);
+    machine_turn(follower);
+}
+
+static void close_all_connections(void) {
+    for (unsigned i = 1; i <= machine_count; i++)
+        if (&machines[i] != leader)
+            close_connections(&machines[i]);
+}
+
+static void a_killed_leader_is_replaced_at_once_and_in_one_term(void **fixture) {
+    (void)fixture;
+    for (int i = 0; i < ROUNDS; i++) {
+        uint64_t before;
+
+        settle();
+        before = term();
+        machine_crash(leader, "kill -9");
+        close_all_connections();
+        assert_in_range(run_until(another_leads), 0, ELECTION_TIMEOUT / 4);
+        assert_int_equal(term(), before + 1);
+        machine_start(leader);
+    }
+}
+
+static void a_silent_leader_gets_the_whole_timeout(void **fixture) {
+    (void)fixture;
+    for (int i = 0; i < ROUNDS; i++) {
+        settle();
+        machine_pause(leader, 8 * (uint64_t)SECOND);
+        assert_true(run_until(another_leads) >= ELECTION_TIMEOUT - HEARTBEAT);
+    }
+}
+
+static void a_leader_that_reconnects_stays(void **fixture) {
+    uint64_t before;
+
+    (void)fixture;
+    settle();
+    before = term();
+    close_all_connections();
+    settle();
+    assert_int_equal(term(), before);
+}
+
+static bool a_broken_link_deposes(void) {
+    struct machine *follower;
+    uint64_t before;
+
+    settle();
+    before = term();
+    follower = &machines[leader->number % machine_count + 1];
+    network_block(leader->number, follower->number, true);
+    network_block(follower->number, leader->number, true);
+    close_connections(follower);
+    run_for(5 * (uint64_t)SECOND);
+    settle();
+    return term() != before;
+}
+
+static void one_broken_link_does_not_depose_the_leader(void **fixture) {
+    (void)fixture;
+    assert_false(a_broken_link_deposes());
+    defect_chosen = DEFECT_ONE_LINK_DEPOSES;
+    assert_true(a_broken_link_deposes());
+    defect_chosen = NO_DEFECT;
+}
+
+int main(int argc, char **argv) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_killed_leader_is_replaced_at_once_and_in_one_term),
+        cmocka_unit_test(a_silent_leader_gets_the_whole_timeout),
+        cmocka_unit_test(a_leader_that_reconnects_stays),
+        cmocka_unit_test(one_broken_link_does_not_depose_the_leader),
+    };
+    int failed;
+
+    store_sync_init();
+    world_init(1, false);
+    oracle_init();
+    network_options.delay_high = 5 * (uint64_t)MS;
+    machine_count = argc > 1 ? (unsigned)strtoul(argv[1], NULL, 10) : 3;
+    for (unsigned i = 1; i <= machine_count; i++) {
+        machine_init(&machines[i], i);
+        machines[i].bootstrap = i == 1;
+    }
+    for (unsigned i = 1; i <= machine_count; i++)
+        machine_start(&machines[i]);
+    admin_start(machine_count, false);
+    failed = cmocka_run_group_tests(tests, NULL, NULL);
+    /* Crashed nodes leave Berkeley DB's memory behind, so skip the leak check. */
+    fflush(NULL);
+    _exit(failed);
+}
