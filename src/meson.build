@@ -1,6 +1,7 @@
 # One static library a room, in the order in which they may use each other. A room's library holds its own code only;
 # executables link the rooms they need, the upper ones first.
 subdir('base')
+subdir('metrics')
 subdir('format')
 subdir('store')
 subdir('kv')

@@ -48,3 +48,14 @@ uint64_t histogram_quantile(const struct histogram *histogram, double part) {
 double histogram_mean(const struct histogram *histogram) {
     return histogram->count ? histogram->sum / (double)histogram->count : 0;
 }
+
+void histogram_cumulate(const struct histogram *histogram, const uint64_t *bounds, unsigned count,
+                        uint64_t *ret_counts) {
+    uint64_t seen = 0;
+
+    for (unsigned i = 0, bucket = 0; i < count; i++) {
+        for (unsigned last = bucket_of(bounds[i]); bucket <= last && seen < histogram->count;)
+            seen += histogram->buckets[bucket++];
+        ret_counts[i] = seen;
+    }
+}

@@ -25,3 +25,7 @@ void histogram_add(struct histogram *histogram, uint64_t value);
  * the greatest one. */
 uint64_t histogram_quantile(const struct histogram *histogram, double part);
 double histogram_mean(const struct histogram *histogram);
+/* For each of the ascending bounds, counts the values up to it. Values that are less than 1 % above
+ * a bound may be counted too. */
+void histogram_cumulate(const struct histogram *histogram, const uint64_t *bounds, unsigned count,
+                        uint64_t *ret_counts);

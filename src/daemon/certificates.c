@@ -253,7 +253,8 @@ static void check_expiries(uv_timer_t *timer) {
     struct survey survey = {.now = now, .next = now + DAY};
 
     tls_visit_expiries(certificates->credentials, check_expiry, &survey);
-    service_set_alarm(certificates->service, survey.alarm ? "certificate-ends" : NULL);
+    service_set_alarm(certificates->service, ALARM_CERTIFICATE_ENDS,
+                      survey.alarm ? "certificate expires soon" : NULL);
     check(uv_timer_start(timer, check_expiries, (uint64_t)(survey.next - now) * 1000, 0) == 0);
 }
 

@@ -242,10 +242,8 @@ static void describe(void *data, char *text, size_t size) {
                  status->role == RAFTKV__V1__ROLE__ROLE_NONVOTER ? "non-voter" : "follower",
                  leaderless ? "without a leader" : "of ", leaderless ? "" : status->leader,
                  status->term, status->applied_index);
-    if (status->alarm[0])
-        snprintf(text + strlen(text), size - strlen(text), "; %s",
-                 strcmp(status->alarm, "no-space") == 0 ? "low disk space"
-                                                        : "certificate expires soon");
+    for (size_t i = 0; i < status->n_alarms; i++)
+        snprintf(text + strlen(text), size - strlen(text), "; %s", status->alarms[i]->message);
     raftkv__v1__member_status__free_unpacked(status, NULL);
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/attempts.h"
 #include "base/check.h"
+#include "base/histogram.h"
 #include "base/journal.h"
 #include "base/memory.h"
 #include "kv/kv.h"
@@ -292,8 +293,12 @@ struct copies {
 struct measure {
     bool under_way;
     struct job job;
-    struct log_store_stats log;
-    struct state_stats state;
+    /* A scrape does not wait for a slow lane, so it reads a copy that no job writes. */
+    struct {
+        struct log_store_stats log;
+        struct state_stats state;
+    } next, last;
+    bool has_last;
     struct histogram write_latency; /* us, of a write to the log */
 };
 

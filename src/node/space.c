@@ -87,6 +87,7 @@ void space_update(struct node *node) {
     if (alarm != space->alarm) {
         space->alarm = alarm;
         node->changed = true;
+        service_set_alarm(node->service, ALARM_NO_SPACE, alarm ? "low disk space" : NULL);
         say(node, waiting);
         if (alarm && !waiting)
             compaction_start(node); /* that is what can be given back */

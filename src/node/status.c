@@ -20,8 +20,6 @@ void status_fill(void *data, Raftkv__V1__MemberStatus *status) {
     struct node *node = data;
     const struct staging *staging = &node->staging;
 
-    if (node->space.alarm)
-        status->alarm = xstrdup("no-space");
     status->free_bytes = node->space.free == UINT64_MAX ? 0 : node->space.free;
     status->snapshot_count = node->compaction.stats.count;
     status->snapshot_index = node->compaction.stats.index;

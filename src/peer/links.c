@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "metrics/statistics.h"
 #include "net/recheck.h"
 #include "peer/dial.h"
 #include "peer/links_private.h"

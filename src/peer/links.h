@@ -1,6 +1,6 @@
 /*
  * peer: the links between nodes. It never interprets the messages that it carries, and leaves it to
- * the node whom to admit. It may use base, proto, net, tls, the service's statistics and libuv.
+ * the node whom to admit. It may use base, proto, net, tls, metrics and libuv.
  *
  * A link is one TCP connection in one direction (proto/peer.proto): a node sends on the connections
  * that it opened and receives on those that it accepted. It reconnects with backoff and jitter.
@@ -12,8 +12,8 @@
 #include "base/error.h"
 #include "base/host.h"
 #include "base/journal.h"
+#include "metrics/statistics.h"
 #include "net/secure.h"
-#include "service/core/statistics.h"
 
 struct links;
 

@@ -1,11 +1,3 @@
-# What rooms that only count need of the service.
-lib_statistics = static_library(
-  'statistics',
-  'core/statistics.c',
-  dependencies: dep_proto,
-  include_directories: includes,
-)
-
 lib_service = static_library(
   'service',
   [
@@ -14,6 +6,7 @@ lib_service = static_library(
     'auth/execute_access.c',
     'auth/passwords.c',
     'auth/rights.c',
+    'cluster/alarms.c',
     'cluster/cluster.c',
     'cluster/execute_backup.c',
     'cluster/execute_members.c',
@@ -25,6 +18,7 @@ lib_service = static_library(
     'cluster/joins.c',
     'core/admit.c',
     'core/call.c',
+    'core/clients.c',
     'core/core.c',
     'core/counts.c',
     'core/deadlines.c',

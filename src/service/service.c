@@ -27,6 +27,7 @@ struct service *service_new(const struct service_options *options) {
     service->forwards.sequence = options->host->random(options->host);
     service->index_asked.number = options->host->random(options->host);
     list_init(&service->calls);
+    list_init(&service->clients);
     list_init(&service->lingering);
     list_init(&service->arrived);
     list_init(&service->waiting);

@@ -12,17 +12,19 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/alarm.h"
 #include "base/host.h"
 #include "base/join_policy.h"
 #include "proto/unpack.h"
 #include "raft/member.h"
-#include "service/core/statistics.h"
 #include "service/flow.h"
 #include "store/state/state.h"
 
 struct service;
 struct call;
 struct kv_access;
+struct service_client;
+struct statistics;
 
 /* A chunk of a backup; all is the node's. */
 struct service_backup {
@@ -55,8 +57,9 @@ struct asker {
 struct service_caller {
     const char *door; /* "TCP", "D-Bus": for the list of operations; static */
     struct asker asker;
-    struct flow *flow;      /* NULL: the caller takes responses of any size at any time */
-    service_reply reply;    /* the one answer */
+    struct service_client *client; /* its connection (core/clients.h); may be NULL */
+    struct flow *flow;             /* NULL: the caller takes responses of any size at any time */
+    service_reply reply;           /* the one answer */
     service_reply progress; /* NULL, or called before that with progress, if the request wants it */
     void *data;
 };
@@ -122,9 +125,9 @@ size_t service_local_operations(struct service *service,
 /* Whoever has doors adds what they have counted. */
 typedef void (*service_doors)(void *data, struct statistics *statistics);
 void service_set_doors(struct service *service, service_doors doors, void *data);
-/* What is wrong around the node, as the status says it while the node has no alarm of its own.
- * NULL: nothing. Static. */
-void service_set_alarm(struct service *service, const char *alarm);
+/* Raises an alarm with a short message, such as "low disk space", or clears it (NULL). The message
+ * is copied, and public: it must not contain keys or user names. Logging is left to the caller. */
+void service_set_alarm(struct service *service, enum alarm alarm, const char *message);
 /* Has the status say that other machines can reach the node without TLS. */
 void service_set_unprotected(struct service *service);
 /* Publishes this node's etcd URL to the other members. The string is copied. */

@@ -1,4 +1,5 @@
 /* What a node says of itself in numbers. */
+#include "metrics/statistics.h"
 #include "test_service_world.h"
 
 #include <string.h>

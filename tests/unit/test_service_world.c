@@ -6,6 +6,7 @@
 #include "as_root.h"
 #include "base/journal.h"
 #include "journal_fields.h"
+#include "metrics/statistics.h"
 #include "proto/bytes.h"
 #include "raft/recent.h"
 

@@ -13,6 +13,7 @@
 #include "api/dbus/objects.h"
 #include "api/dbus/watch_objects.h"
 #include "base/memory.h"
+#include "metrics/statistics.h"
 
 enum {
     PROCESS_MAX = 64,        /* messages in one bus_process(), so that the loop gets its turn */

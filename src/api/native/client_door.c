@@ -6,6 +6,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/message_ids.h"
+#include "metrics/statistics.h"
 #include "net/recheck.h"
 #include "api/native/client_door_private.h"
 

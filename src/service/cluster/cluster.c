@@ -14,12 +14,14 @@ static void init(struct service *service, const struct service_options *options)
 
 static void deinit(struct service *service) {
     joins_deinit(service);
+    alarms_deinit(service);
     free(TAKE(service->cluster));
 }
 
 static void add_statistics(struct service *service, struct statistics *statistics) {
     service->node->add_statistics(service->node->data, statistics);
     stats_add_requests(service, statistics);
+    alarms_add_statistics(service, statistics);
 }
 
 static const struct request_handler *const handlers[] = {

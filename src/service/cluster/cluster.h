@@ -28,11 +28,16 @@ struct cluster {
     size_t collections;     /* calls that wait for the status of all members */
     service_doors doors;
     void *doors_data;
-    const char *alarm; /* NULL: none */
+    char *alarms[ALARM_COUNT]; /* their messages; NULL: not raised */
     bool unprotected;
 };
 
 struct operation;
+
+/* alarms.c */
+void alarms_fill_status(const struct service *service, Raftkv__V1__MemberStatus *status);
+void alarms_add_statistics(const struct service *service, struct statistics *statistics);
+void alarms_deinit(struct service *service);
 
 /* execute_members.c */
 int validate_member_name(const char *name, struct failure *failure);

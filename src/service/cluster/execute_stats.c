@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "metrics/statistics.h"
 #include "service/cluster/cluster.h"
 #include "service/core/core.h"
 
@@ -59,13 +60,11 @@ void service_set_doors(struct service *service, service_doors doors, void *data)
 
 static void answer(struct call *call, struct statistics *statistics) {
     Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
-    Raftkv__V1__StatsResponse stats = RAFTKV__V1__STATS_RESPONSE__INIT;
 
-    stats.n_statistics = statistics->count;
-    stats.statistics = statistics->list;
     response.body_case = RAFTKV__V1__RESPONSE__BODY_STATS;
-    response.stats = &stats;
+    response.stats = statistics_to_message(statistics);
     call_answer(call, &response);
+    raftkv__v1__stats_response__free_unpacked(response.stats, NULL);
 }
 
 static const struct stage stage_measuring = {.name = "measuring"};

@@ -42,18 +42,12 @@ Raftkv__V1__MemberStatus *service_local_status(struct service *service) {
     status->unprotected = service->cluster->unprotected;
     if (service->node)
         service->node->fill_status(service->node->data, status);
-    if (!*status->alarm && service->cluster->alarm)
-        status->alarm = xstrdup(service->cluster->alarm);
+    alarms_fill_status(service, status);
     return status;
 }
 
 void service_set_unprotected(struct service *service) {
     service->cluster->unprotected = true;
-}
-
-void service_set_alarm(struct service *service, const char *alarm) {
-    service->cluster->alarm = alarm;
-    service_notice(service);
 }
 
 static void know_member(struct service *service, const struct server *server,

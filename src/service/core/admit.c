@@ -1,6 +1,7 @@
 /* Where requests enter: validates them, applies the limits, and passes them on to routing. */
 #include "base/check.h"
 #include "base/journal.h"
+#include "service/core/clients.h"
 #include "service/core/core.h"
 #include "service/core/forward.h"
 #include "service/core/operations.h"
@@ -138,11 +139,15 @@ struct call *service_handle_for(struct service *service, Raftkv__V1__Request *re
     call->asker = caller->asker;
     call->flow = caller->flow;
     call->progress = caller->progress;
+    call->client = caller->client;
+    if (call->client)
+        client_count_request(call->client, &call->asker, call->begun);
     return start(call);
 }
 
 void service_cancel(struct service *service, struct call *call) {
     check(call->service == service);
+    call->client = NULL;
     if (!call->ended && !operation_outlives(call))
         call_end(call);
 }

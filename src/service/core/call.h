@@ -46,6 +46,8 @@ struct call {
     struct operation *operation; /* NULL: it is none, or has ended */
     bool orphaned;               /* the caller is gone, and it goes on as an operation */
     struct asker asker;
+    struct service_client *client;          /* NULL: none, or the caller is gone */
+    struct call_profile *profile;           /* NULL: the call has not been sampled (slow.h) */
     Raftkv__V1__PasswordHash *new_password; /* in the place of that in set_user; NULL: none */
     uint64_t from; /* member that forwarded it; 0: it came in through a door here */
     uint64_t from_forward_id;

@@ -11,6 +11,7 @@
 #include "service/core/forward_answers.h"
 #include "service/core/known_roles.h"
 #include "service/core/read_index.h"
+#include "service/core/slow.h"
 
 struct service {
     struct host *host;
@@ -33,6 +34,8 @@ struct service {
     struct operations *operations;
     struct request_counts *counts; /* by the number of the kind */
     uint64_t forwarded_to_us;
+    struct list clients;
+    struct slow_calls slow;
 
     unsigned replying;    /* reply callbacks on the stack */
     bool beginning;       /* calls in `arrived` are being begun */
@@ -68,6 +71,7 @@ struct service {
     struct auth *auth;
     struct cluster *cluster;
     struct leases *leases;
+    struct monitor *monitor;
     struct range_deletes *range_deletes;
     struct watches *watches;
 };

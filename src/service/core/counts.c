@@ -1,8 +1,7 @@
 #include "service/core/counts.h"
 
-#include <stdio.h>
-
 #include "base/memory.h"
+#include "metrics/statistics.h"
 #include "service/core/core.h"
 
 /* What became of the requests of one kind. */
@@ -45,12 +44,10 @@ void stats_add_requests(const struct service *service, struct statistics *statis
         const char *kind = request_kind(i) ? request_kind(i)->name : "";
 
         for (enum error_code code = ERROR_OK; code < ERROR_CODE_COUNT; code++) {
-            char of[64];
-
-            if (counts->answered[code] == 0)
-                continue;
-            snprintf(of, sizeof of, "%s.%s", kind, code == ERROR_OK ? "OK" : error_name(code));
-            statistics_add(statistics, STATISTIC_REQUESTS_ANSWERED, of, counts->answered[code]);
+            if (counts->answered[code] > 0)
+                statistics_add_pair(statistics, STATISTIC_REQUESTS_ANSWERED, kind,
+                                    code == ERROR_OK ? "OK" : error_name(code),
+                                    counts->answered[code]);
         }
         if (counts->latency)
             statistics_add_histogram(statistics, STATISTIC_REQUESTS_LATENCY, kind, counts->latency);

@@ -62,6 +62,8 @@ struct request_handler {
     const struct reader *reader;
     /* After write_propose(): the command was applied, successfully or not. */
     void (*applied)(struct call *call, const struct kv_result *result);
+    /* On the node that call->client is connected to: the request has succeeded. */
+    void (*succeeded)(struct call *call, const Raftkv__V1__Response *response);
     /* True if the write involves no lease, so that its command need not name the user. */
     bool (*without_lease)(const Raftkv__V1__Request *request);
 };
@@ -99,6 +101,9 @@ struct feature {
     /* Another member's state, as of this index, has replaced ours. */
     void (*state_replaced)(struct service *service, uint64_t index);
 
+    void (*client_closed)(struct service *service, struct service_client *client);
+    /* A call ends after at least SlowRequestSec=. The outcome is "OK", "Cancelled" or an error. */
+    void (*call_was_slow)(struct service *service, const struct call *call, const char *outcome);
     void (*add_statistics)(struct service *service, struct statistics *statistics);
 };
 

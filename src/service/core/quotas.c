@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "metrics/statistics.h"
 #include "service/core/core.h"
 
 #define NO_USER "(none)" /* no user can have this name */

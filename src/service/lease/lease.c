@@ -1,6 +1,7 @@
 #include "service/lease/lease.h"
 
 #include "base/memory.h"
+#include "metrics/statistics.h"
 #include "service/core/core.h"
 #include "service/lease/checkpoints.h"
 #include "service/lease/leases.h"

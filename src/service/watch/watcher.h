@@ -20,6 +20,7 @@ enum {
 struct watcher;
 struct watcher_options {
     struct asker asker;
+    struct service_client *client; /* may be NULL; must outlive the watcher */
     /*
      * An answer to one of its requests, by its id; valid during the call. An error to the id of a
      * watch is the end of that one. Called from the functions below too, and must not call any of

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/defect.h"
 #include "base/memory.h"
+#include "metrics/statistics.h"
 #include "service/auth/rights.h"
 #include "service/core/core.h"
 #include "service/core/response.h"

@@ -1,0 +1,12 @@
+#include "base/alarm.h"
+
+const char *alarm_name(enum alarm alarm) {
+    static const char *const names[ALARM_COUNT] = {
+        [ALARM_DATA_DIFFERS] = "data-differs",
+        [ALARM_NO_SPACE] = "no-space",
+        [ALARM_CERTIFICATE_ENDS] = "certificate-ends",
+        [ALARM_NO_SPACE_FOR_SNAPSHOT] = "no-space-for-snapshot",
+    };
+
+    return names[alarm];
+}

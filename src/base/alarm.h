@@ -1,0 +1,15 @@
+/* Conditions that need an administrator. A node can have several at once; see service_set_alarm().
+ */
+#pragma once
+
+/* The most severe first. docs/guide/monitoring.md describes them. */
+enum alarm {
+    ALARM_DATA_DIFFERS,
+    ALARM_NO_SPACE,
+    ALARM_CERTIFICATE_ENDS,
+    ALARM_NO_SPACE_FOR_SNAPSHOT,
+    ALARM_COUNT
+};
+
+/* The name in the status, the metrics and the journal, such as "no-space". */
+const char *alarm_name(enum alarm alarm);

@@ -1,0 +1,39 @@
+/*
+ * metrics: the registry of a node's statistics, and their two formats, `stats` and Prometheus text.
+ * It counts nothing: each part of the node keeps its own counters, and adds their values here when
+ * asked. May use base and proto.
+ */
+#pragma once
+
+#include "base/histogram.h"
+#include "metrics/registry.h"
+#include "proto/unpack.h"
+
+struct sample {
+    struct sample *next;
+    char *labels[METRIC_LABELS_MAX]; /* values, in the order of the registry */
+    uint64_t number;
+    const struct histogram *histogram;
+};
+
+/* The values at one moment. Empty when zeroed. */
+struct statistics {
+    struct sample *first[STATISTIC_COUNT], *last[STATISTIC_COUNT];
+};
+
+/* Adds a value in the registry's unit. The label is copied; it is NULL if the statistic has none.
+ */
+void statistics_add(struct statistics *statistics, enum statistic statistic, const char *label,
+                    uint64_t number);
+/* The same for a statistic with two labels. */
+void statistics_add_pair(struct statistics *statistics, enum statistic statistic, const char *first,
+                         const char *second, uint64_t number);
+/* The histogram holds microseconds, and is borrowed until statistics_deinit(). */
+void statistics_add_histogram(struct statistics *statistics, enum statistic statistic,
+                              const char *label, const struct histogram *histogram);
+void statistics_deinit(struct statistics *statistics);
+
+/* Free the result with raftkv__v1__stats_response__free_unpacked(). */
+Raftkv__V1__StatsResponse *statistics_to_message(const struct statistics *statistics);
+/* Returns the Prometheus text format, version 0.0.4. The caller frees it. */
+char *statistics_to_prometheus(const struct statistics *statistics);

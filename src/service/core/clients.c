@@ -1,0 +1,49 @@
+#include "service/core/clients.h"
+
+#include "service/core/core.h"
+
+enum {
+    WINDOW_MS = 5000,
+    SPAN_MIN_MS = 1000, /* or the first request of a connection would have an enormous rate */
+    MINUTE_MS = 60 * 1000,
+};
+
+void service_client_open(struct service *service, struct service_client *client,
+                         client_describe describe) {
+    uint64_t now = service->host->now(service->host);
+
+    *client = (struct service_client){.describe = describe, .opened = now, .window = now};
+    list_init(&client->leases);
+    list_append(&service->clients, &client->link);
+}
+
+void service_client_close(struct service *service, struct service_client *client) {
+    FEATURES_CALL(service, client_closed, client);
+    list_remove(&client->link);
+}
+
+static void advance_window(struct service_client *client, uint64_t now) {
+    uint64_t passed = (now - client->window) / WINDOW_MS;
+
+    if (passed == 0)
+        return;
+    client->previous = passed == 1 ? client->current : 0;
+    client->current = 0;
+    client->window += passed * WINDOW_MS;
+}
+
+void client_count_request(struct service_client *client, const struct asker *asker, uint64_t now) {
+    advance_window(client, now);
+    client->asker = *asker;
+    client->requests++;
+    client->current++;
+}
+
+uint64_t client_rate(struct service_client *client, uint64_t now) {
+    uint64_t span;
+
+    advance_window(client, now);
+    span = now - client->window + (client->window > client->opened ? WINDOW_MS : 0);
+    return (client->previous + client->current) * MINUTE_MS /
+           (span > SPAN_MIN_MS ? span : SPAN_MIN_MS);
+}

@@ -1,0 +1,44 @@
+/*
+ * The client connections of all interfaces, for `raftkvctl clients`. An interface embeds a
+ * service_client in each connection, and passes it with requests and watchers; the service counts.
+ */
+#pragma once
+
+#include "base/list.h"
+#include "service/service.h"
+
+/* What only the interface knows of a connection. */
+struct client_description {
+    const char *interface; /* "TCP", "etcd" or "D-Bus"; static */
+    char address[80];
+    uint64_t received, sent; /* bytes */
+    struct asker asker;      /* preset to that of the latest request */
+};
+
+/* Called only when the connections are listed. Must not call the service. */
+typedef void (*client_describe)(struct service_client *client, struct client_description *ret);
+
+/* Private to the service. */
+struct service_client {
+    struct list link;
+    client_describe describe;
+    struct asker asker;
+    uint64_t opened; /* host time */
+    uint64_t requests;
+    uint64_t window;            /* host time at which the current window of the rate began */
+    uint64_t current, previous; /* requests in that window, and in the one before it */
+    size_t watches;
+    struct list leases; /* see lease/holders.h */
+    size_t lease_count;
+};
+
+void service_client_open(struct service *service, struct service_client *client,
+                         client_describe describe);
+/* Call it after cancelling its calls and freeing its watchers, and before service_free(). */
+void service_client_close(struct service *service, struct service_client *client);
+
+/* ---- for the service ---- */
+
+void client_count_request(struct service_client *client, const struct asker *asker, uint64_t now);
+/* Requests per minute, measured over the last 5 to 10 seconds. */
+uint64_t client_rate(struct service_client *client, uint64_t now);

@@ -1,0 +1,21 @@
+/*
+ * Finds out where slow calls spend their time, by sampling. Twenty times per threshold, a timer
+ * charges the time since the last sample to the stage of each call that is at least that old. A
+ * fast call is never sampled, and no stage has to read a clock.
+ */
+#pragma once
+
+#include "service/core/call.h"
+
+struct slow_calls {
+    uint64_t threshold_ms; /* 0: off */
+    uint64_t sampled_at;   /* host time */
+    uint64_t count;
+};
+
+uint64_t slow_deadline(const struct service *service);
+void slow_tick(struct service *service);
+/* A call ends that has reached the threshold. Reports it, unless it is expected to take long. */
+void slow_report(struct call *call, const char *outcome);
+/* For a reported call: writes a list such as "480 ms writing the log, 25 ms applying". */
+void slow_describe(const struct call *call, char *text, size_t size);
