@@ -3,11 +3,12 @@
  * those who read them. It knows no database and no network, and reads nothing but the descriptor
  * that backup_check() is given. May use base and proto; store, node and client use it.
  *
- * backup: one file that holds a snapshot of the state. All numbers are little-endian.
+ * backup: one file that holds a snapshot of the state, without its history. All numbers are
+ * little-endian.
  *
  *   8 bytes   "RAFTKVBK"
  *   4         format: 1; 2 with transactions or leases; 3 with users or roles; 4 with lease
- *             checkpoints
+ *             checkpoints; 5 with data of protocol version 5
  *   4         size of the header
  *   ...       the header: an encoded BackupHeader (proto/snapshot.proto)
  *   4         CRC-32C of all bytes before
@@ -35,6 +36,8 @@ enum {
     BACKUP_FORMAT_OF_LEASES = 2,
     BACKUP_FORMAT_OF_USERS = 3,
     BACKUP_FORMAT_OF_LEASE_CHECKPOINTS = 4,
+    BACKUP_FORMAT_OF_CHOSEN_LEASES = 5,
+    BACKUP_FORMAT_MAX = 5,
     BACKUP_VERSION_MAX = 63, /* characters of the software's version */
 };
 

@@ -152,11 +152,11 @@ static int read_start(struct backup_file *file, uint32_t *ret_size) {
     r = read_number32(file, &format);
     if (r != 0)
         return r;
-    if (format < BACKUP_FORMAT || format > BACKUP_FORMAT_OF_LEASE_CHECKPOINTS)
+    if (format < BACKUP_FORMAT || format > BACKUP_FORMAT_MAX)
         return failure_set(file->failure, ERROR_INVALID_ARGUMENT,
                            "The format field at byte %d of the backup is %" PRIu32
                            ", but this raftkv reads only formats up to %d.",
-                           BACKUP_MAGIC_SIZE, format, BACKUP_FORMAT_OF_LEASE_CHECKPOINTS);
+                           BACKUP_MAGIC_SIZE, format, BACKUP_FORMAT_MAX);
     r = read_number32(file, ret_size);
     if (r == 0 && *ret_size > BACKUP_HEADER_SIZE_MAX)
         return damaged(file, BACKUP_MAGIC_SIZE + 4,
@@ -205,6 +205,8 @@ static int read_chunk(struct backup_file *file, uint32_t size,
         return damaged(file, offset, "%s", why.message);
     snapshot_reader_accept(&file->reader, &chunk);
     snapshot_chunk_deinit(&chunk);
+    if (file->reader.history.from != 0)
+        return damaged(file, offset, "the chunk has a history, which a backup cannot contain.");
     return visitor ? visitor->chunk(visitor->data, file->data.data, size, file->failure) : 0;
 }
 

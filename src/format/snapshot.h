@@ -1,7 +1,7 @@
 /*
  * snapshot: a whole state at one applied index as bytes: a header, then chunks of records in key
- * order, and behind the last of them the shared records in the order of their names. What streams,
- * stages and backups hold.
+ * order, the shared records in name order and, between members, the history. What streams, stages
+ * and backups hold.
  *
  * A chunk is an encoded SnapshotChunk (proto/snapshot.proto), then four bytes, little-endian: the
  * CRC-32C of all encoded SnapshotChunks up to and including this one. So a chunk fits only behind
@@ -43,6 +43,21 @@ struct snapshot_header {
 
 void snapshot_header_deinit(struct snapshot_header *header);
 
+/* How far back the history in a snapshot reaches. */
+struct snapshot_history {
+    uint64_t from;          /* the first revision whose changes it has; 0: there is no history */
+    uint64_t complete_from; /* earlier revisions can be watched, but not read */
+};
+
+/* The parts of a snapshot, in their order. */
+enum snapshot_section {
+    SECTION_KEYS,
+    SECTION_SHARED,
+    SECTION_OLD_VERSIONS,
+    SECTION_CHANGES,
+    SECTION_COUNT,
+};
+
 /* Reading chunks, in the order they were made: what a stage and a backup share. */
 
 struct snapshot_reader {
@@ -52,7 +67,20 @@ struct snapshot_reader {
     uint32_t checksum;
     uint32_t protocol; /* that a member must speak to understand the log */
     bool complete;     /* the last chunk was read */
-    struct buffer key; /* the last one read, or the name of the last shared record */
+    struct snapshot_history history;
+    /* The position of the last item. */
+    enum snapshot_section section;
+    struct buffer key;
+    uint64_t revision;
+    uint32_t number;
+};
+
+/* Items are ordered by these fields. */
+struct snapshot_position {
+    enum snapshot_section section;
+    struct bytes key;  /* or name */
+    uint64_t revision; /* the end of an old version; that of a piece of changes */
+    uint32_t number;
 };
 
 /* A record of a chunk; the pointers are into what was decoded. */
@@ -60,11 +88,19 @@ struct snapshot_record {
     const uint8_t *key;
     size_t key_size;
     struct state_record record;
+    uint64_t end; /* of an old version; otherwise 0 */
 };
 
 /* The same of a shared record. */
 struct snapshot_shared {
     struct bytes name, data;
+};
+
+/* A piece of the list of changes, and the position of its last change. */
+struct snapshot_changes {
+    uint64_t revision;
+    uint32_t number;
+    struct bytes data;
 };
 
 /* A decoded chunk. */
@@ -73,11 +109,17 @@ struct snapshot_chunk {
     size_t count;
     struct snapshot_shared *shared; /* they follow the records */
     size_t shared_count;
+    struct snapshot_record *old_versions;
+    size_t old_count;
+    struct snapshot_changes *changes;
+    size_t changes_count;
+    struct snapshot_history history;
     bool last;
     uint32_t protocol;
     void *message; /* owns what the records point to */
     /* How the reader stands behind it. */
     uint64_t bytes, shared_bytes;
+    struct snapshot_position position;
     uint32_t checksum;
 };
 

@@ -10,7 +10,7 @@
 
 enum {
     CHECKSUM_SIZE = 4,
-    FIELDS_OF_RECORD = 7, /* its own, and the one that holds it */
+    FIELDS_OF_RECORD = 8, /* its own, and the one that holds it */
     FIELDS_AROUND = 64,
     DEPTH_MAX = 2,
 };
@@ -86,7 +86,21 @@ void snapshot_reader_deinit(struct snapshot_reader *reader) {
     buffer_deinit(&reader->key);
 }
 
-static int check_record(const struct snapshot_reader *reader,
+/* Moves the chunk's position to the next item. False: the item is out of order. */
+static bool advance(struct snapshot_chunk *chunk, struct snapshot_position next) {
+    const struct snapshot_position last = chunk->position;
+    int order = bytes_compare(last.key, next.key);
+
+    chunk->position = next;
+    if (last.section != next.section)
+        return last.section < next.section;
+    if (order != 0)
+        return order < 0;
+    return last.revision != next.revision ? last.revision < next.revision
+                                          : last.number < next.number;
+}
+
+static int check_record(const Raftkv__V1__SnapshotChunk *message,
                         const Raftkv__V1__SnapshotRecord *item, struct failure *failure) {
     if (item->base.n_unknown_fields > 0)
         return bad(failure, "A record has a field that this version of raftkv does not know.");
@@ -95,39 +109,44 @@ static int check_record(const struct snapshot_reader *reader,
     if (item->value.len > VALUE_SIZE_MAX)
         return bad(failure, "A record's value is too large.");
     if (item->create_revision == 0 || item->create_revision > item->modify_revision ||
-        item->modify_revision > reader->index || item->version == 0)
+        item->modify_revision > message->index || item->version == 0)
         return bad(failure, "A record has an invalid revision or version.");
-    if (item->lease >= item->modify_revision)
+    /* Since then, clients can choose the ID of a lease. */
+    if (item->lease >= item->modify_revision && message->protocol < PROTOCOL_OF_HISTORY)
         return bad(failure, "A record's lease is not older than the record.");
     return 0;
+}
+
+static struct snapshot_record record_of(const Raftkv__V1__SnapshotRecord *item) {
+    return (struct snapshot_record){
+        .key = item->key.data,
+        .key_size = item->key.len,
+        .record = {item->create_revision, item->modify_revision, item->version, item->lease,
+                   item->value.data, item->value.len},
+        .end = item->end,
+    };
 }
 
 /* Fills ret->records and the totals behind them. */
 static int take_records(const struct snapshot_reader *reader,
                         const Raftkv__V1__SnapshotChunk *message, struct snapshot_chunk *ret,
                         struct failure *failure) {
-    struct bytes last = {reader->key.data, reader->key.size};
-
     ret->records = xcalloc(message->n_records + 1, sizeof *ret->records);
     ret->count = message->n_records;
     ret->bytes = reader->bytes;
     for (size_t i = 0; i < ret->count; i++) {
         const Raftkv__V1__SnapshotRecord *item = message->records[i];
         const struct bytes key = {item->key.data, item->key.len};
-        int r = check_record(reader, item, failure);
+        int r = check_record(message, item, failure);
 
         if (r < 0)
             return r;
-        if (bytes_compare(last, key) >= 0)
+        if (item->end != 0)
+            return bad(failure, "A current record has an end revision.");
+        if (!advance(ret, (struct snapshot_position){SECTION_KEYS, key, 0, 0}))
             return bad(failure, "A record's key is out of order.");
-        last = key;
         ret->bytes += item->key.len + item->value.len;
-        ret->records[i] = (struct snapshot_record){
-            .key = item->key.data,
-            .key_size = item->key.len,
-            .record = {item->create_revision, item->modify_revision, item->version, item->lease,
-                       item->value.data, item->value.len},
-        };
+        ret->records[i] = record_of(item);
     }
     return 0;
 }
@@ -147,10 +166,6 @@ static int check_shared(const Raftkv__V1__SharedRecord *item, struct failure *fa
 static int take_shared(const struct snapshot_reader *reader,
                        const Raftkv__V1__SnapshotChunk *message, struct snapshot_chunk *ret,
                        struct failure *failure) {
-    struct bytes last = {0};
-
-    if (reader->shared_records > 0)
-        last = (struct bytes){reader->key.data, reader->key.size};
     ret->shared = xcalloc(message->n_shared + 1, sizeof *ret->shared);
     ret->shared_count = message->n_shared;
     ret->shared_bytes = reader->shared_bytes;
@@ -161,16 +176,75 @@ static int take_shared(const struct snapshot_reader *reader,
 
         if (r < 0)
             return r;
-        if (bytes_compare(last, name) >= 0)
+        if (!advance(ret, (struct snapshot_position){SECTION_SHARED, name, 0, 0}))
             return bad(failure, "A shared record's name is out of order.");
-        last = name;
         ret->shared_bytes += item->name.len + item->data.len;
-        ret->shared[i] = (struct snapshot_shared){last, {item->data.data, item->data.len}};
+        ret->shared[i] = (struct snapshot_shared){name, {item->data.data, item->data.len}};
     }
     return 0;
 }
 
-/* Of both kinds. */
+static bool is_in_history(const Raftkv__V1__SnapshotChunk *message, uint64_t revision) {
+    return message->history_from > 0 && revision >= message->history_from &&
+           revision <= message->index;
+}
+
+static int take_old_versions(const Raftkv__V1__SnapshotChunk *message, struct snapshot_chunk *ret,
+                             struct failure *failure) {
+    ret->old_versions = xcalloc(message->n_old_versions + 1, sizeof *ret->old_versions);
+    ret->old_count = message->n_old_versions;
+    for (size_t i = 0; i < ret->old_count; i++) {
+        const Raftkv__V1__SnapshotRecord *item = message->old_versions[i];
+        const struct bytes key = {item->key.data, item->key.len};
+        int r = check_record(message, item, failure);
+
+        if (r < 0)
+            return r;
+        if (item->end <= item->modify_revision || !is_in_history(message, item->end))
+            return bad(failure, "An old version has an invalid end revision.");
+        if (!advance(ret, (struct snapshot_position){SECTION_OLD_VERSIONS, key, item->end, 0}))
+            return bad(failure, "An old version is out of order.");
+        ret->old_versions[i] = record_of(item);
+    }
+    return 0;
+}
+
+static int take_changes(const Raftkv__V1__SnapshotChunk *message, struct snapshot_chunk *ret,
+                        struct failure *failure) {
+    ret->changes = xcalloc(message->n_changes + 1, sizeof *ret->changes);
+    ret->changes_count = message->n_changes;
+    for (size_t i = 0; i < ret->changes_count; i++) {
+        const Raftkv__V1__SnapshotChanges *item = message->changes[i];
+        struct snapshot_position position = {SECTION_CHANGES, {0}, item->revision, item->number};
+
+        if (item->base.n_unknown_fields > 0 || item->data.len == 0)
+            return bad(failure, "A list of changes is empty or has an unknown field.");
+        if (!is_in_history(message, item->revision))
+            return bad(failure, "A list of changes is outside the snapshot's history.");
+        if (!advance(ret, position))
+            return bad(failure, "A list of changes is out of order.");
+        ret->changes[i] = (struct snapshot_changes){
+            item->revision, item->number, {item->data.data, item->data.len}};
+    }
+    return 0;
+}
+
+static int take_history(const struct snapshot_reader *reader,
+                        const Raftkv__V1__SnapshotChunk *message, struct snapshot_chunk *ret,
+                        struct failure *failure) {
+    int r;
+
+    if (message->history_from > message->index + 1 || message->complete_from > message->index)
+        return bad(failure, "The snapshot's history starts after its index.");
+    if (reader->chunks > 0 && (message->history_from != reader->history.from ||
+                               message->complete_from != reader->history.complete_from))
+        return bad(failure, "The chunks disagree on where the history starts.");
+    ret->history = (struct snapshot_history){message->history_from, message->complete_from};
+    r = take_old_versions(message, ret, failure);
+    return r < 0 ? r : take_changes(message, ret, failure);
+}
+
+/* Of keys and shared records. */
 static int check_totals(const struct snapshot_reader *reader,
                         const Raftkv__V1__SnapshotChunk *message, const struct snapshot_chunk *ret,
                         struct failure *failure) {
@@ -190,15 +264,20 @@ static int check_chunk(const struct snapshot_reader *reader,
         return bad(failure, "The chunk has a field that this version of raftkv does not know.");
     if (message->index != reader->index)
         return bad(failure, "The chunk belongs to a snapshot of another index.");
-    if (message->n_records == 0 && message->n_shared == 0 && !message->last)
+    if (message->n_records == 0 && message->n_shared == 0 && message->n_old_versions == 0 &&
+        message->n_changes == 0 && !message->last)
         return bad(failure, "The chunk is empty, but is not the last one.");
     if (message->n_records > 0 && reader->shared_records > 0)
         return bad(failure, "A key follows the shared records.");
     ret->last = message->last;
     ret->protocol = message->protocol;
+    ret->position = (struct snapshot_position){reader->section, buffer_bytes(&reader->key),
+                                               reader->revision, reader->number};
     r = take_records(reader, message, ret, failure);
     if (r == 0)
         r = take_shared(reader, message, ret, failure);
+    if (r == 0)
+        r = take_history(reader, message, ret, failure);
     return r < 0 ? r : check_totals(reader, message, ret, failure);
 }
 
@@ -253,11 +332,6 @@ int snapshot_reader_decode(const struct snapshot_reader *reader, const void *dat
     return 0;
 }
 
-static void set_last(struct snapshot_reader *reader, const uint8_t *key, size_t size) {
-    reader->key.size = 0;
-    buffer_append(&reader->key, key, size);
-}
-
 void snapshot_reader_accept(struct snapshot_reader *reader, const struct snapshot_chunk *chunk) {
     reader->chunks++;
     reader->records += chunk->count;
@@ -267,15 +341,14 @@ void snapshot_reader_accept(struct snapshot_reader *reader, const struct snapsho
     reader->checksum = chunk->checksum;
     reader->complete = chunk->last;
     reader->protocol = chunk->protocol;
-    if (chunk->shared_count > 0) {
-        struct bytes name = chunk->shared[chunk->shared_count - 1].name;
-
-        set_last(reader, name.data, name.size);
-    } else if (chunk->count > 0) {
-        const struct snapshot_record *last = &chunk->records[chunk->count - 1];
-
-        set_last(reader, last->key, last->key_size);
-    }
+    reader->history = chunk->history;
+    if (chunk->last) /* it may be empty */
+        return;
+    reader->section = chunk->position.section;
+    reader->revision = chunk->position.revision;
+    reader->number = chunk->position.number;
+    reader->key.size = 0;
+    buffer_append(&reader->key, chunk->position.key.data, chunk->position.key.size);
 }
 
 void snapshot_chunk_deinit(struct snapshot_chunk *chunk) {
@@ -283,5 +356,7 @@ void snapshot_chunk_deinit(struct snapshot_chunk *chunk) {
         protobuf_c_message_free_unpacked(chunk->message, NULL);
     free(chunk->records);
     free(chunk->shared);
+    free(chunk->old_versions);
+    free(chunk->changes);
     *chunk = (struct snapshot_chunk){0};
 }
