@@ -85,7 +85,7 @@ struct engine {
     uint8_t *input;
 };
 
-static uint64_t now(void) {
+uint64_t engine_now(void) {
     struct timespec time;
 
     clock_gettime(CLOCK_MONOTONIC, &time);
@@ -100,7 +100,7 @@ struct buffer *connection_output(struct connection *connection) {
 
 /* Whether a client that is free begins now, and from when its latency counts. */
 static bool takes_turn(struct engine *e, uint64_t *ret_started) {
-    *ret_started = now();
+    *ret_started = engine_now();
     if (e->schedule.rate == 0)
         return e->phase != PHASE_DRAINING;
     if (!schedule_is_due(&e->schedule, *ret_started))
@@ -124,7 +124,7 @@ static bool next_operation(struct engine *e, unsigned number, struct operation *
             client->again = true;
         }
         *ret = workload_put(&e->workload, client->key);
-        *ret_started = now();
+        *ret_started = engine_now();
         return true;
     case PHASE_WARMING:
     case PHASE_MEASURING:
@@ -183,13 +183,26 @@ void connection_complete(struct connection *c, unsigned number, unsigned code) {
     client = &e->clients[number];
     if (client->started == 0 || number % e->connections_count != c->number)
         return;
-    count(e, client, code < ENGINE_CODES ? code : ENGINE_CODES - 1, now());
+    count(e, client, code < ENGINE_CODES ? code : ENGINE_CODES - 1, engine_now());
     client->started = 0;
     /* What fails while loading has its next try with the next tick, not in a tight loop. */
     if (e->phase == PHASE_LOADING && code != 0)
         return;
     /* A connection that can't take it breaks when its output is flushed, right after this. */
     (void)begin(c, number);
+}
+
+void connection_event(struct connection *c, uint64_t started) {
+    if (is_measured(c->engine))
+        histogram_add(&c->engine->result->events, engine_now() - started);
+}
+
+void connection_count_error(struct connection *c, unsigned code) {
+    c->engine->result->errors[code]++;
+}
+
+bool connection_has_task(const struct connection *c, unsigned n) {
+    return n % c->engine->connections_count == c->number;
 }
 
 /* ---- connections ---- */
@@ -212,7 +225,7 @@ static void close_connection(struct connection *c) {
 /* Its operations under way are lost; it comes back, to the next endpoint if this one is gone. */
 static void break_connection(struct connection *c) {
     struct engine *e = c->engine;
-    uint64_t time = now();
+    uint64_t time = engine_now();
 
     close_connection(c);
     if (!c->up)
@@ -240,7 +253,7 @@ static void open_session(struct connection *c) {
 
     c->session = e->protocol->open(c, endpoints, &c->fd);
     if (!c->session) {
-        c->retry_at = now() + SECOND;
+        c->retry_at = engine_now() + SECOND;
         return;
     }
     c->up = true;
@@ -258,7 +271,7 @@ static void start_connecting(struct connection *c) {
     }
     c->fd = socket(target->address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (c->fd < 0) {
-        c->retry_at = now() + SECOND;
+        c->retry_at = engine_now() + SECOND;
         return;
     }
     setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
@@ -356,7 +369,8 @@ static void handle_event(struct connection *c, uint32_t events) {
 
 /* Gives what is due to clients that are free. */
 static void begin_what_is_due(struct engine *e) {
-    for (unsigned i = 0; i < e->options->clients && schedule_is_due(&e->schedule, now()); i++) {
+    for (unsigned i = 0; i < e->options->clients && schedule_is_due(&e->schedule, engine_now());
+         i++) {
         unsigned number = e->next_client++ % e->options->clients;
         struct connection *c = &e->connections[number % e->connections_count];
 
@@ -428,7 +442,7 @@ static void show_progress(struct engine *e, uint64_t time) {
 
 /* Until something happens or is due; what is due already waits for a client that is free. */
 static int wait_for_events(struct engine *e, struct epoll_event *events) {
-    uint64_t wait = 10 * MILLISECOND, time = now(), next = schedule_next(&e->schedule);
+    uint64_t wait = 10 * MILLISECOND, time = engine_now(), next = schedule_next(&e->schedule);
 
     if (next > time && next - time < wait)
         wait = next - time;
@@ -452,8 +466,9 @@ static int loop(struct engine *e, struct failure *failure) {
     struct epoll_event events[ENGINE_CONNECTIONS_MAX];
     uint64_t tick_at = 0;
 
-    enter(e, e->options->reads > 0 && !e->options->loaded ? PHASE_LOADING : PHASE_WARMING, now());
-    e->progress_at = now();
+    enter(e, e->options->reads > 0 && !e->options->loaded ? PHASE_LOADING : PHASE_WARMING,
+          engine_now());
+    e->progress_at = engine_now();
     while (e->phase != PHASE_DONE) {
         int n = wait_for_events(e, events);
         uint64_t time;
@@ -461,7 +476,7 @@ static int loop(struct engine *e, struct failure *failure) {
         for (int i = 0; i < n; i++)
             handle_event(events[i].data.ptr, events[i].events);
         begin_what_is_due(e);
-        time = now();
+        time = engine_now();
         if (time >= tick_at) {
             tick(e, time);
             tick_at = time + 10 * MILLISECOND;

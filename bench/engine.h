@@ -54,10 +54,20 @@ struct buffer *connection_output(struct connection *connection);
 /* For protocols: this client's operation has ended. May submit the next one before it returns. */
 void connection_complete(struct connection *connection, unsigned client, unsigned code);
 
+/* For protocols: a watch event has arrived for a write that started at this time. */
+void connection_event(struct connection *connection, uint64_t started);
+/* For protocols: a request that belongs to no client has failed. */
+void connection_count_error(struct connection *connection, unsigned code);
+/* For protocols: whether the n-th of some tasks falls to this connection. */
+bool connection_has_task(const struct connection *connection, unsigned n);
+/* Monotonic time in nanoseconds. */
+uint64_t engine_now(void);
+
 struct result {
     double seconds;           /* as measured */
     uint64_t operations;      /* that succeeded while it measured */
     struct histogram latency; /* of those, and of what was under way at its end; nanoseconds */
+    struct histogram events;  /* from the start of a write to its watch event */
     uint64_t errors[ENGINE_CODES];
     double cpu_seconds; /* of this process, warm-up and loading included */
     uint64_t done;      /* operations that succeeded, warm-up and loading included */

@@ -1,5 +1,6 @@
 #include "bench/grpc.h"
 
+#include <endian.h>
 #include <errno.h>
 #include <nghttp2/nghttp2.h>
 #include <stdbool.h>
@@ -22,6 +23,7 @@ struct call {
     unsigned code;
     struct buffer request, response;
     size_t sent;
+    bool streams;
 };
 
 struct grpc_session {
@@ -31,7 +33,6 @@ struct grpc_session {
     void *data;
     struct call *calls; /* all */
     struct call *free;
-    struct call *prepared;
 };
 
 static ssize_t read_request(nghttp2_session *http, int32_t stream, uint8_t *target, size_t room,
@@ -40,11 +41,13 @@ static ssize_t read_request(nghttp2_session *http, int32_t stream, uint8_t *targ
     size_t size = call->request.size - call->sent;
 
     (void)http, (void)stream, (void)data;
+    if (size == 0)
+        return NGHTTP2_ERR_DEFERRED;
     if (size > room)
         size = room;
     memcpy(target, call->request.data + call->sent, size);
     call->sent += size;
-    if (call->sent == call->request.size)
+    if (call->sent == call->request.size && !call->streams)
         *flags |= NGHTTP2_DATA_FLAG_EOF;
     return (ssize_t)size;
 }
@@ -64,13 +67,35 @@ static int on_header(nghttp2_session *http, const nghttp2_frame *frame, const ui
     return 0;
 }
 
+static void deliver_messages(struct grpc_session *session, struct call *call) {
+    struct buffer *input = &call->response;
+    size_t at = 0;
+
+    while (input->size - at >= PREFIX_SIZE) {
+        uint32_t size;
+
+        memcpy(&size, input->data + at + 1, sizeof size);
+        size = be32toh(size);
+        if (input->size - at - PREFIX_SIZE < size)
+            break;
+        session->complete(session->data, call->path, call->client, GRPC_OK,
+                          input->data + at + PREFIX_SIZE, size);
+        at += PREFIX_SIZE + size;
+    }
+    input->size -= at;
+    if (at > 0)
+        memmove(input->data, input->data + at, input->size);
+}
+
 static int on_data(nghttp2_session *http, uint8_t flags, int32_t stream, const uint8_t *bytes,
                    size_t size, void *data) {
     struct call *call = nghttp2_session_get_stream_user_data(http, stream);
 
-    (void)flags, (void)data;
+    (void)flags;
     if (call)
         buffer_append(&call->response, bytes, size);
+    if (call && call->streams)
+        deliver_messages(data, call);
     return 0;
 }
 
@@ -84,6 +109,8 @@ static int on_stream_close(nghttp2_session *http, int32_t stream, uint32_t error
         return 0;
     if (call->code == GRPC_NO_STATUS && error == NGHTTP2_REFUSED_STREAM)
         call->code = GRPC_UNAVAILABLE;
+    if (call->streams && call->code == GRPC_OK)
+        call->code = GRPC_NO_STATUS;
     if (call->response.size >= PREFIX_SIZE) {
         message = call->response.data + PREFIX_SIZE;
         size = call->response.size - PREFIX_SIZE;
@@ -135,7 +162,9 @@ struct grpc_session *grpc_session_free(struct grpc_session *session) {
     return NULL;
 }
 
-uint8_t *grpc_begin(struct grpc_session *session, const char *path, unsigned client, size_t size) {
+static struct call *prepare(struct grpc_session *session, const char *path, unsigned client,
+                            const ProtobufCMessage *request) {
+    size_t size = protobuf_c_message_get_packed_size(request);
     struct call *call = session->free;
     uint8_t *frame;
 
@@ -159,8 +188,8 @@ uint8_t *grpc_begin(struct grpc_session *session, const char *path, unsigned cli
     frame[3] = (uint8_t)(size >> 8);
     frame[4] = (uint8_t)size;
     call->request.size = PREFIX_SIZE + size;
-    session->prepared = call;
-    return frame + PREFIX_SIZE;
+    protobuf_c_message_pack(request, frame + PREFIX_SIZE);
+    return call;
 }
 
 static nghttp2_nv header(const char *name, const char *value) {
@@ -173,8 +202,7 @@ static nghttp2_nv header(const char *name, const char *value) {
     };
 }
 
-int grpc_submit(struct grpc_session *session) {
-    struct call *call = TAKE(session->prepared);
+static int submit(struct grpc_session *session, struct call *call, bool streams) {
     const nghttp2_nv headers[] = {
         header(":method", "POST"),
         header(":scheme", "http"),
@@ -186,9 +214,20 @@ int grpc_submit(struct grpc_session *session) {
     const nghttp2_data_provider provider = {.source.ptr = call, .read_callback = read_request};
     int32_t stream;
 
+    call->streams = streams;
     stream = nghttp2_submit_request(session->http, NULL, headers, sizeof headers / sizeof *headers,
                                     &provider, call);
     return stream < 0 ? -EPROTO : 0;
+}
+
+int grpc_call(struct grpc_session *session, const char *path, unsigned client,
+              const ProtobufCMessage *request) {
+    return submit(session, prepare(session, path, client, request), false);
+}
+
+int grpc_stream(struct grpc_session *session, const char *path, unsigned client,
+                const ProtobufCMessage *request) {
+    return submit(session, prepare(session, path, client, request), true);
 }
 
 int grpc_receive(struct grpc_session *session, const uint8_t *data, size_t size) {

@@ -1,9 +1,10 @@
 /*
- * gRPC's unary calls over HTTP/2 (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md)
+ * gRPC calls over HTTP/2 (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md)
  * without encryption, as much of it as a bench needs.
  */
 #pragma once
 
+#include <protobuf-c/protobuf-c.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -27,12 +28,13 @@ struct grpc_session *grpc_session_new(const char *authority, grpc_complete compl
 /* Calls under way end silently. Takes NULL; returns NULL. */
 struct grpc_session *grpc_session_free(struct grpc_session *session);
 
-/*
- * Begins a call of "/service/method". `path` must outlive it. The message has to be written into
- * what grpc_begin() returns, which has room for `size` bytes, before the next call of any function.
- */
-uint8_t *grpc_begin(struct grpc_session *session, const char *path, unsigned client, size_t size);
-int grpc_submit(struct grpc_session *session);
+/* Starts a unary call of "/service/method". `path` must outlive it. */
+int grpc_call(struct grpc_session *session, const char *path, unsigned client,
+              const ProtobufCMessage *request);
+/* Opens a stream with one request. Each response is reported with code 0, and its end with another
+ * code. */
+int grpc_stream(struct grpc_session *session, const char *path, unsigned client,
+                const ProtobufCMessage *request);
 
 /* Takes what was received; -EPROTO when it is not HTTP/2. */
 int grpc_receive(struct grpc_session *session, const uint8_t *data, size_t size);

@@ -17,23 +17,19 @@ raftkv_bench = executable(
 # The other side of the comparison; not installed.
 libnghttp2 = dependency('libnghttp2', required: get_option('etcd_bench'))
 if libnghttp2.found()
-  etcd_generated = custom_target(
-    'etcd-generated',
-    input: 'etcd.proto',
-    output: ['etcd.pb-c.c', 'etcd.pb-c.h'],
-    command: [protoc_c, '--c_out=@OUTDIR@', '--proto_path=@CURRENT_SOURCE_DIR@', '@INPUT@'],
-  )
-  lib_etcd_generated = static_library(
-    'etcd-generated',
-    etcd_generated,
-    c_args: ['-w'],
-    dependencies: libprotobuf_c,
-  )
-  executable(
+  lib_etcd_bench = static_library(
     'etcd-bench',
-    ['etcd-bench.c', 'grpc.c', 'grpc_tls.c', etcd_generated[1]],
-    link_with: [lib_bench, lib_etcd_generated, client_rooms],
-    dependencies: [dep_proto, client_dependencies, libnghttp2, openssl],
+    ['etcd_session.c', 'grpc.c', 'grpc_tls.c'],
+    dependencies: [dep_etcd_proto, libnghttp2, openssl],
     include_directories: includes,
   )
+  foreach name : ['etcd-bench', 'kubernetes-bench']
+    executable(
+      name,
+      name + '.c',
+      link_with: [lib_etcd_bench, lib_bench, client_rooms],
+      dependencies: [dep_etcd_proto, client_dependencies, libnghttp2, openssl],
+      include_directories: includes,
+    )
+  endforeach
 endif

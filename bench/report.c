@@ -75,6 +75,10 @@ static void print_json(const struct bench_options *options, const struct protoco
     json_object_object_add(object, "keys", json_object_new_uint64(options->keys));
     json_object_object_add(object, "operations", json_object_new_uint64(result->operations));
     json_object_object_add(object, "latency_ms", json_latency(&result->latency));
+    if (result->events.count > 0) {
+        json_object_object_add(object, "events", json_object_new_uint64(result->events.count));
+        json_object_object_add(object, "event_latency_ms", json_latency(&result->events));
+    }
     json_object_object_add(object, "errors", errors);
     json_object_object_add(object, "operations_in_all", json_object_new_uint64(result->done));
     add_double(object, "client_cpu_seconds", result->cpu_seconds);

@@ -6,6 +6,7 @@
  * "value_size", "keys", "operations", "latency_ms": {"mean", "p50", "p90", "p99", "p99.9", "max"},
  * "errors": {NAME: count, ...}, "operations_in_all", "client_cpu_seconds"}. Latencies and errors
  * are also of what was under way at the end. The last two include warm-up and loading.
+ * kubernetes-bench adds "events" and "event_latency_ms".
  */
 #pragma once
 

@@ -23,13 +23,13 @@ from typing import Any, NamedTuple, Self
 START_LIMIT = 30  # seconds for a cluster to be ready
 TICKS = os.sysconf("SC_CLK_TCK")
 
-Result = dict[str, Any]  # as raftkv-bench prints it, and node_cpu_seconds
+Result = dict[str, Any]  # as raftkv-bench prints it, with node_cpu_seconds and written_bytes
 
 
 class Load(NamedTuple):
     """What the clients do."""
 
-    operation: str  # put, get or mixed
+    operation: str  # put, get, mixed or kubernetes
     clients: int
     pipeline: int = 1  # clients that share a connection
     rate: int = 0  # operations a second that are due; 0: as answers come
@@ -64,7 +64,8 @@ class Side:
         self.options = options
         self.keys, self.nodes, self.cache = keys or options.keys, nodes, cache
         self.processes: list[subprocess.Popen[bytes]] = []
-        self.endpoints: list[str] = []
+        self.endpoints: list[str] = []  # for the load
+        self.etcd_endpoints: list[str] = []
         self.seeds = itertools.count(1)  # or each round would find the keys of the last one in the cache
 
     def __enter__(self) -> Self:
@@ -99,6 +100,19 @@ class Side:
         with open(self.directory / f"{name}.log", "wb") as log:
             self.processes.append(subprocess.Popen(command, stdout=log, stderr=log))
 
+    def kill(self, number: int) -> None:
+        self.processes[number].kill()
+        self.processes[number].wait()
+
+    def restart(self, number: int) -> None:
+        with open(self.directory / f"n{number}.log", "ab") as log:
+            self.processes[number] = subprocess.Popen(self.processes[number].args, stdout=log, stderr=log)
+
+    def written_bytes(self) -> float:
+        """What a process has written to the disk, on average."""
+        texts = [Path(f"/proc/{process.pid}/io").read_text() for process in self.processes]
+        return sum(int(text.split("\nwrite_bytes:")[1].split()[0]) for text in texts) / len(texts)
+
     def cpu_seconds(self) -> list[float]:
         """Of each process."""
         lines = [Path(f"/proc/{process.pid}/stat").read_text() for process in self.processes]
@@ -129,12 +143,13 @@ class Side:
         """The clients go to all nodes in turn, beginning with the one of this number."""
         self.check_alive()
         first %= len(self.endpoints)
-        before = self.cpu_seconds()
+        before, written = self.cpu_seconds(), self.written_bytes()
         result = self.run(load, self.endpoints[first:] + self.endpoints[:first])
         if load.operation != "get":
             self.settle()
         self.check_alive()
         result["node_cpu_seconds"] = [now - then for now, then in zip(self.cpu_seconds(), before)]
+        result["written_bytes"] = self.written_bytes() - written
         return result
 
     def syncs(self) -> list[int]:
@@ -159,6 +174,7 @@ class BenchSide(Side):
     """Measured by the loop of bench/engine.c."""
 
     program = ""
+    state_directory = ""  # within a data directory: the data without the log
 
     def call(self, program: str, *words: str) -> subprocess.CompletedProcess[bytes]:
         """Runs a program of the build."""
@@ -175,13 +191,16 @@ class BenchSide(Side):
             self.call("src/client/raftkvctl", "certificate", *words, place).check_returncode()
 
     def bench(self, load: Load, endpoints: list[str], *more: str) -> Result:
+        program, operation = self.program, load.operation
+        if operation == "kubernetes":
+            program, operation = "kubernetes-bench", "put"
         ended = self.call(
-            f"bench/{self.program}", load.operation, f"--endpoints={','.join(endpoints)}",
+            f"bench/{program}", operation, f"--endpoints={','.join(endpoints)}",
             f"--clients={load.clients}", f"--pipeline={load.pipeline}", f"--keys={self.keys}",
             f"--value-size={self.options.value_size}", "--output=json", *more,
         )  # fmt: skip
         if ended.returncode != 0:
-            sys.exit(f"bench: {self.program} has failed: {ended.stderr.decode()}{ended.stdout.decode()}")
+            sys.exit(f"bench: {program} has failed: {ended.stderr.decode()}{ended.stdout.decode()}")
         result: Result = json.loads(ended.stdout)
         return result
 
@@ -199,6 +218,7 @@ class BenchSide(Side):
 
 class Etcd(BenchSide):
     program = "etcd-bench"
+    state_directory = "member/snap"
 
     def start(self) -> None:
         addresses = [f"127.0.0.1:{port}" for port in free_ports(2 * self.nodes)]
@@ -220,7 +240,7 @@ class Etcd(BenchSide):
                 command += [f"{port}cert-file={files}/tls.crt", f"{port}key-file={files}/tls.key"]
                 command += [f"{port}trusted-ca-file={files}/ca.crt", f"{port}client-cert-auth"]
             self.spawn(f"n{i}", command)
-        self.endpoints = addresses[: self.nodes]
+        self.endpoints = self.etcd_endpoints = addresses[: self.nodes]
         for client in clients:
             wait_until(f"{self.title} getting ready", partial(self.is_healthy, client))
 
@@ -243,17 +263,22 @@ class EtcdWithTls(Etcd):
 
 class Raftkv(BenchSide):
     program = "raftkv-bench"
+    state_directory = "state"
+    baseline = False
 
     def start(self) -> None:
-        addresses = [f"127.0.0.1:{port}" for port in free_ports(2 * self.nodes)]
-        self.endpoints, peers = addresses[: self.nodes], addresses[self.nodes :]
+        addresses = [f"127.0.0.1:{port}" for port in free_ports(3 * self.nodes)]
+        self.native_endpoints, peers = addresses[0::3], addresses[1::3]
+        self.etcd_endpoints = [] if self.baseline else addresses[2::3]
+        self.endpoints = self.etcd_endpoints if self.program == "etcd-bench" else self.native_endpoints
         if self.tls:
             self.make_certificates()
         for i, peer in enumerate(peers):
             (self.directory / f"n{i}.conf").write_text(
-                f"[Node]\nListenClients={self.endpoints[i]}\nListenPeers={peer}\n"
+                f"[Node]\nListenClients={self.native_endpoints[i]}\nListenPeers={peer}\n"
                 f"DataDirectory={self.directory}/data{i}\nBootstrap={'yes' if i == 0 else 'no'}\n"
                 + (f"StateCacheBytes={self.cache}\n" if self.cache else "")
+                + (f"ListenEtcd={self.etcd_endpoints[i]}\n" if self.etcd_endpoints else "")
             )
         self.launch()
         for i in range(1, self.nodes):
@@ -261,24 +286,37 @@ class Raftkv(BenchSide):
 
     def launch(self) -> None:
         """Returns when the cluster serves."""
-        daemon = str(self.options.build / "src/daemon/raftkvd")
+        daemon = str((self.options.baseline if self.baseline else self.options.build) / "src/daemon/raftkvd")
         for i in range(self.nodes):
             self.spawn(f"n{i}", [daemon, f"n{i}", f"--config={self.directory}/n{i}.conf", "--bus=none"])
         wait_until(f"{self.title} getting ready", partial(self.control, "health"))
 
     def settle(self) -> None:
-        for endpoint in self.endpoints:
+        for endpoint in self.native_endpoints:
             self.call("src/client/raftkvctl", f"--endpoints={endpoint}", "snapshot").check_returncode()
 
     def control(self, *words: str) -> Result:
         """What raftkvctl prints; empty when it fails."""
         self.check_alive()
-        ended = self.call("src/client/raftkvctl", f"--endpoints={self.endpoints[0]}", "--output=json", *words)
+        endpoint = f"--endpoints={self.native_endpoints[0]}"
+        ended = self.call("src/client/raftkvctl", endpoint, "--output=json", *words)
         return json.loads(ended.stdout) if ended.returncode == 0 else {}
 
 
 class RaftkvWithTls(Raftkv):
     tls = True
+
+
+class RaftkvWithGrpc(Raftkv):
+    """Measured through its etcd port, with the same client as etcd."""
+
+    program = "etcd-bench"
+
+
+class Baseline(Raftkv):
+    """Another build of raftkvd, such as an earlier release."""
+
+    baseline = True
 
 
 class Redis(Side):
@@ -334,6 +372,8 @@ SIDES: dict[str, type[Side]] = {
     "etcd": Etcd,
     "etcd-tls": EtcdWithTls,
     "redis": Redis,
+    "baseline": Baseline,
     "raftkv": Raftkv,
+    "raftkv-grpc": RaftkvWithGrpc,
     "raftkv-tls": RaftkvWithTls,
 }

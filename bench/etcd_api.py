@@ -1,0 +1,60 @@
+"""The few single calls of etcd's gRPC protocol that the scenarios make, to etcd and raftkv alike."""
+
+import importlib
+import subprocess
+import sys
+import tempfile
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+import grpc
+
+SCHEMAS = Path(__file__).resolve().parent.parent / "proto/etcd"
+ALL_KEYS = {"key": b"key-", "range_end": b"key."}
+
+
+@cache
+def messages() -> dict[str, Any]:
+    with tempfile.TemporaryDirectory() as directory:
+        command = ["protoc", f"--python_out={directory}", "kv.proto", "cluster.proto"]
+        subprocess.run(command, cwd=SCHEMAS, check=True)
+        sys.path.append(directory)
+        return vars(importlib.import_module("kv_pb2")) | vars(importlib.import_module("cluster_pb2"))
+
+
+class EtcdApi:
+    def __init__(self, endpoint: str):
+        options = {"max_receive_message_length": -1, "use_local_subchannel_pool": 1, "enable_http_proxy": 0}
+        self.channel = grpc.insecure_channel(endpoint, [(f"grpc.{name}", n) for name, n in options.items()])
+        self.types = messages()
+
+    def call(self, method: str, request: str, timeout: float = 60, **fields: Any) -> bytes:
+        encoded = self.types[request](**fields).SerializeToString()
+        return bytes(self.channel.unary_unary(f"/etcdserverpb.{method}")(encoded, timeout=timeout))
+
+    def range(self, **fields: Any) -> Any:
+        return self.types["RangeResponse"].FromString(self.call("KV/Range", "RangeRequest", **fields))
+
+    def succeeds(self, method: str, request: str, timeout: float, **fields: Any) -> bool:
+        try:
+            self.call(method, request, timeout, **fields)
+        except grpc.RpcError:
+            return False
+        return True
+
+    def can_read(self, revision: int = 0) -> bool:
+        return self.succeeds("KV/Range", "RangeRequest", 5, key=b"probe", revision=revision)
+
+    def can_write(self, timeout: float) -> bool:
+        return self.succeeds("KV/Put", "PutRequest", timeout, key=b"probe")
+
+    def revision(self) -> int:
+        return int(self.range(key=b"probe").header.revision)
+
+    def compact(self) -> None:
+        self.call("KV/Compact", "CompactionRequest", revision=self.revision(), physical=True)
+
+    def is_leader(self) -> bool:
+        status = self.types["StatusResponse"].FromString(self.call("Maintenance/Status", "Empty"))
+        return bool(status.leader == status.header.member_id)

@@ -1,0 +1,27 @@
+/* A connection to etcd's protocol, as etcd-bench and kubernetes-bench use it. */
+#pragma once
+
+#include <openssl/ssl.h>
+
+#include "bench/engine.h"
+#include "bench/grpc.h"
+#include "proto/etcd/messages.h"
+
+struct etcd_session {
+    struct connection *connection;
+    struct grpc_session *grpc;
+    SSL *tls;
+    struct buffer received, unsent; /* plain text, when TLS is used */
+};
+
+/* The callback gets the session as its data. */
+struct etcd_session *etcd_session_new(struct connection *connection, grpc_complete complete);
+/* For struct protocol. */
+void etcd_session_free(void *data);
+int etcd_session_receive(void *data, const uint8_t *input, size_t size);
+int etcd_session_flush(void *data);
+
+/* Parses the command line into *options, runs the benchmark and returns the exit status. TLS uses
+ * the files in the directory $RAFTKV_TLS, as raftkv-bench does. */
+int etcd_bench_main(const char *program, const struct protocol *protocol,
+                    struct bench_options *options, int argc, char **argv);

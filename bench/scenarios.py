@@ -1,0 +1,227 @@
+"""The scenarios of bench/compare. Each starts its own clusters, and yields rows with one figure per side."""
+
+import statistics
+import sys
+import threading
+import time
+from argparse import Namespace
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
+
+from etcd_api import ALL_KEYS, EtcdApi
+from measuring import errors, measure, median, print_head, print_row, throughput
+from sides import SIDES, BenchSide, Load, Result, wait_until
+
+Rows = Iterator[tuple[str, dict[str, float]]]
+WITH_ETCD_PORT = ("etcd", "raftkv")
+WITH_ANY_PORT = (*WITH_ETCD_PORT, "baseline")
+
+
+@contextmanager
+def running(
+    options: Namespace, keys: int, value_size: int, nodes: int = 3, only: tuple[str, ...] = ()
+) -> Iterator[list[BenchSide]]:
+    sized = Namespace(**vars(options) | {"keys": keys, "value_size": value_size})
+    sides = [SIDES[name](name, sized, nodes=nodes) for name in options.sides if name in (only or SIDES)]
+    with ExitStack() as stack:
+        yield [stack.enter_context(side) for side in sides if isinstance(side, BenchSide)]
+
+
+def rounds(sides: list[BenchSide], load: Load, options: Namespace) -> dict[str, list[Result]]:
+    results = measure([*sides], [load] * len(sides), options.rounds)
+    for side, result in zip(sides, results):
+        if errors(result):
+            print(f"compare: errors on {side.title}: {[each['errors'] for each in result]}", file=sys.stderr)
+    return {side.title: result for side, result in zip(sides, results)}
+
+
+def medians(results: dict[str, list[Result]], key: Callable[[Result], float]) -> dict[str, float]:
+    return {name: median(result, key) for name, result in results.items()}
+
+
+def each(sides: list[BenchSide], figure: Callable[[BenchSide], float]) -> dict[str, float]:
+    return {side.title: figure(side) for side in sides}
+
+
+def written_per_put(results: list[Result]) -> float:
+    return float(sum(r["written_bytes"] for r in results) / sum(r["operations_in_all"] for r in results))
+
+
+def peak_memory(side: BenchSide) -> float:
+    return side.memory("VmHWM")[0]
+
+
+def wait_until_idle(side: BenchSide) -> None:
+    """Waits for the background work: until nothing was written for three seconds."""
+    before = -1.0
+    while before != (before := side.written_bytes()):
+        time.sleep(3)
+
+
+def retained_revisions(side: BenchSide) -> float:
+    api = EtcdApi(side.etcd_endpoints[0])
+    latest = api.revision()
+    low, high = 1, latest
+    while low < high:
+        middle = (low + high) // 2
+        low, high = (low, middle) if api.can_read(middle) else (middle + 1, high)
+    return 100 * (latest - low + 1) / latest
+
+
+def small(options: Namespace) -> Rows:
+    with running(options, 20000, 256) as sides:
+        yield "puts/s, 256 B", medians(rounds(sides, Load("put", 64), options), throughput)
+        yield "linearizable gets/s, 256 B", medians(rounds(sides, Load("get", 64), options), throughput)
+        reachable = [side for side in sides if side.etcd_endpoints and not side.tls]
+        yield "revisions of those puts that can still be read, %", each(reachable, retained_revisions)
+
+
+def sizes(options: Namespace) -> Rows:
+    for kib in (1, 4, 16):
+        with running(options, 50000, kib << 10, only=WITH_ANY_PORT) as sides:
+            results = rounds(sides, Load("put", 64), options)
+            yield f"puts/s, {kib} KiB", medians(results, throughput)
+            if kib == 4:
+                yield "bytes written per put, 4 KiB", {n: written_per_put(r) for n, r in results.items()}
+                yield "memory, 4 KiB, MiB", each(sides, peak_memory)
+
+
+def kubernetes(options: Namespace) -> Rows:
+    with running(options, 20000, 4096, only=("etcd", "raftkv-grpc")) as sides:
+        results = rounds(sides, Load("kubernetes", 64), options)
+        yield "Kubernetes: updates/s", medians(results, throughput)
+        yield "Kubernetes: events/s", medians(results, lambda r: r["events"] / r["seconds"])
+        yield "Kubernetes: write to event, p99 ms", medians(results, lambda r: r["event_latency_ms"]["p99"])
+        yield "Kubernetes: memory, MiB", each(sides, peak_memory)
+
+
+def load_random_keys(side: BenchSide, count: int) -> tuple[float, float]:
+    """Returns the bytes written and the CPU seconds, per key."""
+    written, cpu, done = side.written_bytes(), side.cpu_seconds()[0], 0
+    while done < count:
+        more = ["--keys=4000000000", "--warmup=0", "--seconds=0.25", f"--seed={next(side.seeds)}"]
+        done += side.bench(Load("put", 64), side.endpoints, *more)["operations_in_all"]
+    side.settle()
+    wait_until_idle(side)
+    return (side.written_bytes() - written) / done, (side.cpu_seconds()[0] - cpu) / done
+
+
+def loading(options: Namespace) -> Rows:
+    costs = []
+    for count in (100000, 1000000):
+        with running(options, 1, 256, nodes=1, only=("raftkv", "baseline")) as sides:
+            costs.append({side.title: load_random_keys(side, count) for side in sides})
+    few, many = costs
+    yield "bytes written per put, 256 B, 1,000,000 random keys", {name: many[name][0] for name in many}
+    yield "CPU time to load 1,000,000 : 100,000 keys", {n: 10 * many[n][1] / few[n][1] for n in many}
+
+
+def count_milliseconds(side: BenchSide) -> float:
+    wait_until_idle(side)
+    api, before, repeats = EtcdApi(side.etcd_endpoints[0]), side.cpu_seconds()[0], 50
+    for _ in range(repeats):
+        if api.range(**ALL_KEYS, count_only=True).count != side.keys:
+            sys.exit(f"compare: {side.title} has miscounted")
+    return 1000 * (side.cpu_seconds()[0] - before) / repeats
+
+
+def get_latency_beside_large_reads(side: BenchSide) -> float:
+    done = threading.Event()
+
+    def read(count_only: bool) -> None:
+        api = EtcdApi(side.etcd_endpoints[0])
+        while not done.is_set():
+            api.call("KV/Range", "RangeRequest", 60, **ALL_KEYS, count_only=count_only, limit=1000)
+
+    with ThreadPoolExecutor(8) as pool:
+        readers = pool.map(read, [True, False] * 4)
+        try:
+            return float(side.run(Load("get", 16, rate=200), side.endpoints)["latency_ms"]["p99"])
+        finally:
+            done.set()
+            list(readers)
+
+
+def counting(options: Namespace) -> Rows:
+    with running(options, 30000, 4096, nodes=1, only=WITH_ETCD_PORT) as sides:
+        yield "CPU time to count 30,000 keys of 4 KiB, ms", each(sides, count_milliseconds)
+        yield "get beside eight counts and lists, p99 ms", each(sides, get_latency_beside_large_reads)
+
+
+def disk_ratio(side: BenchSide) -> float:
+    done = 0
+    while done < side.keys:
+        more = ["--warmup=0", "--seconds=0.25", f"--seed={next(side.seeds)}"]
+        done += side.bench(Load("put", 64), side.endpoints, *more)["operations_in_all"]
+    if side.etcd_endpoints:
+        EtcdApi(side.etcd_endpoints[0]).compact()
+    wait_until_idle(side)
+    files = (side.directory / "data0" / side.state_directory).rglob("*")
+    return float(sum(512 * file.stat().st_blocks for file in files) / (side.keys * side.options.value_size))
+
+
+def space(options: Namespace) -> Rows:
+    with running(options, 100000, 2100, nodes=1, only=WITH_ANY_PORT) as sides:
+        yield "disk : live data, 2,100 B, compacted", each(sides, disk_ratio)
+
+
+def restart(side: BenchSide, number: int) -> None:
+    side.restart(number)
+    wait_until("a restart", lambda: EtcdApi(side.etcd_endpoints[number]).can_read())
+
+
+def failover_milliseconds(side: BenchSide) -> float:
+    time.sleep(1)  # a restarted member has all its connections again
+    apis = [EtcdApi(endpoint) for endpoint in side.etcd_endpoints]
+    leader = [api.is_leader() for api in apis].index(True)
+    begun = time.monotonic()
+    side.kill(leader)
+    wait_until("a failover", lambda: apis[leader - 1].can_write(timeout=0.05))
+    elapsed = time.monotonic() - begun
+    restart(side, leader)
+    return 1000 * elapsed
+
+
+def failover(options: Namespace) -> Rows:
+    with running(options, 1000, 256, only=WITH_ETCD_PORT) as sides:
+        times = [each(sides, failover_milliseconds) for _ in range(7)]
+    yield "failover after kill -9, ms", {name: statistics.median(t[name] for t in times) for name in times[0]}
+
+
+def start_seconds(side: BenchSide) -> float:
+    side.run(Load("put", 64), side.endpoints)  # leaves entries to apply again
+    side.kill(0)
+    begun = time.monotonic()
+    restart(side, 0)
+    return time.monotonic() - begun
+
+
+def start(options: Namespace) -> Rows:
+    with running(options, 10**7, 256, nodes=1, only=("raftkv",)) as sides:
+        yield "start after kill -9, 10,000,000 keys, s", each(sides, start_seconds)
+
+
+def huge(options: Namespace) -> Rows:
+    with running(options, 20 * 10**9 // 4096, 4096, nodes=1, only=("raftkv",)) as sides:
+        rounds(sides, Load("mixed", 64), options)
+        yield "memory with 20 GB of data, MiB", each(sides, peak_memory)
+
+
+ALL = {f.__name__: f for f in (small, sizes, kubernetes, loading, counting, space, failover, start, huge)}
+
+
+def cell(figure: float | None) -> str:
+    return "" if figure is None else f"{figure:,.0f}" if figure >= 100 else f"{figure:.3g}"
+
+
+def run(options: Namespace) -> None:
+    chosen = [ALL[name] for name in options.operations if name in ALL]
+    first, *others = options.sides
+    if chosen:
+        print_head("", *options.sides, *(f"{name} : {first}" for name in others))
+    for scenario in chosen:
+        for title, figures in scenario(options):
+            base = figures.get(first)
+            ratios = [figures[name] / base if base and name in figures else None for name in others]
+            print_row(title, *map(cell, [*map(figures.get, options.sides), *ratios]))
