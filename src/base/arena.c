@@ -6,6 +6,7 @@ enum { ALIGNMENT = 16, SPARE_MAX = 64 * 1024 };
 
 struct piece {
     struct piece *next;
+    size_t size;
     _Alignas(ALIGNMENT) uint8_t data[];
 };
 
@@ -24,6 +25,7 @@ void *arena_take(struct arena *arena, size_t size) {
         arena->last_size = size + (spare < SPARE_MAX ? spare : SPARE_MAX);
         piece = xmalloc(sizeof *piece + arena->last_size);
         piece->next = arena->pieces;
+        piece->size = arena->last_size;
         arena->pieces = piece;
         arena->free = piece->data;
         arena->left = arena->last_size;
@@ -31,6 +33,14 @@ void *arena_take(struct arena *arena, size_t size) {
     arena->free += size;
     arena->left -= size;
     return arena->free - size;
+}
+
+size_t arena_allocated(const struct arena *arena) {
+    size_t size = 0;
+
+    for (const struct piece *piece = arena->pieces; piece; piece = piece->next)
+        size += piece->size;
+    return size;
 }
 
 void arena_deinit(struct arena *arena) {

@@ -16,6 +16,8 @@ struct arena {
 void arena_init(struct arena *arena, uint8_t *room, size_t size);
 /* Aligned for anything. */
 void *arena_take(struct arena *arena, size_t size);
+/* Bytes that it has taken from the heap. */
+size_t arena_allocated(const struct arena *arena);
 void arena_deinit(struct arena *arena);
 
 /* Declares an arena that begins with so much of the stack, and ends with its scope. */
