@@ -66,10 +66,12 @@ static ProtobufCMessage *decode_message(struct decoder *decoder,
 static bool store(struct decoder *decoder, const ProtobufCFieldDescriptor *field,
                   const struct value *value, void *place) {
     switch (field->type) {
+    case PROTOBUF_C_TYPE_INT64:
     case PROTOBUF_C_TYPE_UINT64:
     case PROTOBUF_C_TYPE_FIXED64:
         *(uint64_t *)place = value->number;
         return true;
+    case PROTOBUF_C_TYPE_INT32:
     case PROTOBUF_C_TYPE_UINT32:
     case PROTOBUF_C_TYPE_ENUM:
         *(uint32_t *)place = (uint32_t)value->number;
