@@ -1,0 +1,124 @@
+/*
+ * api/rpc: remote procedure calls with protobuf messages, carried as gRPC or as JSON over HTTP. A
+ * method is written once and works with both. This folder knows no particular method and never
+ * calls the service. It may use base, proto, net, http, the types of service and json-c.
+ *
+ * A method may use a call until it ends it with rpc_reply(), rpc_finish() or rpc_fail(), or until
+ * its cancelled() returns. Callbacks come from the loop, never from within these functions, so all
+ * of them are safe to use in the service's callbacks.
+ */
+#pragma once
+
+#include <protobuf-c/protobuf-c.h>
+
+#include "base/arena.h"
+#include "http/server.h"
+#include "service/service.h"
+
+/* gRPC's status codes. */
+enum rpc_code {
+    RPC_OK,
+    RPC_CANCELLED,
+    RPC_UNKNOWN,
+    RPC_INVALID_ARGUMENT,
+    RPC_DEADLINE_EXCEEDED,
+    RPC_NOT_FOUND,
+    RPC_ALREADY_EXISTS,
+    RPC_PERMISSION_DENIED,
+    RPC_RESOURCE_EXHAUSTED,
+    RPC_FAILED_PRECONDITION,
+    RPC_ABORTED,
+    RPC_OUT_OF_RANGE,
+    RPC_UNIMPLEMENTED,
+    RPC_INTERNAL,
+    RPC_UNAVAILABLE,
+    RPC_DATA_LOSS,
+    RPC_UNAUTHENTICATED,
+};
+
+enum rpc_kind { RPC_UNARY, RPC_SERVER_STREAM, RPC_BIDIRECTIONAL };
+enum { RPC_JSON_PATHS_MAX = 2 };
+
+struct rpc_server;
+struct rpc_call;
+
+struct rpc_method {
+    const char *path;                           /* "/etcdserverpb.KV/Range" */
+    const char *json_paths[RPC_JSON_PATHS_MAX]; /* "kv/range", under /v3/ and /v3beta/ */
+    enum rpc_kind kind;
+    const ProtobufCMessageDescriptor *request;
+    const void *detail; /* for callbacks that several methods share */
+
+    /* Bidirectional only, optional: the call has started, and no request has been delivered. */
+    void (*open)(struct rpc_call *call);
+    /* The request is valid until the call ends; if bidirectional, until this returns. */
+    void (*message)(struct rpc_call *call, const ProtobufCMessage *request);
+    /* Bidirectional only, optional: no more requests follow. The call stays open. */
+    void (*half_closed)(struct rpc_call *call);
+    /* Optional: there is room again after rpc_has_room() returned false. */
+    void (*writable)(struct rpc_call *call);
+    /*
+     * The call has ended for an outside reason: the client cancelled it, left or sent an invalid
+     * message, its deadline passed, or the server is stopping. Release its data; do not send. Only
+     * comes after open() or message(). May be NULL if the method keeps nothing.
+     */
+    void (*cancelled)(struct rpc_call *call);
+};
+
+/* ---- the server ---- */
+
+/* Becomes the fallback of `http`. `plain_passwords`: no asker counts as exposed. */
+struct rpc_server *rpc_server_new(struct http_server *http, bool plain_passwords);
+/* The table is static. Any other method is answered with Unimplemented, or 404. */
+void rpc_server_add(struct rpc_server *server, const struct rpc_method *methods, size_t count,
+                    void *context);
+/* After http_server_close(). Takes NULL; returns NULL. */
+struct rpc_server *rpc_server_free(struct rpc_server *server);
+
+/* ---- a call ---- */
+
+const struct rpc_method *rpc_method(const struct rpc_call *call);
+/* As passed to rpc_server_add(). */
+void *rpc_context(const struct rpc_call *call);
+void rpc_set_data(struct rpc_call *call, void *data);
+void *rpc_data(const struct rpc_call *call);
+/* Memory that is freed when the call ends. The first few hundred bytes cost no allocation. */
+struct arena *rpc_arena(struct rpc_call *call);
+/* By lower-case name, or NULL. With JSON, the header NAME or Grpc-Metadata-NAME. */
+const char *rpc_metadata(const struct rpc_call *call, const char *name);
+/* The client's grpc-timeout, rounded up; 0 if there is none. When it passes, the call is cancelled
+ * with DeadlineExceeded. */
+uint64_t rpc_timeout_ms(const struct rpc_call *call);
+bool rpc_is_json(const struct rpc_call *call);
+
+/* The connection's address and exposure, and the user in its certificate. */
+const struct asker *rpc_asker(const struct rpc_call *call);
+/* The connection's flow, for service_caller. It outlives the calls. */
+struct flow *rpc_flow(struct rpc_call *call);
+/* `release` is called when the connection has closed, after the end of all its calls. */
+void rpc_set_connection_data(struct rpc_call *call, void *data, void (*release)(void *data));
+void *rpc_connection_data(const struct rpc_call *call);
+
+/* Bidirectional only: holds back message() and half_closed(), and slows the client down. Requests
+ * are also held back while the client does not read its responses. */
+void rpc_pause(struct rpc_call *call);
+void rpc_resume(struct rpc_call *call);
+
+/* ---- responses; messages are encoded at once and remain the caller's ---- */
+
+/* Sends the message and ends the call. */
+void rpc_reply(struct rpc_call *call, const ProtobufCMessage *message);
+/* Always accepts the message. Ask rpc_has_room() before producing unrequested or large ones. */
+void rpc_send(struct rpc_call *call, const ProtobufCMessage *message);
+bool rpc_has_room(struct rpc_call *call);
+void rpc_finish(struct rpc_call *call);
+void rpc_fail(struct rpc_call *call, enum rpc_code code, const char *text);
+
+/*
+ * Sends one large message in pieces, which are messages of its type. gRPC announces the length
+ * first, so `size` must be the exact sum of the pieces' packed sizes, at most UINT32_MAX; JSON
+ * ignores it. The pieces may share one repeated field. Any other field may be set in either the
+ * first or the last piece. rpc_fail() before the last piece aborts the response.
+ */
+void rpc_begin_pieces(struct rpc_call *call, size_t size);
+void rpc_send_piece(struct rpc_call *call, const ProtobufCMessage *piece, bool last);

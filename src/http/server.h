@@ -1,0 +1,44 @@
+/*
+ * http: a server for HTTP/1.1 and HTTP/2 on one port, with limits on what a client can consume. It
+ * never interprets a body. It may use base, net, tls, libuv, libnghttp2 and http-parser.
+ *
+ * server: the listener and its routes. stream.h has the requests and responses.
+ */
+#pragma once
+
+#include <uv.h>
+
+#include "base/error.h"
+#include "http/stream.h"
+#include "net/port.h"
+
+struct http_server;
+
+struct http_server_options {
+    uv_loop_t *loop;
+    const char *name;   /* for the journal, such as "metrics"; static */
+    const char *listen; /* HOST:PORT; port 0 picks a free one */
+    unsigned max_connections;
+    struct secure_rules rules; /* all zero: no TLS. The credentials remain the caller's */
+};
+
+/* Must respond, or call http_stream_attach() and respond later. */
+typedef void (*http_handler)(void *data, struct http_stream *stream);
+
+/* Returns 0, or an error code with a failure that names the address and the reason. */
+int http_server_open(struct http_server **ret, const struct http_server_options *options,
+                     struct failure *failure);
+/* Serves GET and HEAD for exactly this path (static). A request body is discarded. */
+void http_server_add_page(struct http_server *server, const char *path, http_handler handler,
+                          void *data);
+/* Takes the requests for all other paths as soon as their headers arrive. The default is 404. */
+void http_server_set_fallback(struct http_server *server, http_handler handler, void *data);
+
+/* For its number, limit, TLS rules and counters. */
+struct port *http_server_port(struct http_server *server);
+
+/* Accepts no more requests, and closes each connection once its responses are complete. */
+void http_server_drain(struct http_server *server);
+/* Aborts the remaining requests before it returns. Calls `closed` from the loop, after freeing the
+ * server. */
+void http_server_close(struct http_server *server, void (*closed)(void *data), void *data);

@@ -1,0 +1,92 @@
+/*
+ * stream: one request and its response, in either version of HTTP.
+ *
+ * A handler may use a stream until it calls http_respond(), http_end() or http_abort(), or until it
+ * gets aborted(). Events come from the loop, never from within these functions. Output is written
+ * at the end of the loop's turn.
+ */
+#pragma once
+
+#include <stdbool.h>
+
+#include "base/memory.h"
+
+struct connection;
+struct http_client; /* a connection */
+struct http_stream;
+
+/* Lists of fields end with a NULL name. Names are static and in lower case; values are copied. */
+struct http_field {
+    const char *name, *value;
+};
+
+/* All but aborted() may be NULL. */
+struct http_stream_events {
+    void (*body)(void *data, struct bytes piece);
+    void (*body_end)(void *data);
+    /* There is room again after http_has_room() returned false, or http_wake() was called. */
+    void (*ready)(void *data);
+    /* The time set with http_set_timeout() has passed. */
+    void (*timed_out)(void *data);
+    /* The server is draining, or no longer trusts the client: end an open-ended response. */
+    void (*draining)(void *data);
+    /* The client is gone or has cancelled the request, or the server is closing. */
+    void (*aborted)(void *data);
+};
+
+void http_stream_attach(struct http_stream *stream, const struct http_stream_events *events,
+                        void *data);
+/* Replaces an earlier timeout. */
+void http_set_timeout(struct http_stream *stream, uint64_t milliseconds);
+void http_wake(struct http_stream *stream);
+
+/* ---- the request ---- */
+
+const char *http_request_method(const struct http_stream *stream);
+/* Without the query; not percent-decoded. */
+const char *http_request_path(const struct http_stream *stream);
+/* Whether the query has NAME=VALUE. With a NULL value, whether it has NAME at all. */
+bool http_query_has(const struct http_stream *stream, const char *name, const char *value);
+/* The first header with this lower-case name, or NULL. */
+const char *http_request_header(const struct http_stream *stream, const char *name);
+bool http_is_version_2(const struct http_stream *stream);
+
+/* Stops or resumes the body. What the client was already allowed to send still arrives. */
+void http_set_paused(struct http_stream *stream, bool paused);
+/* Lets the client send this many bytes without waiting for the server. */
+void http_expect(struct http_stream *stream, size_t size);
+/* Reports how much input the handler holds, for the server's memory limit. */
+void http_set_held(struct http_stream *stream, size_t size);
+/* While set, the client has HTTP_REQUEST_TIMEOUT_MS, plus time for what it sends. Initially set;
+ * cleared by the end of the body. */
+void http_await_body(struct http_stream *stream, bool awaited);
+
+/* ---- the response ---- */
+
+/* A whole response. The body is copied. */
+void http_respond(struct http_stream *stream, unsigned status, const char *content_type,
+                  struct bytes body);
+void http_respond_text(struct http_stream *stream, unsigned status, const char *text);
+void http_respond_with(struct http_stream *stream, unsigned status, const struct http_field *fields,
+                       struct bytes body);
+
+/* Starts a response of unknown length. */
+void http_begin(struct http_stream *stream, unsigned status, const struct http_field *fields);
+/* Adds `size` > 0 bytes, one chunk in HTTP/1.1. Returns where the caller must put them at once. */
+uint8_t *http_append(struct http_stream *stream, size_t size);
+/* Whether to produce more output now. */
+bool http_has_room(struct http_stream *stream);
+/* `trailers` may be NULL. Only HTTP/2 sends them. */
+void http_end(struct http_stream *stream, const struct http_field *trailers);
+/* Ends the response so that the client sees that it is incomplete. */
+void http_abort(struct http_stream *stream);
+
+/* ---- the connection ---- */
+
+struct http_client *http_stream_client(const struct http_stream *stream);
+struct connection *http_client_connection(struct http_client *client);
+/* Whether the client reads its complete responses. Open-ended ones do not count. */
+bool http_client_has_room(struct http_client *client);
+/* `release` is called when the connection has closed, after the end of all its streams. */
+void http_client_set_data(struct http_client *client, void *data, void (*release)(void *data));
+void *http_client_data(const struct http_client *client);

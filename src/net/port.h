@@ -1,0 +1,51 @@
+/*
+ * port: what all ports for clients have in common, whatever their protocol: a listener, the limits
+ * on connections and memory, and a way to close without resetting a connection.
+ */
+#pragma once
+
+#include "net/backpressure.h"
+#include "net/listen.h"
+
+enum port_admission {
+    PORT_ADMITTED,
+    PORT_FULL,    /* tell the client, and finish the connection */
+    PORT_OVERRUN, /* too many are being told already: close it at once */
+};
+
+struct port;
+
+struct port_events {
+    /* Must accept the connection from port->listener, and call port_release() when it closes. */
+    void (*incoming)(struct port *port, enum port_admission admission);
+    void (*overfull)(struct network *network); /* see struct network */
+    /* After port_close(): the port may be freed. */
+    void (*closed)(struct port *port);
+};
+
+struct port {
+    struct network network;
+    struct listener listener;
+    struct backpressure backpressure;
+    unsigned max_connections; /* may be changed; open connections stay */
+    size_t connections;       /* that were admitted, until they have closed */
+    size_t turned_away;       /* the others */
+    uint64_t accepted_ever, turned_away_ever;
+
+    /* Private. */
+    const struct port_events *events;
+    uint64_t turned_away_logged; /* on the loop's clock; 0: never */
+    bool closing;
+    struct turn_task last_look; /* for connections that the kernel has queued */
+    unsigned last_looks;        /* since one came in */
+    unsigned last_accepted;     /* while closing */
+};
+
+/* For a zero-initialised port. Fails like listen_bind(), and then needs no port_close(). */
+int port_open(struct port *port, uv_loop_t *loop, const char *address,
+              const struct port_events *events, struct failure *failure);
+/* Also applies to open connections. Call it before the old credentials are freed. */
+void port_set_rules(struct port *port, const struct secure_rules *rules);
+void port_release(struct port *port, enum port_admission admission);
+/* Connections that the kernel has queued still come in. The owner has to end all of them. */
+void port_close(struct port *port);
