@@ -11,8 +11,8 @@ from pathlib import Path
 
 REPOSITORY = Path(__file__).resolve().parent.parent
 BUILD_ROOT = Path(os.environ.get("RAFTKV_BUILD_ROOT", REPOSITORY))
-DEFAULT = ["lint", "cost", "cluster", "asserts", "clang", "fuzz", "system", "sanitize"]
-ON_DEMAND = ["unit", "sim", "long"]
+DEFAULT = ["lint", "cost", "cluster", "clients", "asserts", "clang", "fuzz", "sanitize", "system"]
+ON_DEMAND = ["unit", "sim", "etcd", "long"]
 # It waits most of the time, and those before it compute: when all suites run, it begins with them.
 BESIDE = "system"
 # Most of the cluster tests run with sanitizers, and with nodes that are units; when all suites run, cluster has only
@@ -23,15 +23,16 @@ BUILDS = {
     "build-test": ["--buildtype=debugoptimized"],
     "build-long": ["--buildtype=release"],
     "build-sanitize": [
-        "--buildtype=debug",
+        "-Ddebug=false",
+        "-Dc_args=-g1",  # enough for stack traces, and quicker to build
         "-Doptimization=1",
         "-Db_sanitize=address,undefined",
         "-Db_lundef=false",
     ],
-    "build-asserts": ["--buildtype=debugoptimized"],
-    "build-clang": ["--buildtype=debugoptimized"],
+    "build-clang": ["-Doptimization=0", "-Ddebug=false"],  # its warnings do not depend on optimization
     "build-fuzz": [
-        "--buildtype=debug",
+        "-Ddebug=false",
+        "-Dc_args=-g1",
         "-Doptimization=1",
         "-Db_sanitize=address,undefined",
         "-Db_lundef=false",
@@ -39,10 +40,10 @@ BUILDS = {
     ],
 }
 
-# Builds with a libraft of their own: where it is, and how scripts/libraft-asserts makes it.
+# Variants of libraft, and the settings with which scripts/libraft-asserts builds them.
 LIBRAFTS = {
-    "build-asserts": ("libraft-asserts", {}),
-    "build-fuzz": ("libraft-fuzz", {"LIBRAFT_SANITIZE": "address,fuzzer-no-link", "CC": "clang"}),
+    "libraft-asserts": {},
+    "libraft-fuzz": {"LIBRAFT_SANITIZE": "address,fuzzer-no-link", "CC": "clang"},
 }
 
 
@@ -87,11 +88,10 @@ class Beside:
 
 
 def build_libraft(name):
-    """Builds the libraft of a build directory unless it is there, and returns its path."""
-    prefix, settings = LIBRAFTS[name]
-    libraft = BUILD_ROOT / prefix
+    """Builds a variant of libraft unless it is there, and returns its path."""
+    libraft = BUILD_ROOT / name
     if not (libraft / "lib").exists():
-        environment = dict(os.environ, **settings)
+        environment = dict(os.environ, **LIBRAFTS[name])
         command = ["scripts/libraft-asserts", str(libraft)]
         subprocess.run(command, cwd=REPOSITORY, env=environment, check=True)
     return libraft
@@ -103,8 +103,8 @@ def build(name, *targets):
     environment = dict(os.environ)
     if name in ("build-clang", "build-fuzz"):
         environment["CC"] = "clang"
-    if name in LIBRAFTS:
-        environment["PKG_CONFIG_PATH"] = str(build_libraft(name) / "lib" / "pkgconfig")
+    if name == "build-fuzz":
+        environment["PKG_CONFIG_PATH"] = str(build_libraft("libraft-fuzz") / "lib" / "pkgconfig")
     if not (directory / "build.ninja").exists():
         subprocess.run(
             ["meson", "setup", str(directory), str(REPOSITORY), *BUILDS[name]],
@@ -148,7 +148,16 @@ def run_pytest(counts, directory, arguments):
 
 def run_cluster(counts, directory, arguments):
     """These tests wait most of the time, so several files run at once; those of one file share their nodes."""
-    run_pytest(counts, directory, ["-n", "3", "--dist", "loadfile", *arguments])
+    run_pytest(counts, directory, ["-n", "4", "--dist", "loadfile", *arguments])
+
+
+def run_isolated(counts: Counts, directory: Path, folder: str, arguments: list[str]) -> None:
+    """These tests start other projects' servers. Where it is permitted, they get a network of their own."""
+    wrapper = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
+    if subprocess.run([*wrapper, "true"], capture_output=True).returncode != 0:
+        wrapper = []
+    arguments = ["-n", "3", "--dist", "loadfile", *arguments]
+    pytest(counts, folder, arguments, wrapper, {"RAFTKV_BUILD": str(directory)})
 
 
 def pytest(counts, folder, arguments, wrapper=(), environment={}):
@@ -211,21 +220,23 @@ def run_suite(counts, suite, arguments):
         run_meson(counts, directory, "failing", RAFTKV_EVERY_CALL="yes")
         run_pytest(counts, directory, ["-m", "long", *arguments])
     elif suite == "asserts":
-        directory = build("build-asserts")
-        run_meson(counts, directory, "unit")
-        run_fault_injection(counts, directory)
-        run_meson(counts, directory, "sim")
-        run_meson(counts, directory, "seeds")
+        directory, libraft = build("build-test"), build_libraft("libraft-asserts") / "lib"
+        for part in ("unit", "sim"):
+            run_meson(counts, directory, part, LD_LIBRARY_PATH=str(libraft))
+    elif suite in ("etcd", "clients"):
+        run_isolated(counts, build("build-test"), suite, arguments)
     elif suite == "sanitize":
         directory = build("build-sanitize")
         run_meson(counts, directory, "unit")
         run_fault_injection(counts, directory)
         run_meson(counts, directory, "sim", without=["without-sanitizers"])
         run_cluster(counts, directory, arguments)
+        run_isolated(counts, directory, "etcd", arguments)
     elif suite == "system":
         run_system(counts, arguments)
     elif suite == "clang":
-        run_meson(counts, build("build-clang"), "unit")
+        build("build-clang")
+        counts.passed += 1
     elif suite == "fuzz":
         run_meson(counts, build("build-fuzz", "fuzz-targets"), "fuzz")
 

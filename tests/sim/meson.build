@@ -91,30 +91,21 @@ raftkv_sim_defects = executable(
 )
 
 # Each seed takes about a seventh of a second of a processor.
-foreach range : ['1..50', '51..100', '101..150']
+foreach range : ['1..30', '31..200', '201..400']
   test(
     'seeds-' + range.replace('..', '-'),
     raftkv_sim,
     args: ['--quiet', '--seeds=' + range],
-    suite: range == '1..50' ? 'sim' : ['sim', 'without-sanitizers'],
+    suite: range == '1..30' ? 'sim' : ['sim', 'without-sanitizers'],
     timeout: 300,
   )
 endforeach
-# Many of them, where libraft's assertions are on (scripts/run-tests.py).
-test(
-  'seeds-1-1000',
-  raftkv_sim,
-  args: ['--quiet', '--jobs=2', '--seeds=1..1000'],
-  suite: 'seeds',
-  timeout: 1200,
-  is_parallel: false,
-)
 test('replay', find_program('test_replay.sh'), args: raftkv_sim, suite: ['sim', 'without-sanitizers'], timeout: 120)
 test(
   'regressions',
   find_program('test_regressions.sh'),
   args: [raftkv_sim, files('regressions')],
-  suite: 'sim',
+  suite: ['sim', 'without-sanitizers'],
   timeout: 300,
 )
 

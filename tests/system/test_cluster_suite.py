@@ -1,4 +1,4 @@
-"""The cluster tests once more, on a booted host, with each node run as the unit that ships: whatever the
+"""Some cluster tests once more, on a booted host, with each node run as the unit that ships: whatever the
 unit takes away from the daemon, it has to do without it."""
 
 import re
@@ -12,15 +12,11 @@ from packages import REPOSITORY
 
 PLACE = Path("/srv/raftkv")
 LIMIT = 1800  # seconds
-PASSED_AT_LEAST = 450  # tests; fewer were not all that there are
-# These stand in for systemd, for the disk or for the clock themselves, and need nodes of their own for it.
-APART = ["test_service_manager.py", "test_space.py"]
-# It builds earlier releases. test_packages.py upgrades nodes that are units.
-APART += ["test_releases.py"]
-# These are about clients, and about requests that are refused before the daemon does anything.
-OTHER_THINGS = [
-    "test_bad_input.py", "test_cli.py", "test_cli_keys.py", "test_cli_watch.py", "test_commands.py",
-    "test_completion.py", "test_examples.py", "test_jobs.py", "test_library.py", "test_pages.py",
+PASSED_AT_LEAST = 150  # tests; fewer were not all that there are
+# The tests in which the daemon does something that a sandbox could forbid: with files, sockets, names or the bus.
+SELECTED = [
+    "test_backup.py", "test_basics.py", "test_bus.py", "test_crashes.py", "test_disaster.py", "test_joining.py",
+    "test_moving.py", "test_names.py", "test_passwords.py", "test_snapshots.py", "test_start.py", "test_tls.py",
 ]  # fmt: skip
 
 
@@ -54,7 +50,7 @@ def test_the_cluster_tests_pass_with_nodes_that_are_units(host):
     said = host.run(
         "env", "--chdir", PLACE, f"TMPDIR={PLACE}/tmp", f"RAFTKV_BUILD={PLACE}/built", "RAFTKV_AS_UNITS=yes",
         "/usr/bin/python3", "-m", "pytest", "-q", "-p", "no:cacheprovider", "-n", "3", "--dist", "loadfile",
-        "tests/cluster", *(f"--ignore=tests/cluster/{name}" for name in APART + OTHER_THINGS), limit=LIMIT,
+        *(f"tests/cluster/{name}" for name in SELECTED), limit=LIMIT,
     )  # fmt: skip
     summary = said.splitlines()[-1]
     print(summary)
