@@ -59,6 +59,11 @@ static const struct request_kind kinds[REQUEST_BODY_LIMIT] = {
     [REQUEST(ACCESS)] = {"access", 3, RESPONSE(ACCESS), REQUEST_LEADER},
     [REQUEST(AUTHENTICATE)] = {"authenticate", 3, RESPONSE(AUTHENTICATE), REQUEST_LEADER},
     [REQUEST(WHO_AM_I)] = {"who-am-i", 3, RESPONSE(WHO_AM_I), 0},
+    [REQUEST(EDIT_ACCESS)] = {"edit-access", 5, RESPONSE(EDIT_ACCESS),
+                              REQUEST_WRITES | REQUEST_LEADER},
+
+    [REQUEST(UPDATE_MEMBERS)] = {"update-members", 5, RESPONSE(UPDATE_MEMBERS),
+                                 REQUEST_WRITES | REQUEST_LEADER | REQUEST_REPEATABLE},
 };
 
 const struct request_kind *request_kind(Raftkv__V1__Request__BodyCase body) {

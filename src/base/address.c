@@ -141,3 +141,9 @@ bool address_is_loopback(const char *address) {
            (IN6_IS_ADDR_LOOPBACK(&numeric) ||
             (IN6_IS_ADDR_V4MAPPED(&numeric) && numeric.s6_addr[12] == 127));
 }
+
+bool url_valid(const char *url) {
+    const char *address = strncmp(url, "http://", 7) == 0 ? url + 7 : strncmp(url, "https://", 8) == 0 ? url + 8 : NULL;
+
+    return address && address_valid(address) && !address_is_wildcard(address);
+}

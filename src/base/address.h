@@ -27,3 +27,5 @@ bool address_valid(const char *address);
 bool address_is_wildcard(const char *address);
 /* Whether the host is localhost, or in 127.0.0.0/8 or ::1 in any spelling. */
 bool address_is_loopback(const char *address);
+/* Whether this is http://HOST:PORT or https://HOST:PORT, with an address that can be dialed. */
+bool url_valid(const char *url);

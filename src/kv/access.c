@@ -18,6 +18,7 @@ struct kv_access {
     atomic_uint references;
     uint64_t version; /* the revision that changed it last */
     size_t bytes;     /* of the messages, encoded */
+    bool disabled;
     struct kv_role **roles;
     size_t role_count;
     struct kv_user **users; /* in the order of their names */
@@ -33,6 +34,10 @@ struct kv_access *access_new(uint64_t version) {
     access->references = 1;
     access->version = version;
     return access;
+}
+
+void access_disable(struct kv_access *access) {
+    access->disabled = true;
 }
 
 uint64_t kv_access_version(const struct kv_access *access) {
@@ -189,13 +194,31 @@ int access_check(const struct kv_access *access) {
         if (account > 0 && account == account_of(access->by_account[i - 1]))
             return ERROR_ALREADY_EXISTS;
     }
-    return access->role_count == 0 || has_administrator(access) ? 0 : ERROR_COMPARE_FAILED;
+    return kv_access_is_open(access) || has_administrator(access) ? 0 : ERROR_COMPARE_FAILED;
 }
 
 /* ---- looking things up ---- */
 
 bool kv_access_is_open(const struct kv_access *access) {
-    return !access || access->role_count == 0;
+    return !access || access->role_count == 0 || access->disabled;
+}
+
+bool kv_access_is_disabled(const struct kv_access *access) {
+    return access && access->role_count > 0 && access->disabled;
+}
+
+const Raftkv__V1__AccessRole *kv_find_role(const struct kv_access *access, const char *name) {
+    const struct kv_role *role = access ? find_role(access, name) : NULL;
+
+    return role ? role->stored : NULL;
+}
+
+const Raftkv__V1__AccessRole *kv_role_at(const struct kv_access *access, size_t index) {
+    return access && index < access->role_count ? access->roles[index]->stored : NULL;
+}
+
+const Raftkv__V1__StoredUser *kv_user_at(const struct kv_access *access, size_t index) {
+    return access && index < access->user_count ? access->users[index]->stored : NULL;
 }
 
 static int compare_user(const void *name, const void *user) {
@@ -350,6 +373,8 @@ void kv_access_list(const struct kv_access *access, Raftkv__V1__AccessResponse *
     Raftkv__V1__AccessResponse list = RAFTKV__V1__ACCESS_RESPONSE__INIT;
 
     if (access) {
+        list.disabled = kv_access_is_disabled(access);
+        list.revision = access->version;
         list.roles = xcalloc(access->role_count, sizeof *list.roles);
         list.users = xcalloc(access->user_count, sizeof *list.users);
         for (; list.n_roles < access->role_count; list.n_roles++)

@@ -24,8 +24,14 @@ int kv_get_access(struct state *state, struct kv_access **ret);
 
 /* The revision that changed users or roles last; 0: none has. */
 uint64_t kv_access_version(const struct kv_access *access);
-/* There are no roles, so everyone may do everything. */
+/* No role exists, or none is enforced, so everyone may do everything. */
 bool kv_access_is_open(const struct kv_access *access);
+/* Roles exist, but are not enforced. */
+bool kv_access_is_disabled(const struct kv_access *access);
+
+/* In the order of their names; NULL after the last. */
+const Raftkv__V1__AccessRole *kv_role_at(const struct kv_access *access, size_t index);
+const Raftkv__V1__StoredUser *kv_user_at(const struct kv_access *access, size_t index);
 
 struct kv_role;
 struct kv_user {
@@ -36,6 +42,7 @@ struct kv_user {
 };
 /* NULL: there is none. */
 const struct kv_user *kv_find_user(const struct kv_access *access, const char *name);
+const Raftkv__V1__AccessRole *kv_find_role(const struct kv_access *access, const char *name);
 const struct kv_user *kv_find_account(const struct kv_access *access, uint32_t account);
 /* By StoredUser.id. */
 const struct kv_user *kv_find_user_id(const struct kv_access *access, uint64_t id);

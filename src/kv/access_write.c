@@ -51,6 +51,16 @@ static bool load_user(void *data, struct bytes name, struct bytes content) {
     return false;
 }
 
+static int load_disabled(struct state *state, struct kv_access *access) {
+    _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
+    struct bytes content;
+    int r = state_get_shared(state, name_of(SHARED_OPEN, "", &memory), &content);
+
+    if (r == 0)
+        access_disable(access);
+    return r == ERROR_NOT_FOUND ? 0 : r;
+}
+
 static int load(struct state *state, uint64_t version, struct kv_access **ret) {
     struct loading loading = {.access = access_new(version)};
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
@@ -60,6 +70,8 @@ static int load(struct state *state, uint64_t version, struct kv_access **ret) {
         r = state_walk_shared(state, name_of(SHARED_USER, "", &memory), load_user, &loading);
     if (r == 0)
         r = loading.result;
+    if (r == 0)
+        r = load_disabled(state, loading.access);
     if (r != 0) {
         kv_access_unref(loading.access);
         return r;
@@ -128,7 +140,7 @@ static bool fits(const char *name, size_t size) {
     return name && name[0] && strlen(name) <= USER_NAME_MAX && size <= ACCESS_RECORD_MAX;
 }
 
-static int put(struct state *state, enum shared_kind kind, const char *name,
+int access_put(struct state *state, enum shared_kind kind, const char *name,
                const ProtobufCMessage *message) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
     _cleanup_free_ uint8_t *data = NULL;
@@ -141,11 +153,19 @@ static int put(struct state *state, enum shared_kind kind, const char *name,
     return state_put_shared(state, name_of(kind, name, &memory), (struct bytes){data, size});
 }
 
-static int remove_one(struct state *state, enum shared_kind kind, const char *name) {
+int access_remove(struct state *state, enum shared_kind kind, const char *name) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
 
     return fits(name, 0) ? state_delete_shared(state, name_of(kind, name, &memory))
                          : ERROR_INTERNAL;
+}
+
+int access_put_disabled(struct state *state, bool disabled) {
+    _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
+    const struct bytes name = name_of(SHARED_OPEN, "", &memory);
+    int r = disabled ? shared_put_number(state, name, 1) : state_delete_shared(state, name);
+
+    return r == ERROR_NOT_FOUND ? 0 : r;
 }
 
 /* What the user is after the command; `old`: what he was, or NULL. */
@@ -178,9 +198,11 @@ static int set_user(const struct writer *writer, const Raftkv__V1__SetUserComman
     if (r != 0)
         return r;
     old = kv_find_user(access, command->user->name);
-    if (old || !command->only_password) {
+    if (old && command->only_new) {
+        r = ERROR_ALREADY_EXISTS;
+    } else if (old || !command->only_password) {
         stored = changed_user(writer, command, old ? old->stored : NULL);
-        r = put(writer->state, SHARED_USER, command->user->name, &stored.base);
+        r = access_put(writer->state, SHARED_USER, command->user->name, &stored.base);
     } else {
         r = ERROR_NOT_FOUND;
     }
@@ -191,33 +213,41 @@ static int set_user(const struct writer *writer, const Raftkv__V1__SetUserComman
 static int change(const struct writer *writer, const Raftkv__V1__Command *command) {
     switch (command->body_case) {
     case RAFTKV__V1__COMMAND__BODY_SET_ROLE:
-        return put(writer->state, SHARED_ROLE, command->set_role->name, &command->set_role->base);
+        return access_put(writer->state, SHARED_ROLE, command->set_role->name,
+                          &command->set_role->base);
     case RAFTKV__V1__COMMAND__BODY_REMOVE_ROLE:
-        return remove_one(writer->state, SHARED_ROLE, command->remove_role->name);
+        return access_remove(writer->state, SHARED_ROLE, command->remove_role->name);
     case RAFTKV__V1__COMMAND__BODY_SET_USER:
         return set_user(writer, command->set_user);
     default:
-        return remove_one(writer->state, SHARED_USER, command->remove_user->name);
+        return access_remove(writer->state, SHARED_USER, command->remove_user->name);
     }
 }
 
-int access_write(const struct writer *writer, const Raftkv__V1__Command *command,
-                 struct kv_access **ret) {
+int access_finish(const struct writer *writer, struct kv_access **ret) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
     struct kv_access *access;
-    int r = change(writer, command);
+    int r = shared_put_number(writer->state, name_of(SHARED_ACCESS, "", &memory), writer->revision);
 
-    if (r == 0)
-        r = shared_put_number(writer->state, name_of(SHARED_ACCESS, "", &memory), writer->revision);
     state_lasting_memory(writer->state)->in_doubt = true;
     if (r == 0)
         r = kv_get_access(writer->state, &access);
     if (r != 0)
         return r;
     r = access_check(access);
+    /* The next first role enables access control again. */
+    if (r == 0 && !kv_role_at(access, 0))
+        r = access_put_disabled(writer->state, false);
     if (r == 0)
         *ret = access;
     else
         kv_access_unref(access);
     return r;
+}
+
+int access_write(const struct writer *writer, const Raftkv__V1__Command *command,
+                 struct kv_access **ret) {
+    int r = change(writer, command);
+
+    return r != 0 ? r : access_finish(writer, ret);
 }

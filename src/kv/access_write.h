@@ -2,6 +2,7 @@
 #pragma once
 
 #include "kv/access.h"
+#include "kv/shared.h"
 #include "kv/write.h"
 
 /*
@@ -17,9 +18,19 @@ int access_write(const struct writer *writer, const Raftkv__V1__Command *command
  * Command.access; 0: that does not matter. */
 int access_check_unchanged(struct state *state, uint64_t version);
 
+/* ---- the steps of a change, for access_edit.c ---- */
+
+int access_put(struct state *state, enum shared_kind kind, const char *name,
+               const ProtobufCMessage *message);
+int access_remove(struct state *state, enum shared_kind kind, const char *name);
+int access_put_disabled(struct state *state, bool disabled);
+/* Reloads and checks users and roles. Returns what access_write() does. */
+int access_finish(const struct writer *writer, struct kv_access **ret);
+
 /* ---- access_write.c gives access.c what it has read ---- */
 
 struct kv_access *access_new(uint64_t version);
+void access_disable(struct kv_access *access);
 /* Takes the message over. All roles come before the first user, and each of them in the order of
  * their names. */
 void access_add_role(struct kv_access *access, Raftkv__V1__AccessRole *role);

@@ -4,11 +4,13 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "base/memory.h"
+#include "kv/access_edit.h"
 #include "kv/access_write.h"
 #include "kv/command.h"
 #include "kv/delete_range.h"
 #include "kv/lease.h"
 #include "kv/lease_checkpoint.h"
+#include "kv/members.h"
 #include "kv/session.h"
 #include "kv/transaction.h"
 
@@ -44,6 +46,10 @@ static int apply_body(const struct writer *writer, const Raftkv__V1__Command *co
     case RAFTKV__V1__COMMAND__BODY_SET_USER:
     case RAFTKV__V1__COMMAND__BODY_REMOVE_USER:
         return access_write(writer, command, &result->access);
+    case RAFTKV__V1__COMMAND__BODY_EDIT_ACCESS:
+        return access_edit(writer, command->edit_access, result);
+    case RAFTKV__V1__COMMAND__BODY_UPDATE_MEMBERS:
+        return kv_update_members(writer->state, command->update_members, &result->members);
     default:
         return ERROR_INTERNAL;
     }
@@ -79,14 +85,25 @@ static bool is_plain(const Raftkv__V1__Command *command) {
            command->body_case == RAFTKV__V1__COMMAND__BODY_DELETE;
 }
 
+static uint32_t protocol_of_user(const Raftkv__V1__SetUserCommand *command) {
+    bool has_ticket = command->password && command->password->ticket_hash.len > 0;
+
+    return has_ticket || command->only_new ? PROTOCOL_OF_ACCESS_EDITS : PROTOCOL_OF_USERS;
+}
+
 /* The version of the peers' protocol that came with a command that is not plain. */
 static uint32_t protocol_of(const Raftkv__V1__Command *command) {
     switch (command->body_case) {
     case RAFTKV__V1__COMMAND__BODY_SET_ROLE:
     case RAFTKV__V1__COMMAND__BODY_REMOVE_ROLE:
-    case RAFTKV__V1__COMMAND__BODY_SET_USER:
     case RAFTKV__V1__COMMAND__BODY_REMOVE_USER:
         return PROTOCOL_OF_USERS;
+    case RAFTKV__V1__COMMAND__BODY_SET_USER:
+        return protocol_of_user(command->set_user);
+    case RAFTKV__V1__COMMAND__BODY_EDIT_ACCESS:
+        return PROTOCOL_OF_ACCESS_EDITS;
+    case RAFTKV__V1__COMMAND__BODY_UPDATE_MEMBERS:
+        return PROTOCOL_OF_MEMBER_RECORDS;
     case RAFTKV__V1__COMMAND__BODY_LEASE_CHECKPOINT:
         return PROTOCOL_OF_LEASE_CHECKPOINTS;
     default:
@@ -139,6 +156,8 @@ void kv_result_deinit(struct kv_result *result) {
     if (result->transaction)
         raftkv__v1__transaction_response__free_unpacked(TAKE(result->transaction), NULL);
     result->access = kv_access_unref(result->access);
+    if (result->members)
+        raftkv__v1__stored_members__free_unpacked(TAKE(result->members), NULL);
 }
 
 static int apply_entry(struct writer *writer, const struct log_entry *entry,

@@ -51,6 +51,7 @@ struct kv_result {
     uint64_t range_delete;
     bool keys_left;
     uint64_t next_range_delete; /* the one that needs an entry next; 0: none does */
+    Raftkv__V1__StoredMembers *members; /* the new member records; NULL: unchanged */
     Raftkv__V1__TransactionResponse
         *transaction; /* NULL: it was none; kv_result_deinit() frees it */
 };

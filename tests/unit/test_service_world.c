@@ -6,6 +6,7 @@
 #include "as_root.h"
 #include "base/journal.h"
 #include "journal_fields.h"
+#include "kv/members.h"
 #include "metrics/statistics.h"
 #include "proto/bytes.h"
 #include "raft/recent.h"
@@ -319,6 +320,12 @@ int kv_list(struct state *state, const struct kv_list_options *options, struct k
 int kv_get_access(struct state *state, struct kv_access **ret) {
     (void)state;
     *ret = kv_access_ref(world.access);
+    return 0;
+}
+
+int kv_read_members(struct state *state, Raftkv__V1__StoredMembers **ret) {
+    (void)state;
+    *ret = NULL;
     return 0;
 }
 

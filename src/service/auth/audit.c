@@ -44,12 +44,29 @@ void audit_refusal(struct service *service, const struct asker *asker, const cha
              asker->address[0] ? " from " : "", asker->address, error_name(code));
 }
 
+static const char *change_name(const struct call *call) {
+    static const char *const edits[] = {
+        [EDIT(ENABLE)] = "enable-auth",
+        [EDIT(DISABLE)] = "disable-auth",
+        [EDIT(ADD_ROLE)] = "add-role",
+        [EDIT(DELETE_ROLE)] = "delete-role",
+        [EDIT(GRANT_PERMISSION)] = "grant-permission",
+        [EDIT(REVOKE_PERMISSION)] = "revoke-permission",
+        [EDIT(GRANT_ROLE)] = "grant-role",
+        [EDIT(REVOKE_ROLE)] = "revoke-role",
+    };
+
+    return call->request->body_case == RAFTKV__V1__REQUEST__BODY_EDIT_ACCESS
+               ? edits[call->request->edit_access->edit]
+               : call->kind->name;
+}
+
 static void log_change(const struct call *call, const char *subject, struct journal_event *event) {
     const struct name user = name_of(call->service, &call->asker);
 
     add_fields(call->service, &user, call->kind->name, event);
     journal_field(event, "RAFTKV_SUBJECT=%s", subject);
-    journal_with(LOG_NOTICE, event->fields, "Request by %s: %s%s%s.", user.text, call->kind->name,
+    journal_with(LOG_NOTICE, event->fields, "Request by %s: %s%s%s.", user.text, change_name(call),
                  *subject ? " " : "", subject);
 }
 

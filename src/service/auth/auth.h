@@ -12,6 +12,9 @@ extern const struct feature auth_feature;
 
 /* ---- private to this folder ---- */
 
+#define USER_NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-@+"
+#define EDIT(name) RAFTKV__V1__ACCESS_EDIT__ACCESS_EDIT_##name
+
 extern const struct request_handler access_handlers[];
 
 struct auth {

@@ -8,12 +8,13 @@
 #include "service/auth/auth.h"
 #include "service/auth/passwords.h"
 #include "service/auth/rights.h"
+#include "service/auth/ticket.h"
+#include "service/auth/validate_access.h"
 #include "service/core/core.h"
 #include "service/core/protocol.h"
 #include "service/core/read.h"
 #include "service/core/read_index.h"
 #include "service/core/route.h"
-#include "service/core/validate.h"
 #include "service/core/write.h"
 
 void refuse_call(struct call *call, const struct failure *failure) {
@@ -39,12 +40,17 @@ static const char *changed_name(const Raftkv__V1__Request *request) {
         return request->remove_role->name;
     case RAFTKV__V1__REQUEST__BODY_SET_USER:
         return request->set_user->user->name;
+    case RAFTKV__V1__REQUEST__BODY_EDIT_ACCESS:
+        return request->edit_access->user[0] ? request->edit_access->user
+                                             : request->edit_access->role;
     default:
         return request->remove_user->name;
     }
 }
 
 static bool is_about_role(const Raftkv__V1__Request *request) {
+    if (request->body_case == RAFTKV__V1__REQUEST__BODY_EDIT_ACCESS)
+        return !request->edit_access->user[0];
     return request->body_case == RAFTKV__V1__REQUEST__BODY_SET_ROLE ||
            request->body_case == RAFTKV__V1__REQUEST__BODY_REMOVE_ROLE;
 }
@@ -65,6 +71,10 @@ static void propose_user(struct call *call) {
     user.has_password = false; /* that is for answers */
     set.user = &user;
     set.password = call->new_password;
+    /* The member that hashed the password may not have known of an older one. */
+    if (set.password && !members_all_speak(call->service, PROTOCOL_OF_ACCESS_EDITS))
+        set.password->ticket_hash.len = 0;
+    set.only_new = call->request->set_user->only_new;
     set.only_password = call->request->set_user->only_password;
     set.remove_password = call->request->set_user->remove_password;
     command.body_case = RAFTKV__V1__COMMAND__BODY_SET_USER;
@@ -121,12 +131,40 @@ static void execute_change_of_access(struct call *call) {
     propose(call, &command);
 }
 
+static void execute_edit(struct call *call) {
+    Raftkv__V1__Command command = RAFTKV__V1__COMMAND__INIT;
+
+    if (!members_speak(call, PROTOCOL_OF_ACCESS_EDITS, "edits of users and roles"))
+        return;
+    if (call->request->edit_access->edit == EDIT(ENABLE) && !may_be_first_role(call)) {
+        fail_for_administrator(call);
+        return;
+    }
+    command.body_case = RAFTKV__V1__COMMAND__BODY_EDIT_ACCESS;
+    command.edit_access = call->request->edit_access;
+    propose(call, &command);
+}
+
+static bool is_edit(const struct call *call, Raftkv__V1__AccessEdit edit) {
+    return call->request->body_case == RAFTKV__V1__REQUEST__BODY_EDIT_ACCESS &&
+           call->request->edit_access->edit == edit;
+}
+
 static void fail_for_limit(struct call *call) {
     const struct kv_access *access = call->service->access;
     const char *name = changed_name(call->request);
+    const Raftkv__V1__AccessRole *role = kv_find_role(access, name);
+    const struct kv_user *user = kv_find_user(access, name);
     bool is_role = is_about_role(call->request);
 
-    if (is_role ? kv_exceeds_role_count(access, name) : kv_exceeds_user_count(access, name))
+    if (is_edit(call, EDIT(GRANT_PERMISSION)) && role && role->n_permissions == PERMISSIONS_MAX)
+        call_fail_with(call, ERROR_TOO_LARGE, "Role %s already has the maximum of %d permissions.",
+                       name, PERMISSIONS_MAX);
+    else if (is_edit(call, EDIT(GRANT_ROLE)) && user &&
+             user->stored->user->n_roles == ROLES_OF_USER_MAX)
+        call_fail_with(call, ERROR_TOO_LARGE, "User %s already has the maximum of %d roles.", name,
+                       ROLES_OF_USER_MAX);
+    else if (is_role ? kv_exceeds_role_count(access, name) : kv_exceeds_user_count(access, name))
         call_fail_with(call, ERROR_TOO_LARGE, "The cluster already has the maximum of %d %s.",
                        is_role ? ROLES_MAX : USERS_MAX, is_role ? "roles" : "users");
     else
@@ -144,14 +182,23 @@ static void fail_change(struct call *call, const struct kv_result *result) {
         call_fail_with(call, ERROR_NOT_FOUND, "The %s %s does not exist.", what, name);
         break;
     case ERROR_ALREADY_EXISTS:
-        call_fail_with(call, ERROR_ALREADY_EXISTS, "Account %u already belongs to another user.",
-                       call->request->set_user->user->account);
+        if (is_about_role(call->request) ||
+            (call->request->set_user->only_new && kv_find_user(call->service->access, name)))
+            call_fail_with(call, ERROR_ALREADY_EXISTS, "The %s %s already exists.", what, name);
+        else
+            call_fail_with(call, ERROR_ALREADY_EXISTS,
+                           "Account %u already belongs to another user.",
+                           call->request->set_user->user->account);
         break;
     case ERROR_TOO_LARGE:
         fail_for_limit(call);
         break;
     case ERROR_COMPARE_FAILED:
-        fail_for_administrator(call);
+        if (is_edit(call, EDIT(GRANT_ROLE)))
+            call_fail_with(call, ERROR_COMPARE_FAILED, "The role %s does not exist.",
+                           call->request->edit_access->role);
+        else
+            fail_for_administrator(call);
         break;
     default:
         call_fail_with(call, result->code, "The %s %s could not be changed.", what, name);
@@ -169,8 +216,10 @@ static void answer_access_changed(struct call *call, const struct kv_result *res
     }
     audit_access(call, changed_name(call->request));
     changed.revision = result->revision;
+    changed.disabled = kv_access_is_disabled(result->access);
+    changed.revoked = result->existed;
     response.body_case = call->kind->answer;
-    response.set_role = &changed; /* the pointers to all four are one */
+    response.set_role = &changed; /* the pointers to all of them are one */
     call_answer(call, &response);
 }
 
@@ -209,22 +258,35 @@ static void execute_who_am_i(struct call *call) {
     call_answer(call, &response);
 }
 
-static void answer_authenticated(struct call *call, uint64_t revision) {
+/* Without a secret, no user has logged in. */
+static void answer_login(struct call *call, uint64_t revision, const struct ticket_secret *secret) {
+    const Raftkv__V1__AuthenticateRequest *request = call->request->authenticate;
     Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
     Raftkv__V1__AuthenticateResponse answer;
-    struct failure failure;
+    char ticket[TICKET_MAX + 1] = "";
 
-    if (revision == 0) {
-        failure_set(&failure, ERROR_UNAUTHENTICATED, "Invalid user name or password.");
-        refuse_call(call, &failure);
-        return;
-    }
     raftkv__v1__authenticate_response__init(&answer);
-    answer.user = call->request->authenticate->user;
+    if (secret)
+        answer.user = request->user;
+    if (secret && request->ticket)
+        ticket_format(request->user, secret, ticket);
     answer.password_revision = revision;
+    answer.ticket = ticket;
     response.body_case = RAFTKV__V1__RESPONSE__BODY_AUTHENTICATE;
     response.authenticate = &answer;
     call_answer(call, &response);
+}
+
+static void answer_authenticated(struct call *call, uint64_t revision,
+                                 const struct ticket_secret *secret) {
+    struct failure failure;
+
+    if (revision > 0) {
+        answer_login(call, revision, secret);
+        return;
+    }
+    failure_set(&failure, ERROR_UNAUTHENTICATED, "Invalid user name or password.");
+    refuse_call(call, &failure);
 }
 
 static void authenticate(struct read *read) {
@@ -232,84 +294,13 @@ static void authenticate(struct read *read) {
     const Raftkv__V1__AuthenticateRequest *request = call->request->authenticate;
     const struct kv_user *user = kv_find_user(read->access, request->user);
 
-    password_check(call, request->password, user ? user->stored : NULL, answer_authenticated);
+    if (request->ticket && kv_access_is_open(read->access))
+        answer_login(call, 0, NULL);
+    else
+        password_check(call, request->password, user ? user->stored : NULL, answer_authenticated);
 }
 
 /* ---- handlers ---- */
-
-static int validate_user_name(const char *what, const char *name, struct failure *failure) {
-    size_t length = strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
-                                 "._-@+");
-
-    if (length == 0 || length > USER_NAME_MAX || name[length])
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "'%s' is not a valid %s name; use 1 to %d letters, digits and the "
-                           "characters . _ - @ +",
-                           excerpt_of(name).text, what, USER_NAME_MAX);
-    return 0;
-}
-
-static int validate_password(const char *password, struct failure *failure) {
-    if (strlen(password) > PASSWORD_MAX)
-        return failure_set(failure, ERROR_TOO_LARGE, "The password has %zu bytes; the limit is %d.",
-                           strlen(password), PASSWORD_MAX);
-    return 0;
-}
-
-static int validate_role(const Raftkv__V1__Request *request, struct failure *failure) {
-    const Raftkv__V1__AccessRole *role = request->set_role->role;
-    int r;
-
-    if (!role)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT, "The request has no role.");
-    r = validate_user_name("role", role->name, failure);
-    if (r == 0 && role->n_permissions > PERMISSIONS_MAX)
-        r = failure_set(failure, ERROR_TOO_LARGE, "The role has %zu permissions; the limit is %d.",
-                        role->n_permissions, PERMISSIONS_MAX);
-    for (size_t i = 0; r == 0 && i < role->n_permissions; i++) {
-        const Raftkv__V1__Permission *permission = role->permissions[i];
-
-        if (!permission->read && !permission->write)
-            return failure_set(
-                failure, ERROR_INVALID_ARGUMENT,
-                "Permission %zu of the role allows nothing; set read, write or both.", i + 1);
-        r = permission->range ? validate_key_range(permission->range, failure) : 0;
-    }
-    return r;
-}
-
-static int validate_set_user(const Raftkv__V1__Request *request, struct failure *failure) {
-    const Raftkv__V1__SetUserRequest *set = request->set_user;
-    int r;
-
-    if (!set->user)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT, "The request has no user.");
-    r = validate_user_name("user", set->user->name, failure);
-    if (r == 0 && set->user->n_roles > ROLES_OF_USER_MAX)
-        r = failure_set(failure, ERROR_TOO_LARGE, "The user has %zu roles; the limit is %d.",
-                        set->user->n_roles, ROLES_OF_USER_MAX);
-    for (size_t i = 0; r == 0 && i < set->user->n_roles; i++)
-        r = validate_user_name("role", set->user->roles[i], failure);
-    if (r == 0 && set->user->account == UINT32_MAX)
-        r = failure_set(failure, ERROR_INVALID_ARGUMENT,
-                        "%u is reserved and cannot be used as an account ID.", UINT32_MAX);
-    if (r == 0 && set->password[0] && set->remove_password)
-        r = failure_set(failure, ERROR_INVALID_ARGUMENT,
-                        "A request cannot both set and remove the password.");
-    return r != 0 ? r : validate_password(set->password, failure);
-}
-
-static int validate_remove_role(const Raftkv__V1__Request *request, struct failure *failure) {
-    return validate_user_name("role", request->remove_role->name, failure);
-}
-
-static int validate_remove_user(const Raftkv__V1__Request *request, struct failure *failure) {
-    return validate_user_name("user", request->remove_user->name, failure);
-}
-
-static int validate_authenticate(const Raftkv__V1__Request *request, struct failure *failure) {
-    return validate_password(request->authenticate->password, failure);
-}
 
 /* Clients probe with an empty user name before they send a password without TLS. An exposed
  * connection was refused before this point. A probe is not a failed login, so it is not logged. */
@@ -358,6 +349,13 @@ const struct request_handler access_handlers[] = {
         .needs = NEEDS_ADMINISTRATOR,
         .validate = validate_remove_user,
         .execute = execute_change_of_access,
+        .applied = answer_access_changed,
+    },
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_EDIT_ACCESS,
+        .needs = NEEDS_ADMINISTRATOR,
+        .validate = validate_edit_access,
+        .execute = execute_edit,
         .applied = answer_access_changed,
     },
     {

@@ -8,7 +8,9 @@
 #include "base/token.h"
 #include "proto/bytes.h"
 #include "service/auth/auth.h"
+#include "service/auth/ticket.h"
 #include "service/core/core.h"
+#include "service/core/protocol.h"
 
 enum {
     SALT_SIZE = 16,
@@ -26,7 +28,9 @@ struct password_job {
     struct list link;  /* in password_queue.waiting */
     struct call *call; /* held */
     char password[PASSWORD_MAX + 1];
-    uint8_t salt[SALT_SIZE], made[HASH_SIZE], expected[HASH_SIZE];
+    uint8_t salt[SALT_SIZE], made[HASH_SIZE + TICKET_SECRET_SIZE], expected[HASH_SIZE];
+    struct ticket_secret secret;
+    bool has_old_secret;
     uint32_t cost;
     uint64_t revision; /* of the password to compare with; 0: there is none */
     bool made_it;
@@ -37,10 +41,12 @@ struct password_job {
 static void run(struct job *job) {
     struct password_job *work = container_of(job, struct password_job, job);
 
-    work->made_it =
-        EVP_PBE_scrypt(work->password, strlen(work->password), work->salt, SALT_SIZE,
-                       1ull << work->cost, BLOCK_SIZE, 1,
-                       (uint64_t)(MEMORY_OF_COST + 1024) << work->cost, work->made, HASH_SIZE) == 1;
+    work->made_it = EVP_PBE_scrypt(work->password, strlen(work->password), work->salt, SALT_SIZE,
+                                   1ull << work->cost, BLOCK_SIZE, 1,
+                                   (uint64_t)(MEMORY_OF_COST + 1024) << work->cost, work->made,
+                                   sizeof work->made) == 1;
+    if (!work->has_old_secret)
+        memcpy(work->secret.bytes, work->made + HASH_SIZE, TICKET_SECRET_SIZE);
 }
 
 static void take_hash(const struct password_job *work) {
@@ -51,6 +57,8 @@ static void take_hash(const struct password_job *work) {
     hash->salt = bytes_field(xmemdup(work->salt, SALT_SIZE), SALT_SIZE);
     hash->hash = bytes_field(xmemdup(work->made, HASH_SIZE), HASH_SIZE);
     hash->cost = work->cost;
+    if (members_all_speak(work->call->service, PROTOCOL_OF_ACCESS_EDITS))
+        hash->ticket_hash = ticket_hash_new(&work->secret);
     work->call->new_password = hash;
     OPENSSL_cleanse(password, strlen(password));
 }
@@ -63,7 +71,7 @@ static void tell(const struct password_job *work) {
     if (work->checked) {
         bool matches = CRYPTO_memcmp(work->made, work->expected, HASH_SIZE) == 0;
 
-        work->checked(work->call, matches ? work->revision : 0);
+        work->checked(work->call, matches ? work->revision : 0, &work->secret);
         return;
     }
     take_hash(work);
@@ -197,6 +205,9 @@ void password_check(struct call *call, const char *password, const Raftkv__V1__S
         memcpy(work.expected, hash->hash.data, HASH_SIZE);
         work.cost = hash->cost;
         work.revision = user->password_revision;
+        work.has_old_secret = hash->ticket_hash.len == 0;
+        if (work.has_old_secret)
+            work.secret = ticket_secret_of_old_password(hash);
     }
     begin(call, password, &work);
 }

@@ -12,6 +12,7 @@
 
 struct call;
 struct job;
+struct ticket_secret;
 
 /* Passwords wait here rather than on the lane, so that abandoned ones can be dropped. Tokens skip
  * the queue, and so wait for one password at most. */
@@ -36,7 +37,8 @@ void password_queue_deinit(struct password_queue *queue);
 void password_hide(struct call *call, void (*next)(struct call *call));
 
 /* `revision`: StoredUser.password_revision of the user whose password it is; 0: it is wrong. */
-typedef void (*password_checked)(struct call *call, uint64_t revision);
+typedef void (*password_checked)(struct call *call, uint64_t revision,
+                                 const struct ticket_secret *secret);
 /* NULL: there is no such user, which takes as long. */
 void password_check(struct call *call, const char *password, const Raftkv__V1__StoredUser *user,
                     password_checked done);

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "kv/kv.h"
 #include "proto/bytes.h"
+#include "service/auth/ticket.h"
 
 /* ---- who asks ---- */
 
@@ -14,6 +15,8 @@ const struct kv_user *rights_find_user(const struct kv_access *access, const str
     if (!asker->user[0])
         return kv_find_account(access, asker->account);
     user = kv_find_user(access, asker->user);
+    if (user && asker->password_revision == PASSWORD_UNVERIFIED)
+        return ticket_matches(asker, user->stored->password) ? user : NULL;
     if (user && asker->password_revision > 0 &&
         asker->password_revision != user->stored->password_revision)
         return NULL;
@@ -148,6 +151,8 @@ static int refuse_unknown(const struct asker *asker, struct failure *failure) {
     if (asker->unvouched)
         return failure_set(failure, ERROR_UNAVAILABLE,
                            "This node is not a member of the cluster; use another node.");
+    if (asker->password_revision == PASSWORD_UNVERIFIED)
+        return failure_set(failure, ERROR_UNAUTHENTICATED, "The token is not valid; log in again.");
     if (asker->password_revision > 0)
         return failure_set(failure, ERROR_UNAUTHENTICATED,
                            "The password that %s logged in with is no longer valid.", asker->user);

@@ -10,12 +10,19 @@ static void init(struct service *service, const struct service_options *options)
     list_init(&service->cluster->compacting);
     list_init(&service->cluster->measuring);
     joins_init(service);
+    member_records_init(service);
 }
 
 static void deinit(struct service *service) {
     joins_deinit(service);
+    member_records_deinit(service);
     alarms_deinit(service);
     free(TAKE(service->cluster));
+}
+
+static void view_changed(struct service *service) {
+    joins_forget_old(service);
+    member_records_check(service);
 }
 
 static void add_statistics(struct service *service, struct statistics *statistics) {
@@ -25,14 +32,18 @@ static void add_statistics(struct service *service, struct statistics *statistic
 }
 
 static const struct request_handler *const handlers[] = {
-    backup_handlers, join_handlers,      member_handlers,
-    office_handlers, operation_handlers, snapshot_handlers,
-    stats_handlers,  status_handlers,    NULL};
+    backup_handlers,    join_handlers,     member_handlers, member_record_handlers, office_handlers,
+    operation_handlers, snapshot_handlers, stats_handlers,  status_handlers,        NULL};
 
 const struct feature cluster_feature = {
     .handlers = handlers,
     .init = init,
     .deinit = deinit,
-    .view_changed = joins_forget_old,
+    .drain = member_records_drain,
+    .deadline = member_records_deadline,
+    .tick = member_records_tick,
+    .view_changed = view_changed,
+    .applied = member_records_applied,
+    .state_replaced = member_records_reload,
     .add_statistics = add_statistics,
 };

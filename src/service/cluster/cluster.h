@@ -6,6 +6,7 @@
 #pragma once
 
 #include "base/list.h"
+#include "service/cluster/member_records.h"
 #include "service/core/feature.h"
 
 extern const struct feature cluster_feature;
@@ -23,6 +24,7 @@ extern const struct request_handler status_handlers[];
 
 struct cluster {
     struct joins *joins;
+    struct member_records records;
     struct list compacting; /* calls that wait for service_compacted() */
     struct list measuring;  /* calls that wait for service_measured() */
     size_t collections;     /* calls that wait for the status of all members */

@@ -23,6 +23,7 @@ static void answer_members(struct call *call) {
     member_get_view(call->service->member, &view);
     for (size_t i = 0; i < configuration->count; i++) {
         members[i] = response_member(&configuration->servers[i], view.leader);
+        members[i].etcd_url = member_records_url(call->service, members[i].id);
         pointers[i] = &members[i];
     }
     answer.n_members = configuration->count;

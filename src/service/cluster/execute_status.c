@@ -1,9 +1,9 @@
 /* status: this node's own, and with `cluster` what every other member says of itself. */
 #include <string.h>
 
-#include "base/check.h"
 #include "base/memory.h"
 #include "base/version.h"
+#include "proto/copy.h"
 #include "service/cluster/cluster.h"
 #include "service/core/core.h"
 #include "service/core/forward.h"
@@ -42,6 +42,7 @@ Raftkv__V1__MemberStatus *service_local_status(struct service *service) {
     status->unprotected = service->cluster->unprotected;
     if (service->node)
         service->node->fill_status(service->node->data, status);
+    member_records_fill_status(service, status);
     alarms_fill_status(service, status);
     return status;
 }
@@ -204,17 +205,6 @@ static void set_error(Raftkv__V1__MemberStatus *status, const char *error) {
     status->error = xstrdup(error);
 }
 
-static Raftkv__V1__MemberStatus *copy_status(const Raftkv__V1__MemberStatus *status) {
-    size_t size = raftkv__v1__member_status__get_packed_size(status);
-    _cleanup_free_ uint8_t *data = xmalloc(size);
-    Raftkv__V1__MemberStatus *copy;
-
-    raftkv__v1__member_status__pack(status, data);
-    copy = raftkv__v1__member_status__unpack(NULL, size, data);
-    check(copy);
-    return copy;
-}
-
 static void set_lags(struct collection *collection) {
     uint64_t highest = collection->self->commit_index;
 
@@ -255,7 +245,7 @@ static void collection_answered(struct call *call, size_t seat,
     if (response && !response->error && response->status->self &&
         response->status->self->id == member->id) {
         learn_roles(collection, response->status);
-        collection->members[seat] = copy_status(response->status->self);
+        collection->members[seat] = message_copy(&response->status->self->base);
         collection->members[seat]->answers = true;
         raftkv__v1__member_status__free_unpacked(member, NULL);
     } else if (response && response->error) {

@@ -13,6 +13,8 @@
 
 /* Who asks for what AllowJoin= lets the service do by itself. */
 #define DOOR_JOIN "join"
+/* The origin of other requests that the service makes by itself. */
+#define DOOR_NODE "node"
 
 /* What a call waits for: a constant in the file that lets it wait. Functions may be NULL. */
 struct stage {
@@ -87,6 +89,7 @@ struct call {
         };
         struct change_run *change;
         struct collection *collection;
+        struct verification *verification;
     };
 };
 

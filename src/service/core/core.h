@@ -17,7 +17,8 @@ struct service {
     struct host *host;
     struct member *member;
     struct state *state;
-    struct kv_access *access; /* users and roles, as of what was applied here last */
+    struct kv_access *access;           /* users and roles, as of what was applied here last */
+    Raftkv__V1__StoredMembers *members; /* the same for kv/members.h; may be NULL */
     struct known_roles roles;
     struct quotas quotas;
     const struct identity *identity;
@@ -70,6 +71,7 @@ struct service {
     /* The state of the features. Each type is defined in its feature's folder. */
     struct auth *auth;
     struct cluster *cluster;
+    struct inspect *inspect;
     struct leases *leases;
     struct monitor *monitor;
     struct range_deletes *range_deletes;

@@ -115,6 +115,9 @@ struct feature {
                 (*each)->hook(service, ##__VA_ARGS__);                               \
     } while (0)
 
+/* As asker.password_revision: the asker has a ticket, and its hash has yet to be checked. */
+#define PASSWORD_UNVERIFIED UINT64_MAX
+
 /* The decisions that the core leaves to access control; auth/rights.h describes them. */
 struct authorizer {
     int (*allows)(const struct kv_access *access, const struct asker *asker,

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/defect.h"
 #include "base/memory.h"
+#include "proto/bytes.h"
 #include "proto/versions.h"
 #include "service/core/core.h"
 #include "service/core/forward.h"
@@ -15,7 +16,7 @@
 
 enum { PLACE_BITS = 20, PLACE_MASK = (1 << PLACE_BITS) - 1, NO_PLACE = PLACE_MASK };
 
-static_assert(REQUESTS_WAITING_MAX + CLUSTER_STATUS_MAX * MEMBERS_MAX < NO_PLACE,
+static_assert(REQUESTS_WAITING_MAX + (CLUSTER_STATUS_MAX + VERIFICATIONS_MAX) * MEMBERS_MAX < NO_PLACE,
               "ids have a place for every question");
 
 static void grow(struct forwards *forwards) {
@@ -83,6 +84,7 @@ uint64_t forward_send(struct call *call, Raftkv__V1__Request *request, uint64_t 
     forward->member = member;
     forward->call = call;
     forward->seat = seat;
+    forward->answer = request_kind(request->body_case)->answer;
     question.forward_id = id;
     question.request = request;
     raftkv__v1__asker__init(&asker);
@@ -90,6 +92,8 @@ uint64_t forward_send(struct call *call, Raftkv__V1__Request *request, uint64_t 
     asker.account = call->asker.account;
     asker.machine = call->asker.machine;
     asker.password_revision = call->asker.password_revision;
+    if (asker.password_revision == PASSWORD_UNVERIFIED)
+ asker.ticket_hash = bytes_field(call->asker.ticket_hash, sizeof call->asker.ticket_hash);
     question.asker = &asker;
     question.new_password = call->new_password;
     message.body_case = RAFTKV__V1__PEER_MESSAGE__BODY_FORWARD_REQUEST;
@@ -273,13 +277,13 @@ void forward_call(struct call *call, uint64_t leader) {
     route_arm_retry(service);
 }
 
-/* Whether this can be the answer to the call: an error, or the body that it asked for. */
-static bool makes_sense(const struct call *call, const Raftkv__V1__Response *response) {
+/* Whether this can be the answer to a request: an error, or the body that it asked for. */
+static bool makes_sense(Raftkv__V1__Response__BodyCase answer, const Raftkv__V1__Response *response) {
     if (!response)
         return false;
     if (response->error)
         return response->error->code != RAFTKV__V1__ERROR_CODE__ERROR_CODE_OK;
-    return response->body_case == call->kind->answer && response->put;
+    return response->body_case == answer && response->put;
 }
 
 static bool nothing_happened(const Raftkv__V1__Error *error) {
@@ -314,7 +318,7 @@ static void forwarded_call_answered(struct call *call, uint64_t from,
     Raftkv__V1__Response answer;
 
     take_back(call);
-    if (!makes_sense(call, response)) {
+    if (!makes_sense(call->kind->answer, response)) {
         struct failure failure;
 
         failure_set(&failure, ERROR_INTERNAL,
@@ -341,6 +345,7 @@ void service_forward_response(struct service *service, uint64_t from,
     struct forward *forward = find(&service->forwards, message->forward_id);
     struct call *call;
     size_t seat;
+    bool valid;
 
     if (!forward || forward->member != from)
         return;
@@ -354,9 +359,10 @@ void service_forward_response(struct service *service, uint64_t from,
         forwarded_call_answered(call, from, message->response);
         return;
     }
+    valid = makes_sense(forward->answer, message->response);
     forward_forget(service, message->forward_id);
     call->stage->answered(call, seat,
-                          makes_sense(call, message->response) ? message->response : NULL);
+                          valid ? message->response : NULL);
 }
 
 /* The reply of a call that another member has forwarded. */
@@ -381,6 +387,8 @@ static struct asker read_asker(const Raftkv__V1__Asker *message) {
         return asker;
     strcpy(asker.user, message->user);
     asker.password_revision = message->password_revision;
+    if (message->ticket_hash.len == sizeof asker.ticket_hash)
+ memcpy(asker.ticket_hash, message->ticket_hash.data, sizeof asker.ticket_hash);
     asker.account = message->account;
     asker.machine = message->machine;
     return asker;

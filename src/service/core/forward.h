@@ -11,6 +11,7 @@ struct forward {
     uint64_t member;
     struct call *call;
     size_t seat; /* of a status request with `cluster`: which member's status */
+    Raftkv__V1__Response__BodyCase answer;
     uint32_t next_free;
 };
 

@@ -1,0 +1,69 @@
+#include "kv/members.h"
+
+#include <errno.h>
+
+#include "base/error.h"
+#include "base/limits.h"
+#include "kv/shared.h"
+
+static struct bytes record_name(struct buffer *memory) {
+    return shared_name(SHARED_MEMBERS, 0, (struct bytes){0}, memory);
+}
+
+int kv_read_members(struct state *state, Raftkv__V1__StoredMembers **ret) {
+    _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
+    Raftkv__V1__StoredMembers *members;
+    struct bytes content;
+    int r = state_get_shared(state, record_name(&memory), &content);
+
+    if (r == ERROR_NOT_FOUND) {
+        *ret = NULL;
+        return 0;
+    }
+    if (r != 0)
+        return r;
+    members = raftkv__v1__stored_members__unpack(NULL, content.size, content.data);
+    if (!members)
+        return -EIO;
+    *ret = members;
+    return 0;
+}
+
+static void apply_update(Raftkv__V1__StoredMember *member, const Raftkv__V1__MemberUpdate *update) {
+    if (update->id != member->id)
+        return;
+    if (update->attribute_case == RAFTKV__V1__MEMBER_UPDATE__ATTRIBUTE_DIFFERS)
+        member->differs = update->differs;
+    else if (update->attribute_case == RAFTKV__V1__MEMBER_UPDATE__ATTRIBUTE_ETCD_URL &&
+             strlen(update->etcd_url) <= ETCD_URL_MAX)
+        member->etcd_url = update->etcd_url;
+}
+
+int kv_update_members(struct state *state, const Raftkv__V1__UpdateMembersCommand *command,
+                      Raftkv__V1__StoredMembers **ret) {
+    Raftkv__V1__StoredMembers stored = RAFTKV__V1__STORED_MEMBERS__INIT, *old;
+    Raftkv__V1__StoredMember members[MEMBERS_MAX], *pointers[MEMBERS_MAX];
+    _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
+    _cleanup_free_ uint8_t *data = NULL;
+    size_t size;
+    int r;
+
+    if (command->n_members == 0 || command->n_members > MEMBERS_MAX)
+        return ERROR_INTERNAL;
+    r = kv_read_members(state, &old);
+    if (r != 0)
+        return r;
+    for (size_t i = 0; i < command->n_members; i++) {
+        members[i] = kv_member(old, command->cluster_id, command->members[i]);
+        pointers[i] = &members[i];
+        for (size_t j = 0; j < command->n_updates; j++)
+            apply_update(&members[i], command->updates[j]);
+    }
+    stored.cluster_id = command->cluster_id;
+    stored.members = pointers;
+    stored.n_members = command->n_members;
+    data = pack(&stored.base, 0, &size);
+    raftkv__v1__stored_members__free_unpacked(old, NULL);
+    r = state_put_shared(state, record_name(&memory), (struct bytes){data, size});
+    return r != 0 ? r : kv_read_members(state, ret);
+}

@@ -1,0 +1,27 @@
+/* What the state holds about members, apart from the raft configuration. */
+#pragma once
+
+#include <stdbool.h>
+
+#include "proto/unpack.h"
+
+struct state;
+
+/* On the state lane. *ret is NULL if nothing is stored; the caller frees it. */
+int kv_read_members(struct state *state, Raftkv__V1__StoredMembers **ret);
+/* Applies the command, and returns the new records. */
+int kv_update_members(struct state *state, const Raftkv__V1__UpdateMembersCommand *command,
+                      Raftkv__V1__StoredMembers **ret);
+
+/* Returns the member's record, or an empty one. `all` may be NULL. */
+static inline Raftkv__V1__StoredMember kv_member(const Raftkv__V1__StoredMembers *all,
+                                                 uint64_t cluster_id, uint64_t id) {
+    Raftkv__V1__StoredMember empty;
+
+    for (size_t i = 0; all && all->cluster_id == cluster_id && i < all->n_members; i++)
+        if (all->members[i]->id == id)
+            return *all->members[i];
+    raftkv__v1__stored_member__init(&empty);
+    empty.id = id;
+    return empty;
+}

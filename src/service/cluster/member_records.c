@@ -1,0 +1,268 @@
+#include "service/cluster/member_records.h"
+
+#include <stdio.h>
+
+#include "base/address.h"
+#include "kv/members.h"
+#include "proto/copy.h"
+#include "service/auth/audit.h"
+#include "service/cluster/cluster.h"
+#include "service/core/core.h"
+#include "service/core/protocol.h"
+#include "service/core/validate.h"
+#include "service/core/write.h"
+
+enum { PUBLISH_RETRY_MS = 1000 };
+
+static Raftkv__V1__StoredMember record_of(const struct service *service, uint64_t id) {
+    return kv_member(service->members, service->identity->cluster_id, id);
+}
+
+char *member_records_url(struct service *service, uint64_t id) {
+    return id == service->identity->member_id ? service->cluster->records.etcd_url
+                                              : record_of(service, id).etcd_url;
+}
+
+void member_records_fill_status(struct service *service, Raftkv__V1__MemberStatus *status) {
+    const struct configuration *configuration = member_configuration(service->member);
+
+    for (size_t i = 0; i < configuration->count; i++) {
+        const struct server *server = &configuration->servers[i];
+
+        if (!record_of(service, server->id).differs)
+            continue;
+        if (!status->differing)
+            status->differing = xcalloc(configuration->count, sizeof *status->differing);
+        status->differing[status->n_differing++] = xstrdup(server->name);
+    }
+}
+
+/* ---- publishing this node's URL ---- */
+
+static bool needs_publication(const struct service *service) {
+    const struct member_records *records = &service->cluster->records;
+
+    return !records->load && !records->publishing && !service->draining &&
+           service->seen.leader != 0 && service->seen.role != MEMBER_NONE &&
+           strcmp(records->etcd_url, record_of(service, service->identity->member_id).etcd_url) !=
+               0;
+}
+
+static void check_after(struct service *service, uint64_t delay_ms) {
+    service->cluster->records.check_at =
+        needs_publication(service) ? service->host->now(service->host) + delay_ms : UINT64_MAX;
+}
+
+void member_records_check(struct service *service) {
+    check_after(service, 0);
+}
+
+void service_set_etcd_url(struct service *service, const char *url) {
+    snprintf(service->cluster->records.etcd_url, ETCD_URL_MAX + 1, "%s", url);
+    member_records_check(service);
+}
+
+static void published(void *data, const Raftkv__V1__Response *response) {
+    struct service *service = data;
+
+    service->cluster->records.publishing = NULL;
+    if (!response->error)
+        service->cluster->records.published = response->update_members->revision;
+    check_after(service, PUBLISH_RETRY_MS);
+}
+
+static void publish(struct service *service) {
+    const struct service_caller caller = {
+        .door = DOOR_NODE, .asker = {.machine = true}, .reply = published, .data = service};
+    Raftkv__V1__UpdateMembersRequest body = RAFTKV__V1__UPDATE_MEMBERS_REQUEST__INIT;
+    Raftkv__V1__MemberUpdate update = RAFTKV__V1__MEMBER_UPDATE__INIT, *pointer = &update;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    struct member_records *records = &service->cluster->records;
+
+    update.id = service->identity->member_id;
+    update.attribute_case = RAFTKV__V1__MEMBER_UPDATE__ATTRIBUTE_ETCD_URL;
+    update.etcd_url = records->etcd_url;
+    body.updates = &pointer;
+    body.n_updates = 1;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_UPDATE_MEMBERS;
+    request.update_members = &body;
+    records->check_at = UINT64_MAX;
+    records->publishing = service_handle_for(service, message_copy(&request.base), &caller);
+}
+
+uint64_t member_records_deadline(const struct service *service) {
+    return service->cluster->records.check_at;
+}
+
+void member_records_tick(struct service *service) {
+    const struct member_records *records = &service->cluster->records;
+
+    if (records->check_at > service->host->now(service->host))
+        return;
+    if (needs_publication(service) && service->seen.applied_index >= records->published &&
+        members_all_speak(service, PROTOCOL_OF_MEMBER_RECORDS))
+        publish(service);
+    else
+        check_after(service, PUBLISH_RETRY_MS);
+}
+
+void member_records_drain(struct service *service) {
+    if (service->cluster->records.publishing)
+        service_cancel(service, TAKE(service->cluster->records.publishing));
+}
+
+/* ---- following the state ---- */
+
+struct records_load {
+    struct job job;
+    struct service *service; /* NULL: the result is no longer wanted */
+    struct state *state;
+    Raftkv__V1__StoredMembers *members;
+    int result;
+};
+
+static void abandon_load(struct service *service) {
+    if (service->cluster->records.load)
+        TAKE(service->cluster->records.load)->service = NULL;
+}
+
+static void take_records(struct service *service, Raftkv__V1__StoredMembers *members) {
+    raftkv__v1__stored_members__free_unpacked(service->members, NULL);
+    service->members = members;
+    service_set_alarm(service, ALARM_DATA_DIFFERS,
+                      record_of(service, service->identity->member_id).differs
+                          ? "the data differs from that of other members"
+                          : NULL);
+    member_records_check(service);
+    service_notice(service);
+}
+
+static void run_load(struct job *job) {
+    struct records_load *load = container_of(job, struct records_load, job);
+
+    load->result = kv_read_members(load->state, &load->members);
+}
+
+static void load_done(struct job *job) {
+    struct records_load *load = container_of(job, struct records_load, job);
+    struct service *service = load->service;
+
+    if (service) {
+        service->cluster->records.load = NULL;
+        if (load->result == 0)
+            take_records(service, TAKE(load->members));
+        else
+            service->node->state_failed(service->node->data, load->result);
+    }
+    raftkv__v1__stored_members__free_unpacked(load->members, NULL);
+    free(load);
+}
+
+void member_records_reload(struct service *service, uint64_t index) {
+    struct records_load *load;
+
+    (void)index;
+    if (kv_protocol(service->state) < PROTOCOL_OF_MEMBER_RECORDS)
+        return;
+    abandon_load(service);
+    load = service->cluster->records.load = xmalloc(sizeof *load);
+    *load = (struct records_load){
+        .job = {.run = run_load, .done = load_done}, .service = service, .state = service->state};
+    service->host->submit(service->host, LANE_STATE, &load->job);
+}
+
+void member_records_applied(struct service *service, const struct service_batch *batch) {
+    for (size_t i = 0; i < batch->count; i++)
+        if (batch->results[i].members)
+            take_records(service, message_copy(&batch->results[i].members->base));
+}
+
+void member_records_init(struct service *service) {
+    Raftkv__V1__StoredMembers *members;
+
+    service->cluster->records.check_at = UINT64_MAX;
+    /* The lanes are still idle. A failure repeats there, where it stops the node. */
+    if (kv_read_members(service->state, &members) != 0)
+        member_records_reload(service, 0);
+    else if (members)
+        take_records(service, members);
+}
+
+void member_records_deinit(struct service *service) {
+    abandon_load(service);
+    raftkv__v1__stored_members__free_unpacked(TAKE(service->members), NULL);
+}
+
+/* ---- update-members ---- */
+
+static int validate_updates(const Raftkv__V1__Request *request, struct failure *failure) {
+    const Raftkv__V1__UpdateMembersRequest *body = request->update_members;
+
+    if (body->n_updates == 0 || body->n_updates > MEMBERS_MAX)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The request has %zu updates; 1 to %d are allowed.", body->n_updates,
+                           MEMBERS_MAX);
+    for (size_t i = 0; i < body->n_updates; i++) {
+        const Raftkv__V1__MemberUpdate *update = body->updates[i];
+
+        if (update->attribute_case == RAFTKV__V1__MEMBER_UPDATE__ATTRIBUTE__NOT_SET)
+            return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                               "Update %zu changes nothing; set etcd_url or differs.", i + 1);
+        if (update->attribute_case == RAFTKV__V1__MEMBER_UPDATE__ATTRIBUTE_ETCD_URL &&
+            update->etcd_url[0] && !url_valid(update->etcd_url))
+            return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                               "'%s' is not http://HOST:PORT or https://HOST:PORT.",
+                               excerpt_of(update->etcd_url).text);
+    }
+    return 0;
+}
+
+static void execute_updates(struct call *call) {
+    const struct configuration *configuration = member_configuration(call->service->member);
+    Raftkv__V1__UpdateMembersCommand body = RAFTKV__V1__UPDATE_MEMBERS_COMMAND__INIT;
+    Raftkv__V1__Command command = RAFTKV__V1__COMMAND__INIT;
+    uint64_t ids[MEMBERS_MAX];
+    uint8_t *data;
+    size_t size;
+
+    if (!members_speak(call, PROTOCOL_OF_MEMBER_RECORDS, "member records"))
+        return;
+    for (size_t i = 0; i < configuration->count; i++)
+        ids[i] = configuration->servers[i].id;
+    body.cluster_id = call->service->identity->cluster_id;
+    body.members = ids;
+    body.n_members = configuration->count;
+    body.updates = call->request->update_members->updates;
+    body.n_updates = call->request->update_members->n_updates;
+    command.body_case = RAFTKV__V1__COMMAND__BODY_UPDATE_MEMBERS;
+    command.update_members = &body;
+    data = pack(&command.base, 0, &size);
+    write_propose(call, data, size);
+}
+
+static void answer_updated(struct call *call, const struct kv_result *result) {
+    Raftkv__V1__UpdateMembersResponse body = RAFTKV__V1__UPDATE_MEMBERS_RESPONSE__INIT;
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+
+    if (result->code != ERROR_OK) {
+        write_fail(call, result);
+        return;
+    }
+    if (!call->asker.machine)
+        audit_membership(call, "");
+    body.revision = result->revision;
+    response.body_case = RAFTKV__V1__RESPONSE__BODY_UPDATE_MEMBERS;
+    response.update_members = &body;
+    call_answer(call, &response);
+}
+
+const struct request_handler member_record_handlers[] = {
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_UPDATE_MEMBERS,
+        .needs = NEEDS_ADMINISTRATOR,
+        .validate = validate_updates,
+        .execute = execute_updates,
+        .applied = answer_updated,
+    },
+    {0},
+};

@@ -1,0 +1,32 @@
+/*
+ * Keeps service->members equal to the member records in the state, and publishes this node's etcd
+ * URL there. The records are replicated, so the URL of a member is known while it is down.
+ */
+#pragma once
+
+#include "service/core/feature.h"
+
+struct member_records {
+    struct records_load *load; /* on the state lane; NULL: none */
+    char etcd_url[ETCD_URL_MAX + 1];
+    uint64_t check_at;       /* when to compare it with the stored one; UINT64_MAX: not due */
+    struct call *publishing; /* NULL: none */
+    uint64_t published;      /* the revision of the last publication */
+};
+
+extern const struct request_handler member_record_handlers[];
+
+void member_records_init(struct service *service);
+void member_records_deinit(struct service *service);
+void member_records_drain(struct service *service);
+uint64_t member_records_deadline(const struct service *service);
+void member_records_tick(struct service *service);
+/* Schedules a publication if the stored URL is out of date. */
+void member_records_check(struct service *service);
+void member_records_applied(struct service *service, const struct service_batch *batch);
+void member_records_reload(struct service *service, uint64_t index);
+
+/* Valid until the next batch is applied. */
+char *member_records_url(struct service *service, uint64_t id);
+/* Adds the names of the members whose data differs. */
+void member_records_fill_status(struct service *service, Raftkv__V1__MemberStatus *status);
