@@ -342,6 +342,15 @@ _180f54a5afd0414aa2fa575d66d6298c_
 _bf99188d87b34564a1bffce936d9e08d_
 	Writes are accepted again. RAFTKV_TERM.
 
+_74c1e0b95a3d4f28b6e7d2019c58af43_
+	The node has too little disk space to receive a snapshot. RAFTKV_ALARM.
+
+_c92d5f6e08b14a77a3f41e8b6d70259c_
+	The state of an earlier release is being migrated. RAFTKV_PATH.
+
+_1e8ab3470fd6492c85c9e6a2f3b7d104_
+	The state was migrated. RAFTKV_PATH.
+
 _207dbdf4716d40e98246b5ffab4c709c_
 	An incomplete write at the end of the log was discarded.
 
