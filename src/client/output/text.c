@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/base64.h"
 #include "base/escape.h"
 #include "base/memory.h"
 #include "base/utf8.h"
@@ -65,23 +66,9 @@ char *text_cell(const char *text) {
 }
 
 char *text_base64(const uint8_t *data, size_t size) {
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    char *text = xmalloc((size + 2) / 3 * 4 + 1), *end = text;
+    char *text = xcalloc(base64_encoded_size(size) + 1, 1);
 
-    for (size_t i = 0; i < size; i += 3) {
-        size_t count = size - i < 3 ? size - i : 3;
-        uint32_t group = (uint32_t)data[i] << 16;
-
-        if (count > 1)
-            group |= (uint32_t)data[i + 1] << 8;
-        if (count > 2)
-            group |= data[i + 2];
-        *end++ = digits[group >> 18];
-        *end++ = digits[group >> 12 & 63];
-        *end++ = count > 1 ? digits[group >> 6 & 63] : '=';
-        *end++ = count > 2 ? digits[group & 63] : '=';
-    }
-    *end = 0;
+    base64_encode((struct bytes){data, size}, text);
     return text;
 }
 
