@@ -97,6 +97,7 @@ static SSL_CTX *new_context(void) {
     SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
     SSL_CTX_set_max_cert_list(context, CHAIN_BYTES_MAX);
     SSL_CTX_set_cert_verify_callback(context, tls_verify_handshake, NULL);
+    SSL_CTX_set_alpn_select_cb(context, tls_select_protocol, NULL);
     return context;
 }
 

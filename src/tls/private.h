@@ -19,6 +19,10 @@ void tls_common_name(X509 *certificate, char ret[static TLS_NAME_MAX + 1]);
 /* The verification callback of every context. */
 int tls_verify_handshake(X509_STORE_CTX *context, void *unused);
 
+/* The ALPN callback of every context. */
+int tls_select_protocol(SSL *ssl, const unsigned char **ret, unsigned char *ret_size,
+                        const unsigned char *offered, unsigned offered_size, void *unused);
+
 struct tls_failure {
     const char *reason; /* NULL: none */
     bool refused;       /* as tls_is_refused() says */

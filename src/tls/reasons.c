@@ -50,7 +50,7 @@ static struct tls_failure of_alert(int alert) {
     }
 }
 
-static const char *of_error(int reason) {
+static const char *of_error(SSL *ssl, int reason) {
     const char *text;
 
     switch (reason) {
@@ -59,7 +59,9 @@ static const char *of_error(int reason) {
     case SSL_R_UNSUPPORTED_PROTOCOL:
     case SSL_R_NO_PROTOCOLS_AVAILABLE:
     case SSL_R_VERSION_TOO_LOW:
-        return "the other side does not support TLS 1.3, which is required";
+        return SSL_get_min_proto_version(ssl) == TLS1_2_VERSION
+                   ? "the other side supports neither TLS 1.2 nor TLS 1.3"
+                   : "the other side does not support TLS 1.3, which is required";
     case SSL_R_WRONG_VERSION_NUMBER:
     case SSL_R_HTTP_REQUEST:
     case SSL_R_BAD_RECORD_TYPE:
@@ -92,7 +94,7 @@ struct tls_failure tls_explain(SSL *ssl, enum tls_role role) {
                                     false};
     if (reason >= SSL_AD_REASON_OFFSET && reason < SSL_AD_REASON_OFFSET + 256)
         return of_alert(reason - SSL_AD_REASON_OFFSET);
-    return (struct tls_failure){of_error(reason), false};
+    return (struct tls_failure){of_error(ssl, reason), false};
 }
 
 const char *tls_explain_unusable(void) {

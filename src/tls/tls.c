@@ -17,6 +17,7 @@ enum {
 struct tls {
     SSL *ssl;
     enum tls_role role;
+    bool http;
     struct trust trust; /* until the handshake is done */
     struct bytes input; /* not read by OpenSSL yet, within tls_receive() */
     struct buffer output;
@@ -134,6 +135,30 @@ const char *tls_recheck(struct tls *tls, const struct tls_credentials *credentia
     return error == X509_V_OK ? NULL : tls_explain_certificate(error, tls->role);
 }
 
+/* ---- HTTP ---- */
+
+int tls_select_protocol(SSL *ssl, const unsigned char **ret, unsigned char *ret_size,
+                        const unsigned char *offered, unsigned offered_size, void *unused) {
+    static const unsigned char supported[] = "\2h2\10http/1.1";
+    const struct tls *tls = SSL_get_app_data(ssl);
+    unsigned char *selected;
+
+    (void)unused;
+    if (!tls || !tls->http ||
+        SSL_select_next_proto(&selected, ret_size, supported, sizeof supported - 1, offered,
+                              offered_size) != OPENSSL_NPN_NEGOTIATED)
+        return SSL_TLSEXT_ERR_NOACK;
+    *ret = selected;
+    return SSL_TLSEXT_ERR_OK;
+}
+
+/* As far as HTTP/2 permits (RFC 9113, section 9.2). A ticket would bypass certificate checks. */
+static void allow_version_1_2(SSL *ssl) {
+    check(SSL_set_min_proto_version(ssl, TLS1_2_VERSION) == 1);
+    check(SSL_set_cipher_list(ssl, "ECDHE+AESGCM:ECDHE+CHACHA20") == 1);
+    SSL_set_options(ssl, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET | SSL_OP_NO_COMPRESSION);
+}
+
 /* ---- beginning and end ---- */
 
 static int verify_mode(const struct tls_options *options) {
@@ -167,6 +192,9 @@ struct tls *tls_new(const struct tls_credentials *credentials, const struct tls_
                                         ? X509_PURPOSE_SSL_CLIENT
                                         : X509_PURPOSE_SSL_SERVER) == 1);
     X509_VERIFY_PARAM_set_auth_level(SSL_get0_param(tls->ssl), SSL_get_security_level(tls->ssl));
+    tls->http = options->http;
+    if (options->http)
+        allow_version_1_2(tls->ssl);
     if (options->role == TLS_DIALS_HOST)
         expect_host(tls->ssl, options->host);
     if (options->role == TLS_ACCEPTS_CLIENT || options->role == TLS_ACCEPTS_NODE) {

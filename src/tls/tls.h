@@ -29,6 +29,7 @@ struct tls_options {
     enum tls_role role;
     enum tls_demand demand;
     const char *host; /* for TLS_DIALS_HOST: a name or an address, without a port */
+    bool http; /* for TLS_ACCEPTS_CLIENT: negotiates HTTP by ALPN, and also accepts TLS 1.2 */
 };
 
 struct tls;

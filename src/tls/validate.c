@@ -154,6 +154,16 @@ enum tls_verdict tls_validate(const struct tls_credentials *credentials, const c
     return verdict == TLS_VALID && node ? check_addresses(credentials, failure) : verdict;
 }
 
+enum tls_verdict tls_validate_server(const struct tls_credentials *credentials,
+                                     struct failure *failure) {
+    enum tls_verdict verdict = TLS_UNUSABLE;
+
+    if (check_roots(credentials, failure) == 0 && check_handshake(credentials, failure) == 0)
+        verdict = check_path(credentials, X509_PURPOSE_SSL_SERVER, failure);
+    ERR_clear_error();
+    return verdict <= TLS_UNTRUSTED ? check_addresses(credentials, failure) : verdict;
+}
+
 /* ---- CRLs ---- */
 
 static bool knows_issuer(const struct tls_credentials *credentials, X509_CRL *crl) {
