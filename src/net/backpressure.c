@@ -4,7 +4,7 @@
 
 enum { REVIEW_MS = 50, STALL_MS = 5000 };
 
-static bool is_congested(const struct backpressure *backpressure) {
+bool backpressure_is_congested(const struct backpressure *backpressure) {
     return network_unsent(backpressure->network) >= backpressure->limit / 2;
 }
 
@@ -19,7 +19,7 @@ static void disconnect_stalled(struct backpressure *backpressure) {
     struct connection *connection = LIST_FIRST(&backpressure->network->connections), *next;
     size_t count = 0;
 
-    for (; connection && is_congested(backpressure); connection = next) {
+    for (; connection && backpressure_is_congested(backpressure); connection = next) {
         next = LIST_NEXT(connection, entry);
         if (connection_stalled_ms(connection) < backpressure->stall_ms)
             continue;
@@ -38,7 +38,7 @@ static void review(struct deadline *deadline) {
     struct connection *connection;
 
     disconnect_stalled(backpressure);
-    if (is_congested(backpressure)) {
+    if (backpressure_is_congested(backpressure)) {
         deadline_start(backpressure->network, deadline, REVIEW_MS);
         return;
     }
@@ -52,15 +52,18 @@ void backpressure_init(struct backpressure *backpressure, struct network *networ
         .network = network, .limit = limit, .stall_ms = STALL_MS, .review.passed = review};
 }
 
-bool backpressure_has_room(struct backpressure *backpressure, struct connection *connection,
-                           size_t window) {
+bool backpressure_allows(struct backpressure *backpressure, size_t unsent, size_t window) {
     if (network_unsent(backpressure->network) < backpressure->limit / 4)
-        return connection_pending(connection) < window;
-    if (!is_congested(backpressure))
-        return connection_pending(connection) == 0;
+        return unsent < window;
+    if (!backpressure_is_congested(backpressure))
+        return unsent == 0;
     if (!backpressure->review.active)
         deadline_start(backpressure->network, &backpressure->review, REVIEW_MS);
     return false;
+}
+
+static size_t unsent_of(const struct connection *connection) {
+    return connection_pending(connection) + connection->owner_output;
 }
 
 void backpressure_enforce(struct backpressure *backpressure) {
@@ -69,7 +72,7 @@ void backpressure_enforce(struct backpressure *backpressure) {
     if (network_unsent(backpressure->network) <= backpressure->limit)
         return;
     LIST_FOREACH(connection, &backpressure->network->connections, entry) {
-        if (!largest || connection_pending(connection) > connection_pending(largest))
+        if (!largest || unsent_of(connection) > unsent_of(largest))
             largest = connection;
     }
     if (!largest)
@@ -77,6 +80,6 @@ void backpressure_enforce(struct backpressure *backpressure) {
     journal(LOG_WARNING,
             "Unread responses exceeded %zu bytes; disconnected the client with the most (%zu "
             "bytes).",
-            backpressure->limit, connection_pending(largest));
+            backpressure->limit, unsent_of(largest));
     disconnect(largest);
 }

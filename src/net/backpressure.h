@@ -19,9 +19,11 @@ struct backpressure {
 };
 
 void backpressure_init(struct backpressure *backpressure, struct network *network, size_t limit);
-/* Whether to produce more output for the connection. After a refusal, its turn() event tells when
- * to ask again. Never closes a connection before it returns. */
-bool backpressure_has_room(struct backpressure *backpressure, struct connection *connection,
-                           size_t window);
+/* Whether to produce more output for a connection or stream with so many unsent bytes. After a
+ * refusal, the turn() event tells when to ask again. Never closes a connection before it returns.
+ */
+bool backpressure_allows(struct backpressure *backpressure, size_t unsent, size_t window);
+/* Whether no connection has room. */
+bool backpressure_is_congested(const struct backpressure *backpressure);
 /* To be called after adding output without asking. May end any connection of the network. */
 void backpressure_enforce(struct backpressure *backpressure);

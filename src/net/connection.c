@@ -27,10 +27,16 @@ static void end(struct connection *c, int status) {
 /* ---- input ---- */
 
 static void count_memory(struct connection *c) {
-    size_t memory = frame_reader_memory(&c->reader) + secure_memory(c);
+    size_t memory = frame_reader_memory(&c->reader) + secure_memory(c) + c->owner_input;
 
     c->network->held += memory - c->memory;
     c->memory = memory;
+}
+
+void connection_set_owner_input(struct connection *c, size_t size) {
+    c->network->held += size - c->owner_input;
+    c->memory += size - c->owner_input;
+    c->owner_input = size;
 }
 
 static void drop_input(struct connection *c) {
@@ -65,8 +71,6 @@ static void deliver(struct connection *c) {
     }
     frame_reader_keep(&c->reader);
     count_memory(c);
-    if (c->network->held > c->network->held_max)
-        c->network->overfull(c->network);
 }
 
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buffer) {
@@ -85,8 +89,13 @@ static void receive(struct connection *c, const uint8_t *data, size_t size) {
     count_memory(c);
     if (result == SECURE_NOTHING || c->finishing)
         return;
-    frame_reader_feed(&c->reader, data, size);
+    if (c->reader.kind != FRAME_NONE)
+        frame_reader_feed(&c->reader, data, size);
+    else if (size > 0)
+        c->events->frame(c, data, size);
     deliver(c);
+    if (c->network->held > c->network->held_max)
+        c->network->overfull(c->network);
     if (result == SECURE_END)
         end(c, UV_EOF);
 }
@@ -100,6 +109,7 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *buffer) {
         end(c, (int)size);
         return;
     }
+    c->received += (uint64_t)size;
     c->network->received += (uint64_t)size;
     receive(c, (const uint8_t *)buffer->base, (size_t)size);
     /* What is put off is not added to. */
@@ -149,7 +159,7 @@ void connection_resume(struct connection *c) {
 
 /* What is being closed does not count: its memory is on its way out. */
 static void count_unsent(struct connection *c) {
-    size_t buffered = c->closing ? 0 : c->output.capacity + c->writing.capacity;
+    size_t buffered = c->closing ? 0 : c->output.capacity + c->writing.capacity + c->owner_output;
 
     c->network->buffered += buffered - c->buffered;
     c->buffered = buffered;
@@ -178,6 +188,7 @@ static void flush(struct connection *c) {
     if (c->queue.size > 0 && c->output.size == 0)
         send_queue_take(&c->queue, SLICE_SIZE, &c->output);
     output = secure_take_output(c);
+    c->sent += output.size;
     c->network->sent += output.size;
     buffer = uv_buf_init((char *)output.data, (unsigned)output.size);
     r = output.size > 0 ? uv_try_write((uv_stream_t *)&c->tcp, &buffer, 1) : 0;
@@ -288,6 +299,23 @@ void connection_send(struct connection *c, const ProtobufCMessage *message) {
     c->output.size += header_size + size;
     count_unsent(c);
     connection_touch(c);
+}
+
+uint8_t *connection_append(struct connection *c, size_t size) {
+    uint8_t *data = buffer_reserve(&c->output, size);
+
+    c->output.size += size;
+    count_unsent(c);
+    return data;
+}
+
+void connection_write(struct connection *c, struct bytes bytes) {
+    memcpy(connection_append(c, bytes.size), bytes.data, bytes.size);
+}
+
+void connection_set_owner_output(struct connection *c, size_t size) {
+    c->owner_output = size;
+    count_unsent(c);
 }
 
 size_t connection_pending(const struct connection *c) {

@@ -51,9 +51,11 @@ struct connection {
     uv_shutdown_t shutdown;
     struct turn_task task;
     struct deadline linger;
-    size_t memory;   /* of the reader, as counted in network->held */
-    size_t buffered; /* of the output, as counted in network->buffered */
-    bool delivering; /* within frame_reader_next() and its frames */
+    size_t memory;                    /* of the reader, as counted in network->held */
+    size_t buffered;                  /* of the output, as counted in network->buffered */
+    size_t owner_input, owner_output; /* bytes that the owner holds; part of those two */
+    uint64_t received, sent;          /* bytes, ever */
+    bool delivering;                  /* within frame_reader_next() and its frames */
     bool paused;
     bool finishing;
     bool shut;
@@ -90,6 +92,14 @@ bool connection_unanswered(const struct connection *connection);
 
 /* Adds a message as one frame to the output. */
 void connection_send(struct connection *connection, const ProtobufCMessage *message);
+/* For FRAME_NONE: adds bytes to the output, and returns where the caller must put them at once.
+ * Outside events->turn(), call connection_touch() too. */
+uint8_t *connection_append(struct connection *connection, size_t size);
+/* The same with a copy. */
+void connection_write(struct connection *connection, struct bytes bytes);
+/* Count the owner's buffers toward the network's limits. Both must be 0 before it is closed. */
+void connection_set_owner_input(struct connection *connection, size_t size);
+void connection_set_owner_output(struct connection *connection, size_t size);
 /* Has events->turn() called, and the output written, at the end of this turn. */
 void connection_touch(struct connection *connection);
 /* In events->turn(): what it has added is all, so it is not called again for that. */

@@ -15,6 +15,7 @@ enum { FRAME_HEADER_SIZE = 4, FRAME_CHECKED_HEADER_SIZE = 12 };
 enum frame_kind {
     FRAME_PLAIN,   /* to and from clients */
     FRAME_CHECKED, /* between nodes */
+    FRAME_NONE,    /* for a connection: its owner gets the bytes as they arrive */
 };
 
 /*

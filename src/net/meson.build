@@ -8,6 +8,7 @@ lib_net = static_library(
     'listen.c',
     'lookup.c',
     'network.c',
+    'port.c',
     'recheck.c',
     'secure.c',
     'send_queue.c',

@@ -48,6 +48,7 @@ struct network {
     uint8_t *scratch;          /* NETWORK_SCRATCH_SIZE bytes, used within one read callback */
     struct buffer plain;       /* what they say, where they are TLS */
     struct secure_rules rules; /* the owner sets them */
+    bool carries_http;         /* see struct tls_options */
     struct handshakes handshakes;
     LIST_HEAD(, secure) to_recheck; /* see recheck.h */
     struct turn_task recheck_task;

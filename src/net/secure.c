@@ -139,9 +139,11 @@ static void decide(struct connection *c, uint8_t first) {
         refuse(c, "the connection is plain, and this port requires TLS");
 }
 
-static struct tls *new_session(const struct secure_rules *rules) {
+static struct tls *new_session(const struct network *network) {
+    const struct secure_rules *rules = &network->rules;
     struct tls_options options = {.role = rules->nodes ? TLS_ACCEPTS_NODE : TLS_ACCEPTS_CLIENT,
-                                  .demand = rules->demand};
+                                  .demand = rules->demand,
+                                  .http = network->carries_http};
 
     return tls_new(rules->credentials, &options);
 }
@@ -169,7 +171,7 @@ enum secure_result secure_receive(struct connection *c, const uint8_t **data, si
         return SECURE_NOTHING;
     }
     if (!secure->tls)
-        secure->tls = new_session(&c->network->rules);
+        secure->tls = new_session(c->network);
     plain->size = 0;
     began = secure->counted ? uv_hrtime() : 0;
     result = tls_receive(secure->tls, *data, *size, plain);

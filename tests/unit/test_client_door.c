@@ -669,7 +669,7 @@ static void of_all_clients_the_one_with_most_unread_answers_is_closed(void **sta
     struct world *world = *state;
     struct wire wires[COUNT], greedy, modest;
 
-    world->door->sessions.backpressure.limit = COUNT * EACH * 1024 * 1024;
+    world->door->sessions.port.backpressure.limit = COUNT * EACH * 1024 * 1024;
     world->service.hold = true;
     connect_wire(world, &greedy);
     connect_wire(world, &modest);
@@ -686,8 +686,8 @@ static void of_all_clients_the_one_with_most_unread_answers_is_closed(void **sta
     }
     await_connections(world, COUNT + 2);
     answer_held(&world->service);
-    assert_true(network_unsent(&world->door->sessions.network) <=
-                world->door->sessions.backpressure.limit);
+    assert_true(network_unsent(&world->door->sessions.port.network) <=
+                world->door->sessions.port.backpressure.limit);
     run_turns(&world->loop, 10);
     assert_true(client_door_connections(world->door) >= COUNT / 2);
     expect_answer(&modest, 1);
@@ -703,7 +703,7 @@ static void nobody_with_unread_answers_is_read_while_all_together_have_many(void
     struct world *world = *state;
     struct wire wire;
 
-    world->door->sessions.backpressure.limit = 20 * 1024 * 1024;
+    world->door->sessions.port.backpressure.limit = 20 * 1024 * 1024;
     world->service.value_size = 4 * 1024 * 1024; /* more than the kernel takes, and 8 in memory */
     connect_wire(world, &wire);
     for (uint64_t id = 1; id <= 10; id++)
@@ -719,8 +719,8 @@ static void a_client_that_has_stopped_reading_is_closed_when_others_need_the_roo
     struct world *world = *state;
     struct wire wire;
 
-    world->door->sessions.backpressure.limit = 40 * 1024 * 1024;
-    world->door->sessions.backpressure.stall_ms = 1;
+    world->door->sessions.port.backpressure.limit = 40 * 1024 * 1024;
+    world->door->sessions.port.backpressure.stall_ms = 1;
     world->service.value_size = 30 * 1024 * 1024;
     connect_wire(world, &wire);
     await_connections(world, 1);
@@ -761,7 +761,7 @@ static void a_client_that_does_not_read_its_watches_gets_no_more_until_it_does(v
     await_count(world, &world->service.watchers, 1);
     run_turns(&world->loop, 50);
     assert_true(world->service.changes > 10 && world->service.changes < CHANGES);
-    assert_true(network_unsent(&world->door->sessions.network) <= 2 * WATCH_ANSWER_BYTES);
+    assert_true(network_unsent(&world->door->sessions.port.network) <= 2 * WATCH_ANSWER_BYTES);
     wire.read_max = 0;
     for (size_t i = 0; i < CHANGES; i++)
         expect_answer(&wire, 3);

@@ -103,7 +103,8 @@ void client_session_drain(struct client_session *session) {
 /* ---- requests and answers ---- */
 
 static bool has_room(struct client_session *session, size_t window) {
-    return backpressure_has_room(&session->sessions->backpressure, &session->connection, window);
+    return backpressure_allows(&session->sessions->port.backpressure,
+                               connection_pending(&session->connection), window);
 }
 
 static bool takes_responses(struct flow *flow) {
@@ -152,7 +153,7 @@ static void on_reply(void *data, const Raftkv__V1__Response *response) {
         if (response->body_case == RAFTKV__V1__RESPONSE__BODY_AUTHENTICATE)
             take_user(session, response->authenticate);
         connection_send(&session->connection, &response->base);
-        backpressure_enforce(&all->backpressure);
+        backpressure_enforce(&all->port.backpressure);
         if (all->draining && !session->ended)
             client_session_drain(session);
     }
@@ -258,7 +259,7 @@ static void complain_of(struct client_session *session, const char *reason) {
 
     connection_describe(&session->connection, address, sizeof address);
     journal_field(&event, "RAFTKV_PEER=%s", address);
-    complain(&session->sessions->complaints, uv_now(session->sessions->network.loop), &event,
+    complain(&session->sessions->complaints, uv_now(session->sessions->port.network.loop), &event,
              "Closed a connection from %s to the client port: %s.", address, reason);
 }
 
@@ -327,7 +328,7 @@ static void on_ended(struct connection *connection, int status) {
 static void on_closed(struct connection *connection) {
     struct client_session *session = container_of(connection, struct client_session, connection);
 
-    session->sessions->closed(session);
+    port_release(&session->sessions->port, session->admission);
     free(session);
 }
 
@@ -342,16 +343,17 @@ static const struct connection_events events = {
 };
 
 struct client_session *client_session_accept(struct client_sessions *sessions,
-                                             struct listener *listener) {
+                                             enum port_admission admission) {
     struct client_session *session = xcalloc(1, sizeof *session);
 
     session->sessions = sessions;
+    session->admission = admission;
     flow_init(&session->flow, takes_responses);
     LIST_INIT(&session->requests);
     LIST_INSERT_HEAD(&sessions->open, session, entry);
-    connection_init(&session->connection, &sessions->network, &events, FRAME_PLAIN,
+    connection_init(&session->connection, &sessions->port.network, &events, FRAME_PLAIN,
                     CLIENT_FRAME_SIZE_MAX);
-    if (listener_accept(listener, &session->connection.tcp) < 0 ||
+    if (listener_accept(&sessions->port.listener, &session->connection.tcp) < 0 ||
         connection_start(&session->connection, CONNECTION_ACCEPTED, DEAD_AFTER_S) < 0)
         client_session_close(session);
     return session;

@@ -8,9 +8,7 @@
 #include <sys/queue.h>
 
 #include "base/complaints.h"
-#include "net/backpressure.h"
-#include "net/connection.h"
-#include "net/listen.h"
+#include "net/port.h"
 #include "service/service.h"
 
 struct client_request;
@@ -19,16 +17,13 @@ struct client_session;
 
 /* What the sessions of one door share; the door fills it in. */
 struct client_sessions {
-    struct network network;
+    struct port port;
     struct service *service;
     LIST_HEAD(, client_session) open;
     unsigned max_in_flight; /* requests under way on one connection */
-    struct backpressure backpressure;
     struct complaints complaints;
     bool plain_passwords; /* as of the door's options */
     bool draining;        /* a session ends as soon as none of its requests is under way */
-    /* The connection is closed, and the memory of the session goes after this. */
-    void (*closed)(struct client_session *session);
 };
 
 struct client_session {
@@ -44,12 +39,12 @@ struct client_session {
     size_t watch_keys;       /* in the watch requests of this turn of the loop */
     struct deadline grace;   /* active while a distrusted client waits for its last responses */
     bool ended;              /* the connection is being finished or closed */
-    bool turned_away;        /* for the door: it was one connection too many */
+    enum port_admission admission;
 };
 
 /* Accepts what waits at the listener. The session has ended already if that fails. */
 struct client_session *client_session_accept(struct client_sessions *sessions,
-                                             struct listener *listener);
+                                             enum port_admission admission);
 /* Sends an error with id 0, then closes; requests under way are cancelled. */
 void client_session_reject(struct client_session *session, enum error_code code,
                            const char *message);

@@ -1,0 +1,111 @@
+#include "net/port.h"
+
+#include "base/journal.h"
+#include "base/limits.h"
+#include "base/message_ids.h"
+#include "net/recheck.h"
+
+enum {
+    /* More than the kernel queues for a listener; reached only if listener_shut() had no effect. */
+    LAST_ACCEPTED_MAX = 1024,
+    TURNED_AWAY_SILENCE_MS = 60 * 1000, /* between two messages in the journal */
+    TURNED_AWAY_MAX = 256, /* connections above the limit that get time to read the reason */
+};
+
+static void log_turned_away(struct port *port) {
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_CLIENTS_TURNED_AWAY);
+    uint64_t now = uv_now(port->network.loop);
+
+    if (port->turned_away_logged && now - port->turned_away_logged < TURNED_AWAY_SILENCE_MS)
+        return;
+    port->turned_away_logged = now ? now : 1;
+    journal_field(&event, "RAFTKV_CONNECTIONS=%zu", port->connections);
+    journal_field(&event, "RAFTKV_PORT=%u", port->listener.port);
+    journal_with(LOG_WARNING, event.fields,
+                 "Refusing new clients: %zu connections are open, and MaxConnections= is %u.",
+                 port->connections, port->max_connections);
+}
+
+static enum port_admission admit(struct port *port) {
+    if (port->connections < port->max_connections) {
+        port->connections++;
+        port->accepted_ever++;
+        return PORT_ADMITTED;
+    }
+    log_turned_away(port);
+    port->turned_away_ever++;
+    return ++port->turned_away > TURNED_AWAY_MAX ? PORT_OVERRUN : PORT_FULL;
+}
+
+static void on_incoming(struct listener *listener) {
+    struct port *port = container_of(listener, struct port, listener);
+
+    if (port->last_accepted < LAST_ACCEPTED_MAX)
+        port->last_looks = 0;
+    port->last_accepted += port->closing;
+    port->events->incoming(port, admit(port));
+}
+
+int port_open(struct port *port, uv_loop_t *loop, const char *address,
+              const struct port_events *events, struct failure *failure) {
+    struct listen_sockets sockets;
+    int r = listen_bind(address, &sockets, failure);
+
+    if (r != 0)
+        return r;
+    port->events = events;
+    network_init(&port->network, loop);
+    backpressure_init(&port->backpressure, &port->network, CLIENT_OUTPUT_TOTAL_MAX);
+    secure_network_init(&port->network, CLIENT_HANDSHAKES_MAX);
+    port->network.held_max = CLIENT_RECEIVE_MAX;
+    port->network.overfull = events->overfull;
+    listener_open(&port->listener, &port->network, &sockets, on_incoming);
+    return 0;
+}
+
+void port_set_rules(struct port *port, const struct secure_rules *rules) {
+    port->network.rules = *rules;
+    recheck_all(&port->network);
+}
+
+/* ---- closing ---- */
+
+static void on_network_closed(void *data) {
+    struct port *port = data;
+
+    port->events->closed(port);
+}
+
+static void close_when_empty(struct port *port) {
+    if (port->closing && !port->listener.open && port->connections + port->turned_away == 0)
+        network_close(&port->network, on_network_closed, port);
+}
+
+void port_release(struct port *port, enum port_admission admission) {
+    if (admission == PORT_ADMITTED)
+        port->connections--;
+    else
+        port->turned_away--;
+    close_when_empty(port);
+}
+
+/* The kernel's queue is empty once a poll brings no connection. The loop may not poll between two
+ * runs of the task, but it does within three. */
+static void close_listener(struct turn_task *task) {
+    enum { RUNS = 3 };
+    struct port *port = container_of(task, struct port, last_look);
+
+    if (++port->last_looks < RUNS) {
+        network_at_turn_end(&port->network, task);
+        return;
+    }
+    listener_close(&port->listener);
+    close_when_empty(port);
+}
+
+void port_close(struct port *port) {
+    port->closing = true;
+    listener_shut(&port->listener);
+    port->last_look.run = close_listener;
+    network_at_turn_end(&port->network, &port->last_look);
+}
