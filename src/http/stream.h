@@ -69,6 +69,10 @@ void http_respond(struct http_stream *stream, unsigned status, const char *conte
 void http_respond_text(struct http_stream *stream, unsigned status, const char *text);
 void http_respond_with(struct http_stream *stream, unsigned status, const struct http_field *fields,
                        struct bytes body);
+/* Responds with 405. `allowed` lists the methods. */
+void http_refuse_method(struct http_stream *stream, const char *allowed);
+/* Such as "Not Found". */
+const char *http_status_text(unsigned status);
 
 /* Starts a response of unknown length. */
 void http_begin(struct http_stream *stream, unsigned status, const struct http_field *fields);
@@ -76,6 +80,8 @@ void http_begin(struct http_stream *stream, unsigned status, const struct http_f
 uint8_t *http_append(struct http_stream *stream, size_t size);
 /* Whether to produce more output now. */
 bool http_has_room(struct http_stream *stream);
+/* Bytes that must be sent before further output of this stream. */
+size_t http_unsent(const struct http_stream *stream);
 /* `trailers` may be NULL. Only HTTP/2 sends them. */
 void http_end(struct http_stream *stream, const struct http_field *trailers);
 /* Ends the response so that the client sees that it is incomplete. */
@@ -87,6 +93,6 @@ struct http_client *http_stream_client(const struct http_stream *stream);
 struct connection *http_client_connection(struct http_client *client);
 /* Whether the client reads its complete responses. Open-ended ones do not count. */
 bool http_client_has_room(struct http_client *client);
-/* `release` is called when the connection has closed, after the end of all its streams. */
+/* `release` is called when the connection ends, after all its streams. */
 void http_client_set_data(struct http_client *client, void *data, void (*release)(void *data));
 void *http_client_data(const struct http_client *client);

@@ -1,7 +1,7 @@
 /*
  * api/rpc: remote procedure calls with protobuf messages, carried as gRPC or as JSON over HTTP. A
  * method is written once and works with both. This folder knows no particular method and never
- * calls the service. It may use base, proto, net, http, the types of service and json-c.
+ * submits a request. It may use base, proto, net, http, service and json-c.
  *
  * A method may use a call until it ends it with rpc_reply(), rpc_finish() or rpc_fail(), or until
  * its cancelled() returns. Callbacks come from the loop, never from within these functions, so all
@@ -68,7 +68,8 @@ struct rpc_method {
 /* ---- the server ---- */
 
 /* Becomes the fallback of `http`. `plain_passwords`: no asker counts as exposed. */
-struct rpc_server *rpc_server_new(struct http_server *http, bool plain_passwords);
+struct rpc_server *rpc_server_new(struct http_server *http, struct service *service,
+                                  bool plain_passwords);
 /* The table is static. Any other method is answered with Unimplemented, or 404. */
 void rpc_server_add(struct rpc_server *server, const struct rpc_method *methods, size_t count,
                     void *context);
@@ -86,7 +87,7 @@ void *rpc_data(const struct rpc_call *call);
 struct arena *rpc_arena(struct rpc_call *call);
 /* By lower-case name, or NULL. With JSON, the header NAME or Grpc-Metadata-NAME. */
 const char *rpc_metadata(const struct rpc_call *call, const char *name);
-/* The client's grpc-timeout, rounded up; 0 if there is none. When it passes, the call is cancelled
+/* The client's grpc-timeout, rounded up; 0 if there is none. A second later, the call is cancelled
  * with DeadlineExceeded. */
 uint64_t rpc_timeout_ms(const struct rpc_call *call);
 bool rpc_is_json(const struct rpc_call *call);
@@ -95,7 +96,9 @@ bool rpc_is_json(const struct rpc_call *call);
 const struct asker *rpc_asker(const struct rpc_call *call);
 /* The connection's flow, for service_caller. It outlives the calls. */
 struct flow *rpc_flow(struct rpc_call *call);
-/* `release` is called when the connection has closed, after the end of all its calls. */
+/* The same for its entry in the list of clients. */
+struct service_client *rpc_service_client(struct rpc_call *call);
+/* `release` is called when the connection ends, after all its calls. */
 void rpc_set_connection_data(struct rpc_call *call, void *data, void (*release)(void *data));
 void *rpc_connection_data(const struct rpc_call *call);
 

@@ -1,0 +1,125 @@
+/* A call as its method sees it. */
+#include "api/rpc/private.h"
+#include "base/check.h"
+
+enum { CALL_SIZE = 1024 }; /* with room for a small request */
+
+struct rpc_call *rpc_call_new(struct rpc_client *client, struct http_stream *stream,
+                              const struct rpc_encoding *encoding, const struct rpc_method *method,
+                              void *context) {
+    struct rpc_call *call = xmalloc(CALL_SIZE);
+
+    *call = (struct rpc_call){.client = client,
+                              .stream = stream,
+                              .encoding = encoding,
+                              .method = method,
+                              .context = context};
+    list_init(&call->waiting_link);
+    arena_init(&call->arena, call->room, CALL_SIZE - sizeof *call);
+    return call;
+}
+
+void rpc_call_release(struct rpc_call *call) {
+    call->stream = NULL;
+    rpc_client_release(call);
+    if (call->in_event)
+        return;
+    buffer_deinit(&call->input);
+    arena_deinit(&call->arena);
+    free(call);
+}
+
+const struct rpc_method *rpc_method(const struct rpc_call *call) {
+    return call->method;
+}
+
+void *rpc_context(const struct rpc_call *call) {
+    return call->context;
+}
+
+void rpc_set_data(struct rpc_call *call, void *data) {
+    call->data = data;
+}
+
+void *rpc_data(const struct rpc_call *call) {
+    return call->data;
+}
+
+struct arena *rpc_arena(struct rpc_call *call) {
+    return &call->arena;
+}
+
+uint64_t rpc_timeout_ms(const struct rpc_call *call) {
+    return call->timeout_ms;
+}
+
+bool rpc_is_json(const struct rpc_call *call) {
+    return call->encoding == &gateway_encoding;
+}
+
+const char *rpc_metadata(const struct rpc_call *call, const char *name) {
+    const char *value = http_request_header(call->stream, name);
+    char prefixed[64];
+
+    if (value || !rpc_is_json(call))
+        return value;
+    snprintf(prefixed, sizeof prefixed, "grpc-metadata-%s", name);
+    return http_request_header(call->stream, prefixed);
+}
+
+void rpc_pause(struct rpc_call *call) {
+    call->paused = true;
+}
+
+void rpc_resume(struct rpc_call *call) {
+    if (call->paused)
+        http_wake(call->stream);
+    call->paused = false;
+}
+
+/* ---- responses ---- */
+
+bool rpc_has_room(struct rpc_call *call) {
+    if (http_has_room(call->stream))
+        return true;
+    call->wants_room = true;
+    return false;
+}
+
+void rpc_send(struct rpc_call *call, const ProtobufCMessage *message) {
+    check(call->stream && !call->in_pieces);
+    call->encoding->send(call, message);
+}
+
+void rpc_reply(struct rpc_call *call, const ProtobufCMessage *message) {
+    check(call->stream && !call->in_pieces);
+    http_set_held(call->stream, 0);
+    call->encoding->reply(call, message);
+    rpc_call_release(call);
+}
+
+void rpc_fail(struct rpc_call *call, enum rpc_code code, const char *text) {
+    check(call->stream);
+    http_set_held(call->stream, 0);
+    if (call->in_pieces)
+        http_abort(call->stream);
+    else
+        call->encoding->end(call, code, text);
+    rpc_call_release(call);
+}
+
+void rpc_finish(struct rpc_call *call) {
+    rpc_fail(call, RPC_OK, "");
+}
+
+void rpc_begin_pieces(struct rpc_call *call, size_t size) {
+    check(call->stream && !call->in_pieces);
+    call->in_pieces = true;
+    call->encoding->begin_pieces(call, size);
+}
+
+void rpc_send_piece(struct rpc_call *call, const ProtobufCMessage *piece, bool last) {
+    check(call->stream && call->in_pieces);
+    call->in_pieces = !last;
+    call->encoding->send_piece(call, piece, last);
+}

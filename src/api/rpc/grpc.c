@@ -1,0 +1,177 @@
+/* gRPC over HTTP/2: each message follows a compression flag and its length, and the status is in
+ * the trailers. */
+#include <endian.h>
+#include <errno.h>
+
+#include "api/rpc/limits.h"
+#include "api/rpc/private.h"
+#include "base/check.h"
+
+enum { PREFIX_SIZE = 5, STATUS_TEXT_MAX = 2048 };
+
+uint64_t grpc_parse_timeout(const char *text) {
+    static const char units[] = "HMSmun";
+    static const struct {
+        uint64_t times, per;
+    } to_ms[] = {{3600000, 1}, {60000, 1}, {1000, 1}, {1, 1}, {1, 1000}, {1, 1000000}};
+    size_t digits = strspn(text, "0123456789");
+    const char *unit = strchr(units, text[digits]);
+    uint64_t value;
+
+    if (digits == 0 || digits > 8 || !unit || !*unit || text[digits + 1])
+        return 0;
+    value = strtoull(text, NULL, 10) * to_ms[unit - units].times;
+    return value == 0 ? 1 : (value - 1) / to_ms[unit - units].per + 1;
+}
+
+/* ---- requests ---- */
+
+/* Sets call->expected once the prefix is there and acceptable. */
+static void read_prefix(struct rpc_call *call, struct bytes input, struct rpc_error *error) {
+    uint32_t size;
+
+    if (input.size < PREFIX_SIZE)
+        return;
+    memcpy(&size, input.data + 1, sizeof size);
+    size = be32toh(size);
+    if (input.data[0] != 0)
+        rpc_error_set(error, RPC_UNIMPLEMENTED,
+                      "Compressed messages are not supported; disable compression in the client.");
+    else if (size > RPC_MESSAGE_SIZE_MAX) /* clients match this text */
+        rpc_error_set(error, RPC_RESOURCE_EXHAUSTED,
+                      "grpc: received message larger than max (%u vs. %d)", size,
+                      RPC_MESSAGE_SIZE_MAX);
+    else
+        call->expected = PREFIX_SIZE + size;
+}
+
+static void preview(struct rpc_call *call, struct bytes input, struct rpc_error *error) {
+    read_prefix(call, input, error);
+    if (call->expected > 0 && input.size > call->expected)
+        rpc_error_set(error, RPC_INTERNAL, "This method takes exactly one request message.");
+}
+
+static ProtobufCMessage *take(struct rpc_call *call, struct bytes *input, struct arena *arena,
+                              struct rpc_error *error) {
+    static const struct unpack_limits limits = {.size = RPC_MESSAGE_SIZE_MAX,
+                                                .repeated = RPC_FIELDS_MAX,
+                                                .fields = RPC_FIELDS_MAX,
+                                                .depth = RPC_DEPTH_MAX};
+    ProtobufCMessage *message = NULL;
+    struct bytes encoded;
+    const char *reason;
+    int r;
+
+    read_prefix(call, *input, error);
+    if (call->expected == 0 || input->size < call->expected)
+        return NULL;
+    encoded = (struct bytes){input->data + PREFIX_SIZE, call->expected - PREFIX_SIZE};
+    *input = (struct bytes){input->data + call->expected, input->size - call->expected};
+    r = unpack_into((struct decode_memory){.arena = arena, .borrows = true}, call->method->request,
+                    encoded, &limits, &message, &reason);
+    if (r < 0)
+        rpc_error_set(error, r == -EMSGSIZE ? RPC_RESOURCE_EXHAUSTED : RPC_INTERNAL,
+                      "%s A request may have %d fields in %d levels.", reason, RPC_FIELDS_MAX,
+                      RPC_DEPTH_MAX);
+    return message;
+}
+
+/* ---- responses ---- */
+
+static void begin_response(struct rpc_call *call) {
+    static const struct http_field fields[] = {{"content-type", "application/grpc"}, {0}};
+
+    if (!call->responding)
+        http_begin(call->stream, 200, fields);
+    call->responding = true;
+}
+
+/* Announces a message of `size` bytes, and returns room for the first `now` of them. */
+static uint8_t *begin_message(struct rpc_call *call, size_t size, size_t now) {
+    uint32_t length = htobe32((uint32_t)size);
+    uint8_t *to;
+
+    check(size <= UINT32_MAX);
+    begin_response(call);
+    to = http_append(call->stream, PREFIX_SIZE + now);
+    to[0] = 0;
+    memcpy(to + 1, &length, sizeof length);
+    return to + PREFIX_SIZE;
+}
+
+static void send_message(struct rpc_call *call, const ProtobufCMessage *message) {
+    size_t size = protobuf_c_message_get_packed_size(message);
+
+    check(protobuf_c_message_pack(message, begin_message(call, size, size)) == size);
+}
+
+static void begin_pieces(struct rpc_call *call, size_t size) {
+    begin_message(call, size, 0);
+    call->piece_bytes_left = size;
+}
+
+/* In protobuf, concatenating messages merges them. */
+static void send_piece(struct rpc_call *call, const ProtobufCMessage *piece, bool last) {
+    size_t size = protobuf_c_message_get_packed_size(piece);
+
+    check(last ? size == call->piece_bytes_left : size <= call->piece_bytes_left);
+    call->piece_bytes_left -= size;
+    if (size > 0)
+        protobuf_c_message_pack(piece, http_append(call->stream, size));
+}
+
+static void percent_encode(const char *text, char ret[static STATUS_TEXT_MAX]) {
+    size_t size = 0;
+
+    for (; *text && size + sizeof "%00" <= STATUS_TEXT_MAX; text++)
+        if (*text >= ' ' && *text <= '~' && *text != '%')
+            ret[size++] = *text;
+        else
+            size += (size_t)snprintf(ret + size, sizeof "%00", "%%%02X", (uint8_t)*text);
+    ret[size] = '\0';
+}
+
+static void send_status(struct http_stream *stream, bool responding, enum rpc_code code,
+                        const char *text) {
+    enum { FIRST_TRAILER = 2 };
+    char number[12], encoded[STATUS_TEXT_MAX];
+    const struct http_field fields[] = {
+        {"content-type", "application/grpc"},
+        {"grpc-accept-encoding", "identity"},
+        [FIRST_TRAILER] = {"grpc-status", number},
+        {"grpc-message", encoded},
+        {0},
+    };
+
+    snprintf(number, sizeof number, "%u", code);
+    percent_encode(text, encoded);
+    if (responding)
+        http_end(stream, fields + FIRST_TRAILER);
+    else
+        http_respond_with(stream, 200, fields, (struct bytes){0});
+}
+
+void grpc_refuse(struct http_stream *stream, enum rpc_code code, const char *text) {
+    send_status(stream, false, code, text);
+}
+
+static void end(struct rpc_call *call, enum rpc_code code, const char *text) {
+    send_status(call->stream, call->responding, code, text);
+}
+
+static void reply(struct rpc_call *call, const ProtobufCMessage *message) {
+    static const struct http_field trailers[] = {{"grpc-status", "0"}, {0}};
+
+    send_message(call, message);
+    http_end(call->stream, trailers);
+}
+
+const struct rpc_encoding grpc_encoding = {
+    .take = take,
+    .preview = preview,
+    .send = send_message,
+    .reply = reply,
+    .begin_pieces = begin_pieces,
+    .send_piece = send_piece,
+    .end = end,
+};

@@ -1,0 +1,12 @@
+/* The limits on one request; docs/reference/http.md states them for users. */
+#pragma once
+
+#include "base/limits.h"
+
+enum {
+    RPC_MESSAGE_SIZE_MAX = REQUEST_SIZE_MAX,
+    RPC_FIELDS_MAX = 65536, /* at all levels; in JSON, values */
+    RPC_DEPTH_MAX = 64,     /* of nested messages */
+    RPC_JSON_SIZE_MAX = RPC_MESSAGE_SIZE_MAX / 2 * 3,
+    RPC_JSON_DEPTH_MAX = 2 * RPC_DEPTH_MAX, /* of objects and arrays */
+};

@@ -1,0 +1,99 @@
+/* The structures that the files of this folder share. */
+#pragma once
+
+#include <stdio.h>
+
+#include "api/rpc/json.h"
+#include "api/rpc/rpc.h"
+#include "service/core/clients.h"
+
+/* A connection that has made a call. */
+struct rpc_client {
+    struct http_client *http;
+    struct service *service;
+    struct service_client listed;
+    struct asker asker;
+    struct flow flow;
+    size_t reserved;     /* bytes of the large requests that were admitted */
+    struct list waiting; /* calls whose large requests were not */
+    void *data;
+    void (*release)(void *data);
+};
+
+struct rpc_error {
+    enum rpc_code code;
+    char text[256];
+};
+
+struct rpc_call {
+    const struct rpc_method *method;
+    const struct rpc_encoding *encoding;
+    struct rpc_client *client;
+    struct http_stream *stream; /* NULL once the call has ended */
+    void *context, *data;
+    uint64_t timeout_ms;
+    bool started;  /* the method knows of it */
+    bool in_event; /* so it must not be freed yet */
+
+    struct buffer input;
+    struct json_scanner scanner;
+    size_t expected; /* size of the next request, if it was announced */
+    size_t reserved; /* its part of client->reserved */
+    struct list waiting_link;
+    bool input_ended, input_done, paused;
+
+    bool responding, wants_room, in_pieces;
+    size_t piece_bytes_left;
+    struct json_writer writer;
+
+    struct arena arena;
+    _Alignas(16) uint8_t room[]; /* for the arena */
+};
+
+/* gRPC or JSON. */
+struct rpc_encoding {
+    /*
+     * Decodes the request at the front of `input` into the arena, and consumes it. The request may
+     * point into the input. Returns NULL if it is incomplete or, with an error, invalid.
+     */
+    ProtobufCMessage *(*take)(struct rpc_call *call, struct bytes *input, struct arena *arena,
+                              struct rpc_error *error);
+    /* Examines the only request of a call before all of it has arrived. */
+    void (*preview)(struct rpc_call *call, struct bytes input, struct rpc_error *error);
+    void (*send)(struct rpc_call *call, const ProtobufCMessage *message);
+    /* Sends the last message and ends the response. */
+    void (*reply)(struct rpc_call *call, const ProtobufCMessage *message);
+    void (*begin_pieces)(struct rpc_call *call, size_t size);
+    void (*send_piece)(struct rpc_call *call, const ProtobufCMessage *piece, bool last);
+    void (*end)(struct rpc_call *call, enum rpc_code code, const char *text);
+};
+
+extern const struct rpc_encoding grpc_encoding, gateway_encoding;
+
+#define rpc_error_set(error, error_code, ...) \
+    ((error)->code = (error_code), (void)snprintf((error)->text, sizeof(error)->text, __VA_ARGS__))
+
+/* grpc.c: a response that has only a status. */
+void grpc_refuse(struct http_stream *stream, enum rpc_code code, const char *text);
+/* grpc.c: milliseconds, at least 1. Returns 0 if the text is no valid grpc-timeout. */
+uint64_t grpc_parse_timeout(const char *text);
+/* gateway.c: an error as the whole response. */
+void gateway_refuse(struct http_stream *stream, enum rpc_code code, const char *text);
+
+/* client.c: creates it at the first call. */
+struct rpc_client *rpc_client_get(struct http_client *http, struct service *service,
+                                  bool plain_passwords);
+/* client.c: whether the call may receive its expected request now. If not, it is woken later. */
+bool rpc_client_admit(struct rpc_call *call);
+/* client.c: the call's request is no longer held or expected. */
+void rpc_client_release(struct rpc_call *call);
+
+/* call.c */
+struct rpc_call *rpc_call_new(struct rpc_client *client, struct http_stream *stream,
+                              const struct rpc_encoding *encoding, const struct rpc_method *method,
+                              void *context);
+/* call.c: gives up the stream, and frees the call unless it is in an event. */
+void rpc_call_release(struct rpc_call *call);
+
+/* receive.c: starts to read the requests of a new call. */
+void rpc_call_start(struct rpc_call *call);

@@ -1,0 +1,198 @@
+/* Turns the events of an HTTP stream into the callbacks of a method. */
+#include "api/rpc/private.h"
+
+enum {
+    UNREAD_MAX = 2 * 1024 * 1024, /* of responses, before requests are held back */
+    TURN_REQUESTS_MAX = 256,      /* of one call, before others have their turn */
+    /* etcd's Go client repeats even a write if the server reports the deadline before it does. */
+    TIMEOUT_GRACE_MS = 1000,
+};
+
+/* A method may end its call in any callback. Between these two, the memory stays valid. */
+static struct rpc_call *enter(void *data) {
+    struct rpc_call *call = data;
+
+    call->in_event = true;
+    return call;
+}
+
+static void leave(struct rpc_call *call) {
+    call->in_event = false;
+    if (call->stream)
+        http_set_held(call->stream, call->input.size + arena_allocated(&call->arena));
+    else
+        rpc_call_release(call);
+}
+
+static void notify_cancelled(struct rpc_call *call) {
+    if (call->started && call->method->cancelled)
+        call->method->cancelled(call);
+}
+
+static void cancel(struct rpc_call *call, enum rpc_code code, const char *text) {
+    notify_cancelled(call);
+    rpc_fail(call, code, text);
+}
+
+static void await_input(struct rpc_call *call, bool held_back, bool is_due) {
+    bool paused = held_back || !rpc_client_admit(call);
+
+    http_set_paused(call->stream, paused);
+    http_await_body(call->stream, is_due && !paused);
+}
+
+/* Waits for the end of the body, so that a request that is broken off has no effect. */
+static void deliver_single(struct rpc_call *call, struct rpc_error *error) {
+    struct bytes input = buffer_bytes(&call->input);
+    const ProtobufCMessage *request;
+
+    if (!call->input_ended) {
+        call->encoding->preview(call, input, error);
+        if (error->code == RPC_OK)
+            await_input(call, false, true);
+        return;
+    }
+    request = call->encoding->take(call, &input, &call->arena, error);
+    if (request) {
+        call->started = call->input_done = true;
+        call->method->message(call, request);
+    } else if (error->code == RPC_OK) {
+        rpc_error_set(error, RPC_INTERNAL, "The request message is missing or truncated.");
+    }
+}
+
+static bool deliver_next(struct rpc_call *call, struct bytes *input, struct rpc_error *error) {
+    ARENA_ON_STACK(arena, 1024);
+    const ProtobufCMessage *request = call->encoding->take(call, input, &arena, error);
+
+    if (!request)
+        return false;
+    rpc_client_release(call);
+    call->started = true;
+    call->method->message(call, request);
+    return call->stream;
+}
+
+static bool must_hold_back(struct rpc_call *call, size_t delivered) {
+    if (delivered == TURN_REQUESTS_MAX) {
+        http_wake(call->stream);
+        return true;
+    }
+    return call->paused || (http_unsent(call->stream) > UNREAD_MAX && !http_has_room(call->stream));
+}
+
+static void deliver_stream(struct rpc_call *call, struct rpc_error *error) {
+    struct bytes input = buffer_bytes(&call->input);
+    size_t delivered = 0;
+    bool held_back;
+
+    while (!(held_back = must_hold_back(call, delivered)) && deliver_next(call, &input, error))
+        delivered++;
+    if (!call->stream || error->code != RPC_OK)
+        return;
+    if (input.size == 0)
+        buffer_deinit(&call->input);
+    else
+        buffer_consume(&call->input, call->input.size - input.size);
+    if (held_back || !call->input_ended) {
+        await_input(call, held_back, input.size > 0);
+        return;
+    }
+    call->input_done = true;
+    if (input.size > 0)
+        rpc_error_set(error, RPC_INTERNAL, "The last request message is truncated.");
+    else if (call->method->half_closed)
+        call->method->half_closed(call);
+}
+
+static void deliver(struct rpc_call *call) {
+    struct rpc_error error;
+
+    if (!call->stream || call->input_done)
+        return;
+    error.code = RPC_OK;
+    if (call->method->kind == RPC_BIDIRECTIONAL)
+        deliver_stream(call, &error);
+    else
+        deliver_single(call, &error);
+    if (error.code != RPC_OK)
+        cancel(call, error.code, error.text);
+}
+
+/* ---- events ---- */
+
+static void on_body(void *data, struct bytes piece) {
+    struct rpc_call *call = enter(data);
+
+    buffer_append(&call->input, piece.data, piece.size);
+    deliver(call);
+    leave(call);
+}
+
+static void on_body_end(void *data) {
+    struct rpc_call *call = enter(data);
+
+    call->input_ended = true;
+    deliver(call);
+    leave(call);
+}
+
+static void on_ready(void *data) {
+    struct rpc_call *call = enter(data);
+
+    deliver(call);
+    if (call->stream && call->wants_room && http_has_room(call->stream)) {
+        call->wants_room = false;
+        if (call->method->writable)
+            call->method->writable(call);
+    }
+    leave(call);
+}
+
+static void on_timed_out(void *data) {
+    cancel(data, RPC_DEADLINE_EXCEEDED, "context deadline exceeded");
+}
+
+static void on_draining(void *data) {
+    struct rpc_call *call = data;
+
+    if (call->method->kind != RPC_UNARY || !call->started)
+        cancel(call, RPC_UNAVAILABLE, "The node is closing this connection.");
+}
+
+static void on_aborted(void *data) {
+    struct rpc_call *call = data;
+
+    rpc_client_release(call); /* so that nothing wakes its stream any more */
+    notify_cancelled(call);
+    rpc_call_release(call);
+}
+
+void rpc_call_start(struct rpc_call *call) {
+    static const struct http_stream_events events = {
+        .body = on_body,
+        .body_end = on_body_end,
+        .ready = on_ready,
+        .timed_out = on_timed_out,
+        .draining = on_draining,
+        .aborted = on_aborted,
+    };
+    const char *timeout = http_request_header(call->stream, "grpc-timeout");
+
+    if (timeout) {
+        call->timeout_ms = grpc_parse_timeout(timeout);
+        if (call->timeout_ms == 0) {
+            rpc_fail(call, RPC_INVALID_ARGUMENT,
+                     "grpc-timeout must be 1 to 8 digits followed by H, M, S, m, u or n.");
+            return;
+        }
+        http_set_timeout(call->stream, call->timeout_ms + TIMEOUT_GRACE_MS);
+    }
+    http_stream_attach(call->stream, &events, enter(call));
+    if (call->method->open) {
+        call->started = true;
+        call->method->open(call);
+    }
+    deliver(call);
+    leave(call);
+}

@@ -1,0 +1,120 @@
+/* Finds the method and the encoding of a request, and keeps browsers out. */
+#include "api/rpc/private.h"
+
+struct route {
+    const char *path;
+    const struct rpc_method *method;
+    void *context;
+};
+
+struct routes {
+    struct route *sorted;
+    size_t count;
+};
+
+struct rpc_server {
+    struct routes grpc, json;
+    struct service *service;
+    bool plain_passwords;
+};
+
+static int compare_routes(const void *a, const void *b) {
+    return strcmp(((const struct route *)a)->path, ((const struct route *)b)->path);
+}
+
+static void add_route(struct routes *routes, struct route route) {
+    if (!route.path)
+        return;
+    routes->sorted = xrealloc(routes->sorted, (routes->count + 1) * sizeof route);
+    routes->sorted[routes->count++] = route;
+    qsort(routes->sorted, routes->count, sizeof route, compare_routes);
+}
+
+static const struct route *find_route(const struct routes *routes, const char *path) {
+    struct route key = {.path = path};
+
+    if (!path || routes->count == 0)
+        return NULL;
+    return bsearch(&key, routes->sorted, routes->count, sizeof key, compare_routes);
+}
+
+static const char *after_prefix(const char *text, const char *prefix) {
+    return text && strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
+}
+
+static bool is_grpc(const struct http_stream *stream) {
+    const char *rest =
+        after_prefix(http_request_header(stream, "content-type"), "application/grpc");
+
+    return rest && (!*rest || *rest == ';' || after_prefix(rest, "+proto")) &&
+           http_is_version_2(stream);
+}
+
+/*
+ * Every call is a POST, to which a browser adds Origin, even for the same origin. A page cannot
+ * prevent that, so this also defeats DNS rebinding without a list of host names. The other two
+ * headers cover browsers that omit Origin from forms.
+ */
+static bool is_from_browser(const struct http_stream *stream) {
+    return http_request_header(stream, "origin") || http_request_header(stream, "sec-fetch-site") ||
+           http_request_header(stream, "referer");
+}
+
+static void on_request(void *data, struct http_stream *stream) {
+    const struct rpc_server *server = data;
+    const char *path = http_request_path(stream);
+    bool grpc = is_grpc(stream);
+    const struct route *route =
+        grpc ? find_route(&server->grpc, path)
+             : find_route(&server->json,
+                          after_prefix(path, "/v3/") ?: after_prefix(path, "/v3beta/"));
+    struct rpc_client *client;
+    char text[256];
+
+    if (is_from_browser(stream)) {
+        gateway_refuse(stream, RPC_PERMISSION_DENIED,
+                       "Requests from web pages are refused. Send no Origin, Referer or "
+                       "Sec-Fetch-Site header.");
+    } else if (!route && grpc) {
+        snprintf(text, sizeof text,
+                 "unknown method %.160s; \"raftkvctl --help\" lists what raftkv offers", path);
+        grpc_refuse(stream, RPC_UNIMPLEMENTED, text);
+    } else if (!route) {
+        gateway_refuse(stream, RPC_NOT_FOUND, "Not Found");
+    } else if (strcmp(http_request_method(stream), "POST") != 0) {
+        http_refuse_method(stream, "POST");
+    } else {
+        client =
+            rpc_client_get(http_stream_client(stream), server->service, server->plain_passwords);
+        rpc_call_start(rpc_call_new(client, stream, grpc ? &grpc_encoding : &gateway_encoding,
+                                    route->method, route->context));
+    }
+}
+
+struct rpc_server *rpc_server_new(struct http_server *http, struct service *service,
+                                  bool plain_passwords) {
+    struct rpc_server *server = xcalloc(1, sizeof *server);
+
+    server->service = service;
+    server->plain_passwords = plain_passwords;
+    http_server_set_fallback(http, on_request, server);
+    return server;
+}
+
+void rpc_server_add(struct rpc_server *server, const struct rpc_method *methods, size_t count,
+                    void *context) {
+    for (const struct rpc_method *method = methods; method < methods + count; method++) {
+        add_route(&server->grpc, (struct route){method->path, method, context});
+        for (size_t i = 0; i < RPC_JSON_PATHS_MAX; i++)
+            add_route(&server->json, (struct route){method->json_paths[i], method, context});
+    }
+}
+
+struct rpc_server *rpc_server_free(struct rpc_server *server) {
+    if (!server)
+        return NULL;
+    free(server->grpc.sorted);
+    free(server->json.sorted);
+    free(server);
+    return NULL;
+}

@@ -1,0 +1,74 @@
+#include "http/server.h"
+
+#include "http/private.h"
+
+static void on_incoming(struct port *port, enum port_admission admission) {
+    http_client_accept(container_of(port, struct http_server, port), admission);
+}
+
+static void drop_largest_input(struct network *network) {
+    struct http_server *server = container_of(network, struct http_server, port.network);
+    struct http_client *largest = NULL;
+
+    for (struct list *link = server->clients.next; link != &server->clients; link = link->next) {
+        struct http_client *client = container_of(link, struct http_client, link);
+
+        if (!largest || client->connection.memory > largest->connection.memory)
+            largest = client;
+    }
+    if (largest)
+        http_client_drop(largest, "requests take too much memory, and this client has the most");
+}
+
+static void on_closed(struct port *port) {
+    struct http_server *server = container_of(port, struct http_server, port);
+    void (*closed)(void *data) = server->closed;
+    void *data = server->closed_data;
+
+    free(server->pages);
+    free(server);
+    closed(data);
+}
+
+int http_server_open(struct http_server **ret, const struct http_server_options *options,
+                     struct failure *failure) {
+    static const struct port_events events = {
+        .incoming = on_incoming, .overfull = drop_largest_input, .closed = on_closed};
+    _cleanup_free_ struct http_server *server = xcalloc(1, sizeof *server);
+    int r = port_open(&server->port, options->loop, options->listen, &events, failure);
+
+    if (r != 0)
+        return r;
+    server->name = options->name;
+    server->port.max_connections = options->max_connections;
+    server->port.network.carries_http = true;
+    server->request_timeout_ms = HTTP_REQUEST_TIMEOUT_MS;
+    server->stall_timeout_ms = HTTP_STALL_TIMEOUT_MS;
+    server->idle_timeout_ms = HTTP_IDLE_TIMEOUT_MS;
+    list_init(&server->clients);
+    list_init(&server->timed);
+    port_set_rules(&server->port, &options->rules);
+    *ret = TAKE(server);
+    return 0;
+}
+
+struct port *http_server_port(struct http_server *server) {
+    return &server->port;
+}
+
+void http_server_drain(struct http_server *server) {
+    server->refusal = "This node is stopping; the request had no effect.\n";
+    for (struct list *link = server->clients.next; link != &server->clients; link = link->next)
+        http_client_drain(container_of(link, struct http_client, link), server->refusal);
+}
+
+void http_server_close(struct http_server *server, void (*closed)(void *data), void *data) {
+    struct list *link;
+
+    server->closed = closed;
+    server->closed_data = data;
+    http_server_drain(server);
+    while ((link = list_pop(&server->clients)))
+        http_client_finish(container_of(link, struct http_client, link));
+    port_close(&server->port);
+}
