@@ -45,6 +45,10 @@ Changes require a restart, unless the description of the key mentions a reload (
 	The _HOST:PORT_ on which to listen for other nodes, resolved as for _ListenClients_=. Without TLS, anyone who can reach
 	this port can pose as a member and gain full access. Default: _127.0.0.1:4712_.
 
+*ListenEtcd*=
+	The _HOST:PORT_ on which to serve the etcd v3 API, as gRPC and as JSON. etcd's usual port is 2379. The host is resolved
+	as for _ListenClients_=, and the settings of the [TLS] section apply. Default: none.
+
 *AdvertiseClients*=
 	The address at which clients reach this node. Required if the node listens on a wildcard address such as 0.0.0.0:4711.
 	Default: the value of _ListenClients_=.
@@ -78,7 +82,8 @@ Changes require a restart, unless the description of the key mentions a reload (
 	Changes take effect on reload.
 
 *MaxConnections*=
-	The maximum number of concurrent client connections. Takes a whole number from 1 to 10000. Default: _10000_.
+	The maximum number of concurrent client connections. The etcd port may have as many again.
+	Takes a whole number from 1 to 10000. Default: _10000_.
 	Changes take effect on reload.
 
 *MaxInFlight*=
@@ -197,6 +202,18 @@ unusable, the node keeps the current ones. systemd credentials change only at a 
 *Required*=
 	If _yes_, a node without a certificate refuses to start instead of running without TLS. The example configuration
 	enables this. Default: _no_.
+
+*EtcdCertificate*=
+	A separate certificate for the port of _ListenEtcd_=, such as the server certificate of an existing etcd. It may have any
+	common name and issuer. If this file and the next two are absent, the port uses the node's files. Like those, they may be
+	credentials, and are reread on reload. Default: _/etc/raftkv/NAME/etcd.crt_.
+
+*EtcdKey*=
+	The private key of _EtcdCertificate_=. Default: _/etc/raftkv/NAME/etcd.key_.
+
+*EtcdAuthority*=
+	The CA certificates that the etcd port trusts, instead of those of _Authority_=. The other ports do not trust them.
+	Default: _/etc/raftkv/NAME/etcd-ca.crt_.
 
 # EXAMPLE
 

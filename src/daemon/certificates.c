@@ -113,8 +113,8 @@ static struct crl_paths find_crls(const struct options *options, const char *fil
 }
 
 /* *ret is NULL if the node has no TLS files. */
-static int load(const struct options *options, const char *file, struct tls_credentials **ret,
-                struct failure *failure) {
+static int load_node(const struct options *options, const char *file, struct tls_credentials **ret,
+                     struct failure *failure) {
     _cleanup_(free_place) struct place certificate =
         find(options->tls_certificate, "tls.crt", options, file);
     _cleanup_(free_place) struct place key = find(options->tls_key, "tls.key", options, file);
@@ -144,17 +144,59 @@ static int load(const struct options *options, const char *file, struct tls_cred
     return tls_credentials_load(ret, &files, failure);
 }
 
+/* *ret is NULL if the etcd port has no TLS files of its own. */
+static int load_etcd(const struct options *options, const char *file, struct tls_credentials **ret,
+                     struct failure *failure) {
+    _cleanup_(free_place) struct place certificate =
+        find(options->etcd_certificate, "etcd.crt", options, file);
+    _cleanup_(free_place) struct place key = find(options->etcd_key, "etcd.key", options, file);
+    _cleanup_(free_place) struct place authority =
+        find(options->etcd_authority, "etcd-ca.crt", options, file);
+    _cleanup_(free_crl_paths) struct crl_paths crls = find_crls(options, file);
+    const struct tls_files files = {
+        certificate.path, key.path, authority.path, {crls.configured, crls.credential, crls.usual}};
+    const struct place *missing = !certificate.is_there ? &certificate
+                                  : !key.is_there       ? &key
+                                                        : &authority;
+
+    if (!options->listen_etcd[0] || !(certificate.is_there || key.is_there || authority.is_there)) {
+        *ret = NULL;
+        return 0;
+    }
+    if (!missing->is_there)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "%.300s is missing. The etcd port needs EtcdCertificate=, EtcdKey= and "
+                           "EtcdAuthority= together, or none of them.",
+                           missing->path);
+    return tls_credentials_load(ret, &files, failure);
+}
+
+/* The caller releases *ret, even after an error. */
+static int load(const struct options *options, const char *file, struct certificates *ret,
+                struct failure *failure) {
+    int r = load_node(options, file, &ret->credentials, failure);
+
+    return r != 0 ? r : load_etcd(options, file, &ret->etcd, failure);
+}
+
 /* ---- validation ---- */
 
 static void log_warning(const char *message) {
     journal(LOG_WARNING, "%s", message);
 }
 
+/* `name` is that of the node, or NULL for the etcd port. */
+static enum tls_verdict judge(const struct tls_credentials *credentials, const char *name,
+                              struct failure *failure) {
+    return name ? tls_validate(credentials, name, failure)
+                : tls_validate_server(credentials, failure);
+}
+
 /* A verdict up to `tolerated` is a warning, a worse one an error. */
 static int validate(const struct tls_credentials *credentials,
                     const struct tls_credentials *current, const char *name,
                     enum tls_verdict tolerated, struct failure *failure) {
-    enum tls_verdict verdict = tls_validate(credentials, name, failure);
+    enum tls_verdict verdict = judge(credentials, name, failure);
     /* A CRL must take effect even if it lists the certificate that is already in use. */
     bool just_revoked =
         verdict == TLS_REVOKED && current && tls_credentials_same_chain(credentials, current);
@@ -167,45 +209,53 @@ static int validate(const struct tls_credentials *credentials,
     return 0;
 }
 
-int certificates_check(const struct options *options, const char *file, struct failure *failure) {
-    _cleanup_(tls_credentials_freep) struct tls_credentials *credentials = NULL;
-    int r = credentials_are_hidden() ? 0 : load(options, file, &credentials, failure);
+static int load_valid(const struct options *options, const char *file, enum tls_verdict tolerated,
+                      struct certificates *ret, struct failure *failure) {
+    int r = load(options, file, ret, failure);
 
-    if (r != 0 || !credentials)
-        return r;
-    return validate(credentials, NULL, options->name, TLS_REVOKED, failure);
+    if (r == 0 && ret->credentials)
+        r = validate(ret->credentials, NULL, options->name, tolerated, failure);
+    if (r == 0 && ret->etcd)
+        r = validate(ret->etcd, NULL, NULL, tolerated, failure);
+    return r;
+}
+
+int certificates_check(const struct options *options, const char *file, struct failure *failure) {
+    _cleanup_(certificates_release) struct certificates loaded = {0};
+
+    return credentials_are_hidden() ? 0 : load_valid(options, file, TLS_REVOKED, &loaded, failure);
 }
 
 /* The clock may be wrong at boot, and D-Bus needs no certificate: dates never prevent a start. */
 int certificates_open(struct certificates *certificates, const struct options *options,
                       const char *file, struct failure *failure) {
-    int r = load(options, file, &certificates->credentials, failure);
+    return load_valid(options, file, TLS_OUT_OF_DATE, certificates, failure);
+}
 
-    if (r != 0 || !certificates->credentials)
-        return r;
-    return validate(certificates->credentials, NULL, options->name, TLS_OUT_OF_DATE, failure);
+static int validate_change(struct tls_credentials **newer, const struct tls_credentials *current,
+                           const char *name, struct failure *failure) {
+    if (!current) {
+        if (*newer)
+            log_warning(name ? "This node now has a certificate. Restart it to enable TLS."
+                             : "The etcd port now has a certificate. Restart the node to use it.");
+        *newer = tls_credentials_free(*newer);
+        return 0;
+    }
+    if (!*newer)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT, "The TLS files have been removed.");
+    return validate(*newer, current, name, judge(current, name, NULL), failure);
 }
 
 int certificates_reread(const struct certificates *certificates, const struct options *options,
-                        const char *file, struct tls_credentials **ret, struct failure *failure) {
-    _cleanup_(tls_credentials_freep) struct tls_credentials *newer = NULL;
-    const struct tls_credentials *current = certificates->credentials;
-    int r = load(options, file, &newer, failure);
+                        const char *file, struct certificates *ret, struct failure *failure) {
+    int r = load(options, file, ret, failure);
 
-    if (r != 0)
-        return r;
-    if (!current) {
-        if (newer)
-            log_warning("This node now has a certificate. Restart it to enable TLS.");
-        *ret = NULL;
-        return 0;
-    }
-    if (!newer)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT, "The TLS files have been removed.");
-    r = validate(newer, current, options->name, tls_validate(current, options->name, NULL),
-                 failure);
     if (r == 0)
-        *ret = TAKE(newer);
+        r = validate_change(&ret->credentials, certificates->credentials, options->name, failure);
+    if (r == 0)
+        r = validate_change(&ret->etcd, certificates->etcd, NULL, failure);
+    if (r != 0)
+        certificates_release(ret);
     return r;
 }
 
@@ -252,7 +302,10 @@ static void check_expiries(uv_timer_t *timer) {
     int64_t now = time(NULL);
     struct survey survey = {.now = now, .next = now + DAY};
 
-    tls_visit_expiries(certificates->credentials, check_expiry, &survey);
+    if (certificates->credentials)
+        tls_visit_expiries(certificates->credentials, check_expiry, &survey);
+    if (certificates->etcd)
+        tls_visit_expiries(certificates->etcd, check_expiry, &survey);
     service_set_alarm(certificates->service, ALARM_CERTIFICATE_ENDS,
                       survey.alarm ? "certificate expires soon" : NULL);
     check(uv_timer_start(timer, check_expiries, (uint64_t)(survey.next - now) * 1000, 0) == 0);
@@ -268,27 +321,41 @@ void certificates_init(struct certificates *certificates, uv_loop_t *loop) {
 
 void certificates_watch(struct certificates *certificates, struct service *service) {
     certificates->service = service;
-    if (certificates->credentials)
-        check_expiries(&certificates->timer);
+    check_expiries(&certificates->timer);
 }
 
-struct secure_rules certificates_rules(const struct certificates *certificates,
-                                       const struct options *options) {
+static struct secure_rules rules_with(const struct tls_credentials *credentials,
+                                      const struct options *options) {
     return (struct secure_rules){
-        .credentials = certificates->credentials,
-        .plain_too = certificates->credentials && options->allow_plain,
+        .credentials = credentials,
+        .plain_too = credentials && options->allow_plain,
         .demand = (enum tls_demand)options->client_certificates,
     };
 }
 
-void certificates_replace(struct certificates *certificates, struct tls_credentials *credentials) {
-    tls_credentials_free(certificates->credentials);
-    certificates->credentials = credentials;
-    if (credentials)
-        check_expiries(&certificates->timer);
+struct secure_rules certificates_rules(const struct certificates *certificates,
+                                       const struct options *options) {
+    return rules_with(certificates->credentials, options);
+}
+
+struct secure_rules certificates_etcd_rules(const struct certificates *certificates,
+                                            const struct options *options) {
+    return rules_with(certificates->etcd ?: certificates->credentials, options);
+}
+
+void certificates_release(struct certificates *certificates) {
+    certificates->credentials = tls_credentials_free(certificates->credentials);
+    certificates->etcd = tls_credentials_free(certificates->etcd);
+}
+
+void certificates_replace(struct certificates *certificates, struct certificates *newer) {
+    certificates_release(certificates);
+    certificates->credentials = TAKE(newer->credentials);
+    certificates->etcd = TAKE(newer->etcd);
+    check_expiries(&certificates->timer);
 }
 
 void certificates_close(struct certificates *certificates) {
-    certificates->credentials = tls_credentials_free(certificates->credentials);
+    certificates_release(certificates);
     uv_close((uv_handle_t *)&certificates->timer, NULL);
 }

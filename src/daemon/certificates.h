@@ -9,6 +9,7 @@
 
 struct certificates {
     struct tls_credentials *credentials; /* NULL: this node speaks no TLS */
+    struct tls_credentials *etcd;        /* NULL: the etcd port uses those of the node */
     struct service *service;
     uv_timer_t timer; /* of the next expiry check */
 };
@@ -24,9 +25,10 @@ int certificates_check(const struct options *options, const char *file, struct f
 /* For the start, after certificates_init(). */
 int certificates_open(struct certificates *certificates, const struct options *options,
                       const char *file, struct failure *failure);
-/* For a reload: refuses files that are worse than those in use. *ret is NULL without TLS. */
+/* For a reload: refuses files that are worse than those in use. Sets only the credentials of *ret.
+ */
 int certificates_reread(const struct certificates *certificates, const struct options *options,
-                        const char *file, struct tls_credentials **ret, struct failure *failure);
+                        const char *file, struct certificates *ret, struct failure *failure);
 
 void certificates_init(struct certificates *certificates, uv_loop_t *loop);
 /* Starts the daily expiry warnings and the alarm. */
@@ -34,6 +36,10 @@ void certificates_watch(struct certificates *certificates, struct service *servi
 /* What the doors are to do. */
 struct secure_rules certificates_rules(const struct certificates *certificates,
                                        const struct options *options);
+struct secure_rules certificates_etcd_rules(const struct certificates *certificates,
+                                            const struct options *options);
 /* Takes over other credentials, once the doors have their rules. */
-void certificates_replace(struct certificates *certificates, struct tls_credentials *credentials);
+void certificates_replace(struct certificates *certificates, struct certificates *newer);
+/* Frees only the credentials. */
+void certificates_release(struct certificates *certificates);
 void certificates_close(struct certificates *certificates);

@@ -17,6 +17,7 @@
 #include "base/memory.h"
 #include "daemon/bus_loop.h"
 #include "daemon/certificates.h"
+#include "daemon/etcd_port.h"
 #include "daemon/exit_status.h"
 #include "daemon/host_uv.h"
 #include "daemon/notify.h"
@@ -54,6 +55,7 @@ struct daemon {
     struct node *node;
     struct links *links;         /* NULL: not open, or closed */
     struct client_door *clients; /* NULL: not open, or closed */
+    struct etcd_port etcd;
     struct bus_loop bus;
     enum phase phase;
     bool told_to_stop; /* by a signal */
@@ -114,6 +116,7 @@ static void begin_stop(struct daemon *daemon, uint64_t timeout) {
     node_stop(daemon->node, timeout, node_stopped, daemon);
     if (daemon->clients)
         client_door_drain(daemon->clients);
+    etcd_port_drain(&daemon->etcd);
 }
 
 static void clients_closed(void *data) {
@@ -134,6 +137,7 @@ static void close_doors(struct daemon *daemon) {
     host_uv_set_node(&daemon->host, NULL);
     host_uv_set_links(&daemon->host, NULL);
     bus_loop_close(&daemon->bus);
+    etcd_port_close(&daemon->etcd);
     if (daemon->clients)
         client_door_close(daemon->clients, clients_closed, daemon);
     if (daemon->links)
@@ -161,7 +165,7 @@ static void advance(struct daemon *daemon) {
     if (daemon->phase == PHASE_DRAINED)
         close_doors(daemon);
     if (daemon->phase == PHASE_CLOSING && !daemon->clients && !daemon->links &&
-        lanes_idle(&daemon->host.lanes))
+        !daemon->etcd.http && lanes_idle(&daemon->host.lanes))
         close_rest(daemon);
 }
 
@@ -310,9 +314,10 @@ static void peer_describe(void *data, uint64_t member_id, struct journal_event *
 /* ---- starting ---- */
 
 /* Takes as many descriptors as the hard limit allows. Returns how many client connections they are
- * enough for, at least 1. */
-static unsigned raise_descriptor_limit(uint64_t max_connections) {
-    uint64_t wanted = max_connections + DESCRIPTORS_KEPT, left;
+ * enough for on each port, at least 1. */
+static unsigned raise_descriptor_limit(const struct options *options) {
+    uint64_t max_connections = options->max_connections, ports = options->listen_etcd[0] ? 2 : 1;
+    uint64_t wanted = ports * max_connections + DESCRIPTORS_KEPT, left;
     struct rlimit limit;
 
     check(getrlimit(RLIMIT_NOFILE, &limit) == 0);
@@ -322,7 +327,8 @@ static unsigned raise_descriptor_limit(uint64_t max_connections) {
     check(getrlimit(RLIMIT_NOFILE, &limit) == 0);
     if (limit.rlim_cur >= wanted)
         return (unsigned)max_connections;
-    left = limit.rlim_cur > DESCRIPTORS_KEPT ? limit.rlim_cur - DESCRIPTORS_KEPT : 1;
+    left =
+        limit.rlim_cur > DESCRIPTORS_KEPT + ports ? (limit.rlim_cur - DESCRIPTORS_KEPT) / ports : 1;
     journal(LOG_WARNING,
             "The limit of open files is %" PRIu64 ", below the %" PRIu64
             " that MaxConnections=%" PRIu64 " needs; client connections are limited to %" PRIu64,
@@ -466,6 +472,20 @@ static int open_clients(struct daemon *daemon, unsigned max_connections) {
     return r != 0 ? refuse(r, &failure) : 0;
 }
 
+static int open_etcd(struct daemon *daemon, unsigned max_connections) {
+    const struct etcd_port_options port_options = {
+        .loop = &daemon->loop,
+        .service = node_service(daemon->node),
+        .options = daemon->options,
+        .max_connections = max_connections,
+        .rules = certificates_etcd_rules(&daemon->certificates, daemon->options),
+    };
+    struct failure failure;
+    int r = etcd_port_open(&daemon->etcd, &port_options, &failure);
+
+    return r != 0 ? refuse(r, &failure) : 0;
+}
+
 static int open_bus(struct daemon *daemon) {
     const struct bus_options bus_options = {
         .address = daemon->start->bus,
@@ -488,32 +508,34 @@ static int open_bus(struct daemon *daemon) {
 
 /* ---- reloading ---- */
 
-static void take_over_certificates(struct daemon *daemon, struct tls_credentials *credentials) {
-    struct certificates newer = {.credentials = credentials};
-    struct secure_rules rules = certificates_rules(&newer, daemon->options);
+static void reload_ports(struct daemon *daemon, struct certificates *newer) {
+    const struct options *options = daemon->options;
+    struct secure_rules rules = certificates_rules(newer, options);
+    struct secure_rules etcd_rules = certificates_etcd_rules(newer, options);
+    unsigned max_connections = raise_descriptor_limit(options);
 
+    client_door_set_limits(daemon->clients, max_connections, (unsigned)options->max_in_flight);
     client_door_set_rules(daemon->clients, &rules);
     links_set_rules(daemon->links, &rules);
-    certificates_replace(&daemon->certificates, credentials);
+    etcd_port_reload(&daemon->etcd, max_connections, &etcd_rules);
+    certificates_replace(&daemon->certificates, newer);
 }
 
 static void told_to_reload(uv_signal_t *handle, int number) {
     struct daemon *daemon = handle->data;
     const struct options *options = daemon->options;
-    _cleanup_(tls_credentials_freep) struct tls_credentials *credentials = NULL;
+    _cleanup_(certificates_release) struct certificates newer = {0};
     struct node_options limits;
 
     (void)number;
     if (daemon->phase != PHASE_RUNNING)
         return;
     notify_reloading();
-    if (reload_certificates(&daemon->certificates, options, daemon->start->file, &credentials) &&
+    if (reload_certificates(&daemon->certificates, options, daemon->start->file, &newer) &&
         reload_options(daemon->options, daemon->start->file, daemon->start->report)) {
         limits = node_options(options);
         node_set_limits(daemon->node, &limits);
-        client_door_set_limits(daemon->clients, raise_descriptor_limit(options->max_connections),
-                               (unsigned)options->max_in_flight);
-        take_over_certificates(daemon, TAKE(credentials));
+        reload_ports(daemon, &newer);
     }
     notify_reloaded(&daemon->notify);
 }
@@ -553,7 +575,7 @@ static void say_ready(const struct options *options, struct service *service) {
  * ports open when the node can answer. */
 static void start(struct daemon *daemon) {
     const struct options *options = daemon->options;
-    unsigned max_connections = raise_descriptor_limit(options->max_connections);
+    unsigned max_connections = raise_descriptor_limit(options);
     bool listening;
 
     signal(SIGHUP, SIG_IGN);
@@ -563,7 +585,8 @@ static void start(struct daemon *daemon) {
         daemon->phase = PHASE_DRAINED;
         return;
     }
-    listening = open_links(daemon) == 0 && open_clients(daemon, max_connections) == 0;
+    listening = open_links(daemon) == 0 && open_clients(daemon, max_connections) == 0 &&
+                open_etcd(daemon, max_connections) == 0;
     check(uv_signal_start(&daemon->terminate, told_to_stop, SIGTERM) == 0);
     check(uv_signal_start(&daemon->interrupt, told_to_stop, SIGINT) == 0);
     if (!listening || open_bus(daemon) < 0) {

@@ -12,11 +12,11 @@ lib_daemon = static_library(
 # The parts of a whole node.
 lib_whole = static_library(
   'whole',
-  ['bus_loop.c', 'certificates.c', 'daemon.c', 'host_uv.c', 'notify.c', 'owner.c', 'reload.c', 'start_timeout.c'],
+  ['bus_loop.c', 'certificates.c', 'daemon.c', 'etcd_port.c', 'host_uv.c', 'notify.c', 'owner.c', 'reload.c', 'start_timeout.c'],
   dependencies: [dep_proto, node_dependencies, libuv, libsystemd],
   include_directories: includes,
 )
-daemon_rooms = [lib_whole, lib_daemon, lib_bus, lib_native, lib_peer, lib_tls, lib_offline] + node_rooms
+daemon_rooms = [lib_whole, lib_daemon, lib_bus, lib_native, lib_rpc, lib_peer, lib_tls, lib_offline] + node_rooms
 daemon_dependencies = [dep_proto, node_dependencies, libuv, libsystemd]
 
 raftkvd = executable(

@@ -16,6 +16,8 @@ const struct option_key option_keys[KEY_COUNT] = {
                             .reloads = false},
     [KEY_LISTEN_PEERS] = {"Node", "ListenPeers", OPTION_LISTEN, AT(listen_peers), "127.0.0.1:4712",
                           0, 0, "Address to listen on for other nodes.", .reloads = false},
+    [KEY_LISTEN_ETCD] = {"Node", "ListenEtcd", OPTION_LISTEN, AT(listen_etcd), "<none>", 0, 0,
+                         "Address to listen on for clients of the etcd v3 API.", .reloads = false},
     [KEY_ADVERTISE_CLIENTS] =
         {"Node", "AdvertiseClients", OPTION_ADVERTISE, AT(advertise_clients), "<ListenClients=>", 0,
          0, "Address that clients connect to; required when listening on a wildcard address.",
@@ -111,6 +113,15 @@ const struct option_key option_keys[KEY_COUNT] = {
          "Also allow connections without TLS, while migrating a cluster to TLS.", .reloads = false},
     [KEY_TLS_REQUIRED] = {"TLS", "Required", OPTION_BOOLEAN, AT(tls_required), "no", 0, 0,
                           "Refuse to start without a certificate.", .reloads = false},
+    [KEY_TLS_ETCD_CERTIFICATE] = {"TLS", "EtcdCertificate", OPTION_PATH, AT(etcd_certificate),
+                                  "</etc/raftkv/NAME/etcd.crt>", 0, 0,
+                                  "A separate certificate for the etcd port.", .reloads = false},
+    [KEY_TLS_ETCD_KEY] = {"TLS", "EtcdKey", OPTION_PATH, AT(etcd_key),
+                          "</etc/raftkv/NAME/etcd.key>", 0, 0,
+                          "The private key of that certificate.", .reloads = false},
+    [KEY_TLS_ETCD_AUTHORITY] = {"TLS", "EtcdAuthority", OPTION_PATH, AT(etcd_authority),
+                                "</etc/raftkv/NAME/etcd-ca.crt>", 0, 0,
+                                "The CA certificates that the etcd port trusts.", .reloads = false},
 };
 
 const char *option_allowed(const struct option_key *key, char *buffer, size_t size) {

@@ -332,16 +332,23 @@ static void settle_auto_promote(struct loading *loading, const char *file) {
            span_format(options->election_timeout, election));
 }
 
-static void settle_listeners(struct loading *loading, const char *file) {
-    const struct options *options = &loading->options;
-    int key = loading->places[KEY_LISTEN_PEERS].file ? KEY_LISTEN_PEERS : KEY_LISTEN_CLIENTS;
+static void require_different(struct loading *loading, int first, int second, const char *file) {
+    const char *a = (char *)&loading->options + option_keys[first].offset;
+    const char *b = (char *)&loading->options + option_keys[second].offset;
     unsigned line;
-    const char *where = place(loading, key, file, &line);
+    const char *where = place(loading, loading->places[second].file ? second : first, file, &line);
 
-    if (strcmp(options->listen_clients, options->listen_peers) == 0)
-        report(loading, LOG_ERR, where, line,
-               "ListenClients= and ListenPeers= are both %s; they must differ",
-               options->listen_peers);
+    if (a[0] && strcmp(a, b) == 0)
+        report(loading, LOG_ERR, where, line, "%s= and %s= are both %s; they must differ",
+               option_keys[first].name, option_keys[second].name, a);
+}
+
+static void settle_listeners(struct loading *loading, const char *file) {
+    for (int second = 0; second < KEY_COUNT; second++)
+        for (int first = 0; first < second; first++)
+            if (option_keys[first].type == OPTION_LISTEN &&
+                option_keys[second].type == OPTION_LISTEN)
+                require_different(loading, first, second, file);
 }
 
 /* ---- files ---- */

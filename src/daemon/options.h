@@ -18,6 +18,7 @@ struct options {
     char name[MEMBER_NAME_MAX + 1];
     char listen_clients[ADDRESS_MAX + 1];
     char listen_peers[ADDRESS_MAX + 1];
+    char listen_etcd[ADDRESS_MAX + 1]; /* empty: off */
     char advertise_clients[ADDRESS_MAX + 1];
     char advertise_peers[ADDRESS_MAX + 1];
     char data_directory[PATH_MAX];
@@ -47,6 +48,9 @@ struct options {
     uint64_t client_certificates; /* enum tls_demand */
     bool allow_plain;
     bool tls_required;
+    char etcd_certificate[PATH_MAX];
+    char etcd_key[PATH_MAX];
+    char etcd_authority[PATH_MAX];
 };
 
 enum option_type {
@@ -67,6 +71,7 @@ enum {
     KEY_NAME,
     KEY_LISTEN_CLIENTS,
     KEY_LISTEN_PEERS,
+    KEY_LISTEN_ETCD,
     KEY_ADVERTISE_CLIENTS,
     KEY_ADVERTISE_PEERS,
     KEY_DATA_DIRECTORY,
@@ -95,6 +100,9 @@ enum {
     KEY_TLS_CLIENT_CERTIFICATES,
     KEY_TLS_ALLOW_PLAIN,
     KEY_TLS_REQUIRED,
+    KEY_TLS_ETCD_CERTIFICATE,
+    KEY_TLS_ETCD_KEY,
+    KEY_TLS_ETCD_AUTHORITY,
     KEY_COUNT
 };
 

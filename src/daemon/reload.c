@@ -41,7 +41,7 @@ bool reload_options(struct options *options, const char *file, option_report rep
 }
 
 bool reload_certificates(const struct certificates *certificates, const struct options *options,
-                         const char *file, struct tls_credentials **ret) {
+                         const char *file, struct certificates *ret) {
     struct journal_event refused = JOURNAL_EVENT(MESSAGE_NODE_NOT_RELOADED);
     struct failure failure;
 

@@ -14,8 +14,8 @@
 bool reload_options(struct options *options, const char *file, option_report report);
 
 /*
- * Reads the files of TLS again: *ret is NULL for a node that speaks
- * none. With anything wrong in them, says so and returns false.
+ * Reads the files of TLS again, like certificates_reread().
+ * With anything wrong in them, says so and returns false.
  */
 bool reload_certificates(const struct certificates *certificates, const struct options *options,
-                         const char *file, struct tls_credentials **ret);
+                         const char *file, struct certificates *ret);

@@ -1,0 +1,63 @@
+#include "daemon/etcd_port.h"
+
+#include "api/rpc/rpc.h"
+#include "base/journal.h"
+
+static void warn_if_unprotected(struct etcd_port *port, const struct etcd_port_options *how) {
+    if (http_server_port(port->http)->listener.only_loopback ||
+        (how->rules.credentials && !how->rules.plain_too))
+        return;
+    journal(LOG_WARNING,
+            "ListenEtcd=%s is not loopback, and %s: anyone who can reach this port can read and "
+            "write everything",
+            how->options->listen_etcd,
+            how->rules.credentials ? "AllowPlain=yes is set" : "there is no TLS");
+    service_set_unprotected(how->service);
+}
+
+int etcd_port_open(struct etcd_port *port, const struct etcd_port_options *how,
+                   struct failure *failure) {
+    const struct http_server_options http_options = {
+        .loop = how->loop,
+        .name = "etcd",
+        .listen = how->options->listen_etcd,
+        .max_connections = how->max_connections,
+        .rules = how->rules,
+    };
+    int r;
+
+    if (!http_options.listen[0])
+        return 0;
+    r = http_server_open(&port->http, &http_options, failure);
+    if (r != 0)
+        return r;
+    warn_if_unprotected(port, how);
+    port->rpc = rpc_server_new(port->http, how->service, how->options->plain_passwords);
+    return 0;
+}
+
+void etcd_port_reload(struct etcd_port *port, unsigned max_connections,
+                      const struct secure_rules *rules) {
+    if (!port->http)
+        return;
+    http_server_port(port->http)->max_connections = max_connections;
+    port_set_rules(http_server_port(port->http), rules);
+}
+
+void etcd_port_drain(struct etcd_port *port) {
+    if (port->http)
+        http_server_drain(port->http);
+}
+
+static void on_closed(void *data) {
+    struct etcd_port *port = data;
+
+    port->http = NULL;
+}
+
+void etcd_port_close(struct etcd_port *port) {
+    if (!port->http)
+        return;
+    http_server_close(port->http, on_closed, port);
+    port->rpc = rpc_server_free(port->rpc);
+}
