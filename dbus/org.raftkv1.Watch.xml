@@ -46,6 +46,22 @@
     </method>
 
     <!--
+        RequestProgress:
+        @min_revision: wait until the node has applied this revision; may be 0
+        @revision: all changes up to this revision were sent
+
+        Waits until the watch has been sent everything that the node has applied. A Changed signal without events
+        precedes the reply.
+
+        Errors: org.raftkv1.Error.Timeout (after 20 s), Busy (an earlier call is still waiting), InvalidArgument (the
+        watch has not been started), PermissionDenied (the watch belongs to another connection).
+    -->
+    <method name="RequestProgress">
+      <arg name="min_revision" type="t" direction="in"/>
+      <arg name="revision" type="t" direction="out"/>
+    </method>
+
+    <!--
         Changed:
         @events: the changes, in revision order
         @revision: all changes up to this revision have been sent

@@ -15,6 +15,7 @@ static const struct request_kind kinds[REQUEST_BODY_LIMIT] = {
 
     [REQUEST(WATCH)] = {"watch", 2, RESPONSE(WATCH), 0},
     [REQUEST(UNWATCH)] = {"unwatch", 2, RESPONSE(UNWATCH), 0},
+    [REQUEST(WATCH_PROGRESS)] = {"watch-progress", 5, RESPONSE(WATCH_PROGRESS), 0},
 
     /* A lease whose grant was never acknowledged simply expires. */
     [REQUEST(GRANT_LEASE)] = {"grant-lease", 2, RESPONSE(GRANT_LEASE),

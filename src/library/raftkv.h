@@ -298,6 +298,10 @@ struct raftkv_pending *raftkv_call_async(struct raftkv_client *client,
 /* No callback follows. Ends a watch; a write that was sent may still take effect. Takes NULL;
  * returns NULL. */
 struct raftkv_pending *raftkv_pending_cancel(struct raftkv_pending *pending);
+/* Requests a progress mark for a watch: an answer without events, as soon as the node has applied
+ * `min_revision` (may be 0) and has sent everything that it has applied. Replaces an earlier
+ * request. Returns 0, or -EINVAL if the call is not a running watch. */
+int raftkv_pending_request_progress(struct raftkv_pending *pending, uint64_t min_revision);
 
 /* ---- answers ---- */
 

@@ -1,5 +1,7 @@
 #include "library/watch.h"
 
+#include <errno.h>
+
 #include "base/check.h"
 #include "library/position.h"
 
@@ -12,6 +14,9 @@ struct watch {
     struct failure compacted; /* ... and what one of them said that has the changes no more */
     uint32_t limit_ms;        /* 0: none */
     bool no_leader;           /* as last reported to the receiver */
+    bool started;             /* its current node has answered */
+    bool wants_progress;
+    uint64_t progress_revision; /* the lowest that satisfies the request */
 };
 
 static void watch_free(struct raftkv_pending *call) {
@@ -48,6 +53,51 @@ static void watch_end(struct raftkv_pending *call) {
                    (struct receiver){.take = call_ignore});
 }
 
+/* ---- progress marks ---- */
+
+/* The mark arrives as a response to the watch. If the request fails, a periodic mark follows. */
+static void ask_for_progress(struct raftkv_pending *call) {
+    Raftkv__V1__WatchProgressRequest body = RAFTKV__V1__WATCH_PROGRESS_REQUEST__INIT;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    const struct watch *watch = call->owner;
+
+    if (!watch->started || !call->connection || call->connection->source.fd < 0)
+        return;
+    body.watch = call->id;
+    body.min_revision = watch->progress_revision;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_WATCH_PROGRESS;
+    request.watch_progress = &body;
+    connection_ask(call->connection, &request, call->client->timeout_ms,
+                   (struct receiver){.take = call_ignore});
+}
+
+int raftkv_pending_request_progress(struct raftkv_pending *pending, uint64_t min_revision) {
+    struct watch *watch;
+
+    if (!pending || !pending->list || pending->hooks->freed != watch_free)
+        return -EINVAL;
+    watch = pending->owner;
+    watch->wants_progress = true;
+    watch->progress_revision = min_revision;
+    ask_for_progress(pending);
+    return 0;
+}
+
+/* Returns whether the response is the requested mark. Repeats the request on a new node. */
+static bool take_progress(struct raftkv_pending *call, const Raftkv__V1__WatchResponse *changes) {
+    struct watch *watch = call->owner;
+    bool is_first = !watch->started;
+
+    watch->started = true;
+    if (!watch->wants_progress)
+        return false;
+    if (is_first)
+        ask_for_progress(call);
+    else if (changes->n_events == 0 && changes->revision >= watch->progress_revision)
+        watch->wants_progress = false;
+    return !watch->wants_progress;
+}
+
 /* ---- answers ---- */
 
 static void take_events(struct raftkv_pending *call, Raftkv__V1__Response *response) {
@@ -57,6 +107,7 @@ static void take_events(struct raftkv_pending *call, Raftkv__V1__Response *respo
     uint64_t before = watch->position.next;
     size_t known = position_take(&watch->position, changes);
     bool leader_changed = watch->no_leader != !!changes->no_leader;
+    bool requested = take_progress(call, changes);
 
     watch->no_leader = changes->no_leader;
     /* The health check moves all calls to the next endpoint. */
@@ -69,7 +120,7 @@ static void take_events(struct raftkv_pending *call, Raftkv__V1__Response *respo
     watch->compacted.code = ERROR_OK;
     changes->events += known;
     changes->n_events -= known;
-    if (changes->n_events > 0 || watch->position.next > before || leader_changed)
+    if (changes->n_events > 0 || watch->position.next > before || leader_changed || requested)
         receiver_give(&receiver, &response, NULL);
     response_release(response);
 }
@@ -162,6 +213,7 @@ static void watch_resume(struct raftkv_pending *call) {
     ProtobufCMessage *message;
     Raftkv__V1__WatchRequest *body;
 
+    watch->started = false;
     if (call->tries == 0)
         return;
     position_resume(&watch->position);

@@ -60,6 +60,7 @@ lib_service = static_library(
     'watch/watch_feed.c',
     'watch/watch_history.c',
     'watch/watch_index.c',
+    'watch/watch_progress.c',
     'watch/watch_suspend.c',
     'watch/watches.c',
   ],

@@ -76,6 +76,32 @@ def test_the_changes_of_a_transaction_come_together(cluster: Cluster) -> None:
         assert {event.item.modify_revision for event in watch.events} == {revision}
 
 
+def test_a_progress_mark_follows_the_events_and_waits_for_a_revision(cluster: Cluster) -> None:
+    with cluster.nodes[0].client() as writer, cluster.nodes[1].client() as client:
+        with pytest.raises(Refused, match="has no watches"):
+            client.call("watch_progress")
+        first = writer.put(b"marked", b"1").revision
+        watch = client.send("watch", keys=[b"marked"], from_revision=first)
+        asked = client.send("watch_progress", watch=watch, min_revision=first + 1)
+        writer.put(b"unmarked", b"")
+        answers = [client.receive()]
+        while answers[-1].id != asked:
+            answers.append(client.receive())
+        assert answers[-1].watch_progress.revision == answers[-2].watch.revision > first
+        assert sum(len(answer.watch.events) for answer in answers) == 1
+
+        def next_error() -> int:
+            while (answer := client.receive()).id == watch:
+                pass
+            return answer.error.code
+
+        client.send("watch_progress", timeout_ms=1, min_revision=1 << 60)
+        assert next_error() == raftkv.ERROR_CODE_TIMEOUT
+        for _ in range(65):
+            client.send("watch_progress", min_revision=1 << 60)
+        assert next_error() == raftkv.ERROR_CODE_BUSY
+
+
 REFUSED: dict[str, dict[str, Any]] = {
     "neither keys nor ranges": {},
     "ends before it begins": {"ranges": [raftkv.KeyRange(**{"from": b"b", "to": b"a"})]},

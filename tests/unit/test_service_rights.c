@@ -235,6 +235,7 @@ static const struct {
      "transaction operations.delete.key=a/x otherwise.list.prefix=a/"},
     {"watch", "watch keys=a/x ranges.prefix=a/y"},
     {"unwatch", "unwatch"},
+    {"watch-progress", "watch_progress"},
     {"grant-lease", "grant_lease ttl_ms=1000"},
     {"renew-leases", "renew_leases leases=1"},
     {"revoke-lease", "revoke_lease lease=1"},
@@ -313,7 +314,8 @@ static bool is_allowed(const char *text, enum door door, uint64_t user) {
     bool allowed;
 
     if (request->body_case == RAFTKV__V1__REQUEST__BODY_WATCH ||
-        request->body_case == RAFTKV__V1__REQUEST__BODY_UNWATCH)
+        request->body_case == RAFTKV__V1__REQUEST__BODY_UNWATCH ||
+        request->body_case == RAFTKV__V1__REQUEST__BODY_WATCH_PROGRESS)
         return watch_is_allowed(&asker, request);
     if (door != DOOR_FORWARDED) {
         ask_as(&caller, &asker, request);

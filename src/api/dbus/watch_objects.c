@@ -69,6 +69,25 @@ static int act_stop(struct method_call *call, sd_bus_message **ret) {
     return r < 0 ? r : sd_bus_message_append(*ret, "t", revision);
 }
 
+static int read_progress(sd_bus_message *message, Raftkv__V1__Request *request) {
+    request->body_case = RAFTKV__V1__REQUEST__BODY_WATCH_PROGRESS;
+    request->watch_progress = xmalloc(sizeof *request->watch_progress);
+    raftkv__v1__watch_progress_request__init(request->watch_progress);
+    return sd_bus_message_read(message, "t", &request->watch_progress->min_revision);
+}
+
+static int act_progress(struct method_call *call, sd_bus_message **ret) {
+    struct bus_watch *watch = own_watch(call);
+    struct failure failure;
+
+    if (!watch)
+        return refuse(call, ret);
+    if (bus_watch_request_progress(&call->sender->watches, watch, &call->request, call->message,
+                                   &failure) != 0)
+        return failure_answer(call->message, &failure, ret);
+    return 0;
+}
+
 /* There are no arguments. */
 static int read_nothing(sd_bus_message *message, Raftkv__V1__Request *request) {
     (void)message;
@@ -79,6 +98,7 @@ static int read_nothing(sd_bus_message *message, Raftkv__V1__Request *request) {
 static const struct method methods[] = {
     {.member = "Start", .kind = METHOD_LOOK, .read = read_nothing, .act = act_start},
     {.member = "Stop", .kind = METHOD_LOOK, .read = read_nothing, .act = act_stop},
+    {.member = "RequestProgress", .kind = METHOD_LOOK, .read = read_progress, .act = act_progress},
     {.member = NULL},
 };
 
@@ -94,6 +114,8 @@ const sd_bus_vtable watch_vtable[] = {
                             handle, SD_BUS_VTABLE_UNPRIVILEGED),
     SD_BUS_METHOD_WITH_ARGS("Stop", SD_BUS_NO_ARGS, SD_BUS_RESULT("t", revision),
                             handle, SD_BUS_VTABLE_UNPRIVILEGED),
+    SD_BUS_METHOD_WITH_ARGS("RequestProgress", SD_BUS_ARGS("t", min_revision),
+                            SD_BUS_RESULT("t", revision), handle, SD_BUS_VTABLE_UNPRIVILEGED),
     SD_BUS_SIGNAL_WITH_ARGS("Changed", SD_BUS_ARGS("aa{sv}", events, "t", revision, "b", more), 0),
     SD_BUS_SIGNAL_WITH_ARGS("LeaderAvailable", SD_BUS_ARGS("b", available), 0),
     SD_BUS_SIGNAL_WITH_ARGS("Ended",

@@ -14,10 +14,14 @@ enum {
     EVENT_SIZE = 256,    /* that D-Bus takes for an event more than protobuf, at most */
 };
 
+/* Added to the number of a watch, it is the ID of its progress request. */
+#define PROGRESS_ID (UINT64_C(1) << 63)
+
 struct bus_watch {
     uint64_t number;              /* also the id of its request */
     Raftkv__V1__Request *request; /* until it is started */
     sd_bus_message *start;        /* the call that has no answer yet */
+    sd_bus_message *progress;     /* the same for RequestProgress */
     uint64_t revision;            /* up to which everything was sent */
     size_t bytes;                 /* of the request */
     bool no_leader;               /* as last signalled */
@@ -34,6 +38,7 @@ static void watch_free(struct bus_watches *watches, struct bus_watch *watch) {
     share_give_back(watches->unread->shares, watches->unread->share, &places);
     LIST_REMOVE(watch, entry);
     sd_bus_message_unref(watch->start);
+    sd_bus_message_unref(watch->progress);
     raftkv__v1__request__free_unpacked(watch->request, NULL);
     free(watch);
 }
@@ -82,12 +87,26 @@ static void send_leader(struct bus_watches *watches, struct bus_watch *watch, bo
         send(watches, signal, MESSAGE_SIZE);
 }
 
-static void send_first(struct bus_watches *watches, struct bus_watch *watch, uint64_t revision) {
-    _cleanup_message_ sd_bus_message *call = TAKE(watch->start), *answer = NULL;
+/* Takes over the call. */
+static void reply_revision(struct bus_watches *watches, sd_bus_message *call, uint64_t revision) {
+    _cleanup_message_ sd_bus_message *answer = NULL;
 
-    watch->revision = revision;
     if (sd_bus_message_new_method_return(call, &answer) >= 0 &&
         sd_bus_message_append(answer, "t", revision) >= 0)
+        send(watches, answer, MESSAGE_SIZE);
+    sd_bus_message_unref(call);
+}
+
+static void send_first(struct bus_watches *watches, struct bus_watch *watch, uint64_t revision) {
+    watch->revision = revision;
+    reply_revision(watches, TAKE(watch->start), revision);
+}
+
+static void fail_progress(struct bus_watches *watches, struct bus_watch *watch,
+                          const Raftkv__V1__Error *error) {
+    _cleanup_message_ sd_bus_message *call = TAKE(watch->progress), *answer = NULL;
+
+    if (call && error_answer(call, error, &answer) >= 0)
         send(watches, answer, MESSAGE_SIZE);
 }
 
@@ -95,6 +114,7 @@ static void send_end(struct bus_watches *watches, struct bus_watch *watch,
                      const Raftkv__V1__Error *error) {
     _cleanup_message_ sd_bus_message *message = NULL;
 
+    fail_progress(watches, watch, error);
     if (watch->start) {
         if (error_answer(watch->start, error, &message) >= 0)
             send(watches, message, MESSAGE_SIZE);
@@ -111,11 +131,18 @@ static void send_end(struct bus_watches *watches, struct bus_watch *watch,
 /* An answer to a watch, or to the request that ends one: nobody waits for that. */
 static void on_response(void *data, const Raftkv__V1__Response *response) {
     struct bus_watches *watches = data;
-    struct bus_watch *watch = bus_watches_find(watches, response->id);
+    struct bus_watch *watch = bus_watches_find(watches, response->id & ~PROGRESS_ID);
     bool is_first;
 
     if (!watch)
         return;
+    if (response->id & PROGRESS_ID) {
+        if (response->error)
+            fail_progress(watches, watch, response->error);
+        else if (watch->progress)
+            reply_revision(watches, TAKE(watch->progress), response->watch_progress->revision);
+        return;
+    }
     if (response->error) {
         send_end(watches, watch, response->error);
         watch_free(watches, watch);
@@ -186,6 +213,21 @@ int bus_watch_start(struct bus_watches *watches, struct bus_watch *watch, sd_bus
                 .asker = watches->asker, .send = on_response, .takes = takes, .data = watches});
     watch->start = sd_bus_message_ref(call);
     watcher_handle(watches->watcher, TAKE(watch->request));
+    return 0;
+}
+
+int bus_watch_request_progress(struct bus_watches *watches, struct bus_watch *watch,
+                               Raftkv__V1__Request **request, sd_bus_message *call,
+                               struct failure *failure) {
+    if (watch->request)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT, "The watch has not been started.");
+    if (watch->progress)
+        return failure_set(failure, ERROR_BUSY,
+                           "The watch is already waiting for a progress mark.");
+    (*request)->id = watch->number | PROGRESS_ID;
+    (*request)->watch_progress->watch = watch->number;
+    watch->progress = sd_bus_message_ref(call);
+    watcher_handle(watches->watcher, TAKE(*request));
     return 0;
 }
 

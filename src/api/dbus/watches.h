@@ -48,6 +48,10 @@ struct bus_watch *bus_watches_find(const struct bus_watches *watches, uint64_t n
  * failure: it was begun before. */
 int bus_watch_start(struct bus_watches *watches, struct bus_watch *watch, sd_bus_message *call,
                     struct failure *failure);
+/* Takes over the request on success. The call is answered after the progress mark. */
+int bus_watch_request_progress(struct bus_watches *watches, struct bus_watch *watch,
+                               Raftkv__V1__Request **request, sd_bus_message *call,
+                               struct failure *failure);
 /* Ends and frees it. Returns the revision up to which everything was sent; 0: nothing was. */
 uint64_t bus_watch_stop(struct bus_watches *watches, struct bus_watch *watch);
 /* Goes on where the connection has read enough. */

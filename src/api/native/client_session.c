@@ -223,7 +223,8 @@ static void handle_watch(struct client_session *session, Raftkv__V1__Request *me
 /* A body that is missing is refused as that of any request. */
 static bool is_about_watches(const Raftkv__V1__Request *message) {
     return message->watch && (message->body_case == RAFTKV__V1__REQUEST__BODY_WATCH ||
-                              message->body_case == RAFTKV__V1__REQUEST__BODY_UNWATCH);
+                              message->body_case == RAFTKV__V1__REQUEST__BODY_UNWATCH ||
+ message->body_case == RAFTKV__V1__REQUEST__BODY_WATCH_PROGRESS);
 }
 
 /* ---- frames ---- */

@@ -200,6 +200,11 @@ static int check_watch(struct watcher *watcher, const Raftkv__V1__Request *reque
         (unsigned long long)request->id);
 }
 
+static uint64_t deadline_of(const struct service *service, const Raftkv__V1__Request *request) {
+    return service->host->now(service->host) +
+           (request->timeout_ms ? request->timeout_ms : REQUEST_TIMEOUT_DEFAULT_MS);
+}
+
 static void begin_watch(struct watcher *watcher, const Raftkv__V1__Request *request) {
     struct service *service = watcher->service;
     struct watches *watches = service->watches;
@@ -217,8 +222,7 @@ static void begin_watch(struct watcher *watcher, const Raftkv__V1__Request *requ
     watch = new_watch(watcher, request);
     watch->charge = charge;
     watch->next.revision = from ? from : watches->newest + 1;
-    watch->expires_at = service->host->now(service->host) +
-                        (request->timeout_ms ? request->timeout_ms : REQUEST_TIMEOUT_DEFAULT_MS);
+    watch->expires_at = deadline_of(service, request);
     if (!roles_known_for(service, &watcher->options.asker)) {
         watch_suspend(watch);
         return;
@@ -245,11 +249,15 @@ static void handle_unwatch(struct watcher *watcher, const Raftkv__V1__Request *r
     response.body_case = RAFTKV__V1__RESPONSE__BODY_UNWATCH;
     response.unwatch = &unwatch;
     watcher->options.send(watcher->options.data, &response);
+    if (watcher->progress_requests > 0)
+        watch_progress_answer(watcher->service);
 }
 
 void watcher_handle(struct watcher *watcher, Raftkv__V1__Request *request) {
     if (request->body_case == RAFTKV__V1__REQUEST__BODY_WATCH)
         begin_watch(watcher, request);
+    else if (request->body_case == RAFTKV__V1__REQUEST__BODY_WATCH_PROGRESS)
+        watch_progress_request(watcher, request, deadline_of(watcher->service, request));
     else
         handle_unwatch(watcher, request);
     raftkv__v1__request__free_unpacked(request, NULL);
@@ -282,6 +290,11 @@ const struct request_handler watch_handlers[] = {
     },
     {
         .body = RAFTKV__V1__REQUEST__BODY_UNWATCH,
+        .needs = NEEDS_NOTHING,
+        .validate = refuse_forwarded,
+    },
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_WATCH_PROGRESS,
         .needs = NEEDS_NOTHING,
         .validate = refuse_forwarded,
     },

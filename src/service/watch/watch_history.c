@@ -208,6 +208,7 @@ void watch_history_advance(struct service *service) {
     struct watches *watches = service->watches;
     struct history_job *history;
 
+    watch_progress_answer(service);
     if (watches->history_job || watches->loading)
         return;
     if (list_empty(&watches->behind)) {

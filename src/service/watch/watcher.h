@@ -37,8 +37,8 @@ struct watcher_options {
     bool allows_future;
 };
 struct watcher *watcher_new(struct service *service, const struct watcher_options *options);
-/* Takes over a decoded request with the body watch or unwatch. What is wrong with it is answered as
- * an error. */
+/* Takes over a decoded request with the body watch, unwatch or watch_progress. What is wrong with
+ * it is answered as an error. */
 void watcher_handle(struct watcher *watcher, Raftkv__V1__Request *request);
 /* Whether all its watches have been sent everything that this node has applied, which is then
  * *ret_revision. That is at least the revision of any read on this node. Takes constant time. */

@@ -47,8 +47,7 @@ void watcher_send_error(struct watcher *watcher, uint64_t id, const struct failu
     watcher->options.send(watcher->options.data, &response);
 }
 
-/* Says that it has everything up to a revision, and will get what comes behind it. */
-static void send_progress(struct watch *watch, uint64_t revision) {
+void watch_send_progress(struct watch *watch, uint64_t revision) {
     Raftkv__V1__WatchResponse response = RAFTKV__V1__WATCH_RESPONSE__INIT;
 
     response.revision = revision;
@@ -109,7 +108,7 @@ void watch_settle(struct watch *watch) {
     watch_move_to(watch, WATCH_LIVE);
     if (!watch->begun || needs_progress(watch)) {
         watch->begun = true;
-        send_progress(watch, watches->newest);
+        watch_send_progress(watch, watches->newest);
     }
 }
 
@@ -280,6 +279,7 @@ void watches_drain(struct service *service) {
                 "Member %s is stopping; resume the watch on another member.",
                 service->identity->name);
     end_all(service, &failure);
+    watch_progress_answer(service);
 }
 
 /* ---- watchers ---- */
@@ -323,6 +323,7 @@ struct watcher *watcher_free(struct watcher *watcher) {
         next = of->next;
         watch_remove(container_of(of, struct watch, of_watcher));
     }
+    watch_progress_cancel(watcher);
     list_remove(&watcher->link);
     free(watcher);
     return NULL;
@@ -339,6 +340,7 @@ void watches_init(struct service *service) {
     list_init(&watches->suspended);
     list_init(&watches->live);
     list_init(&watches->ended);
+    list_init(&watches->progress);
     for (size_t i = 0; i < WATCH_FILTERS; i++)
         watches->indexes[i].seed = service->host->microseconds(service->host);
     watches->newest = service->seen.applied_index;
@@ -441,7 +443,7 @@ static void check_leader(struct service *service, uint64_t now) {
 
         watch_move_to(watch, WATCH_LIVE);
         if (needs_progress(watch))
-            send_progress(watch, watches->newest);
+            watch_send_progress(watch, watches->newest);
     }
 }
 
@@ -458,7 +460,7 @@ void watches_tick(struct service *service) {
         if (now < watch->sent_at + WATCH_PROGRESS_MS)
             break;
         if (needs_progress(watch)) {
-            send_progress(watch, watches->newest);
+            watch_send_progress(watch, watches->newest);
             continue;
         }
         watch->sent_at = now;
@@ -466,6 +468,7 @@ void watches_tick(struct service *service) {
     }
     expire_early(service, now);
     watches_expire_suspended(service);
+    watch_progress_answer(service);
     sweep(watches, SWEEP_RANGES);
 }
 

@@ -81,7 +81,8 @@ struct watcher {
     struct list link; /* of watches->watchers */
     struct list watches, held;
     size_t count;
-    size_t live;    /* how many of them are */
+    size_t live; /* how many of them are */
+    size_t progress_requests;
     void *by_id;    /* a tree of tsearch(3) */
     uint64_t feed;  /* the last one that matched, ... */
     size_t matches; /* ... and how often */
@@ -125,6 +126,10 @@ struct watches {
     uint64_t leader_check_at; /* host time */
     uint64_t no_leader_at;    /* host time at which to set the flag; 0: there is a leader */
     bool no_leader;
+
+    /* watch_progress.c */
+    struct list progress;
+    size_t progress_requests;
 
     /* watch_feed.c */
     struct watch_match *matches;
@@ -175,6 +180,8 @@ uint64_t watch_resume_revision(const struct watch *watch);
 void watch_move_to(struct watch *watch, enum watch_stage stage);
 /* Sends an answer to a watch. */
 void watch_send(struct watch *watch, Raftkv__V1__WatchResponse *response);
+/* Reports that it has been sent everything up to a revision. */
+void watch_send_progress(struct watch *watch, uint64_t revision);
 /* What it was not sent begins here. It goes on when its watcher takes more, or at once. */
 void watch_fall_behind(struct watch *watch, struct change_place next);
 /* Puts it where `next` belongs. */
@@ -206,3 +213,12 @@ void watch_suspend(struct watch *watch);
 void watches_follow_roles(struct service *service);
 /* Has no deadline of its own: it runs with each check of the leader. */
 void watches_expire_suspended(struct service *service);
+
+/* ---- watch_progress.c ---- */
+
+void watch_progress_request(struct watcher *watcher, const Raftkv__V1__Request *message,
+                            uint64_t expires_at);
+/* Answers the requests that need not wait any longer. */
+void watch_progress_answer(struct service *service);
+/* Drops the requests of a watcher that has gone. */
+void watch_progress_cancel(struct watcher *watcher);
