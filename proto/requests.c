@@ -1,5 +1,7 @@
 #include "proto/requests.h"
 
+#include "proto/transactions.h"
+
 #define REQUEST(name) RAFTKV__V1__REQUEST__BODY_##name
 #define RESPONSE(name) RAFTKV__V1__RESPONSE__BODY_##name
 
@@ -75,15 +77,13 @@ static bool has_flag(Raftkv__V1__Request__BodyCase body, unsigned flag) {
     return (unsigned)body < REQUEST_BODY_LIMIT && (kinds[body].flags & flag);
 }
 
+static bool is_of_kind(const Raftkv__V1__TransactionOperation *operation, void *kind) {
+    return operation->body_case == *(Raftkv__V1__TransactionOperation__BodyCase *)kind;
+}
+
 static bool transaction_has(const Raftkv__V1__TransactionRequest *transaction,
-                            Raftkv__V1__TransactionOperation__BodyCase operation) {
-    for (size_t i = 0; i < transaction->n_operations; i++)
-        if (transaction->operations[i]->body_case == operation)
-            return true;
-    for (size_t i = 0; i < transaction->n_otherwise; i++)
-        if (transaction->otherwise[i]->body_case == operation)
-            return true;
-    return false;
+                            Raftkv__V1__TransactionOperation__BodyCase kind) {
+    return transaction_any(transaction, is_of_kind, &kind);
 }
 
 bool transaction_only_reads(const Raftkv__V1__TransactionRequest *transaction) {
@@ -109,6 +109,8 @@ bool request_needs_leader(const Raftkv__V1__Request *request) {
         return !request->get->stale;
     case REQUEST(LIST):
         return !request->list->stale;
+    case REQUEST(TRANSACTION):
+        return !request->transaction->stale;
     case REQUEST(MEMBERS):
         return !request->members->stale;
     default:

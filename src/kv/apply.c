@@ -12,12 +12,21 @@
 #include "kv/lease_checkpoint.h"
 #include "kv/members.h"
 #include "kv/session.h"
-#include "kv/transaction.h"
+#include "kv/transaction/transaction.h"
+#include "proto/reason.h"
+
+static int end_lease(const struct writer *writer, const Raftkv__V1__EndLeaseCommand *end,
+                     struct kv_result *result) {
+    Raftkv__V1__StoredLease stored;
+    int r =
+        end->granted > 0 ? lease_read_granted(writer->state, end->lease, end->granted, &stored) : 0;
+
+    result->ended_lease = end->lease;
+    return r != 0 ? r : write_end_lease(writer, end->lease, &result->deleted);
+}
 
 static int apply_body(const struct writer *writer, const Raftkv__V1__Command *command,
                       struct kv_result *result) {
-    int r;
-
     switch (command->body_case) {
     case RAFTKV__V1__COMMAND__BODY_PUT:
         return write_put(writer, bytes_of(command->put->key), bytes_of(command->put->value), 0,
@@ -29,12 +38,10 @@ static int apply_body(const struct writer *writer, const Raftkv__V1__Command *co
     case RAFTKV__V1__COMMAND__BODY_GRANT_LEASE:
         result->granted_ttl_ms = command->grant_lease->ttl_ms;
         result->granted_to = writer->user;
-        return lease_grant(writer->state, writer->user, writer->revision,
-                           command->grant_lease->ttl_ms);
+        return lease_grant(writer->state, writer->user, writer->revision, command->grant_lease,
+                           &result->lease);
     case RAFTKV__V1__COMMAND__BODY_END_LEASE:
-        r = write_end_lease(writer, command->end_lease->lease, &result->deleted);
-        result->ended_lease = command->end_lease->lease;
-        return r;
+        return end_lease(writer, command->end_lease, result);
     case RAFTKV__V1__COMMAND__BODY_LEASE_CHECKPOINT:
         return lease_checkpoint_apply(writer->state, command->lease_checkpoint);
     case RAFTKV__V1__COMMAND__BODY_DELETE_RANGE:
@@ -72,7 +79,13 @@ static int apply_in_part(const struct writer *writer, const Raftkv__V1__Command 
         kv_result_deinit(result);
         *result = (struct kv_result){.code = r > 0 ? r : 0, .revision = writer->revision};
     }
-    if (r >= ERROR_CODE_COUNT) {
+    if (r == KV_NO_SUCH_KEY) {
+        result->code = ERROR_NOT_FOUND;
+        result->reason = REASON(KEY_NOT_FOUND);
+    } else if (r == KV_FUTURE_REVISION) {
+        result->code = ERROR_INVALID_ARGUMENT;
+        result->reason = REASON(FUTURE_REVISION);
+    } else if (r >= ERROR_CODE_COUNT) {
         result->code = ERROR_TOO_LARGE;
         result->limit = r;
     }
@@ -98,6 +111,10 @@ static uint32_t protocol_of(const Raftkv__V1__Command *command) {
     case RAFTKV__V1__COMMAND__BODY_REMOVE_ROLE:
     case RAFTKV__V1__COMMAND__BODY_REMOVE_USER:
         return PROTOCOL_OF_USERS;
+    case RAFTKV__V1__COMMAND__BODY_TRANSACTION:
+        return command->protocol > 0 ? PROTOCOL_OF_NESTED_TRANSACTIONS : PROTOCOL_OF_TRANSACTIONS;
+    case RAFTKV__V1__COMMAND__BODY_GRANT_LEASE:
+        return command->grant_lease->lease ? PROTOCOL_OF_NESTED_TRANSACTIONS : PROTOCOL_OF_LEASES;
     case RAFTKV__V1__COMMAND__BODY_SET_USER:
         return protocol_of_user(command->set_user);
     case RAFTKV__V1__COMMAND__BODY_EDIT_ACCESS:
@@ -146,10 +163,16 @@ static int apply_command(struct writer *writer, const struct log_entry *entry,
         return r < 0 ? r : 0;
     }
     writer->user = command->user;
+    writer->extended = command->protocol >= PROTOCOL_OF_NESTED_TRANSACTIONS;
+    writer->response_limit = command->response_limit;
     if (is_plain(command) && !command->session)
         return apply_body(writer, command, result);
     state_set_protocol(writer->state, protocol_of(command));
     return (command->session ? apply_in_session : apply_in_part)(writer, command, result);
+}
+
+uint32_t kv_protocol(const struct state *state) {
+    return state_protocol(state);
 }
 
 void kv_result_deinit(struct kv_result *result) {

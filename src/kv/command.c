@@ -5,17 +5,19 @@
 #include "kv/kv.h"
 #include "proto/bytes.h"
 
-/* The schema of commands does not nest without end, and its strings were checked at the door:
- * nothing to check beforehand. */
+/* Transactions nest, so the depth needs a limit. The size of an entry bounds the rest. */
 const Raftkv__V1__Command *command_decode(struct arena *arena, const uint8_t *data, size_t size) {
-    const ProtobufCMessageDescriptor *type = &raftkv__v1__command__descriptor;
+    const struct unpack_limits limits = {SIZE_MAX, SIZE_MAX, SIZE_MAX, unpack_peer_limits.depth};
     const struct decode_memory memory = {arena, .borrows = true};
-    const struct bytes bytes = {data, size};
-    const Raftkv__V1__Command *command =
-        (const void *)(decode_plain(type, bytes, memory, SIZE_MAX, UINT_MAX)
-                           ?: decode_any(type, bytes, memory));
+    const Raftkv__V1__Command *command;
+    ProtobufCMessage *message;
+    const char *reason;
 
-    return command && command->body_case != RAFTKV__V1__COMMAND__BODY__NOT_SET ? command : NULL;
+    if (unpack_into(memory, &raftkv__v1__command__descriptor, (struct bytes){data, size}, &limits,
+                    &message, &reason) < 0)
+        return NULL;
+    command = (const Raftkv__V1__Command *)message;
+    return command->body_case != RAFTKV__V1__COMMAND__BODY__NOT_SET ? command : NULL;
 }
 
 static void encode(const Raftkv__V1__Command *command, uint8_t **ret_data, size_t *ret_size) {
@@ -58,21 +60,23 @@ void kv_encode_transaction(const Raftkv__V1__TransactionRequest *transaction, ui
     encode(&command, ret_data, ret_size);
 }
 
-void kv_encode_grant_lease(uint64_t ttl_ms, uint8_t **ret_data, size_t *ret_size) {
+void kv_encode_grant_lease(uint64_t ttl_ms, uint64_t lease, uint8_t **ret_data, size_t *ret_size) {
     Raftkv__V1__GrantLeaseCommand grant = RAFTKV__V1__GRANT_LEASE_COMMAND__INIT;
     Raftkv__V1__Command command = RAFTKV__V1__COMMAND__INIT;
 
     grant.ttl_ms = ttl_ms;
+    grant.lease = lease;
     command.body_case = RAFTKV__V1__COMMAND__BODY_GRANT_LEASE;
     command.grant_lease = &grant;
     encode(&command, ret_data, ret_size);
 }
 
-void kv_encode_end_lease(uint64_t lease, uint8_t **ret_data, size_t *ret_size) {
+void kv_encode_end_lease(uint64_t lease, uint64_t granted, uint8_t **ret_data, size_t *ret_size) {
     Raftkv__V1__EndLeaseCommand end = RAFTKV__V1__END_LEASE_COMMAND__INIT;
     Raftkv__V1__Command command = RAFTKV__V1__COMMAND__INIT;
 
     end.lease = lease;
+    end.granted = granted;
     command.body_case = RAFTKV__V1__COMMAND__BODY_END_LEASE;
     command.end_lease = &end;
     encode(&command, ret_data, ret_size);
@@ -83,18 +87,21 @@ void kv_encode_lease_checkpoint(uint64_t clock, uint64_t cluster_id,
                                 uint8_t **ret_data, size_t *ret_size) {
     Raftkv__V1__LeaseCheckpointCommand checkpoint = RAFTKV__V1__LEASE_CHECKPOINT_COMMAND__INIT;
     Raftkv__V1__Command command = RAFTKV__V1__COMMAND__INIT;
-    _cleanup_free_ uint64_t *lists = xmalloc(3 * count * sizeof *lists);
+    _cleanup_free_ uint64_t *lists = xmalloc(4 * count * sizeof *lists);
 
     checkpoint.clock = clock;
     checkpoint.cluster_id = cluster_id;
-    checkpoint.n_leases = checkpoint.n_expires_at = checkpoint.n_idle_ms = count;
+    checkpoint.n_leases = checkpoint.n_expires_at = checkpoint.n_idle_ms = checkpoint.n_granted =
+        count;
     checkpoint.leases = lists;
     checkpoint.expires_at = lists + count;
     checkpoint.idle_ms = lists + 2 * count;
+    checkpoint.granted = lists + 3 * count;
     for (size_t i = 0; i < count; i++) {
         checkpoint.leases[i] = items[i].lease;
         checkpoint.expires_at[i] = items[i].expires_at;
         checkpoint.idle_ms[i] = items[i].idle_ms;
+        checkpoint.granted[i] = items[i].granted;
     }
     command.body_case = RAFTKV__V1__COMMAND__BODY_LEASE_CHECKPOINT;
     command.lease_checkpoint = &checkpoint;
@@ -118,6 +125,16 @@ void kv_encode_asker(uint64_t user, uint64_t access, uint8_t **data, size_t *siz
     command.user = user;
     command.access = access;
     *data = xrealloc(*data, *size + raftkv__v1__command__get_packed_size(&command));
+    *size += raftkv__v1__command__pack(&command, *data + *size);
+}
+
+void kv_encode_rules(uint32_t protocol, uint32_t response_limit, uint8_t **data, size_t *size) {
+    enum { RULES_SIZE_MAX = 2 * (2 + 5) }; /* two tags and two 32-bit varints */
+    Raftkv__V1__Command command = RAFTKV__V1__COMMAND__INIT;
+
+    command.protocol = protocol;
+    command.response_limit = response_limit;
+    *data = xrealloc(*data, *size + RULES_SIZE_MAX);
     *size += raftkv__v1__command__pack(&command, *data + *size);
 }
 

@@ -14,6 +14,7 @@
 #include "kv/access.h"
 #include "kv/limit.h"
 #include "kv/range.h"
+#include "kv/scan.h"
 #include "proto/unpack.h"
 #include "store/log/log.h"
 #include "store/state/history.h"
@@ -34,13 +35,15 @@ struct kv_result {
      * more; or `roles_changed`. */
     enum error_code code;
     enum kv_limit limit; /* that was exceeded; not known when a write of a session comes again */
-    bool roles_changed;  /* since the command was allowed, as kv_encode_asker() says */
+    Raftkv__V1__ErrorReason reason; /* KEY_NOT_FOUND, FUTURE_REVISION or NONE */
+    bool roles_changed;             /* since the command was allowed, as kv_encode_asker() says */
     /* The entry's index. When a write of a session comes again: that of the first one, as all of
      * the answer is. */
     uint64_t revision;
-    bool existed; /* put and delete: the key was there before */
+    uint64_t lease; /* of a grant: the ID, or 0 if that is the revision */
+    bool existed;   /* put and delete: the key was there before */
     /* What happened to leases now, so 0 when a write of a session comes again: one of this time to
-     * live was granted, with the revision as its id; this one has ended. */
+     * live was granted; this one has ended. */
     uint64_t granted_ttl_ms;
     uint64_t granted_to; /* `user` of that lease, as in Command */
     uint64_t ended_lease;
@@ -50,7 +53,7 @@ struct kv_result {
      * how many keys it has removed so far; while keys are left it needs further entries. */
     uint64_t range_delete;
     bool keys_left;
-    uint64_t next_range_delete; /* the one that needs an entry next; 0: none does */
+    uint64_t next_range_delete;         /* the one that needs an entry next; 0: none does */
     Raftkv__V1__StoredMembers *members; /* the new member records; NULL: unchanged */
     Raftkv__V1__TransactionResponse
         *transaction; /* NULL: it was none; kv_result_deinit() frees it */
@@ -134,14 +137,13 @@ struct kv_item {
     uint64_t create_revision;
     uint64_t modify_revision;
     uint64_t version;
-    uint64_t lease; /* 0: none */
+    uint64_t lease;      /* 0: none */
+    size_t omitted_size; /* of the value, in a list with `with_sizes` */
 };
 void kv_item_deinit(struct kv_item *item);
 
-/* ERROR_NOT_FOUND when there is no such key. *ret_revision is the applied index of the state in
- * either case. */
-int kv_get(struct state *state, const uint8_t *key, size_t key_size, struct kv_item *ret,
-           uint64_t *ret_revision);
+/* Copies a key and its value. ERROR_NOT_FOUND if it is missing. */
+int kv_get(struct kv_slice *slice, struct bytes key, struct kv_item *ret);
 
 struct kv_list_options {
     struct kv_range range;
@@ -151,6 +153,9 @@ struct kv_list_options {
     uint64_t max_bytes;  /* of keys and values; the first item is always given */
     bool keys_only;
     bool count_only;
+    bool with_sizes, with_total; /* these and the following are as in ListRequest */
+    Raftkv__V1__SortTarget sort;
+    uint64_t min_create_revision, max_create_revision, min_modify_revision, max_modify_revision;
 };
 
 /* As a validated request says them; the bytes stay the request's. What continues a list is left
@@ -165,8 +170,16 @@ struct kv_list {
     struct buffer last; /* the last key, unless there was none */
     struct buffer next; /* the one behind it, where there are more */
     uint64_t revision;
+    uint64_t total;
+    size_t bytes;               /* of the keys and values so far */
+    struct listing *unfinished; /* private */
 };
-int kv_list(struct state *state, const struct kv_list_options *options, struct kv_list *ret);
+/*
+ * Fills a page, which starts zeroed and must be deinitialized whatever the result. Returns as
+ * kv_scan() does, or ERROR_INVALID_ARGUMENT if a sorted list continues after a key that is not in
+ * it. Needs no more memory than the page and two items.
+ */
+int kv_list(struct kv_slice *slice, const struct kv_list_options *options, struct kv_list *list);
 void kv_list_deinit(struct kv_list *list);
 
 /* A lease as the state has it: time is the leader's business (src/service). */
@@ -176,6 +189,7 @@ struct kv_lease {
     uint64_t keys, bytes;                     /* of keys, and of them and their values */
     uint64_t user;                            /* as in Command */
     uint64_t expires_at, idle_ms, cluster_id; /* as in StoredLease */
+    uint64_t granted;                         /* the revision of the grant */
 };
 /* The lease clock at the last checkpoint; 0 before the first. */
 int kv_read_lease_clock(struct state *state, uint64_t *ret);
@@ -187,17 +201,29 @@ int kv_walk_lease_keys(struct state *state, uint64_t lease, kv_visit_key visit, 
  * *ret_count. The last argument is the caller's array. */
 int kv_read_leases(struct state *state, uint64_t from, size_t count, struct kv_lease *ret,
                    size_t *ret_count);
-/* The first keys of a lease, at most `count`; the items have nothing else. None when there is no
- * such lease. */
-int kv_read_lease_keys(struct state *state, uint64_t lease, size_t count, struct kv_list *ret);
+/* The keys of a lease that are >= from, at most `count`; the items have nothing else. None when
+ * there is no such lease. */
+int kv_read_lease_keys(struct state *state, uint64_t lease, struct bytes from, size_t count,
+                       struct kv_list *ret);
 
 /* The version of the peers' protocol that a member must speak to understand what was applied; on
  * any thread. */
 uint32_t kv_protocol(const struct state *state);
 
-/* Executes a transaction that only reads. 0 or a kv_limit; the caller frees *ret. */
-int kv_read_transaction(struct state *state, const Raftkv__V1__TransactionRequest *transaction,
-                        Raftkv__V1__TransactionResponse **ret);
+/* A transaction without writes. It starts zeroed, and must be deinitialized. */
+struct kv_transaction {
+    Raftkv__V1__TransactionResponse *response;
+    size_t items, bytes; /* in the response so far */
+
+    /* Private: the comparison or list that the last slice did not finish. */
+    struct buffer compare_resume;
+    bool compared_any;
+    struct kv_list list;
+};
+/* Returns 0, KV_AGAIN, KV_FUTURE_REVISION, ERROR_COMPACTED or a kv_limit. */
+int kv_read_transaction(struct kv_slice *slice, const Raftkv__V1__TransactionRequest *request,
+                        struct kv_transaction *transaction);
+void kv_transaction_deinit(struct kv_transaction *transaction);
 
 /* How many keys one entry removes of a range, at most, and how many bytes of them and their values,
  * but for the last one. */
@@ -212,12 +238,15 @@ void kv_encode_put(const uint8_t *key, size_t key_size, const uint8_t *value, si
 void kv_encode_delete(const uint8_t *key, size_t key_size, uint8_t **ret_data, size_t *ret_size);
 void kv_encode_transaction(const Raftkv__V1__TransactionRequest *transaction, uint8_t **ret_data,
                            size_t *ret_size);
-void kv_encode_grant_lease(uint64_t ttl_ms, uint8_t **ret_data, size_t *ret_size);
-void kv_encode_end_lease(uint64_t lease, uint8_t **ret_data, size_t *ret_size);
+/* Appends Command.protocol and Command.response_limit to an encoded transaction. */
+void kv_encode_rules(uint32_t protocol, uint32_t response_limit, uint8_t **data, size_t *size);
+/* The arguments of these two are as in their commands. */
+void kv_encode_grant_lease(uint64_t ttl_ms, uint64_t lease, uint8_t **ret_data, size_t *ret_size);
+void kv_encode_end_lease(uint64_t lease, uint64_t granted, uint8_t **ret_data, size_t *ret_size);
 
 /* One item of a LeaseCheckpointCommand. */
 struct kv_lease_expiry {
-    uint64_t lease, expires_at, idle_ms;
+    uint64_t lease, expires_at, idle_ms, granted;
 };
 void kv_encode_lease_checkpoint(uint64_t clock, uint64_t cluster_id,
                                 const struct kv_lease_expiry *items, size_t count,

@@ -8,7 +8,7 @@
 #include "kv/keys.h"
 #include "kv/kv.h"
 
-enum { STORED_LEASE_SIZE_MAX = 8 * (1 + VARINT_SIZE_MAX) }; /* eight numbers with their tags */
+enum { STORED_LEASE_SIZE_MAX = 10 * (1 + VARINT_SIZE_MAX) }; /* ten numbers with their tags */
 
 static int decode(struct bytes data, Raftkv__V1__StoredLease *ret) {
     Raftkv__V1__StoredLease *stored = raftkv__v1__stored_lease__unpack(NULL, data.size, data.data);
@@ -68,13 +68,46 @@ static int count_lease(struct state *state, int more) {
     return shared_put_number(state, name, count + (uint64_t)more);
 }
 
-int lease_grant(struct state *state, uint64_t user, uint64_t lease, uint64_t ttl_ms) {
-    Raftkv__V1__StoredLease stored = RAFTKV__V1__STORED_LEASE__INIT;
-    int r = count_lease(state, 1);
+/* A client may have chosen the revision as an ID. The alternatives are above all revisions. */
+static int find_free_id(struct state *state, uint64_t chosen, uint64_t revision, uint64_t *ret) {
+    Raftkv__V1__StoredLease other;
+    uint64_t id = chosen ?: revision;
+    int r;
 
-    stored.ttl_ms = ttl_ms;
+    while ((r = lease_read(state, id, &other)) == 0) {
+        if (chosen)
+            return ERROR_ALREADY_EXISTS;
+        id = id == revision ? revision + (UINT64_C(1) << 62) : id + (UINT64_C(1) << 42);
+    }
+    if (r < 0)
+        return r;
+    *ret = id;
+    return 0;
+}
+
+int lease_grant(struct state *state, uint64_t user, uint64_t revision,
+                const Raftkv__V1__GrantLeaseCommand *grant, uint64_t *ret_lease) {
+    Raftkv__V1__StoredLease stored = RAFTKV__V1__STORED_LEASE__INIT;
+    uint64_t id = 0;
+    int r = find_free_id(state, grant->lease, revision, &id);
+
+    if (r == 0)
+        r = count_lease(state, 1);
+    if (r != 0)
+        return r;
+    stored.ttl_ms = grant->ttl_ms;
     stored.user = user;
-    return r != 0 ? r : lease_write(state, lease, &stored);
+    stored.granted = id == revision ? 0 : revision;
+    stored.chosen = grant->lease != 0;
+    *ret_lease = id == revision ? 0 : id;
+    return lease_write(state, id, &stored);
+}
+
+int lease_read_granted(struct state *state, uint64_t lease, uint64_t granted,
+                       Raftkv__V1__StoredLease *ret) {
+    int r = lease_read(state, lease, ret);
+
+    return r == 0 && granted > 0 && granted != (ret->granted ?: lease) ? ERROR_NOT_FOUND : r;
 }
 
 int lease_remove(struct state *state, uint64_t lease, struct bytes key_names) {
@@ -108,9 +141,10 @@ static int count_keys(struct state *state, uint64_t lease, int64_t keys, uint64_
         return r;
     stored.keys += (uint64_t)keys;
     stored.bytes += more_bytes - fewer_bytes;
-    if (more_bytes > fewer_bytes &&
-        (stored.keys > LEASE_KEYS_MAX || stored.bytes > LEASE_BYTES_MAX))
-        return stored.keys > LEASE_KEYS_MAX ? KV_LIMIT_LEASE_KEYS : KV_LIMIT_LEASE_BYTES;
+    if (keys > 0 && stored.keys > LEASE_KEYS_V5_MAX)
+        return KV_LIMIT_LEASE_KEYS_V5;
+    if (more_bytes > fewer_bytes && stored.bytes > LEASE_BYTES_MAX)
+        return KV_LIMIT_LEASE_BYTES;
     return lease_write(state, lease, &stored);
 }
 
@@ -159,6 +193,13 @@ int lease_move_key(struct state *state, struct bytes key, uint64_t from, uint64_
     if (r == 0 && to)
         r = attach(state, key, to, bytes);
     return r;
+}
+
+int lease_check_old_limit(struct state *state, uint64_t lease) {
+    Raftkv__V1__StoredLease stored;
+    int r = lease_read(state, lease, &stored);
+
+    return r == 0 && stored.keys > LEASE_KEYS_MAX ? KV_LIMIT_LEASE_KEYS : r;
 }
 
 int lease_drop_end(struct state *state, struct lease_dropping *dropping) {
@@ -210,6 +251,7 @@ static bool add_lease(void *data, struct bytes name, struct bytes content) {
         .expires_at = stored.expires_at,
         .idle_ms = stored.idle_ms,
         .cluster_id = stored.cluster_id,
+        .granted = stored.granted ?: shared_lease_of(name),
     };
     return true;
 }
@@ -254,13 +296,20 @@ struct reading_keys {
     struct kv_list list;
 };
 
-static bool add_key(void *data, struct bytes key) {
+static bool add_key(void *data, struct bytes name, struct bytes content) {
     struct reading_keys *reading = data;
     struct kv_list *list = &reading->list;
+    struct bytes key;
 
-    list->more = list->count == reading->limit;
-    if (list->more)
+    (void)content;
+    if (name.data[0] != SHARED_KEY || shared_lease_of(name) != reading->lease)
         return false;
+    key = shared_key_of(name);
+    list->more = list->count == reading->limit;
+    if (list->more) {
+        buffer_append(&list->next, key.data, key.size);
+        return false;
+    }
     list->items = xrealloc(list->items, (list->count + 1) * sizeof *list->items);
     list->items[list->count++] = (struct kv_item){
         .key = xmemdup(key.data, key.size),
@@ -294,10 +343,13 @@ static int drop_deleted(struct state *state, struct kv_list *list) {
     return 0;
 }
 
-int kv_read_lease_keys(struct state *state, uint64_t lease, size_t count, struct kv_list *ret) {
+int kv_read_lease_keys(struct state *state, uint64_t lease, struct bytes from, size_t count,
+                       struct kv_list *ret) {
+    _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
     struct reading_keys reading = {.lease = lease, .limit = count};
     uint64_t term;
-    int r = kv_walk_lease_keys(state, lease, add_key, &reading);
+    int r =
+        state_walk_shared(state, shared_name(SHARED_KEY, lease, from, &memory), add_key, &reading);
 
     if (r == 0)
         r = drop_deleted(state, &reading.list);

@@ -12,8 +12,16 @@ int lease_read_for(struct state *state, uint64_t user, uint64_t lease,
                    Raftkv__V1__StoredLease *ret);
 int lease_write(struct state *state, uint64_t lease, const Raftkv__V1__StoredLease *stored);
 
-/* ERROR_BUSY: there are LEASES_MAX already. */
-int lease_grant(struct state *state, uint64_t user, uint64_t lease, uint64_t ttl_ms);
+/* Like lease_read(), but only if it was granted at that revision; 0 matches any. */
+int lease_read_granted(struct state *state, uint64_t lease, uint64_t granted,
+                       Raftkv__V1__StoredLease *ret);
+/* Before protocol 5: KV_LIMIT_LEASE_KEYS if the lease has more than LEASE_KEYS_MAX keys. */
+int lease_check_old_limit(struct state *state, uint64_t lease);
+
+/* *ret_lease is as in struct kv_result. ERROR_BUSY: there are LEASES_MAX already.
+ * ERROR_ALREADY_EXISTS: the chosen ID is in use. */
+int lease_grant(struct state *state, uint64_t user, uint64_t revision,
+                const Raftkv__V1__GrantLeaseCommand *grant, uint64_t *ret_lease);
 /* Removes an existing lease, its list of keys, and the answers of its session, but not the keys
  * themselves. `key_names` is that list, as shared_find() returned it. */
 int lease_remove(struct state *state, uint64_t lease, struct bytes key_names);

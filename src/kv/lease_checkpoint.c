@@ -9,7 +9,8 @@ static struct bytes clock_name(struct buffer *memory) {
 static int save_expiry(struct state *state, const Raftkv__V1__LeaseCheckpointCommand *command,
                        size_t i) {
     Raftkv__V1__StoredLease stored;
-    int r = lease_read(state, command->leases[i], &stored);
+    uint64_t granted = i < command->n_granted ? command->granted[i] : 0;
+    int r = lease_read_granted(state, command->leases[i], granted, &stored);
 
     if (r != 0)
         return r == ERROR_NOT_FOUND ? 0 : r;

@@ -12,6 +12,18 @@ enum kv_limit {
     KV_LIMIT_DELETED_BYTES,                  /* RANGE_DELETE_BYTES_MAX */
     KV_LIMIT_LEASE_KEYS,                     /* LEASE_KEYS_MAX */
     KV_LIMIT_LEASE_BYTES,                    /* LEASE_BYTES_MAX */
+    KV_LIMIT_LEASE_KEYS_V5,                  /* LEASE_KEYS_V5_MAX */
+    KV_LIMIT_SCANNED_KEYS,                   /* TRANSACTION_SCAN_KEYS_MAX */
+    KV_LIMIT_SCANNED_BYTES,                  /* TRANSACTION_SCAN_BYTES_MAX */
+    KV_LIMIT_KEPT_BYTES,                     /* VALUE_SIZE_MAX, for all puts with ignore_value */
+    KV_LIMIT_RESPONSE,                       /* Command.response_limit */
     KV_LIMIT_SESSION_ANSWER,                 /* SESSION_ANSWER_MAX */
     KV_LIMIT_SESSION_WRITES, /* SESSION_WRITES_MAX; the only one that goes with ERROR_BUSY */
+};
+
+/* Other results that are returned in place of an error code. */
+enum {
+    KV_AGAIN = 100, /* the slice is used up; call again with the next one */
+    KV_NO_SUCH_KEY, /* for a put with ignore_value or ignore_lease */
+    KV_FUTURE_REVISION,
 };

@@ -50,6 +50,8 @@ static int read_answer(struct state *state, const struct kv_session_write *write
         .revision = answer->revision,
         .existed = answer->existed,
         .deleted = answer->deleted,
+        .lease = answer->lease,
+        .reason = answer->reason,
         .transaction = TAKE(answer->transaction),
     };
     raftkv__v1__stored_answer__free_unpacked(answer, NULL);
@@ -65,7 +67,8 @@ int session_begin_write(struct state *state, uint64_t user, const struct kv_sess
     if (r < 0)
         return r;
     *ret_answered = true;
-    if (r == ERROR_NOT_FOUND)
+    /* A chosen ID may be that of an ended session, whose writes must not run again. */
+    if (r == ERROR_NOT_FOUND || lease.chosen)
         return result->code = ERROR_SESSION_ENDED, 0;
     answered = write->answered > lease.answered ? write->answered : lease.answered;
     if (write->number <= answered)
@@ -93,6 +96,9 @@ static bool are_in(Raftkv__V1__KeyValue **items, size_t count, const struct kv_r
     return true;
 }
 
+static bool response_matches(const Raftkv__V1__TransactionResponse *response,
+                             const Raftkv__V1__TransactionRequest *request);
+
 /* An operation and its result have the same number. */
 static bool result_fits(const Raftkv__V1__TransactionResult *result,
                         const Raftkv__V1__TransactionOperation *operation) {
@@ -109,12 +115,16 @@ static bool result_fits(const Raftkv__V1__TransactionResult *result,
         return are_in(result->list->items, result->list->n_items, &range);
     case RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT:
         return !result->put->previous || is_key(result->put->previous, operation->put->key);
-    default:
+    case RAFTKV__V1__TRANSACTION_OPERATION__BODY_TRANSACTION:
+        return response_matches(result->transaction, operation->transaction);
+    case RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE:
         if (!delete->range)
             return result->delete_->n_previous == 0 ||
                    is_key(result->delete_->previous[0], delete->key);
         range = kv_range_of(delete->range);
         return are_in(result->delete_->previous, result->delete_->n_previous, &range);
+    default:
+        return false;
     }
 }
 
@@ -128,6 +138,14 @@ static bool results_fit(const Raftkv__V1__TransactionResponse *response,
     return true;
 }
 
+static bool response_matches(const Raftkv__V1__TransactionResponse *response,
+                             const Raftkv__V1__TransactionRequest *request) {
+    return response->succeeded
+               ? results_fit(response, request->operations, request->n_operations)
+               : response->failed_compare < request->n_compares &&
+                     results_fit(response, request->otherwise, request->n_otherwise);
+}
+
 bool session_answer_fits(const struct kv_result *result, const Raftkv__V1__Command *command) {
     const Raftkv__V1__TransactionResponse *response = result->transaction;
     const Raftkv__V1__TransactionRequest *request = command->transaction;
@@ -136,10 +154,7 @@ bool session_answer_fits(const struct kv_result *result, const Raftkv__V1__Comma
         return !response;
     if (!response)
         return result->code != ERROR_OK;
-    return response->succeeded
-               ? results_fit(response, request->operations, request->n_operations)
-               : response->failed_compare < request->n_compares &&
-                     results_fit(response, request->otherwise, request->n_otherwise);
+    return response_matches(response, request);
 }
 
 static Raftkv__V1__StoredAnswer answer_of(const struct kv_result *result) {
@@ -149,6 +164,8 @@ static Raftkv__V1__StoredAnswer answer_of(const struct kv_result *result) {
     answer.revision = result->revision;
     answer.existed = result->existed;
     answer.deleted = result->deleted;
+    answer.lease = result->lease;
+    answer.reason = result->reason;
     answer.transaction = result->transaction;
     return answer;
 }

@@ -15,6 +15,10 @@ struct writer {
     uint64_t revision;
     uint32_t operation; /* as of struct kv_change */
     uint64_t user;      /* as in Command: whose leases he may use */
+    /* The features and limits of protocol 5 apply. An older leader copies fields that it does not
+     * know into the log, where all members must ignore them. */
+    bool extended;
+    uint32_t response_limit; /* as in Command */
 };
 
 /* With a lease the errors are those of lease_move_key(); without one (0) there are none. */

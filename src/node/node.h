@@ -41,6 +41,7 @@ struct node_options {
     uint32_t log_file_size;       /* bytes of one file of the log; 0: the default */
     unsigned auto_promote_voters; /* how many voters are to answer; 0: any number */
     uint64_t auto_promote_after;  /* ms of silence after which a voter is replaced */
+    uint32_t read_slice_work;     /* as in struct kv_slice; 0: the default */
     uint32_t delete_step_keys;    /* of a range, that one entry removes; 0: the default */
     uint64_t reserve_bytes; /* of the disk, which writes that grow leave free; 0: the default */
 };

@@ -286,6 +286,7 @@ static int make_service(struct node *node, const struct node_options *options,
         .access = access,
         .identity = &node->identity,
         .joins = options->join && options->join[0],
+        .read_slice_work = options->read_slice_work,
         .delete_step_keys = options->delete_step_keys,
     });
     service_set_log(node->service, history_read_log, node);

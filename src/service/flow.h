@@ -20,6 +20,7 @@ struct flow_queue {
     size_t count;      /* of the waiting calls whose responses may be large */
     size_t reserved;   /* bytes, for the responses of calls in flight */
     size_t estimate;   /* of the next response */
+    size_t recent;     /* the largest recent response; unlike the estimate, it starts at 0 */
 };
 
 /* Embed it. It may be freed once all of its calls are answered or cancelled. */
@@ -27,6 +28,8 @@ struct flow {
     /* Whether the caller can take a large response now. Polled in each turn of the loop while calls
      * wait; must not call the service. */
     bool (*has_room)(struct flow *flow);
+    /* Optional: flow_is_backed_up() has become false. Must not call the service. */
+    void (*resumed)(struct flow *flow);
     /* Set it after flow_init() if writes need not take effect in the order of their arrival. */
     bool unordered;
     size_t waiting_bytes; /* of the requests that wait */
@@ -49,5 +52,6 @@ static inline bool flow_is_backed_up(const struct flow *flow) {
     const struct flow_queue *writes = &flow->queues[FLOW_WRITES];
 
     return flow->waiting_bytes > REQUEST_BYTES_MAX ||
-           writes->count * writes->estimate > RESPONSE_BYTES_MAX;
+           writes->count * (flow->unordered ? writes->recent : writes->estimate) >
+               RESPONSE_BYTES_MAX;
 }

@@ -40,6 +40,7 @@ struct service *service_new(const struct service_options *options) {
     list_init(&service->index_asked.applying);
     list_init(&service->reads_ready);
     list_init(&service->behind);
+    long_reads_init(&service->long_reads, options->read_slice_work);
     flow_control_init(&service->flow_control);
     forward_answers_init(&service->forward_answers);
     stats_init(service);

@@ -175,6 +175,7 @@ struct service_options {
     struct kv_access *access;        /* users and roles of the state; taken over */
     const struct identity *identity; /* must outlive the service; cluster_id may change */
     bool joins;                      /* the node asks to join a cluster, when it is in none */
+    uint32_t read_slice_work;        /* as in struct kv_slice; 0: the default */
     uint32_t delete_step_keys;       /* of a range, that one entry removes; 0: the default */
     /* How long after its start the node waits for a leader before it trusts its own roles. */
     uint64_t leader_grace_ms;

@@ -156,9 +156,10 @@ static void apply(struct state *state, uint64_t first_index, struct log_entry *e
 
 static void compare(struct state *state, uint64_t index) {
     const struct kv_list_options options = {.limit = KEYS_MAX + 1, .max_bytes = UINT32_MAX};
-    struct kv_list list;
+    struct kv_slice slice = kv_slice_latest(state);
+    struct kv_list list = {0};
 
-    check(kv_list(state, &options, &list) == 0);
+    check(kv_list(&slice, &options, &list) == 0);
     check(list.count == model_count && !list.more && list.revision == index);
     for (size_t i = 0; i < list.count; i++) {
         const struct kv_item *item = &list.items[i];

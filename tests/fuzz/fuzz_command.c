@@ -40,10 +40,12 @@ static void encode_as_kv(const Raftkv__V1__Command *command, uint8_t **ret_data,
         kv_encode_transaction(command->transaction, ret_data, ret_size);
         return;
     case RAFTKV__V1__COMMAND__BODY_GRANT_LEASE:
-        kv_encode_grant_lease(command->grant_lease->ttl_ms, ret_data, ret_size);
+        kv_encode_grant_lease(command->grant_lease->ttl_ms, command->grant_lease->lease, ret_data,
+                              ret_size);
         return;
     case RAFTKV__V1__COMMAND__BODY_END_LEASE:
-        kv_encode_end_lease(command->end_lease->lease, ret_data, ret_size);
+        kv_encode_end_lease(command->end_lease->lease, command->end_lease->granted, ret_data,
+                            ret_size);
         return;
     case RAFTKV__V1__COMMAND__BODY_DELETE_RANGE:
         range = command->delete_range;

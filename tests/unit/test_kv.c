@@ -1,3 +1,4 @@
+#include "latest.h"
 #include "test_kv_fixture.h"
 
 #include <signal.h>
@@ -61,7 +62,7 @@ static void assert_item(struct kv_fixture *fixture, const void *key, size_t key_
     struct kv_item item = {0};
     uint64_t revision;
 
-    assert_int_equal(kv_get(fixture->state, key, key_size, &item, &revision), 0);
+    assert_int_equal(latest_get(fixture->state, key, key_size, &item, &revision), 0);
     assert_int_equal(revision, fixture->next - 1);
     assert_int_equal(item.key_size, key_size);
     assert_memory_equal(item.key, key, key_size);
@@ -79,7 +80,7 @@ static void assert_missing(struct kv_fixture *fixture, const void *key, size_t k
     struct kv_item item = {0};
     uint64_t revision = 0;
 
-    assert_int_equal(kv_get(fixture->state, key, key_size, &item, &revision), ERROR_NOT_FOUND);
+    assert_int_equal(latest_get(fixture->state, key, key_size, &item, &revision), ERROR_NOT_FOUND);
     assert_int_equal(revision, fixture->next - 1);
     assert_null(item.key);
 }
@@ -309,7 +310,7 @@ static struct kv_list list(struct kv_fixture *fixture, struct kv_list_options op
 
     options.limit = options.limit ? options.limit : LIST_ITEMS_MAX;
     options.max_bytes = options.max_bytes ? options.max_bytes : LIST_BYTES_MAX;
-    assert_int_equal(kv_list(fixture->state, &options, &result), 0);
+    assert_int_equal(latest_list(fixture->state, &options, &result), 0);
     assert_int_equal(result.revision, fixture->next - 1);
     assert_int_equal(result.more, result.next.size > 0);
     return result;

@@ -1,4 +1,5 @@
 /* Users and roles in the state: how they change, and what they allow. */
+#include "latest.h"
 #include "test_kv_fixture.h"
 
 #include <stdio.h>
@@ -251,7 +252,7 @@ static enum error_code end_as(struct kv_fixture *fixture, uint64_t user, uint64_
     uint8_t *data;
     size_t size;
 
-    kv_encode_end_lease(lease, &data, &size);
+    kv_encode_end_lease(lease, 0, &data, &size);
     return as(fixture, user, data, size);
 }
 
@@ -272,14 +273,14 @@ static void the_lease_of_another_user_is_not_there(void **data) {
     uint8_t *grant;
     size_t size;
 
-    kv_encode_grant_lease(5000, &grant, &size);
+    kv_encode_grant_lease(5000, 0, &grant, &size);
     assert_int_equal(as(fixture, 7, grant, size), ERROR_OK);
     assert_int_equal(end_as(fixture, 8, lease), ERROR_NOT_FOUND);
     assert_int_equal(put_in_session_as(fixture, 8, lease), ERROR_SESSION_ENDED);
     assert_int_equal(put_in_session_as(fixture, 7, lease), ERROR_OK);
     assert_int_equal(end_as(fixture, 7, lease), ERROR_OK);
     lease = fixture->next;
-    kv_encode_grant_lease(5000, &grant, &size);
+    kv_encode_grant_lease(5000, 0, &grant, &size);
     assert_int_equal(as(fixture, 7, grant, size), ERROR_OK);
     assert_int_equal(end_as(fixture, 0, lease), ERROR_OK);
 }
@@ -314,7 +315,7 @@ static void who_may_not_delete_a_key_does_not_do_it_by_a_lease(void **data) {
     alice = fixture->next;
     set_user(fixture, "alice", 7, "writer", NULL);
     lease = fixture->next;
-    kv_encode_grant_lease(5000, &grant, &size);
+    kv_encode_grant_lease(5000, 0, &grant, &size);
     assert_int_equal(as(fixture, alice, grant, size), ERROR_OK);
     assert_int_equal(put_with_lease_as(fixture, bob, "a/x", lease), ERROR_NOT_FOUND);
     assert_int_equal(put_with_lease_as(fixture, alice, "a/x", lease), ERROR_OK);
@@ -348,7 +349,7 @@ static void a_write_allowed_by_older_roles_does_not_happen(void **data) {
     kv_access_unref(access);
     assert_int_equal(set_role(fixture, "reader", "a/", READ), ERROR_OK);
     assert_int_equal(put_allowed_at(fixture, version), ERROR_PERMISSION_DENIED);
-    assert_int_equal(kv_get(fixture->state, (const uint8_t *)"key", 3, &item, &revision),
+    assert_int_equal(latest_get(fixture->state, (const uint8_t *)"key", 3, &item, &revision),
                      ERROR_NOT_FOUND);
     /* A change that was refused is none. */
     version = fixture->next - 2;

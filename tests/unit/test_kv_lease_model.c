@@ -2,6 +2,7 @@
  * Random leases, sessions and writes, held against a plain model: a table of the keys, each with
  * its lease, and what every write was answered. RAFTKV_KV_SEED=N runs one seed.
  */
+#include "latest.h"
 #include "test_kv_fixture.h"
 
 #include <stdio.h>
@@ -228,9 +229,9 @@ static void encode(const struct write *write, uint8_t **ret_data, size_t *ret_si
     ProtobufCBinaryData key = name_key(first->key);
 
     if (write->kind == GRANT)
-        kv_encode_grant_lease(write->ttl_ms, ret_data, ret_size);
+        kv_encode_grant_lease(write->ttl_ms, 0, ret_data, ret_size);
     else if (write->kind == END)
-        kv_encode_end_lease(write->lease, ret_data, ret_size);
+        kv_encode_end_lease(write->lease, 0, ret_data, ret_size);
     else if (write->kind == TRANSACTION)
         encode_transaction(write, ret_data, ret_size);
     else if (first->kind == PUT)
@@ -294,7 +295,7 @@ static void check_keys(struct world *world) {
         const struct key *key = &world->keys[i];
         struct kv_item item = {0};
         uint64_t revision;
-        int r = kv_get(world->kv.state, name_key(i).data, 1, &item, &revision);
+        int r = latest_get(world->kv.state, name_key(i).data, 1, &item, &revision);
 
         assert_int_equal(r, key->exists ? 0 : ERROR_NOT_FOUND);
         assert_int_equal(item.create_revision, key->create_revision);
@@ -313,7 +314,8 @@ static void check_lease(struct world *world, const struct lease *lease,
 
     assert_int_equal(stored->id, lease->id);
     assert_int_equal(stored->ttl_ms, lease->ttl_ms);
-    assert_int_equal(kv_read_lease_keys(world->kv.state, lease->id, KEYS, &list), 0);
+    assert_int_equal(kv_read_lease_keys(world->kv.state, lease->id, (struct bytes){0}, KEYS, &list),
+                     0);
     for (unsigned i = 0; i < KEYS; i++) {
         if (world->keys[i].lease != lease->id)
             continue;

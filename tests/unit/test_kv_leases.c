@@ -99,14 +99,14 @@ static struct command take(const char *prefix) {
 static struct command grant(void) {
     struct command command;
 
-    kv_encode_grant_lease(5000, &command.data, &command.size);
+    kv_encode_grant_lease(5000, 0, &command.data, &command.size);
     return command;
 }
 
 static struct command end(uint64_t lease) {
     struct command command;
 
-    kv_encode_end_lease(lease, &command.data, &command.size);
+    kv_encode_end_lease(lease, 0, &command.data, &command.size);
     return command;
 }
 
@@ -361,7 +361,8 @@ static void values_are_found_in_entries_of_sessions(void **data) {
 }
 
 static void a_checkpoint_saves_the_clock_and_expiries_in_order(void **data) {
-    const struct kv_lease_expiry items[] = {{1, 900, 40}, {77, 900, 40}, {2, 800, 50}, {1, 0, 0}};
+    const struct kv_lease_expiry items[] = {
+        {1, 900, 40, 0}, {77, 900, 40, 0}, {2, 800, 50, 2}, {1, 0, 0, 1}};
     struct kv_fixture *fixture = *data;
     struct kv_lease leases[3];
     struct command command;
@@ -369,7 +370,7 @@ static void a_checkpoint_saves_the_clock_and_expiries_in_order(void **data) {
     size_t count;
 
     for (unsigned i = 0; i < 2; i++) {
-        kv_encode_grant_lease(1000, &command.data, &command.size);
+        kv_encode_grant_lease(1000, 0, &command.data, &command.size);
         assert_int_equal(code_of(kv_fixture_apply(fixture, command)), ERROR_OK);
     }
     kv_encode_lease_checkpoint(500, 0xc1, items, 4, &command.data, &command.size);

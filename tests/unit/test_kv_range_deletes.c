@@ -77,14 +77,14 @@ static struct kv_result go_on_to_the_end(struct kv_fixture *fixture) {
 static uint64_t new_lease(struct kv_fixture *fixture) {
     struct command command;
 
-    kv_encode_grant_lease(5000, &command.data, &command.size);
+    kv_encode_grant_lease(5000, 0, &command.data, &command.size);
     return apply(fixture, command).revision;
 }
 
 static struct kv_result end_lease(struct kv_fixture *fixture, uint64_t lease) {
     struct command command;
 
-    kv_encode_end_lease(lease, &command.data, &command.size);
+    kv_encode_end_lease(lease, 0, &command.data, &command.size);
     return apply(fixture, command);
 }
 
@@ -92,7 +92,7 @@ static size_t count_keys_of(struct kv_fixture *fixture, uint64_t lease) {
     struct kv_list list = {0};
     size_t count;
 
-    assert_int_equal(kv_read_lease_keys(fixture->state, lease, 1000, &list), 0);
+    assert_int_equal(kv_read_lease_keys(fixture->state, lease, (struct bytes){0}, 1000, &list), 0);
     count = list.count;
     kv_list_deinit(&list);
     return count;

@@ -6,6 +6,7 @@
 #include "as_root.h"
 #include "base/crc32c.h"
 #include "base/defect.h"
+#include "latest.h"
 #include "node_world.h"
 
 enum { KEYS = 24, COPIES = 4, NODES = 3, STEPS = 250 };
@@ -106,7 +107,7 @@ static struct kv_list read_state(const struct copy *copy) {
     name_key(copy->end, end);
     options.range.from = (struct bytes){(uint8_t *)first, 6};
     options.range.to = (struct bytes){(uint8_t *)end, 6};
-    assert_int_equal(kv_list(world_node(copy->node)->state, &options, &list), 0);
+    assert_int_equal(latest_list(world_node(copy->node)->state, &options, &list), 0);
     return list;
 }
 

@@ -287,28 +287,51 @@ int kv_read_changes(struct state *state, struct change_place from, size_t enough
     return 0;
 }
 
-int kv_get(struct state *state, const uint8_t *key, size_t key_size, struct kv_item *ret,
-           uint64_t *ret_revision) {
-    (void)state;
-    world.reads++;
-    if (world.read_error)
-        return world.read_error;
-    *ret_revision = world.view.applied_index;
-    if (key_size == 7 && memcmp(key, "missing", 7) == 0)
-        return ERROR_NOT_FOUND;
-    *ret = make_item(key, key_size);
+struct kv_slice kv_slice_latest(struct state *state) {
+    return (struct kv_slice){.state = state, .revision = world.view.applied_index, .latest = true};
+}
+
+int kv_slice_rewind(struct kv_slice *slice, uint64_t revision, bool logged) {
+    (void)logged;
+    if (revision > slice->revision)
+        return KV_FUTURE_REVISION;
+    slice->revision = revision;
     return 0;
 }
 
-int kv_list(struct state *state, const struct kv_list_options *options, struct kv_list *ret) {
+void kv_pin(struct state *state, uint64_t revision) {
     (void)state;
+    world.pinned = revision;
+}
+
+uint64_t kv_generation(const struct state *state) {
+    (void)state;
+    return world.generation;
+}
+
+int kv_get(struct kv_slice *slice, struct bytes key, struct kv_item *ret) {
+    (void)slice;
     world.reads++;
+    if (world.read_error)
+        return world.read_error;
+    if (key.size == 7 && memcmp(key.data, "missing", 7) == 0)
+        return ERROR_NOT_FOUND;
+    *ret = make_item(key.data, key.size);
+    return 0;
+}
+
+int kv_list(struct kv_slice *slice, const struct kv_list_options *options, struct kv_list *ret) {
+    world.reads++;
+    ret->bytes = 2 * world.value_size;
+    if (world.list_unfinished)
+        return KV_AGAIN;
+    ret->total = options->with_total ? 100 : 0;
     world.listed = *options;
     ret->items = xcalloc(2, sizeof *ret->items);
     ret->count = 2;
     ret->items[0] = make_item("k1", 2);
     ret->items[1] = make_item("k2", 2);
-    ret->revision = world.view.applied_index;
+    ret->revision = slice->revision;
     if (world.list_more) {
         ret->more = true;
         buffer_append(&ret->last, "k2", 2);
@@ -372,8 +395,9 @@ int kv_walk_lease_keys(struct state *state, uint64_t lease, kv_visit_key visit, 
     return 0;
 }
 
-int kv_read_lease_keys(struct state *state, uint64_t lease, size_t count, struct kv_list *ret) {
-    (void)state, (void)lease, (void)count;
+int kv_read_lease_keys(struct state *state, uint64_t lease, struct bytes from, size_t count,
+                       struct kv_list *ret) {
+    (void)state, (void)lease, (void)from, (void)count;
     ret->items = xcalloc(2, sizeof *ret->items);
     ret->count = 2;
     ret->items[0] = make_item("k1", 2);
@@ -381,12 +405,14 @@ int kv_read_lease_keys(struct state *state, uint64_t lease, size_t count, struct
     return 0;
 }
 
-void kv_encode_grant_lease(uint64_t ttl_ms, uint8_t **ret_data, size_t *ret_size) {
+void kv_encode_grant_lease(uint64_t ttl_ms, uint64_t lease, uint8_t **ret_data, size_t *ret_size) {
+    (void)lease;
     *ret_data = (uint8_t *)xasprintf("grant %llu", (unsigned long long)ttl_ms);
     *ret_size = strlen((char *)*ret_data);
 }
 
-void kv_encode_end_lease(uint64_t lease, uint8_t **ret_data, size_t *ret_size) {
+void kv_encode_end_lease(uint64_t lease, uint64_t granted, uint8_t **ret_data, size_t *ret_size) {
+    (void)granted;
     *ret_data = (uint8_t *)xasprintf("end %llu", (unsigned long long)lease);
     *ret_size = strlen((char *)*ret_data);
 }
@@ -453,16 +479,24 @@ void kv_encode_transaction(const Raftkv__V1__TransactionRequest *transaction, ui
     *ret_data = pack(&transaction->base, 0, ret_size);
 }
 
-int kv_read_transaction(struct state *state, const Raftkv__V1__TransactionRequest *transaction,
-                        Raftkv__V1__TransactionResponse **ret) {
-    (void)state;
-    (void)transaction;
+void kv_encode_rules(uint32_t protocol, uint32_t response_limit, uint8_t **data, size_t *size) {
+    (void)protocol, (void)data, (void)size;
+    world.response_limit = response_limit;
+}
+
+int kv_read_transaction(struct kv_slice *slice, const Raftkv__V1__TransactionRequest *request,
+                        struct kv_transaction *transaction) {
+    (void)request;
     world.reads++;
-    *ret = xmalloc(sizeof **ret);
-    raftkv__v1__transaction_response__init(*ret);
-    (*ret)->revision = world.view.applied_index;
-    (*ret)->succeeded = true;
+    transaction->response = xmalloc(sizeof *transaction->response);
+    raftkv__v1__transaction_response__init(transaction->response);
+    transaction->response->revision = slice->revision;
+    transaction->response->succeeded = true;
     return 0;
+}
+
+void kv_transaction_deinit(struct kv_transaction *transaction) {
+    free(transaction->response);
 }
 
 void kv_item_deinit(struct kv_item *item) {

@@ -63,6 +63,9 @@ struct world {
     size_t reads; /* kv_get() and kv_list() calls */
     size_t value_size;
     int read_error;
+    bool list_unfinished; /* kv_list() asks for another slice */
+    uint64_t pinned, generation;
+    uint32_t response_limit;       /* of the last transaction */
     struct kv_list_options listed; /* of the last kv_list() */
     bool list_more;
     uint64_t lease_count;                /* the state has leases of LEASE_TTL, with ids from 1 */

@@ -4,6 +4,7 @@
 
 #include "dictionary/dictionary.h"
 #include "proto/requests.h"
+#include "proto/transactions.h"
 
 #define READ_KEYS "org.raftkv1.read-keys"
 #define WRITE_KEYS "org.raftkv1.write-keys"
@@ -17,7 +18,18 @@ static struct actions actions_of_write(bool reads) {
     return (struct actions){{WRITE_KEYS, reads ? READ_KEYS : NULL}};
 }
 
-static bool operation_reads(const Raftkv__V1__TransactionOperation *operation) {
+/* Comparisons of ranges can reveal the names of keys in the same way. */
+static bool compares_read(const Raftkv__V1__TransactionRequest *transaction) {
+    for (size_t i = 0; i < transaction->n_compares; i++)
+        if (compares_a_value(transaction->compares[i]) || transaction->compares[i]->range)
+            return true;
+    return false;
+}
+
+static bool operation_reads(const Raftkv__V1__TransactionOperation *operation, void *data) {
+    (void)data;
+    if (operation_is_nested(operation))
+        return compares_read(operation->transaction);
     if (operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT)
         return operation->put->previous;
     if (operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE)
@@ -27,17 +39,10 @@ static bool operation_reads(const Raftkv__V1__TransactionOperation *operation) {
 
 static struct actions actions_of_transaction(const Raftkv__V1__TransactionRequest *transaction,
                                              bool in_session) {
-    bool reads = in_session, writes = !transaction_only_reads(transaction);
+    bool reads = in_session || compares_read(transaction) ||
+                 transaction_any(transaction, operation_reads, NULL);
+    bool writes = !transaction_only_reads(transaction);
 
-    for (size_t i = 0; i < transaction->n_compares; i++)
-        reads |= compares_a_value(transaction->compares[i]);
-    for (size_t i = 0; i < transaction->n_operations + transaction->n_otherwise; i++) {
-        const Raftkv__V1__TransactionOperation *operation =
-            i < transaction->n_operations ? transaction->operations[i]
-                                          : transaction->otherwise[i - transaction->n_operations];
-
-        reads |= operation_reads(operation);
-    }
     return reads && !writes ? (struct actions){{READ_KEYS}} : actions_of_write(reads);
 }
 

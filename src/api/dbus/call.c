@@ -135,6 +135,8 @@ static size_t items_of_transaction(const Raftkv__V1__TransactionResponse *transa
             items += result->list->n_items;
         if (result->body_case == RAFTKV__V1__TRANSACTION_RESULT__BODY_DELETE)
             items += result->delete_->n_previous;
+        if (result->body_case == RAFTKV__V1__TRANSACTION_RESULT__BODY_TRANSACTION)
+            items += items_of_transaction(result->transaction);
     }
     return items;
 }

@@ -111,6 +111,10 @@ static bool takes_responses(struct flow *flow) {
     return has_room(container_of(flow, struct client_session, flow), CLIENT_OUTPUT_MAX);
 }
 
+static void on_flow_resumed(struct flow *flow) {
+    connection_touch(&container_of(flow, struct client_session, flow)->connection);
+}
+
 /* A client that has read all its responses may always send requests: most responses are small. */
 static bool has_too_much(struct client_session *session) {
     return session->grace.active || session->in_flight >= session->sessions->max_in_flight ||
@@ -350,6 +354,7 @@ struct client_session *client_session_accept(struct client_sessions *sessions,
     session->sessions = sessions;
     session->admission = admission;
     flow_init(&session->flow, takes_responses);
+    session->flow.resumed = on_flow_resumed;
     LIST_INIT(&session->requests);
     LIST_INSERT_HEAD(&sessions->open, session, entry);
     connection_init(&session->connection, &sessions->port.network, &events, FRAME_PLAIN,

@@ -154,7 +154,8 @@ void call_answer(struct call *call, Raftkv__V1__Response *response) {
 /* Whether the state machine has said what became of the write, earlier tries included. */
 static bool is_decided(enum error_code code) {
     return code == ERROR_COMPARE_FAILED || code == ERROR_NOT_FOUND || code == ERROR_TOO_LARGE ||
-           code == ERROR_INVALID_ARGUMENT;
+           code == ERROR_INVALID_ARGUMENT || code == ERROR_ALREADY_EXISTS ||
+           code == ERROR_COMPACTED;
 }
 
 void call_fail(struct call *call, const struct failure *failure) {

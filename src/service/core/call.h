@@ -58,9 +58,11 @@ struct call {
     uint64_t begun_microseconds;
     size_t bytes; /* counted against REQUESTS_WAITING_BYTES_MAX */
     struct quota_charge charge;
-    struct flow *flow;      /* may be NULL; not valid once the call has ended */
-    size_t reserved;        /* bytes for its response, ... */
-    uint64_t reserved_term; /* ... and when they were reserved */
+    struct flow *flow;       /* may be NULL; not valid once the call has ended */
+    size_t reserved;         /* bytes for its response, ... */
+    uint64_t reserved_term;  /* ... and when they were reserved */
+    uint32_t response_limit; /* as in ForwardRequest */
+    bool exceeded_limit;     /* an earlier attempt exceeded its response limit */
     const struct stage *stage;
     bool ended;
     unsigned holds;
@@ -71,6 +73,7 @@ struct call {
     struct proposal proposal;
     uint64_t forward_id;
     uint64_t min_revision;     /* a read waits until this is applied */
+    uint64_t revision;         /* at which to read; 0: the latest */
     uint64_t read_index;       /* of the leader, for a read on another member; 0: none */
     uint64_t read_index_since; /* host time */
     bool leader_reads; /* this member is too far behind for the read, or can't read its state */

@@ -10,6 +10,7 @@
 #include "service/core/forward.h"
 #include "service/core/forward_answers.h"
 #include "service/core/known_roles.h"
+#include "service/core/long_reads.h"
 #include "service/core/read_index.h"
 #include "service/core/slow.h"
 
@@ -62,6 +63,7 @@ struct service {
     struct index_asked index_asked;
     struct list reads_ready;
     struct list behind;
+    struct long_reads long_reads;
     struct read_batch *read_batch; /* on the state lane; NULL: none */
 
     const struct feature *const *features; /* ends with NULL */
@@ -75,6 +77,7 @@ struct service {
     struct leases *leases;
     struct monitor *monitor;
     struct range_deletes *range_deletes;
+    struct totals *totals;
     struct watches *watches;
 };
 

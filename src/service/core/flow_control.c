@@ -1,7 +1,11 @@
 #include "service/core/flow_control.h"
 
+#include <sys/param.h>
+
 #include "base/defect.h"
+#include "proto/reason.h"
 #include "service/core/core.h"
+#include "service/core/protocol.h"
 
 enum {
     FLOW_RESERVED_MAX = 16 * 1024 * 1024,
@@ -9,6 +13,7 @@ enum {
     /* The response of a write cannot be dropped, so this limits how many can exceed their estimate
      * at once. */
     WRITE_ESTIMATE_MIN = 256 * 1024,
+    RESPONSE_LIMIT_MIN = 16 * 1024,
 };
 
 static enum flow_kind kind_of(const struct call *call) {
@@ -30,6 +35,18 @@ static bool needs_reservation(const struct call *call) {
 
 /* ---- reservations ---- */
 
+/* A write can reserve little if the state machine enforces that amount. One that exceeds it is
+ * repeated, and later writes overtake it. */
+static uint32_t response_limit(const struct call *call) {
+    size_t limit = MAX(2 * queue_of(call)->recent, RESPONSE_LIMIT_MIN);
+
+    if (!call->writes || !call->flow->unordered || call->exceeded_limit ||
+        limit >= WRITE_ESTIMATE_MIN ||
+        !members_all_speak(call->service, PROTOCOL_OF_NESTED_TRANSACTIONS))
+        return 0;
+    return (uint32_t)limit;
+}
+
 static bool try_reserve(struct call *call) {
     struct flow_control *control = &call->service->flow_control;
     struct flow_queue *queue = queue_of(call);
@@ -41,7 +58,8 @@ static bool try_reserve(struct call *call) {
     if (control->reserved[kind_of(call)] >= NODE_RESERVED_MAX ||
         queue->reserved >= FLOW_RESERVED_MAX || !call->flow->has_room(call->flow))
         return false;
-    call->reserved = queue->estimate;
+    call->response_limit = response_limit(call);
+    call->reserved = call->response_limit ?: queue->estimate;
     call->reserved_term = control->term;
     queue->reserved += call->reserved;
     control->reserved[kind_of(call)] += call->reserved;
@@ -64,6 +82,7 @@ static void update_estimate(const struct call *call, size_t size) {
     size_t minimum = call->writes ? WRITE_ESTIMATE_MIN : SMALL_RESPONSE_MAX;
     struct flow_queue *queue = queue_of(call);
 
+    queue->recent = MAX(queue->recent / 2, size);
     queue->estimate /= 2;
     if (queue->estimate < size)
         queue->estimate = size;
@@ -75,12 +94,15 @@ static void update_estimate(const struct call *call, size_t size) {
 
 static void leave_queue(struct call *call) {
     struct flow_queue *queue = queue_of(call);
+    bool backed_up = flow_is_backed_up(call->flow);
 
     list_remove(&call->link);
     queue->count -= needs_reservation(call);
     call->flow->waiting_bytes -= call->bytes;
     if (list_empty(&queue->calls))
         list_remove(&queue->link);
+    if (backed_up && call->flow->resumed && !flow_is_backed_up(call->flow))
+        call->flow->resumed(call->flow);
 }
 
 static void expire(struct call *call) {
@@ -127,10 +149,23 @@ bool flow_control_delays(struct call *call) {
     return waits;
 }
 
+static void repeat_later(struct call *call) {
+    flow_control_release_flow(call);
+    flow_control_release_node(call);
+    call->read_index = 0;
+    enter_queue(call);
+}
+
 bool flow_control_defers(struct call *call, const Raftkv__V1__Response *response) {
     bool may_defer;
     size_t size;
 
+    if (response->error && response->error->reason == REASON(RESPONSE_LIMIT) &&
+        call->response_limit > 0 && !call->from) {
+        call->exceeded_limit = true;
+        repeat_later(call);
+        return true;
+    }
     if (response->error)
         return false;
     may_defer = (!call->writes || DEFECT(WRITE_DEFERRED_LIKE_A_READ)) &&
@@ -144,10 +179,7 @@ bool flow_control_defers(struct call *call, const Raftkv__V1__Response *response
     if (!may_defer ||
         (size <= call->reserved + SMALL_RESPONSE_MAX && !DEFECT(WRITE_DEFERRED_LIKE_A_READ)))
         return false;
-    flow_control_release_flow(call);
-    flow_control_release_node(call);
-    call->read_index = 0;
-    enter_queue(call);
+    repeat_later(call);
     return true;
 }
 

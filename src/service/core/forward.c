@@ -16,7 +16,8 @@
 
 enum { PLACE_BITS = 20, PLACE_MASK = (1 << PLACE_BITS) - 1, NO_PLACE = PLACE_MASK };
 
-static_assert(REQUESTS_WAITING_MAX + (CLUSTER_STATUS_MAX + VERIFICATIONS_MAX) * MEMBERS_MAX < NO_PLACE,
+static_assert(REQUESTS_WAITING_MAX + (CLUSTER_STATUS_MAX + VERIFICATIONS_MAX) * MEMBERS_MAX <
+                  NO_PLACE,
               "ids have a place for every question");
 
 static void grow(struct forwards *forwards) {
@@ -87,13 +88,14 @@ uint64_t forward_send(struct call *call, Raftkv__V1__Request *request, uint64_t 
     forward->answer = request_kind(request->body_case)->answer;
     question.forward_id = id;
     question.request = request;
+    question.response_limit = call->response_limit;
     raftkv__v1__asker__init(&asker);
     asker.user = call->asker.user;
     asker.account = call->asker.account;
     asker.machine = call->asker.machine;
     asker.password_revision = call->asker.password_revision;
     if (asker.password_revision == PASSWORD_UNVERIFIED)
- asker.ticket_hash = bytes_field(call->asker.ticket_hash, sizeof call->asker.ticket_hash);
+        asker.ticket_hash = bytes_field(call->asker.ticket_hash, sizeof call->asker.ticket_hash);
     question.asker = &asker;
     question.new_password = call->new_password;
     message.body_case = RAFTKV__V1__PEER_MESSAGE__BODY_FORWARD_REQUEST;
@@ -278,7 +280,8 @@ void forward_call(struct call *call, uint64_t leader) {
 }
 
 /* Whether this can be the answer to a request: an error, or the body that it asked for. */
-static bool makes_sense(Raftkv__V1__Response__BodyCase answer, const Raftkv__V1__Response *response) {
+static bool makes_sense(Raftkv__V1__Response__BodyCase answer,
+                        const Raftkv__V1__Response *response) {
     if (!response)
         return false;
     if (response->error)
@@ -361,8 +364,7 @@ void service_forward_response(struct service *service, uint64_t from,
     }
     valid = makes_sense(forward->answer, message->response);
     forward_forget(service, message->forward_id);
-    call->stage->answered(call, seat,
-                          valid ? message->response : NULL);
+    call->stage->answered(call, seat, valid ? message->response : NULL);
 }
 
 /* The reply of a call that another member has forwarded. */
@@ -388,7 +390,7 @@ static struct asker read_asker(const Raftkv__V1__Asker *message) {
     strcpy(asker.user, message->user);
     asker.password_revision = message->password_revision;
     if (message->ticket_hash.len == sizeof asker.ticket_hash)
- memcpy(asker.ticket_hash, message->ticket_hash.data, sizeof asker.ticket_hash);
+        memcpy(asker.ticket_hash, message->ticket_hash.data, sizeof asker.ticket_hash);
     asker.account = message->account;
     asker.machine = message->machine;
     return asker;
@@ -411,6 +413,7 @@ struct call *forward_receive(struct service *service, uint64_t from,
     call->from = from;
     call->flow = &service->forward_answers.flow;
     call->from_forward_id = message->forward_id;
+    call->response_limit = message->response_limit;
     call->asker = read_asker(message->asker);
     call->new_password = TAKE(message->new_password);
     return call;

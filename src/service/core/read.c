@@ -1,9 +1,13 @@
 #include "service/core/read.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
+#include "base/defect.h"
 #include "base/memory.h"
+#include "proto/reason.h"
 #include "service/core/core.h"
 #include "service/core/read_index.h"
 #include "service/core/route.h"
@@ -11,6 +15,7 @@
 enum {
     READ_BATCH_MAX = 1024,                   /* reads in one job */
     READ_BATCH_BYTES_MAX = 16 * 1024 * 1024, /* of answers of one job; then the rest has to wait */
+    FIRST_SLICE_SHARE = 64,                  /* a new read gets at least this fraction of a slice */
 };
 
 static const struct stage stage_read_ready = {.name = "waiting for the state lane"};
@@ -22,7 +27,12 @@ struct read_batch {
     struct service *service; /* NULL once it is gone */
     struct state *state;
     struct kv_access *access; /* of that state */
+    int result;               /* of reading them */
     const struct authorizer *authorizer;
+    uint64_t slice_work;
+    uint64_t pin;           /* the oldest revision that unfinished reads need; UINT64_MAX: none */
+    uint64_t pinned;        /* as given to kv_pin() */
+    struct read *long_read; /* gets one slice after the others; may be NULL */
     size_t count;
     struct read reads[]; /* followed by the data of their readers */
 };
@@ -40,23 +50,64 @@ static bool is_refused(const struct read_batch *batch, struct read *read) {
     return r != 0;
 }
 
-/* On the state lane. */
+/* Authorizes the read and fixes its revision. Returns whether it can run. */
+static bool start_read(const struct read_batch *batch, struct read *read,
+                       const struct kv_slice *latest) {
+    read->started = true;
+    read->slice = *latest;
+    read->current_revision = latest->revision;
+    if (is_refused(batch, read))
+        return false;
+    if (read->call->revision > 0)
+        read->result = kv_slice_rewind(&read->slice, read->call->revision, false);
+    return read->result == 0 && read->call->handler->reader->run;
+}
+
+static bool resume_read(struct read *read, const struct kv_slice *latest) {
+    read->slice.latest = read->slice.revision == latest->revision || DEFECT(SLICE_READS_LATEST);
+    read->started = read->generation == kv_generation(read->state);
+    read->result = KV_AGAIN;
+    return read->started;
+}
+
+/* Returns the work that is left. */
+static uint64_t run_slice(struct read_batch *batch, struct read *read,
+                          const struct kv_slice *latest, uint64_t work) {
+    read->state = batch->state;
+    read->access = batch->access;
+    read->result = batch->result;
+    read->done = true;
+    if (read->result != 0 ||
+        !(read->started ? resume_read(read, latest) : start_read(batch, read, latest)))
+        return work;
+    read->slice.work = work;
+    read->bytes = 0;
+    read->result = read->call->handler->reader->run(read, &read->bytes);
+    if (read->result == KV_AGAIN) {
+        read->generation = kv_generation(read->state);
+        batch->pin = MIN(batch->pin, read->slice.revision);
+    }
+    return read->slice.work;
+}
+
+/* On the state lane. The new reads share one slice. */
 static void run_batch(struct job *job) {
     struct read_batch *batch = container_of(job, struct read_batch, job);
-    int result = kv_get_access(batch->state, &batch->access);
+    const struct kv_slice latest = kv_slice_latest(batch->state);
+    uint64_t work = batch->slice_work, least = work / FIRST_SLICE_SHARE + 1;
     size_t bytes = 0;
 
+    batch->result = kv_get_access(batch->state, &batch->access);
     for (size_t i = 0; i < batch->count && bytes < READ_BATCH_BYTES_MAX; i++) {
-        struct read *read = &batch->reads[i];
-        const struct reader *reader = read->call->handler->reader;
-
-        read->state = batch->state;
-        read->access = batch->access;
-        read->result = result;
-        if (result == 0 && !is_refused(batch, read) && reader->run)
-            read->result = reader->run(read, &bytes);
-        read->done = true;
+        work = run_slice(batch, &batch->reads[i], &latest, MAX(work, least));
+        bytes += batch->reads[i].bytes;
     }
+    if (batch->long_read)
+        run_slice(batch, batch->long_read, &latest, batch->slice_work);
+    if (batch->pinned == 0 && batch->pin == UINT64_MAX)
+        return;
+    batch->pinned = batch->pin == UINT64_MAX ? 0 : batch->pin;
+    kv_pin(batch->state, batch->pinned);
 }
 
 /* Without space to make room in its cache the state can be read again later. Otherwise its disk
@@ -77,12 +128,32 @@ static void answer_unreadable(struct call *call, int error) {
         service->node->state_failed(service->node->data, error);
 }
 
+void read_fail_revision(struct call *call, int result, uint64_t revision, uint64_t latest) {
+    char subject[48] = "A revision that the transaction reads";
+    struct failure failure;
+
+    if (revision > 0)
+        snprintf(subject, sizeof subject, "Revision %llu", (unsigned long long)revision);
+    if (result == ERROR_COMPACTED)
+        failure_set(
+            &failure, ERROR_COMPACTED,
+            "%s has been compacted. \"raftkvctl status\" shows how far back the history reaches.",
+            subject);
+    else
+        failure_set_reason(&failure, ERROR_INVALID_ARGUMENT, REASON(FUTURE_REVISION),
+                           "%s is in the future; the latest revision is %llu.", subject,
+                           (unsigned long long)latest);
+    call_fail(call, &failure);
+}
+
 static void answer_read(struct call *call, struct read *read) {
     call->stage = &stage_routing;
     if (read->result < 0)
         answer_unreadable(call, read->result);
     else if (read->refused)
         call->service->authorizer->refuse(call, read->refused);
+    else if (read->result == ERROR_COMPACTED || read->result == KV_FUTURE_REVISION)
+        read_fail_revision(call, read->result, call->revision, read->current_revision);
     else
         call->handler->reader->answer(read);
 }
@@ -104,25 +175,38 @@ static void requeue_rest(struct read_batch *batch) {
     list_move(&batch->service->reads_ready, &rest);
 }
 
+static void keep_unfinished(struct service *service, struct read *read, bool first) {
+    if (!read || read->result != KV_AGAIN)
+        return;
+    long_reads_add(&service->long_reads, read, first);
+    read->call = NULL;
+}
+
+static void finish_read(struct read *read) {
+    if (!read || !read->call)
+        return;
+    if (read->done && !read->call->ended)
+        answer_read(read->call, read);
+    read_release(read);
+}
+
 static void batch_done(struct job *job) {
     struct read_batch *batch = container_of(job, struct read_batch, job);
     struct service *service = batch->service;
 
     if (service) {
         service->read_batch = NULL;
+        service->long_reads.pinned = batch->pinned;
         requeue_rest(batch);
+        keep_unfinished(service, batch->long_read, false);
+        for (size_t i = 0; i < batch->count; i++)
+            keep_unfinished(service, &batch->reads[i], true);
         read_submit(service); /* the lane goes on while this thread answers */
     }
-    for (size_t i = 0; i < batch->count; i++) {
-        struct read *read = &batch->reads[i];
-
-        if (read->done && !read->call->ended)
-            answer_read(read->call, read);
-        if (read->call->handler->reader->release)
-            read->call->handler->reader->release(read);
-        free(read->refused);
-        call_release(read->call);
-    }
+    for (size_t i = 0; i < batch->count; i++)
+        finish_read(&batch->reads[i]);
+    finish_read(batch->long_read);
+    free(batch->long_read);
     kv_access_unref(batch->access);
     free(batch);
 }
@@ -132,13 +216,38 @@ static size_t data_size(const struct call *call) {
     return (call->handler->reader->size + sizeof(uint64_t) - 1) & ~(sizeof(uint64_t) - 1);
 }
 
+static void prepare(struct read *read) {
+    if (read->call->handler->reader->prepare)
+        read->call->handler->reader->prepare(read);
+}
+
+static struct read *next_long_read(struct service *service, uint64_t *ret_pin) {
+    struct read *read;
+
+    while ((read = long_reads_next(&service->long_reads, ret_pin)) && !read->started) {
+        if (!read->call->flow || !flow_control_delays(read->call)) {
+            prepare(read);
+            break;
+        }
+        read_release(read);
+        free(read);
+    }
+    return read;
+}
+
 void read_submit(struct service *service) {
     struct read_batch *batch;
     struct list *element;
     size_t count = 0, size = 0;
+    struct read *long_read;
+    uint64_t pin;
     char *data;
 
-    if (service->read_batch || list_empty(&service->reads_ready))
+    if (service->read_batch)
+        return;
+    long_read = next_long_read(service, &pin);
+    /* A job without reads still releases the pin. */
+    if (!long_read && list_empty(&service->reads_ready) && service->long_reads.pinned == 0)
         return;
     for (element = service->reads_ready.next;
          element != &service->reads_ready && count < READ_BATCH_MAX; element = element->next) {
@@ -152,6 +261,10 @@ void read_submit(struct service *service) {
     batch->state = service->state;
     batch->authorizer = service->authorizer;
     batch->count = count;
+    batch->slice_work = service->long_reads.slice_work;
+    batch->pinned = service->long_reads.pinned;
+    batch->pin = pin;
+    batch->long_read = long_read;
     for (size_t i = 0; i < count; i++) {
         struct call *call = container_of(list_pop(&service->reads_ready), struct call, link);
 
@@ -160,14 +273,14 @@ void read_submit(struct service *service) {
         batch->reads[i].call = call;
         batch->reads[i].data = data;
         data += data_size(call);
-        if (call->handler->reader->prepare)
-            call->handler->reader->prepare(&batch->reads[i]);
+        prepare(&batch->reads[i]);
     }
     service->read_batch = batch;
     service->host->submit(service->host, LANE_STATE, &batch->job);
 }
 
 void read_deinit(struct service *service) {
+    long_reads_deinit(&service->long_reads);
     if (service->read_batch)
         service->read_batch->service = NULL;
     service->read_batch = NULL;
@@ -241,7 +354,7 @@ void read_start(struct call *call, bool stale, uint64_t min_revision) {
     struct member_view view;
 
     call->min_revision = min_revision;
-    if (!stale) {
+    if (!stale || call->needs_leader) {
         read_index_wait(call);
         return;
     }
@@ -255,4 +368,23 @@ void read_start(struct call *call, bool stale, uint64_t min_revision) {
     }
     read_enqueue(call);
     read_submit(service);
+}
+
+bool read_needs_catching_up(struct call *call, uint64_t revision) {
+    struct member_view view;
+
+    if (call->needs_leader)
+        return false;
+    member_get_view(call->service->member, &view);
+    if (revision <= view.applied_index)
+        return false;
+    call->needs_leader = true;
+    route_call(call);
+    return true;
+}
+
+void read_start_at(struct call *call, bool stale, uint64_t min_revision, uint64_t revision) {
+    call->revision = revision;
+    if (revision <= min_revision || !read_needs_catching_up(call, revision))
+        read_start(call, stale, min_revision);
 }

@@ -1,4 +1,5 @@
-/* Runs reads of the state, many in one job on the state lane. */
+/* Runs reads of the state, many in one job on the state lane. Large reads run in slices
+ * (docs/internals/reads.md). */
 #pragma once
 
 #include "service/core/call.h"
@@ -11,6 +12,14 @@ struct read {
     int result;                    /* of run() */
     bool done;                     /* false: the batch was full before its turn */
     struct failure *refused;       /* why the caller may not read this; NULL: allowed */
+    struct kv_slice slice;     /* its revision is fixed and stays readable until the read ends */
+    uint64_t current_revision; /* the applied index at the first slice */
+
+    /* Private to the core: */
+    bool started;
+    uint64_t generation; /* kv_generation() at the first slice */
+    size_t bytes;
+    struct list link;
 };
 
 /* How one kind of request reads the state. Only answer() is required. */
@@ -21,7 +30,12 @@ struct reader {
     /* On the lane: replaces the usual authorization of the request. */
     int (*authorize)(const struct read *read, struct failure *failure);
     /* On the lane: reads, and adds the size of the result to *bytes. Returns 0, a positive error
-     * code for answer(), or a negative errno, which the core handles. */
+     * code for answer(), or a negative errno, which the core handles, as it does ERROR_COMPACTED
+     * and KV_FUTURE_REVISION.
+     *
+     * KV_AGAIN requests another slice; `data` may be moved before it. Each slice adds the size of
+     * all that the read holds to *bytes. To free memory, or after a state transfer, the core may
+     * call release(), zero `data` and start again with prepare(). */
     int (*run)(struct read *read, size_t *bytes);
     /* On the loop thread, unless the call has ended or was refused. */
     void (*answer)(struct read *read);
@@ -31,6 +45,13 @@ struct reader {
 
 /* Runs the handler's reader once min_revision is applied and, unless stale, the read index too. */
 void read_start(struct call *call, bool stale, uint64_t min_revision);
+/* The same at a revision; 0 is the latest. The core answers if it is compacted or in the future. */
+void read_start_at(struct call *call, bool stale, uint64_t min_revision, uint64_t revision);
+/* Only the leader can tell a future revision from one that this node lacks. If a stale read names
+ * one, this routes the call again as a linearizable read and returns true. */
+bool read_needs_catching_up(struct call *call, uint64_t revision);
+/* Answers with ERROR_COMPACTED or KV_FUTURE_REVISION. `revision` is 0 for a transaction. */
+void read_fail_revision(struct call *call, int result, uint64_t revision, uint64_t latest);
 /* Continues a call whose read index is applied. Follow it with read_submit(). */
 void call_read(struct call *call);
 /* Submits the queued reads, unless a job is in flight. */

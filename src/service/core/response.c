@@ -71,6 +71,7 @@ Raftkv__V1__KeyValue response_item(const struct kv_item *item) {
     answer.modify_revision = item->modify_revision;
     answer.version = item->version;
     answer.lease = item->lease;
+    answer.value_size = item->omitted_size;
     return answer;
 }
 

@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "base/version.h"
 #include "kv/kv.h"
+#include "proto/reason.h"
 #include "proto/requests.h"
 
 struct excerpt excerpt_of(const char *text) {
@@ -19,8 +20,8 @@ struct excerpt excerpt_of(const char *text) {
 
 int validate_key(const ProtobufCBinaryData *key, struct failure *failure) {
     if (key->len == 0)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The key is empty; it must have 1 to %d bytes.", KEY_SIZE_MAX);
+        return failure_set_reason(failure, ERROR_INVALID_ARGUMENT, REASON(EMPTY_KEY),
+                                  "The key is empty; it must have 1 to %d bytes.", KEY_SIZE_MAX);
     if (key->len > KEY_SIZE_MAX)
         return failure_set(failure, ERROR_TOO_LARGE,
                            "The key has %zu bytes; it must have 1 to %d bytes.", key->len,

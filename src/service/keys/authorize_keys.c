@@ -33,6 +33,9 @@ static void look_at_list(struct look *look, const Raftkv__V1__ListRequest *list)
     look_at_range(look, KV_READ, &options.range);
 }
 
+static void look_at_transaction(struct look *look,
+                                const Raftkv__V1__TransactionRequest *transaction);
+
 static void look_at_operations(struct look *look, Raftkv__V1__TransactionOperation **operations,
                                size_t count) {
     for (size_t i = 0; i < count; i++)
@@ -49,10 +52,32 @@ static void look_at_operations(struct look *look, Raftkv__V1__TransactionOperati
         case RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE:
             look_at_delete(look, operations[i]->delete_);
             break;
+        case RAFTKV__V1__TRANSACTION_OPERATION__BODY_TRANSACTION:
+            look_at_transaction(look, operations[i]->transaction);
+            break;
         default:
             look_at_unknown(look);
             break;
         }
+}
+
+static void look_at_compare(struct look *look, const Raftkv__V1__Compare *compare) {
+    struct kv_range range;
+
+    if (!compare->range) {
+        look_at_key(look, KV_READ, compare->key);
+        return;
+    }
+    range = kv_range_of(compare->range);
+    look_at_range(look, KV_READ, &range);
+}
+
+static void look_at_transaction(struct look *look,
+                                const Raftkv__V1__TransactionRequest *transaction) {
+    for (size_t i = 0; i < transaction->n_compares; i++)
+        look_at_compare(look, transaction->compares[i]);
+    look_at_operations(look, transaction->operations, transaction->n_operations);
+    look_at_operations(look, transaction->otherwise, transaction->n_otherwise);
 }
 
 void keys_of_put(struct look *look, const Raftkv__V1__Request *request) {
@@ -68,10 +93,5 @@ void keys_of_delete(struct look *look, const Raftkv__V1__Request *request) {
 }
 
 void keys_of_transaction(struct look *look, const Raftkv__V1__Request *request) {
-    const Raftkv__V1__TransactionRequest *transaction = request->transaction;
-
-    for (size_t i = 0; i < transaction->n_compares; i++)
-        look_at_key(look, KV_READ, transaction->compares[i]->key);
-    look_at_operations(look, transaction->operations, transaction->n_operations);
-    look_at_operations(look, transaction->otherwise, transaction->n_otherwise);
+    look_at_transaction(look, request->transaction);
 }

@@ -21,13 +21,17 @@ static uint32_t add_bytes(uint32_t checksum, struct bytes bytes) {
 
 /* Where a list begins is forgotten behind its first page, unless that is where it ends. */
 static uint32_t list_checksum(const struct kv_list_options *list) {
-    uint8_t reverse = list->reverse;
-    uint32_t checksum = crc32c(0, &reverse, sizeof reverse);
+    uint8_t order = (uint8_t)(list->sort << 1 | list->reverse);
+    uint32_t checksum = crc32c(0, &order, sizeof order);
 
     checksum = add_bytes(checksum, list->range.prefix);
     if (list->reverse)
         return add_bytes(checksum, list->range.from);
     return add_bytes(checksum, list->range.to);
+}
+
+static bool is_ascending(const struct kv_list_options *list) {
+    return !list->reverse && list->sort == RAFTKV__V1__SORT_TARGET__SORT_TARGET_KEY;
 }
 
 static uint32_t read_number(const uint8_t *data) {
@@ -49,7 +53,7 @@ struct buffer continuation_make(uint64_t cluster_id, bool plain, const struct kv
     uint64_t cluster = htole64(cluster_id);
     uint32_t checksum = htole32(list_checksum(list));
 
-    if (plain && !list->reverse) {
+    if (plain && is_ascending(list)) {
         buffer_append(&made, next.data, next.size);
         return made;
     }
@@ -83,7 +87,7 @@ int continuation_read(uint64_t cluster_id, bool plain, struct bytes continuation
     bool may_be_plain = plain || (continuation.size > 0 && continuation.data[0] != VERSION);
     uint64_t cluster;
 
-    if (!is_whole(continuation) && may_be_plain && !list->reverse)
+    if (!is_whole(continuation) && may_be_plain && is_ascending(list))
         return read_plain(continuation, list, failure);
     if (!is_whole(continuation))
         return failure_set(

@@ -1,6 +1,7 @@
 /* get and list. */
 #include "base/check.h"
 #include "base/memory.h"
+#include "proto/reason.h"
 #include "service/auth/rights.h"
 #include "service/core/core.h"
 #include "service/core/protocol.h"
@@ -8,57 +9,56 @@
 #include "service/core/response.h"
 #include "service/keys/continuation.h"
 #include "service/keys/keys.h"
+#include "service/keys/totals.h"
 #include "service/keys/validate_keys.h"
 
 /* ---- get ---- */
 
-struct get_read {
-    struct kv_item item;
-    uint64_t revision;
-};
-
 static int run_get(struct read *read, size_t *bytes) {
-    const Raftkv__V1__GetRequest *get = read->call->request->get;
-    struct get_read *found = read->data;
-    int r = kv_get(read->state, get->key.data, get->key.len, &found->item, &found->revision);
+    struct kv_item *found = read->data;
+    int r = kv_get(&read->slice, bytes_of(read->call->request->get->key), found);
 
-    *bytes += found->item.key_size + found->item.value_size;
+    *bytes += found->key_size + found->value_size;
     return r;
 }
 
 static void answer_get(struct read *read) {
-    const struct get_read *found = read->data;
+    const Raftkv__V1__GetRequest *request = read->call->request->get;
     Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
     Raftkv__V1__GetResponse get = RAFTKV__V1__GET_RESPONSE__INIT;
-    Raftkv__V1__KeyValue item = response_item(&found->item);
+    Raftkv__V1__KeyValue item = response_item(read->data);
+    struct failure failure;
 
-    if (read->result == ERROR_NOT_FOUND) {
-        call_fail_with(read->call, ERROR_NOT_FOUND, "There is no such key at revision %llu.",
-                       (unsigned long long)found->revision);
+    if (read->result == ERROR_NOT_FOUND && !request->allow_missing) {
+        failure_set_reason(&failure, ERROR_NOT_FOUND, REASON(KEY_NOT_FOUND),
+                           "There is no such key at revision %llu.",
+                           (unsigned long long)read->slice.revision);
+        call_fail(read->call, &failure);
         return;
     }
-    get.item = &item;
-    get.revision = found->revision;
+    get.item = read->result == 0 ? &item : NULL;
+    get.revision = read->slice.revision;
+    get.current_revision = request->revision > 0 ? read->current_revision : 0;
     response.body_case = RAFTKV__V1__RESPONSE__BODY_GET;
     response.get = &get;
     call_answer(read->call, &response);
 }
 
 static void release_get(struct read *read) {
-    struct get_read *found = read->data;
-
-    kv_item_deinit(&found->item);
+    kv_item_deinit(read->data);
 }
 
 static const struct reader get_reader = {
-    .size = sizeof(struct get_read),
+    .size = sizeof(struct kv_item),
     .run = run_get,
     .answer = answer_get,
     .release = release_get,
 };
 
 static void execute_get(struct call *call) {
-    read_start(call, call->request->get->stale, call->request->get->min_revision);
+    const Raftkv__V1__GetRequest *get = call->request->get;
+
+    read_start_at(call, get->stale, get->min_revision, get->revision);
 }
 
 /* ---- list ---- */
@@ -66,6 +66,7 @@ static void execute_get(struct call *call) {
 struct list_read {
     struct kv_list_options options;
     struct kv_list list;
+    uint64_t known_total; /* 0: not known */
 };
 
 /* execute_list() has validated the continuation. */
@@ -78,6 +79,11 @@ static void prepare_list(struct read *read) {
     if (list->continuation.len > 0)
         check(continuation_read(read->call->service->identity->cluster_id, true,
                                 bytes_of(list->continuation), &page->options, &failure) == 0);
+    if (list->with_total)
+        page->known_total =
+            totals_find(read->call->service->totals, &page->options, list->revision);
+    if (page->known_total > 0)
+        page->options.with_total = false;
 }
 
 /* A continuation can move the start of the range, so the request alone is not enough. */
@@ -90,13 +96,12 @@ static int authorize_list(const struct read *read, struct failure *failure) {
 static int run_list(struct read *read, size_t *bytes) {
     struct list_read *page = read->data;
     struct kv_list *list = &page->list;
-    int r = kv_list(read->state, &page->options, list);
+    int r = kv_list(&read->slice, &page->options, list);
 
-    if (r != 0)
-        return r;
-    for (size_t i = 0; list->items && i < list->count; i++)
-        *bytes += sizeof(struct kv_item) + list->items[i].key_size + list->items[i].value_size;
-    return 0;
+    if (r == 0 && page->known_total > 0)
+        list->total = page->known_total;
+    *bytes += list->bytes + (list->items ? list->count * sizeof *list->items : 0);
+    return r;
 }
 
 static void answer_list(struct read *read) {
@@ -109,6 +114,14 @@ static void answer_list(struct read *read) {
     size_t count = page->list.items ? page->list.count : 0;
     struct buffer continuation = BUFFER_NULL;
 
+    if (read->result != 0) {
+        call_fail_with(call, ERROR_INVALID_ARGUMENT,
+                       "The continuation belongs to another list. Use the range and the revision "
+                       "of the previous page.");
+        return;
+    }
+    if (call->request->list->with_total)
+        totals_remember(call->service->totals, &page->options, &page->list);
     items = xmalloc(count * sizeof *items);
     pointers = xmalloc(count * sizeof *pointers);
     for (size_t i = 0; i < count; i++) {
@@ -126,6 +139,8 @@ static void answer_list(struct read *read) {
     list.continuation = (ProtobufCBinaryData){continuation.size, continuation.data};
     list.count = page->options.count_only ? page->list.count : 0;
     list.revision = page->list.revision;
+    list.current_revision = call->revision > 0 ? read->current_revision : 0;
+    list.total = page->list.total;
     response.body_case = RAFTKV__V1__RESPONSE__BODY_LIST;
     response.list = &list;
     call_answer(call, &response);
@@ -166,7 +181,7 @@ static void execute_list(struct call *call) {
         call_fail(call, &failure);
         return;
     }
-    read_start(call, list->stale, list->min_revision);
+    read_start_at(call, list->stale, list->min_revision, list->revision);
 }
 
 /* ---- handlers ---- */

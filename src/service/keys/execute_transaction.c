@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "proto/reason.h"
 #include "service/core/core.h"
 #include "service/core/protocol.h"
 #include "service/core/read.h"
@@ -23,6 +24,8 @@ static void propose(struct call *call, const Raftkv__V1__TransactionRequest *tra
     if (!members_understand(call, "transactions and conditions"))
         return;
     kv_encode_transaction(transaction, &data, &size);
+    if (members_all_speak(call->service, PROTOCOL_OF_NESTED_TRANSACTIONS))
+        kv_encode_rules(PROTOCOL_OF_NESTED_TRANSACTIONS, call->response_limit, &data, &size);
     write_propose(call, data, size);
 }
 
@@ -83,21 +86,27 @@ void fail_too_large(struct call *call, enum kv_limit limit) {
         {KV_LIMIT_DELETED_BYTES, RANGE_DELETE_BYTES_MAX, "ranges to delete",
          "bytes per transaction"},
         {KV_LIMIT_LEASE_KEYS, LEASE_KEYS_MAX, "lease", "keys"},
+        {KV_LIMIT_LEASE_KEYS_V5, LEASE_KEYS_V5_MAX, "lease", "keys"},
+        {KV_LIMIT_SCANNED_KEYS, TRANSACTION_SCAN_KEYS_MAX, "reads",
+         "keys for a transaction with writes"},
+        {KV_LIMIT_SCANNED_BYTES, TRANSACTION_SCAN_BYTES_MAX, "reads",
+         "bytes for a transaction with writes"},
+        {KV_LIMIT_KEPT_BYTES, VALUE_SIZE_MAX, "values kept by ignore_value", "bytes"},
         {KV_LIMIT_LEASE_BYTES, LEASE_BYTES_MAX, "lease", "bytes of keys and values"},
         {KV_LIMIT_SESSION_ANSWER, SESSION_ANSWER_MAX, "response", "bytes for a write in a session"},
     };
+    struct failure failure;
 
-    for (size_t i = 0; i < sizeof causes / sizeof causes[0]; i++) {
-        if (causes[i].limit != limit)
-            continue;
-        call_fail_with(call, ERROR_TOO_LARGE,
-                       "The %s would exceed the limit of %d %s; nothing happened.",
-                       causes[i].subject, causes[i].maximum, causes[i].unit);
-        return;
-    }
     /* A session remembers only the error code. */
-    call_fail_with(call, ERROR_TOO_LARGE,
-                   "This write was refused as too large when it was first sent; nothing happened.");
+    failure_set(&failure, ERROR_TOO_LARGE,
+                "This write was refused as too large when it was first sent; nothing happened.");
+    for (size_t i = 0; i < sizeof causes / sizeof causes[0]; i++)
+        if (causes[i].limit == limit)
+            failure_set(&failure, ERROR_TOO_LARGE,
+                        "The %s would exceed the limit of %d %s; nothing happened.",
+                        causes[i].subject, causes[i].maximum, causes[i].unit);
+    failure.reason = limit == KV_LIMIT_RESPONSE ? REASON(RESPONSE_LIMIT) : REASON(RESULT_TOO_LARGE);
+    call_fail(call, &failure);
 }
 
 static const char *relation_denied(Raftkv__V1__Relation relation) {
@@ -132,6 +141,10 @@ static void deny(const Raftkv__V1__Compare *compare, char ret[static SENTENCE_MA
         name = "version";
         number = compare->version;
         break;
+    case RAFTKV__V1__COMPARE__TARGET_LEASE:
+        name = "lease";
+        number = compare->lease;
+        break;
     case RAFTKV__V1__COMPARE__TARGET_VALUE:
         snprintf(ret, SENTENCE_MAX,
                  "the value of the key %s the given one, or there is no such key", relation);
@@ -160,8 +173,8 @@ static void fail_compare(struct call *call, const Raftkv__V1__TransactionRespons
 }
 
 /* The state machine says with which key a page ended. */
-static void complete_continuations(struct call *call, Raftkv__V1__TransactionResponse *response) {
-    const Raftkv__V1__TransactionRequest *request = call->request->transaction;
+static void complete_continuations(struct call *call, const Raftkv__V1__TransactionRequest *request,
+                                   Raftkv__V1__TransactionResponse *response) {
     Raftkv__V1__TransactionOperation **operations =
         response->succeeded ? request->operations : request->otherwise;
 
@@ -171,6 +184,8 @@ static void complete_continuations(struct call *call, Raftkv__V1__TransactionRes
         struct kv_list_options list;
         struct buffer made;
 
+        if (result->body_case == RAFTKV__V1__TRANSACTION_RESULT__BODY_TRANSACTION)
+            complete_continuations(call, operations[i]->transaction, result->transaction);
         if (result->body_case != RAFTKV__V1__TRANSACTION_RESULT__BODY_LIST ||
             result->list->continuation.len == 0)
             continue;
@@ -189,13 +204,14 @@ void answer_transacted(struct call *call, Raftkv__V1__TransactionResponse *trans
     Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
     bool is_transaction = request->body_case == RAFTKV__V1__REQUEST__BODY_TRANSACTION;
 
-    if (!transacted->succeeded && (!is_transaction || request->transaction->n_otherwise == 0)) {
+    if (!transacted->succeeded && (!is_transaction || (request->transaction->n_otherwise == 0 &&
+                                                       !request->transaction->always_respond))) {
         fail_compare(call, transacted);
         return;
     }
     response.body_case = call->kind->answer;
     if (is_transaction) {
-        complete_continuations(call, transacted);
+        complete_continuations(call, request->transaction, transacted);
         response.transaction = transacted;
     } else if (request->body_case == RAFTKV__V1__REQUEST__BODY_PUT) {
         response.put = transacted->results[0]->put;
@@ -208,31 +224,28 @@ void answer_transacted(struct call *call, Raftkv__V1__TransactionResponse *trans
 /* ---- transactions that only read ---- */
 
 static int run_transaction(struct read *read, size_t *bytes) {
-    Raftkv__V1__TransactionResponse **response = read->data;
-    int r = kv_read_transaction(read->state, read->call->request->transaction, response);
+    struct kv_transaction *transaction = read->data;
+    int r = kv_read_transaction(&read->slice, read->call->request->transaction, transaction);
 
-    if (r == 0)
-        *bytes += raftkv__v1__transaction_response__get_packed_size(*response);
+    *bytes += transaction->bytes + transaction->list.bytes;
     return r;
 }
 
 static void answer_transaction(struct read *read) {
-    Raftkv__V1__TransactionResponse **response = read->data;
+    struct kv_transaction *transaction = read->data;
 
     if (read->result == 0)
-        answer_transacted(read->call, *response);
+        answer_transacted(read->call, transaction->response);
     else
         fail_too_large(read->call, read->result);
 }
 
 static void release_transaction(struct read *read) {
-    Raftkv__V1__TransactionResponse **response = read->data;
-
-    raftkv__v1__transaction_response__free_unpacked(*response, NULL);
+    kv_transaction_deinit(read->data);
 }
 
 const struct reader transaction_reader = {
-    .size = sizeof(Raftkv__V1__TransactionResponse *),
+    .size = sizeof(struct kv_transaction),
     .run = run_transaction,
     .answer = answer_transaction,
     .release = release_transaction,

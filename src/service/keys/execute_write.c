@@ -1,7 +1,9 @@
 /* put, delete and transaction: one proposal each, on the leader. */
 #include "base/memory.h"
+#include "proto/reason.h"
+#include "proto/transactions.h"
 #include "service/core/core.h"
-#include "service/core/read_index.h"
+#include "service/core/read.h"
 #include "service/core/write.h"
 #include "service/keys/keys.h"
 #include "service/keys/range_deletes.h"
@@ -12,20 +14,36 @@ static uint64_t lease_of(const Raftkv__V1__Request *request) {
     return request->body_case == RAFTKV__V1__REQUEST__BODY_PUT ? request->put->lease : 0;
 }
 
-static void fail_write(struct call *call, const struct kv_result *result) {
+static void fail_missing(struct call *call, const struct kv_result *result) {
     unsigned long long lease = lease_of(call->request);
+    struct failure failure;
 
+    if (result->reason == REASON(KEY_NOT_FOUND))
+        failure_set(
+            &failure, ERROR_NOT_FOUND,
+            "A put with ignore_value or ignore_lease needs an existing key; nothing happened.");
+    else if (lease > 0)
+        failure_set(&failure, ERROR_NOT_FOUND, "There is no lease %llu; nothing happened.", lease);
+    else
+        failure_set(&failure, ERROR_NOT_FOUND,
+                    "The transaction uses a lease that does not exist; nothing happened.");
+    failure.reason = result->reason ?: REASON(LEASE_NOT_FOUND);
+    call_fail(call, &failure);
+}
+
+static void fail_write(struct call *call, const struct kv_result *result) {
     if (result->code == ERROR_TOO_LARGE)
         fail_too_large(call, result->limit);
     else if (result->code == ERROR_BUSY)
         call_fail_with(call, ERROR_BUSY,
                        "The keys of %d deleted ranges are still being removed; nothing happened.",
                        RANGE_DELETES_MAX);
-    else if (result->code == ERROR_NOT_FOUND && lease > 0)
-        call_fail_with(call, ERROR_NOT_FOUND, "There is no lease %llu; nothing happened.", lease);
     else if (result->code == ERROR_NOT_FOUND)
-        call_fail_with(call, ERROR_NOT_FOUND,
-                       "The transaction uses a lease that does not exist; nothing happened.");
+        fail_missing(call, result);
+    else if (result->code == ERROR_COMPACTED)
+        read_fail_revision(call, ERROR_COMPACTED, 0, result->revision - 1);
+    else if (result->reason == REASON(FUTURE_REVISION))
+        read_fail_revision(call, KV_FUTURE_REVISION, 0, result->revision - 1);
     else
         write_fail(call, result);
 }
@@ -73,7 +91,7 @@ static void execute_put(struct call *call) {
     uint8_t *data;
     size_t size;
 
-    if (put->only_if || put->previous || put->lease > 0) {
+    if (put->only_if || put->previous || put->lease > 0 || put->ignore_value || put->ignore_lease) {
         transaction_propose(call);
         return;
     }
@@ -98,11 +116,35 @@ static void execute_delete(struct call *call) {
     write_propose(call, data, size);
 }
 
+/* Of the revisions that the reads of a transaction name; both are 0 if there is none. */
+struct revision_span {
+    uint64_t oldest, newest;
+};
+
+static bool extend_span(const Raftkv__V1__TransactionOperation *operation, void *data) {
+    struct revision_span *span = data;
+    uint64_t revision = 0;
+
+    if (operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_GET)
+        revision = operation->get->revision;
+    if (operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_LIST)
+        revision = operation->list->revision;
+    if (revision > 0 && (span->oldest == 0 || revision < span->oldest))
+        span->oldest = revision;
+    if (revision > span->newest)
+        span->newest = revision;
+    return false;
+}
+
 static void execute_transaction(struct call *call) {
+    const Raftkv__V1__TransactionRequest *transaction = call->request->transaction;
+    struct revision_span span = {0};
+
+    transaction_any(transaction, extend_span, &span);
     if (call->writes)
         transaction_propose(call);
-    else
-        read_index_wait(call);
+    else if (!read_needs_catching_up(call, span.newest))
+        read_start(call, transaction->stale, 0);
 }
 
 static bool put_without_lease(const Raftkv__V1__Request *request) {
@@ -135,27 +177,21 @@ static bool delete_returns_values(const Raftkv__V1__Request *request) {
     return request->delete_->previous;
 }
 
-static bool operation_returns_values(const Raftkv__V1__TransactionOperation *operation) {
+static bool operation_returns_values(const Raftkv__V1__TransactionOperation *operation,
+                                     void *data) {
+    (void)data;
     switch (operation->body_case) {
     case RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT:
         return operation->put->previous;
     case RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE:
         return operation->delete_->previous;
     default:
-        return true;
+        return !operation_is_nested(operation);
     }
 }
 
 static bool transaction_returns_values(const Raftkv__V1__Request *request) {
-    const Raftkv__V1__TransactionRequest *transaction = request->transaction;
-
-    for (size_t i = 0; i < transaction->n_operations; i++)
-        if (operation_returns_values(transaction->operations[i]))
-            return true;
-    for (size_t i = 0; i < transaction->n_otherwise; i++)
-        if (operation_returns_values(transaction->otherwise[i]))
-            return true;
-    return false;
+    return transaction_any(request->transaction, operation_returns_values, NULL);
 }
 
 const struct request_handler write_handlers[] = {

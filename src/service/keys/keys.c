@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "service/core/core.h"
 #include "service/keys/range_deletes.h"
+#include "service/keys/totals.h"
 
 static void init(struct service *service, const struct service_options *options) {
     service->range_deletes = xcalloc(1, sizeof *service->range_deletes);
@@ -11,9 +12,11 @@ static void init(struct service *service, const struct service_options *options)
         DELETE_STEP_BYTES,
     };
     range_deletes_init(service);
+    service->totals = totals_new();
 }
 
 static void deinit(struct service *service) {
+    service->totals = totals_free(service->totals);
     range_deletes_deinit(service);
     free(TAKE(service->range_deletes));
 }

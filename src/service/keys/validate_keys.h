@@ -11,3 +11,6 @@ int validate_delete(const Raftkv__V1__DeleteRequest *delete, struct failure *fai
 int validate_list(const Raftkv__V1__ListRequest *list, struct failure *failure);
 int validate_transaction(const Raftkv__V1__TransactionRequest *transaction,
                          struct failure *failure);
+int validate_compare(const Raftkv__V1__Compare *compare, struct failure *failure);
+/* Whether the log can take a write of this encoded size as one entry. */
+int validate_size(size_t size, struct failure *failure);

@@ -43,7 +43,8 @@ static void set_saved(struct checkpoints *checkpoints, struct lease *lease, bool
 }
 
 static void save(struct checkpoints *checkpoints, struct lease *lease) {
-    const struct kv_lease_expiry item = {lease->id, lease->expires_at, lease->idle_ms};
+    const struct kv_lease_expiry item = {lease->id, lease->expires_at, lease->idle_ms,
+                                         lease->granted};
 
     if (lease->saved)
         return;
@@ -52,7 +53,7 @@ static void save(struct checkpoints *checkpoints, struct lease *lease) {
 }
 
 static void clear(struct checkpoints *checkpoints, struct lease *lease) {
-    const struct kv_lease_expiry item = {.lease = lease->id};
+    const struct kv_lease_expiry item = {.lease = lease->id, .granted = lease->granted};
 
     if (!lease->saved)
         return;

@@ -2,16 +2,27 @@
  * the leader itself does about them is in leases.h. */
 #include "base/defect.h"
 #include "base/memory.h"
+#include "proto/bytes.h"
+#include "proto/reason.h"
 #include "service/auth/rights.h"
 #include "service/core/core.h"
 #include "service/core/protocol.h"
 #include "service/core/read.h"
 #include "service/core/read_index.h"
 #include "service/core/route.h"
+#include "service/core/validate.h"
 #include "service/core/write.h"
 #include "service/lease/checkpoints.h"
 #include "service/lease/lease.h"
 #include "service/lease/leases.h"
+
+static void fail_missing(struct call *call, unsigned long long lease) {
+    struct failure failure;
+
+    failure_set_reason(&failure, ERROR_NOT_FOUND, REASON(LEASE_NOT_FOUND),
+                       "Lease %llu does not exist.", lease);
+    call_fail(call, &failure);
+}
 
 /* ---- grant and revoke ---- */
 
@@ -47,7 +58,8 @@ static void execute_grant_lease(struct call *call) {
         return;
     if (!kv_access_is_open(call->service->access) && !(leases_ready(call) && within_quota(call)))
         return;
-    kv_encode_grant_lease(call->request->grant_lease->ttl_ms, &data, &size);
+    kv_encode_grant_lease(call->request->grant_lease->ttl_ms, call->request->grant_lease->lease,
+                          &data, &size);
     write_propose(call, data, size);
 }
 
@@ -60,11 +72,18 @@ static void answer_granted(struct call *call, const struct kv_result *result) {
                        LEASES_MAX);
         return;
     }
+    if (result->code == ERROR_ALREADY_EXISTS) {
+        call_fail_with(call, ERROR_ALREADY_EXISTS,
+                       "Lease %llu already exists. Choose another ID, or 0 to have one generated.",
+                       (unsigned long long)call->request->grant_lease->lease);
+        return;
+    }
     if (result->code != ERROR_OK) {
         write_fail(call, result);
         return;
     }
-    granted.lease = result->revision;
+    granted.lease = result->lease ?: result->revision;
+    granted.revision = result->revision;
     response.body_case = RAFTKV__V1__RESPONSE__BODY_GRANT_LEASE;
     response.grant_lease = &granted;
     call_answer(call, &response);
@@ -76,7 +95,7 @@ static void execute_revoke_lease(struct call *call) {
 
     if (!members_understand(call, "leases"))
         return;
-    kv_encode_end_lease(call->request->revoke_lease->lease, &data, &size);
+    kv_encode_end_lease(call->request->revoke_lease->lease, 0, &data, &size);
     write_propose(call, data, size);
 }
 
@@ -84,7 +103,7 @@ static void fail_revoke(struct call *call, const struct kv_result *result) {
     unsigned long long lease = call->request->revoke_lease->lease;
 
     if (result->code == ERROR_NOT_FOUND)
-        call_fail_with(call, ERROR_NOT_FOUND, "Lease %llu does not exist.", lease);
+        fail_missing(call, lease);
     else if (result->code == ERROR_PERMISSION_DENIED)
         call_fail_with(call, ERROR_PERMISSION_DENIED,
                        "Cannot revoke lease %llu: its owner may no longer write one of its keys. "
@@ -155,6 +174,7 @@ static void answer_renewed(struct call *call) {
     Raftkv__V1__RenewLeasesResponse renewed = RAFTKV__V1__RENEW_LEASES_RESPONSE__INIT;
     struct service *service = call->service;
     _cleanup_free_ uint64_t *ended = NULL;
+    struct member_view view;
     struct failure failure;
 
     if (!leases_ready(call) || !renewal_is_settled(call))
@@ -165,10 +185,18 @@ static void answer_renewed(struct call *call) {
         refuse_call(call, &failure);
         return;
     }
-    ended = xmalloc(renew->n_leases * sizeof *ended);
-    for (size_t i = 0; i < renew->n_leases; i++)
-        if (!leases_find_for(call, renew->leases[i]))
+    ended = xmalloc(2 * renew->n_leases * sizeof *ended);
+    renewed.ttl_ms = ended + renew->n_leases;
+    for (size_t i = 0; i < renew->n_leases; i++) {
+        const struct lease *lease = leases_find_for(call, renew->leases[i]);
+
+        if (!lease)
             ended[renewed.n_ended++] = renew->leases[i];
+        if (renew->with_ttl)
+            renewed.ttl_ms[renewed.n_ttl_ms++] = lease ? lease->ttl_ms : 0;
+    }
+    member_get_view(service->member, &view);
+    renewed.revision = view.applied_index;
     service->leases->renewed += renew->n_leases - renewed.n_ended;
     renewed.ended = ended;
     response.body_case = RAFTKV__V1__RESPONSE__BODY_RENEW_LEASES;
@@ -189,6 +217,7 @@ struct leases_read {
     size_t count;
     uint64_t next; /* the first one that does not fit; 0: there is none */
     struct kv_list keys;
+    uint64_t revision;
 };
 
 /* On the state lane. Returns 0, ERROR_NOT_FOUND or a negative errno. */
@@ -212,7 +241,8 @@ static int read_leases(struct state *state, const Raftkv__V1__LeasesRequest *req
         (user > 0 && ret->leases[0].user != user))
         return ERROR_NOT_FOUND;
     ret->count = 1;
-    return kv_read_lease_keys(state, request->lease, LEASE_KEYS_LISTED, &ret->keys);
+    return kv_read_lease_keys(state, request->lease, bytes_of(request->keys_from),
+                              LEASE_KEYS_LISTED, &ret->keys);
 }
 
 static void leases_read_deinit(struct leases_read *read) {
@@ -250,6 +280,8 @@ static void answer_leases(struct call *call, const struct leases_read *read) {
     answer.n_leases = read->count;
     answer.leases = pointers;
     answer.next = read->next;
+    answer.next_key = (ProtobufCBinaryData){read->keys.next.size, read->keys.next.data};
+    answer.revision = read->revision;
     response.body_case = RAFTKV__V1__RESPONSE__BODY_LEASES;
     response.leases = &answer;
     call_answer(call, &response);
@@ -271,6 +303,39 @@ static void hide_unreadable_keys(const struct read *read, struct kv_list *keys) 
     keys->count = kept;
 }
 
+struct readable_search {
+    const struct read *read;
+    struct buffer *next;
+    bool found;
+};
+
+static bool find_readable(void *data, struct bytes key) {
+    struct readable_search *search = data;
+    const struct read *read = search->read;
+
+    if (bytes_compare(key, buffer_bytes(search->next)) < 0 ||
+        !rights_may_read(read->access, &read->call->asker, bytes_field(key.data, key.size)))
+        return true;
+    search->next->size = 0;
+    buffer_append(search->next, key.data, key.size);
+    search->found = true;
+    return false;
+}
+
+/* The start of the next page must not reveal a hidden key either. */
+static int skip_unreadable_keys(const struct read *read, struct buffer *next) {
+    struct readable_search search = {.read = read, .next = next};
+    int r;
+
+    if (next->size == 0 ||
+        rights_may_read(read->access, &read->call->asker, bytes_field(next->data, next->size)))
+        return 0;
+    r = kv_walk_lease_keys(read->state, read->call->request->leases->lease, find_readable, &search);
+    if (!search.found)
+        next->size = 0;
+    return r;
+}
+
 static int run_listing(struct read *read, size_t *bytes) {
     struct leases_read *found = read->data;
     uint64_t user = rights_lease_owner(read->access, &read->call->asker);
@@ -278,13 +343,13 @@ static int run_listing(struct read *read, size_t *bytes) {
 
     hide_unreadable_keys(read, &found->keys);
     *bytes += found->count * sizeof *found->leases;
-    return r;
+    found->revision = read->slice.revision;
+    return r != 0 ? r : skip_unreadable_keys(read, &found->keys.next);
 }
 
 static void answer_listing(struct read *read) {
     if (read->result == ERROR_NOT_FOUND)
-        call_fail_with(read->call, ERROR_NOT_FOUND, "Lease %llu does not exist.",
-                       (unsigned long long)read->call->request->leases->lease);
+        fail_missing(read->call, read->call->request->leases->lease);
     else
         answer_leases(read->call, read->data);
 }
@@ -306,8 +371,9 @@ static int validate_grant_lease(const Raftkv__V1__Request *request, struct failu
     const Raftkv__V1__GrantLeaseRequest *grant = request->grant_lease;
 
     if (grant->ttl_ms < LEASE_TTL_MIN_MS || grant->ttl_ms > LEASE_TTL_MAX_MS)
-        return failure_set(
+        return failure_set_reason(
             failure, ERROR_INVALID_ARGUMENT,
+            grant->ttl_ms > LEASE_TTL_MAX_MS ? REASON(TTL_TOO_LARGE) : REASON(NONE),
             "A TTL of %llu ms is out of range; it must be between %d ms and %llu ms.",
             (unsigned long long)grant->ttl_ms, LEASE_TTL_MIN_MS, LEASE_TTL_MAX_MS);
     return 0;
@@ -343,7 +409,11 @@ static int validate_leases(const Raftkv__V1__Request *request, struct failure *f
                            "The limit of %u leases is too high; the maximum is %d, and 0 selects "
                            "the default of %d.",
                            leases->limit, LEASES_LISTED_MAX, LEASES_LISTED_DEFAULT);
-    return 0;
+    if (leases->keys_from.len == 0)
+        return 0;
+    if (leases->lease == 0)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT, "\"keys_from\" requires a lease id.");
+    return validate_key(&leases->keys_from, failure);
 }
 
 /* Users may look at a single lease of their own. */

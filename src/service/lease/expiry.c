@@ -15,7 +15,7 @@ struct lease_end {
     struct proposal proposal;
     struct service *service; /* NULL once it is abandoned */
     struct list link;
-    uint64_t lease;
+    uint64_t lease, granted;
 };
 
 void expiry_add(struct leases *leases, struct lease *lease) {
@@ -29,17 +29,17 @@ void expiry_remove(struct leases *leases, struct lease *lease) {
     deadlines_remove(&leases->expiries, &lease->expiry);
 }
 
-static void end_decided(struct service *service, uint64_t id, const struct failure *failure,
-                        const struct kv_result *result) {
+static void end_decided(struct service *service, const struct lease_end *end,
+                        const struct failure *failure, const struct kv_result *result) {
     struct leases *leases = service->leases;
-    struct lease *lease = leases_find(service, id);
+    struct lease *lease = leases_find(service, end->lease);
 
     /* This member no longer leads: leases_follow() will empty the table. */
     if (failure && (failure->code == ERROR_NOT_LEADER || failure->outcome_unknown))
         return;
-    if (result && result->ended_lease == id)
+    if (result && result->ended_lease == end->lease)
         leases->lapsed++;
-    if (!lease)
+    if (!lease || lease->granted != end->granted)
         return;
     /* The proposal was refused. Try again at the next step, unless the lease is renewed by then. */
     lease->ending = false;
@@ -54,7 +54,7 @@ static void end_done(struct proposal *proposal, const struct failure *failure, c
     if (end->service) {
         list_remove(&end->link);
         end->service->leases->end_count--;
-        end_decided(end->service, end->lease, failure, result);
+        end_decided(end->service, end, failure, result);
     }
     free(end);
 }
@@ -67,8 +67,9 @@ static void propose_end(struct service *service, struct lease *lease) {
         .proposal = {.type = ENTRY_COMMAND, .done = end_done},
         .service = service,
         .lease = lease->id,
+        .granted = lease->granted,
     };
-    kv_encode_end_lease(lease->id, &end->proposal.data, &end->proposal.size);
+    kv_encode_end_lease(lease->id, lease->granted, &end->proposal.data, &end->proposal.size);
     list_init(&end->link);
     list_append(&service->leases->ends, &end->link);
     service->leases->end_count++;

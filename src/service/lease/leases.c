@@ -22,13 +22,15 @@ enum {
 
 static void add_granted(struct service *service, const struct kv_result *result) {
     struct leases *leases = service->leases;
+    uint64_t id = result->lease ?: result->revision;
     struct lease *lease;
 
-    /* Until all leases are known, a page that is still to come has this one. */
-    if (!leases->known || leases_find(service, result->revision))
+    /* Until all leases are known, a page that is still to come may have this one. */
+    if ((!leases->known && id >= leases->read_from) || leases_find(service, id))
         return;
     leases_count_time(service);
-    lease = leases_add(leases, result->revision, result->granted_ttl_ms, result->granted_to);
+    lease = leases_add(leases, id, result->granted_ttl_ms, result->granted_to);
+    lease->granted = result->revision;
     checkpoints_add(leases, lease);
     expiry_add(leases, lease);
 }
@@ -40,6 +42,7 @@ static struct lease *find_or_inherit(struct service *service, const struct kv_le
     if (lease)
         return lease;
     lease = leases_add(leases, stored->id, stored->ttl_ms, stored->user);
+    lease->granted = stored->granted;
     checkpoints_inherit(service, lease, stored);
     if (DEFECT(LEASE_KEPT_BY_ITS_OLD_END))
         lease->expires_at = leases->time;
@@ -109,7 +112,7 @@ void leases_applied(struct service *service, const struct service_batch *batch) 
 /*
  * Jobs of the lane end in their order: what a page does not show yet is in batches that are
  * reported after it, and what is reported before it may be in it as well. Adding and dropping a
- * lease twice does no harm, as no id is used again.
+ * lease twice does no harm: grants and ends are reported in order, so the last one decides.
  */
 struct leases_page {
     struct job job;
@@ -161,7 +164,7 @@ static void run_page(struct job *job) {
     struct kv_access *access = NULL;
 
     page->result = kv_read_leases(page->state, page->from, PAGE_LEASES, page->leases, &page->count);
-    page->more = page->count == PAGE_LEASES;
+    page->more = page->count == PAGE_LEASES && page->leases[PAGE_LEASES - 1].id < UINT64_MAX;
     if (page->result == 0)
         page->result = kv_read_lease_clock(page->state, &page->clock);
     if (page->result == 0)

@@ -11,6 +11,7 @@ struct service;
  * early, and are corrected when they are reached. */
 struct lease {
     uint64_t id;
+    uint64_t granted; /* the revision of the grant, which tells leases with the same ID apart */
     uint64_t ttl_ms;
     uint64_t user; /* the owner, as in Command */
     uint64_t expires_at;

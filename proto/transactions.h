@@ -1,0 +1,28 @@
+/* Traversing transactions, which may be nested. */
+#pragma once
+
+#include <stdbool.h>
+
+#include "raftkv.pb-c.h"
+
+struct branch {
+    Raftkv__V1__TransactionOperation **operations;
+    size_t count;
+};
+
+static inline struct branch transaction_branch(const Raftkv__V1__TransactionRequest *transaction,
+                                               bool succeeded) {
+    return succeeded ? (struct branch){transaction->operations, transaction->n_operations}
+                     : (struct branch){transaction->otherwise, transaction->n_otherwise};
+}
+
+static inline bool operation_is_nested(const Raftkv__V1__TransactionOperation *operation) {
+    return operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_TRANSACTION;
+}
+
+typedef bool (*operation_test)(const Raftkv__V1__TransactionOperation *operation, void *data);
+
+/* Whether test() is true for any operation of either branch, on any level. A nested transaction is
+ * tested before its operations. */
+bool transaction_any(const Raftkv__V1__TransactionRequest *transaction, operation_test test,
+                     void *data);

@@ -1,0 +1,93 @@
+/* The conditions of transactions. */
+#include "kv/list/item.h"
+#include "kv/transaction/run.h"
+
+#define SIGN_BIT (UINT64_C(1) << 63)
+
+static bool stands(int order, Raftkv__V1__Relation relation) {
+    switch (relation) {
+    case RAFTKV__V1__RELATION__RELATION_NOT_EQUAL:
+        return order != 0;
+    case RAFTKV__V1__RELATION__RELATION_LESS:
+        return order < 0;
+    case RAFTKV__V1__RELATION__RELATION_GREATER:
+        return order > 0;
+    default:
+        return order == 0;
+    }
+}
+
+static bool holds(const Raftkv__V1__Compare *compare, bool exists,
+                  const struct state_record *record) {
+    switch (compare->target_case) {
+    case RAFTKV__V1__COMPARE__TARGET_CREATE_REVISION:
+        return stands(order_of(record->create_revision, compare->create_revision),
+                      compare->relation);
+    case RAFTKV__V1__COMPARE__TARGET_MODIFY_REVISION:
+        return stands(order_of(record->modify_revision, compare->modify_revision),
+                      compare->relation);
+    case RAFTKV__V1__COMPARE__TARGET_VERSION:
+        return stands(order_of(record->version, compare->version), compare->relation);
+    case RAFTKV__V1__COMPARE__TARGET_LEASE:
+        return stands(order_of(record->lease ^ SIGN_BIT, compare->lease ^ SIGN_BIT),
+                      compare->relation);
+    case RAFTKV__V1__COMPARE__TARGET_VALUE:
+        return exists && stands(bytes_compare((struct bytes){record->value, record->value_size},
+                                              bytes_of(compare->value)),
+                                compare->relation);
+    default:
+        return stands(exists != !!compare->exists, compare->relation);
+    }
+}
+
+static bool needs_value(const Raftkv__V1__Compare *compare) {
+    return compare->target_case == RAFTKV__V1__COMPARE__TARGET_VALUE;
+}
+
+struct range_compare {
+    const Raftkv__V1__Compare *compare;
+    bool any, all_hold;
+};
+
+static bool compare_key(void *data, const uint8_t *key, size_t key_size,
+                        const struct state_record *record) {
+    struct range_compare *range = data;
+
+    (void)key, (void)key_size;
+    range->any = true;
+    range->all_hold = holds(range->compare, true, record);
+    return range->all_hold;
+}
+
+static int evaluate_range(struct run *run, const Raftkv__V1__Compare *compare, bool *ret_holds) {
+    struct kv_transaction *transaction = run->transaction;
+    struct range_compare range = {compare, .any = transaction->compared_any, .all_hold = true};
+    struct kv_scan scan = {
+        .range = kv_range_of(compare->range),
+        .headers_only = !needs_value(compare),
+        .resume = transaction->compare_resume,
+    };
+    int r = kv_scan(run->slice, &scan, compare_key, &range);
+
+    transaction->compare_resume = scan.resume;
+    transaction->compared_any = range.any;
+    if (r != 0)
+        return r;
+    transaction->compare_resume.size = 0;
+    transaction->compared_any = false;
+    *ret_holds = range.any ? range.all_hold : holds(compare, false, &(struct state_record){0});
+    return 0;
+}
+
+int compare_evaluate(struct run *run, const Raftkv__V1__Compare *compare, bool *ret_holds) {
+    struct state_record record = {0};
+    int r;
+
+    if (compare->range && run->writer.extended)
+        return evaluate_range(run, compare, ret_holds);
+    r = kv_lookup(run->slice, bytes_of(compare->key), !needs_value(compare), &record);
+    if (r != 0 && r != ERROR_NOT_FOUND)
+        return r;
+    *ret_holds = holds(compare, r == 0, &record);
+    return 0;
+}

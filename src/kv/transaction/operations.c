@@ -1,0 +1,275 @@
+/* The gets, lists, puts and deletes of a transaction, and their results. */
+#include "base/limits.h"
+#include "kv/list/item.h"
+#include "kv/transaction/run.h"
+
+/* What an item of an answer takes beside its key and value, encoded. */
+enum { ITEM_OVERHEAD = 48 };
+
+static ProtobufCBinaryData copy(const uint8_t *data, size_t size) {
+    return (ProtobufCBinaryData){size, size ? xmemdup(data, size) : NULL};
+}
+
+static int count_bytes(struct run *run, size_t bytes) {
+    struct kv_transaction *transaction = run->transaction;
+
+    transaction->bytes += bytes;
+    if (transaction->bytes > TRANSACTION_ANSWER_MAX)
+        return KV_LIMIT_ANSWER_BYTES;
+    if (run->writer.response_limit > 0 && transaction->bytes > run->writer.response_limit)
+        return KV_LIMIT_RESPONSE;
+    return 0;
+}
+
+static int count_item(struct run *run, size_t key_size, size_t value_size) {
+    if (++run->transaction->items > LIST_ITEMS_MAX)
+        return KV_LIMIT_ANSWER_KEYS;
+    return count_bytes(run, key_size + value_size + ITEM_OVERHEAD);
+}
+
+static Raftkv__V1__KeyValue *new_item(const struct kv_item *from) {
+    Raftkv__V1__KeyValue *item = xmalloc(sizeof *item);
+
+    raftkv__v1__key_value__init(item);
+    item->key = copy(from->key, from->key_size);
+    item->value = copy(from->value, from->value_size);
+    item->create_revision = from->create_revision;
+    item->modify_revision = from->modify_revision;
+    item->version = from->version;
+    item->lease = from->lease;
+    item->value_size = from->omitted_size;
+    return item;
+}
+
+/* *ret is NULL when there is no such key. */
+static int get_item(struct run *run, ProtobufCBinaryData key, Raftkv__V1__KeyValue **ret) {
+    struct state_record record;
+    struct kv_item item;
+    int r = kv_lookup(run->slice, bytes_of(key), false, &record);
+
+    if (r != 0)
+        return r == ERROR_NOT_FOUND ? 0 : r;
+    item = item_borrow(bytes_of(key), &record, true);
+    r = count_item(run, key.len, record.value_size);
+    if (r == 0)
+        *ret = new_item(&item);
+    return r;
+}
+
+static int take_items(struct run *run, const struct kv_list *list, size_t *ret_count,
+                      Raftkv__V1__KeyValue ***ret) {
+    *ret = xcalloc(list->count + 1, sizeof **ret);
+    for (size_t i = 0; i < list->count; i++) {
+        const struct kv_item *item = &list->items[i];
+        int r = count_item(run, item->key_size, item->value_size);
+
+        if (r != 0)
+            return r;
+        (*ret)[i] = new_item(item);
+        *ret_count = i + 1;
+    }
+    return 0;
+}
+
+static int run_get(struct run *run, const Raftkv__V1__GetRequest *request,
+                   Raftkv__V1__TransactionResult *result) {
+    Raftkv__V1__GetResponse *get = xmalloc(sizeof *get);
+
+    raftkv__v1__get_response__init(get);
+    result->body_case = RAFTKV__V1__TRANSACTION_RESULT__BODY_GET;
+    result->get = get;
+    get->revision = run->slice->revision;
+    if (run->writer.extended && request->revision > 0)
+        get->current_revision = run->writer.revision;
+    return get_item(run, request->key, &get->item);
+}
+
+static struct kv_list_options list_options(const struct run *run,
+                                           const Raftkv__V1__ListRequest *request) {
+    struct kv_list_options options = kv_list_options_of(request);
+
+    if (run->writer.extended)
+        return options;
+    return (struct kv_list_options){
+        .range = options.range,
+        .reverse = options.reverse,
+        .limit = options.limit,
+        .max_bytes = options.max_bytes,
+        .keys_only = options.keys_only,
+        .count_only = options.count_only,
+    };
+}
+
+/* The continuation is the last key: the service makes one of it that clients can pass on. */
+static int run_list(struct run *run, const Raftkv__V1__ListRequest *request,
+                    Raftkv__V1__TransactionResult *result) {
+    struct kv_list_options options = list_options(run, request);
+    struct kv_list *list = &run->transaction->list;
+    Raftkv__V1__ListResponse *response;
+    int r = kv_list(run->slice, &options, list);
+
+    if (r != 0)
+        return r;
+    response = xmalloc(sizeof *response);
+    raftkv__v1__list_response__init(response);
+    result->body_case = RAFTKV__V1__TRANSACTION_RESULT__BODY_LIST;
+    result->list = response;
+    response->revision = list->revision;
+    response->total = list->total;
+    if (run->writer.extended && request->revision > 0)
+        response->current_revision = run->writer.revision;
+    if (list->more) {
+        response->continuation = copy(list->last.data, list->last.size);
+        response->next = copy(list->next.data, list->next.size);
+    }
+    if (options.count_only)
+        response->count = list->count;
+    else
+        r = take_items(run, list, &response->n_items, &response->items);
+    /* Nested transactions can hold enough lists for these two keys to matter. */
+    if (r == 0 && list->more && run->writer.extended)
+        r = count_bytes(run, list->last.size + list->next.size);
+    kv_list_deinit(list);
+    return r;
+}
+
+static int run_read(struct run *run, const Raftkv__V1__TransactionOperation *operation,
+                    Raftkv__V1__TransactionResult *result) {
+    bool is_get = operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_GET;
+    uint64_t revision = is_get ? operation->get->revision : operation->list->revision;
+    bool latest = run->slice->latest;
+    int r = revision > 0 && run->writer.extended
+                ? kv_slice_rewind(run->slice, revision, run->logged)
+                : 0;
+
+    if (r > 0 && run->logged) {
+        run->revision_error = run->revision_error ?: r;
+        return 0;
+    }
+    if (r == 0)
+        r = is_get ? run_get(run, operation->get, result) : run_list(run, operation->list, result);
+    run->slice->revision = run->writer.revision;
+    run->slice->latest = latest;
+    return r;
+}
+
+/* A put with ignore_value or ignore_lease. */
+static int update(struct run *run, const Raftkv__V1__PutRequest *request, bool *ret_existed) {
+    struct bytes key = bytes_of(request->key), value = bytes_of(request->value);
+    _cleanup_free_ uint8_t *kept = NULL;
+    struct writer writer = run->writer;
+    struct state_record old;
+    int r = kv_lookup(run->slice, key, !request->ignore_value, &old);
+
+    if (r != 0)
+        return r == ERROR_NOT_FOUND ? KV_NO_SUCH_KEY : r;
+    if (request->ignore_value) {
+        run->kept_bytes += old.value_size;
+        if (run->kept_bytes > VALUE_SIZE_MAX)
+            return KV_LIMIT_KEPT_BYTES;
+        kept = copy(old.value, old.value_size).data;
+        value = (struct bytes){kept, old.value_size};
+    }
+    if (request->ignore_lease)
+        writer.user = 0; /* the key may stay with another user's lease */
+    return write_put(&writer, key, value, request->ignore_lease ? old.lease : request->lease,
+                     ret_existed);
+}
+
+static int run_put(struct run *run, const Raftkv__V1__PutRequest *request,
+                   Raftkv__V1__TransactionResult *result) {
+    Raftkv__V1__PutResponse *put = xmalloc(sizeof *put);
+    bool existed = false;
+    int r = 0;
+
+    raftkv__v1__put_response__init(put);
+    result->body_case = RAFTKV__V1__TRANSACTION_RESULT__BODY_PUT;
+    result->put = put;
+    if (request->previous)
+        r = get_item(run, request->key, &put->previous);
+    if (r == 0 && run->writer.extended && (request->ignore_value || request->ignore_lease))
+        r = update(run, request, &existed);
+    else if (r == 0)
+        r = write_put(&run->writer, bytes_of(request->key), bytes_of(request->value),
+                      request->lease, &existed);
+    if (r == 0 && request->lease > 0 && !run->writer.extended)
+        r = lease_check_old_limit(run->writer.state, request->lease);
+    put->revision = run->writer.revision;
+    put->created = !existed;
+    return r;
+}
+
+/* Everything in the range, or a kv_limit. */
+static int take_range(struct run *run, const struct kv_range *range,
+                      Raftkv__V1__DeleteResponse *response) {
+    struct kv_list_options options = {
+        .range = *range,
+        .limit = LIST_ITEMS_MAX,
+        .max_bytes = TRANSACTION_ANSWER_MAX,
+    };
+    struct kv_list list = {0};
+    int r = kv_list(run->slice, &options, &list);
+
+    if (r == 0 && list.more)
+        r = list.count == LIST_ITEMS_MAX ? KV_LIMIT_ANSWER_KEYS : KV_LIMIT_ANSWER_BYTES;
+    else if (r == 0)
+        r = take_items(run, &list, &response->n_previous, &response->previous);
+    kv_list_deinit(&list);
+    return r;
+}
+
+static int delete_key(struct run *run, const Raftkv__V1__DeleteRequest *request,
+                      Raftkv__V1__DeleteResponse *response) {
+    Raftkv__V1__KeyValue *item = NULL;
+    bool existed = false;
+    int r = request->previous ? get_item(run, request->key, &item) : 0;
+
+    if (item) {
+        response->previous = xmalloc(sizeof *response->previous);
+        response->previous[0] = item;
+        response->n_previous = 1;
+    }
+    if (r == 0)
+        r = write_delete(&run->writer, bytes_of(request->key), &existed);
+    response->deleted = existed;
+    return r;
+}
+
+static int delete_range(struct run *run, const Raftkv__V1__DeleteRequest *request,
+                        Raftkv__V1__DeleteResponse *response) {
+    struct kv_range range = kv_range_of(request->range);
+    int r = request->previous ? take_range(run, &range, response) : 0;
+
+    if (r == 0)
+        r = write_delete_range(&run->writer, &range, &run->allowance, &response->deleted);
+    return r;
+}
+
+static int run_delete(struct run *run, const Raftkv__V1__DeleteRequest *request,
+                      Raftkv__V1__TransactionResult *result) {
+    Raftkv__V1__DeleteResponse *response = xmalloc(sizeof *response);
+    int r;
+
+    raftkv__v1__delete_response__init(response);
+    result->body_case = RAFTKV__V1__TRANSACTION_RESULT__BODY_DELETE;
+    result->delete_ = response;
+    r = (request->range ? delete_range : delete_key)(run, request, response);
+    response->revision = run->writer.revision;
+    response->existed = response->deleted > 0;
+    return r;
+}
+
+int operation_run(struct run *run, const Raftkv__V1__TransactionOperation *operation,
+                  Raftkv__V1__TransactionResult *result) {
+    switch (operation->body_case) {
+    case RAFTKV__V1__TRANSACTION_OPERATION__BODY_GET:
+    case RAFTKV__V1__TRANSACTION_OPERATION__BODY_LIST:
+        return run_read(run, operation, result);
+    case RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT:
+        return run_put(run, operation->put, result);
+    case RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE:
+        return run_delete(run, operation->delete_, result);
+    default:
+        return 0; /* the door lets none of these in */
+    }
+}

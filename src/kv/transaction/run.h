@@ -1,0 +1,23 @@
+/* One slice of a transaction; a transaction in the log has only one. Private to this folder. */
+#pragma once
+
+#include "kv/kv.h"
+#include "kv/write.h"
+
+struct run {
+    struct kv_transaction *transaction;
+    struct kv_slice *slice;
+    struct writer writer;
+    bool logged;
+    struct allowance allowance;
+    size_t kept_bytes; /* of the values that puts with ignore_value have written again */
+    /* Of the first read at an unavailable revision. As in etcd, errors of writes take precedence.
+     */
+    int revision_error;
+};
+
+/* Both return KV_AGAIN if they must be called again in the next slice. */
+int compare_evaluate(struct run *run, const Raftkv__V1__Compare *compare, bool *ret_holds);
+/* Runs a get, list, put or delete. The result has a body once it is complete. */
+int operation_run(struct run *run, const Raftkv__V1__TransactionOperation *operation,
+                  Raftkv__V1__TransactionResult *result);

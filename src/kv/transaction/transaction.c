@@ -1,0 +1,141 @@
+/*
+ * A transaction runs in two passes: decide() evaluates the conditions on all levels, and execute()
+ * runs the chosen operations. Their progress is recorded in the response, so a later slice skips
+ * what is already there.
+ */
+#include "kv/transaction/transaction.h"
+
+#include "base/defect.h"
+#include "base/limits.h"
+#include "kv/transaction/run.h"
+#include "proto/transactions.h"
+
+static Raftkv__V1__TransactionResponse *new_response(const struct run *run) {
+    Raftkv__V1__TransactionResponse *response = xmalloc(sizeof *response);
+
+    raftkv__v1__transaction_response__init(response);
+    response->revision = run->writer.revision;
+    return response;
+}
+
+static void add_results(const struct run *run, struct branch branch,
+                        Raftkv__V1__TransactionResponse *response) {
+    response->results = xmalloc((branch.count + 1) * sizeof *response->results);
+    response->n_results = branch.count;
+    for (size_t i = 0; i < branch.count; i++) {
+        Raftkv__V1__TransactionResult *result = xmalloc(sizeof *result);
+
+        raftkv__v1__transaction_result__init(result);
+        response->results[i] = result;
+        if (!operation_is_nested(branch.operations[i]))
+            continue;
+        result->body_case = RAFTKV__V1__TRANSACTION_RESULT__BODY_TRANSACTION;
+        result->transaction = new_response(run);
+    }
+}
+
+static int choose_branch(struct run *run, const Raftkv__V1__TransactionRequest *request,
+                         Raftkv__V1__TransactionResponse *response) {
+    bool holds = true;
+
+    while (holds && response->failed_compare < request->n_compares) {
+        const Raftkv__V1__Compare *compare = request->compares[response->failed_compare];
+        int r = run->slice->work > 0 ? compare_evaluate(run, compare, &holds) : KV_AGAIN;
+
+        if (r != 0)
+            return r;
+        response->failed_compare += holds;
+    }
+    response->succeeded = holds;
+    if (holds)
+        response->failed_compare = 0;
+    add_results(run, transaction_branch(request, holds), response);
+    return 0;
+}
+
+static int decide(struct run *run, const Raftkv__V1__TransactionRequest *request,
+                  Raftkv__V1__TransactionResponse *response) {
+    int r = response->results ? 0 : choose_branch(run, request, response);
+    struct branch branch = transaction_branch(request, response->succeeded);
+
+    for (size_t i = 0; r == 0 && i < response->n_results; i++)
+        if (operation_is_nested(branch.operations[i]) && !DEFECT(NESTED_COMPARE_AFTER_WRITES))
+            r = decide(run, branch.operations[i]->transaction, response->results[i]->transaction);
+    return r;
+}
+
+static int execute(struct run *run, const Raftkv__V1__TransactionRequest *request,
+                   Raftkv__V1__TransactionResponse *response) {
+    int r = DEFECT(NESTED_COMPARE_AFTER_WRITES) ? decide(run, request, response) : 0;
+    struct branch branch = transaction_branch(request, response->succeeded);
+
+    for (size_t i = 0; r == 0 && i < response->n_results; i++) {
+        const Raftkv__V1__TransactionOperation *operation = branch.operations[i];
+        Raftkv__V1__TransactionResult *result = response->results[i];
+
+        run->writer.operation = (response->succeeded ? 0 : OPERATIONS_OF_TRANSACTION_MAX) + i;
+        if (operation_is_nested(operation))
+            r = execute(run, operation->transaction, result->transaction);
+        else if (result->body_case == RAFTKV__V1__TRANSACTION_RESULT__BODY__NOT_SET)
+            r = run->slice->work > 0 ? operation_run(run, operation, result) : KV_AGAIN;
+    }
+    if (DEFECT(TRANSACTION_IN_PART) && r == 0 && branch.count > 1 &&
+        branch.operations[0]->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT)
+        r = write_delete(&run->writer, bytes_of(branch.operations[0]->put->key), &(bool){false});
+    return r;
+}
+
+static int run_slice(struct run *run, const Raftkv__V1__TransactionRequest *request) {
+    struct kv_transaction *transaction = run->transaction;
+    int r;
+
+    if (!transaction->response)
+        transaction->response = new_response(run);
+    r = decide(run, request, transaction->response);
+    if (r == 0)
+        r = execute(run, request, transaction->response);
+    return r != 0 ? r : run->revision_error;
+}
+
+void kv_transaction_deinit(struct kv_transaction *transaction) {
+    raftkv__v1__transaction_response__free_unpacked(TAKE(transaction->response), NULL);
+    buffer_deinit(&transaction->compare_resume);
+    kv_list_deinit(&transaction->list);
+}
+
+int transaction_run(const struct writer *writer, const Raftkv__V1__TransactionRequest *request,
+                    Raftkv__V1__TransactionResponse **ret) {
+    _cleanup_(kv_transaction_deinit) struct kv_transaction transaction = {0};
+    struct kv_slice slice = {
+        .state = writer->state,
+        .revision = writer->revision,
+        .latest = true,
+        .work = UINT64_MAX,
+        .limited = writer->extended,
+    };
+    struct run run = {
+        .transaction = &transaction,
+        .slice = &slice,
+        .writer = *writer,
+        .logged = true,
+        .allowance = {.keys = RANGE_DELETE_KEYS_MAX, .bytes = RANGE_DELETE_BYTES_MAX},
+    };
+    int r = run_slice(&run, request);
+
+    if (writer->answered)
+        *writer->answered += transaction.bytes;
+    if (r == 0)
+        *ret = TAKE(transaction.response);
+    return r;
+}
+
+int kv_read_transaction(struct kv_slice *slice, const Raftkv__V1__TransactionRequest *request,
+                        struct kv_transaction *transaction) {
+    struct run run = {
+        .transaction = transaction,
+        .slice = slice,
+        .writer = {.revision = slice->revision, .extended = true},
+    };
+
+    return run_slice(&run, request);
+}
