@@ -12,6 +12,7 @@ class Refused(Exception):
 
     def __init__(self, error):
         self.code = raftkv.ErrorCode.Name(error.code).removeprefix("ERROR_CODE_")
+        self.reason = raftkv.ErrorReason.Name(error.reason).removeprefix("ERROR_REASON_")
         self.message = error.message
         self.outcome_unknown = error.outcome_unknown
         self.leader_name = error.leader_name

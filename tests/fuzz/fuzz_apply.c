@@ -10,6 +10,7 @@
 
 #include "base/without_const.h"
 #include "fuzz.h"
+#include "commands.h"
 #include "kv/command.h"
 #include "kv/kv.h"
 
@@ -70,7 +71,7 @@ static bool model_delete(const Raftkv__V1__DeleteCommand *delete) {
 
 /* What is expected of one command. Those that no door lets through are skipped by every member. */
 static struct kv_result model_command(const uint8_t *data, size_t size, uint64_t index) {
-    Raftkv__V1__Command *command = raftkv__v1__command__unpack(NULL, size, data);
+    Raftkv__V1__Command *command = reference_decode(data, size);
     struct kv_result result = {.code = ERROR_OK, .revision = index};
 
     if (command && command->body_case == RAFTKV__V1__COMMAND__BODY_PUT)

@@ -4,11 +4,12 @@
  * Input: 2 bytes, the size of the first command; the first; the second.
  */
 #include "fuzz.h"
+#include "commands.h"
 #include "kv/command.h"
 #include "kv/kv.h"
 
 static Raftkv__V1__Command *decode_plainly(struct input input) {
-    Raftkv__V1__Command *command = raftkv__v1__command__unpack(NULL, input.size, input.data);
+    Raftkv__V1__Command *command = reference_decode(input.data, input.size);
 
     if (command && command->body_case == RAFTKV__V1__COMMAND__BODY__NOT_SET) {
         raftkv__v1__command__free_unpacked(command, NULL);

@@ -48,7 +48,7 @@ test_kv_fixture = static_library(
   dependencies: [cmocka, dep_proto],
   include_directories: includes,
 )
-foreach name : ['kv', 'kv_access', 'kv_history', 'kv_lease_model', 'kv_leases', 'kv_range_deletes', 'kv_transactions']
+foreach name : ['kv', 'kv_access', 'kv_history', 'kv_lease_model', 'kv_leases', 'kv_range_deletes', 'kv_rules', 'kv_transactions']
   test(
     name,
     executable(
@@ -295,7 +295,7 @@ service_world = static_library(
   dependencies: [dep_proto, cmocka],
   include_directories: includes,
 )
-foreach name : ['service_validate', 'service_flow', 'service_forward', 'service_execute', 'service_cluster', 'service_life', 'service_backups', 'service_joins', 'service_leases', 'service_office', 'service_operations', 'service_range_deletes', 'service_read_index', 'service_sessions', 'service_stats', 'service_transactions']
+foreach name : ['service_validate', 'service_flow', 'service_forward', 'service_execute', 'service_cluster', 'service_life', 'service_backups', 'service_joins', 'service_leases', 'service_office', 'service_operations', 'service_range_deletes', 'service_read_index', 'service_sessions', 'service_slices', 'service_stats', 'service_transactions']
   test(
     name,
     executable(

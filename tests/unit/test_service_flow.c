@@ -1,10 +1,10 @@
 /* Requests with large responses wait until their caller has room for them. */
 #include "test_service_world.h"
 
-enum { CALLERS = 40, FIRST_WINDOW = 4, MIB = 1024 * 1024 };
+enum { CALLERS = 40, MANY = 500, FIRST_WINDOW = 4, MIB = 1024 * 1024 };
 
 static struct flow flow;
-static struct caller callers[CALLERS];
+static struct caller callers[MANY];
 static bool room;
 
 static bool has_room(struct flow *asked) {
@@ -22,7 +22,7 @@ static int set_up(void **state) {
 
 static int tear_down(void **state) {
     world_teardown(state);
-    for (size_t i = 0; i < CALLERS; i++)
+    for (size_t i = 0; i < MANY; i++)
         caller_clear(&callers[i]);
     return 0;
 }
@@ -162,6 +162,57 @@ static void plain_writes_in_the_queue_do_not_stop_the_reading_of_requests(void *
     assert_false(flow_is_backed_up(&flow));
 }
 
+static void an_unordered_flow_has_hundreds_of_limited_writes_in_flight(void **state) {
+    (void)state;
+    flow.unordered = true;
+    world.common_protocol = PROTOCOL_MAX;
+    for (size_t i = 0; i < MANY; i++)
+        submit(&flow, i, delete_with_previous());
+    assert_int_equal(world.proposed_count, MANY);
+    assert_in_range(world.response_limit, 1, 16 * MIB / MANY);
+    apply_all();
+}
+
+static void a_write_above_its_response_limit_is_repeated_with_a_full_reservation(void **state) {
+    (void)state;
+    flow.unordered = true;
+    world.common_protocol = PROTOCOL_MAX;
+    for (size_t i = 0; i < CALLERS; i++)
+        submit(&flow, i, delete_with_previous());
+    for (size_t i = 0; i < CALLERS; i++)
+        finish_proposal(NULL,
+                        &(struct kv_result){.code = ERROR_TOO_LARGE, .limit = KV_LIMIT_RESPONSE});
+    service_flush(world.service);
+    assert_int_equal(world.proposed_count, FIRST_WINDOW);
+    assert_int_equal(world.response_limit, 0);
+    while (world.proposed_count > 0)
+        apply_all();
+    for (size_t i = 0; i < CALLERS; i++)
+        assert_body(&callers[i], RAFTKV__V1__RESPONSE__BODY_DELETE);
+}
+
+static void note_resumed(struct flow *resumed) {
+    assert_false(flow_is_backed_up(resumed));
+    function_called();
+}
+
+static void a_flow_is_resumed_as_soon_as_its_queue_is_short(void **state) {
+    size_t count = 0;
+
+    (void)state;
+    flow.resumed = note_resumed;
+    room = false;
+    while (!flow_is_backed_up(&flow))
+        submit(&flow, count++, delete_with_previous());
+    expect_function_call(note_resumed);
+    room = true;
+    pass(1);
+    assert_int_equal(callers[0].answers, 0);
+    flow.resumed = NULL;
+    while (world.proposed_count > 0)
+        apply_all();
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void) {
@@ -170,6 +221,9 @@ int main(void) {
         TEST(small_responses_widen_the_window),
         TEST(many_flows_share_the_limit_of_the_node),
         TEST(a_write_that_never_gets_room_has_no_effect),
+        TEST(an_unordered_flow_has_hundreds_of_limited_writes_in_flight),
+        TEST(a_write_above_its_response_limit_is_repeated_with_a_full_reservation),
+        TEST(a_flow_is_resumed_as_soon_as_its_queue_is_short),
         TEST(only_large_reads_wait_for_room),
         TEST(a_large_answer_to_a_member_waits_until_the_link_has_room),
         TEST(reads_that_wait_for_a_revision_hold_no_reservation),

@@ -230,6 +230,13 @@ static const struct {
     {"transaction that reads", "transaction operations.get.key=a/x"},
     {"transaction that tests whether the key exists",
      "transaction compares.key=a/x compares:exists=1"},
+    {"transaction that compares a range", "transaction compares.range.prefix=a/ compares:lease=1"},
+    {"transaction that compares all keys", "transaction compares.range.from=a compares:lease=1"},
+    {"nested transaction that reads",
+     "transaction otherwise.transaction.otherwise.get.key=a/x always_respond=1"},
+    {"nested transaction that writes", "transaction operations.transaction.otherwise.put.key=a/x"},
+    {"put that keeps the value or lease", "put key=a/x ignore_value=1 ignore_lease=1"},
+    {"get at an earlier revision", "get key=a/x revision=1"},
     {"transaction that writes", "transaction operations.delete.key=a/x"},
     {"transaction that reads and writes",
      "transaction operations.delete.key=a/x otherwise.list.prefix=a/"},
@@ -390,15 +397,19 @@ static const struct {
     const ProtobufCMessageDescriptor *type;
     const char *fields;
 } looked_at[] = {
-    {&raftkv__v1__put_request__descriptor, "key value only_if previous lease"},
-    {&raftkv__v1__get_request__descriptor, "key stale min_revision"},
+    {&raftkv__v1__put_request__descriptor,
+     "key value only_if previous lease ignore_value ignore_lease"},
+    {&raftkv__v1__get_request__descriptor, "key stale min_revision revision allow_missing"},
     {&raftkv__v1__delete_request__descriptor, "key range only_if previous"},
-    {&raftkv__v1__list_request__descriptor, "prefix from limit max_bytes stale keys_only "
-                                            "continuation to reverse count_only min_revision"},
-    {&raftkv__v1__transaction_request__descriptor, "compares operations otherwise"},
-    {&raftkv__v1__transaction_operation__descriptor, "get list put delete"},
+    {&raftkv__v1__list_request__descriptor,
+     "prefix from limit max_bytes stale keys_only "
+     "continuation to reverse count_only min_revision revision sort min_create_revision "
+     "max_create_revision min_modify_revision max_modify_revision with_total with_sizes"},
+    {&raftkv__v1__transaction_request__descriptor,
+     "compares operations otherwise always_respond stale"},
+    {&raftkv__v1__transaction_operation__descriptor, "get list put delete transaction"},
     {&raftkv__v1__compare__descriptor,
-     "key relation exists create_revision modify_revision version value"},
+     "key relation exists create_revision modify_revision version value lease range"},
     {&raftkv__v1__key_range__descriptor, "prefix from to"},
     {&raftkv__v1__watch_request__descriptor,
      "keys ranges from_revision keys_only previous without_puts without_deletes"},

@@ -186,7 +186,8 @@ static void leases_keep_within_their_limits(void **state) {
     (void)state;
     for (size_t i = 0; i < sizeof times / sizeof times[0]; i++) {
         grant.ttl_ms = times[i].ttl_ms;
-        assert_refused(RAFTKV__V1__REQUEST__BODY_GRANT_LEASE, &grant, times[i].code, "30 days");
+        assert_refused(RAFTKV__V1__REQUEST__BODY_GRANT_LEASE, &grant, times[i].code,
+                       "9000000000000 ms");
     }
     renew.leases = ids;
     assert_refused(RAFTKV__V1__REQUEST__BODY_RENEW_LEASES, &renew, ERROR_INVALID_ARGUMENT,
