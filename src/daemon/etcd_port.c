@@ -1,6 +1,6 @@
 #include "daemon/etcd_port.h"
 
-#include "api/rpc/rpc.h"
+#include "api/etcd/etcd.h"
 #include "base/journal.h"
 
 static void warn_if_unprotected(struct etcd_port *port, const struct etcd_port_options *how) {
@@ -33,6 +33,7 @@ int etcd_port_open(struct etcd_port *port, const struct etcd_port_options *how,
         return r;
     warn_if_unprotected(port, how);
     port->rpc = rpc_server_new(port->http, how->service, how->options->plain_passwords);
+    port->etcd = etcd_new(how->loop, how->service, port->rpc);
     return 0;
 }
 
@@ -60,4 +61,5 @@ void etcd_port_close(struct etcd_port *port) {
         return;
     http_server_close(port->http, on_closed, port);
     port->rpc = rpc_server_free(port->rpc);
+    port->etcd = etcd_free(port->etcd);
 }

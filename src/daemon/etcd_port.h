@@ -7,6 +7,7 @@
 struct etcd_port {
     struct http_server *http; /* NULL: not open, or closed */
     struct rpc_server *rpc;
+    struct etcd *etcd;
 };
 
 struct etcd_port_options {

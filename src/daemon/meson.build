@@ -16,7 +16,7 @@ lib_whole = static_library(
   dependencies: [dep_proto, node_dependencies, libuv, libsystemd],
   include_directories: includes,
 )
-daemon_rooms = [lib_whole, lib_daemon, lib_bus, lib_native, lib_rpc, lib_peer, lib_tls, lib_offline] + node_rooms
+daemon_rooms = [lib_whole, lib_daemon, lib_bus, lib_native, lib_etcd, lib_rpc, lib_peer, lib_tls, lib_offline] + node_rooms
 daemon_dependencies = [dep_proto, node_dependencies, libuv, libsystemd]
 
 raftkvd = executable(

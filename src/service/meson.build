@@ -57,6 +57,7 @@ lib_service = static_library(
     'lease/lease.c',
     'lease/leases.c',
     'lease/table.c',
+    'position.c',
     'service.c',
     'watch/watch.c',
     'watch/watch_begin.c',

@@ -1,0 +1,49 @@
+#include "api/etcd/core/adapter.h"
+
+#include "api/etcd/core/messages.h"
+
+uint64_t etcd_revision(const struct etcd *etcd) {
+    return MAX(etcd->revision, service_position(etcd->service).applied);
+}
+
+bool etcd_is_upgraded(const struct etcd *etcd) {
+    return service_members_speak(etcd->service, PROTOCOL_OF_NESTED_TRANSACTIONS);
+}
+
+void etcd_task_init(struct etcd_task *task, void (*run)(struct etcd_task *task)) {
+    list_init(&task->link);
+    task->run = run;
+}
+
+static void run_tasks(uv_timer_t *timer) {
+    struct etcd *etcd = timer->data;
+    struct list tasks, *element;
+
+    list_init(&tasks);
+    list_move(&tasks, &etcd->tasks);
+    while ((element = list_pop(&tasks))) {
+        struct etcd_task *task = container_of(element, struct etcd_task, link);
+
+        task->run(task);
+    }
+}
+
+void etcd_schedule(struct etcd *etcd, struct etcd_task *task) {
+    if (!list_empty(&task->link))
+        return;
+    if (list_empty(&etcd->tasks))
+        uv_timer_start(&etcd->task_timer, run_tasks, 1, 0);
+    list_append(&etcd->tasks, &task->link);
+}
+
+static void discard(void *data, const Raftkv__V1__Response *response) {
+    (void)data;
+    (void)response;
+}
+
+void etcd_submit_orphan(struct etcd *etcd, const struct asker *asker,
+                        const Raftkv__V1__Request *request) {
+    const struct service_caller caller = {.door = ETCD_DOOR, .asker = *asker, .reply = discard};
+
+    service_handle_for(etcd->service, etcd_copy_request(request), &caller);
+}

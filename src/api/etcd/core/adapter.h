@@ -1,0 +1,50 @@
+/* The state that all calls on the etcd port share. */
+#pragma once
+
+#include <uv.h>
+
+#include "api/rpc/rpc.h"
+#include "proto/etcd/messages.h"
+#include "service/position.h"
+
+#define ETCD_DOOR "etcd"
+
+enum {
+    ETCD_TIMEOUT_MS = 7000,                /* of a native request; the same as etcd's */
+    ETCD_LONG_TIMEOUT_MS = 10 * 60 * 1000, /* of one whose work grows with the number of keys */
+    ETCD_TICK_MS = 500,
+    ETCD_ASSEMBLY_MAX = 128 * 1024 * 1024, /* bytes of all responses that are being assembled */
+};
+
+struct etcd {
+    struct service *service;
+    uint64_t revision; /* the highest in any response */
+    struct list calls;
+    uv_timer_t tick; /* runs while there are calls */
+    struct list tasks;
+    uv_timer_t task_timer;
+    size_t assembly_bytes;
+    unsigned open_handles;
+};
+
+/*
+ * The latest revision that this node knows. A follower can answer a write before it has applied it,
+ * so this may be ahead of its state.
+ */
+uint64_t etcd_revision(const struct etcd *etcd);
+/* Whether every member understands the options of protocol 5. */
+bool etcd_is_upgraded(const struct etcd *etcd);
+
+/* Work that runs within a millisecond, for callbacks that must not call the service. To cancel a
+ * task, remove it from its list. */
+struct etcd_task {
+    struct list link;
+    void (*run)(struct etcd_task *task);
+};
+void etcd_task_init(struct etcd_task *task, void (*run)(struct etcd_task *task));
+/* Does nothing if the task is already scheduled. */
+void etcd_schedule(struct etcd *etcd, struct etcd_task *task);
+
+/* Submits a copy of a request that cleans up after a call, and discards the response. */
+void etcd_submit_orphan(struct etcd *etcd, const struct asker *asker,
+                        const Raftkv__V1__Request *request);

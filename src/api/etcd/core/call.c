@@ -1,0 +1,262 @@
+#include "api/etcd/core/call.h"
+
+#include "base/check.h"
+#include "proto/requests.h"
+#include "service/auth/ticket.h"
+#include "service/watch/watcher.h"
+
+/* ---- ending ---- */
+
+static void release(struct etcd_call *call) {
+    list_remove(&call->link);
+    if (call->pending)
+        service_cancel(call->etcd->service, TAKE(call->pending));
+    if (call->release)
+        call->release(call);
+    etcd_unreserve(call);
+}
+
+void etcd_finish(struct etcd_call *call) {
+    release(call);
+    rpc_finish(call->rpc);
+}
+
+/* The response may point into what `release` frees. */
+void etcd_reply(struct etcd_call *call, const ProtobufCMessage *response) {
+    if (call->release) {
+        rpc_send(call->rpc, response);
+        etcd_finish(call);
+        return;
+    }
+    release(call);
+    rpc_reply(call->rpc, response);
+}
+
+void etcd_reply_header(struct etcd_call *call, uint64_t revision) {
+    Etcd__HeaderResponse response = ETCD__HEADER_RESPONSE__INIT;
+
+    response.header = etcd_header(call, revision);
+    etcd_reply(call, &response.base);
+}
+
+void etcd_fail(struct etcd_call *call, enum rpc_code code, const char *text) {
+    _cleanup_free_ char *message = NULL;
+
+    if (call->pending && call->pending_writes) {
+        code = etcd_outcome_unknown.code;
+        text = etcd_outcome_unknown.text;
+    }
+    if (call->has_written) {
+        code = etcd_outcome_unknown.code;
+        message = xasprintf("The write took effect, but its response is not available: %s", text);
+    } else {
+        message = xstrdup(text);
+    }
+    release(call);
+    rpc_fail(call->rpc, code, message);
+}
+
+void etcd_fail_native(struct etcd_call *call, const Raftkv__V1__Error *error) {
+    struct etcd_status status = etcd_status_of(error, &call->asker, call->has_token);
+
+    etcd_fail(call, status.code, status.text);
+}
+
+void etcd_fail_assembly(struct etcd_call *call) {
+    _cleanup_free_ char *text =
+        xasprintf("The responses being assembled on this node exceed %d bytes. Request less data, "
+                  "or use Range, which has no such limit.",
+                  ETCD_ASSEMBLY_MAX);
+
+    etcd_fail(call, RPC_RESOURCE_EXHAUSTED, text);
+}
+
+void etcd_call_cancelled(struct rpc_call *rpc) {
+    release(rpc_data(rpc));
+}
+
+/* ---- time ---- */
+
+/* The second limit is for requests with a long timeout; the others have expired by then. */
+static bool has_waited_too_long(const struct etcd_call *call) {
+    if (call->requires_leader)
+        return call->leaderless_ms >= WATCH_NO_LEADER_MS;
+    return call->leaderless_ms > ETCD_TIMEOUT_MS + 2 * ETCD_TICK_MS && call->pending &&
+           call->pending_needs_leader;
+}
+
+static void on_tick(uv_timer_t *timer) {
+    struct etcd *etcd = timer->data;
+    struct list calls, *element;
+    bool has_leader;
+
+    if (list_empty(&etcd->calls)) {
+        uv_timer_stop(timer);
+        return;
+    }
+    has_leader = service_position(etcd->service).leader != 0;
+    list_init(&calls);
+    list_move(&calls, &etcd->calls);
+    while ((element = list_pop(&calls))) {
+        struct etcd_call *call = container_of(element, struct etcd_call, link);
+
+        list_append(&etcd->calls, element);
+        call->leaderless_ms = has_leader ? 0 : call->leaderless_ms + ETCD_TICK_MS;
+        if (has_waited_too_long(call))
+            etcd_fail(call, RPC_UNAVAILABLE, ETCD_NO_LEADER);
+        else if (call->tick)
+            call->tick(call);
+    }
+}
+
+/* ---- starting ---- */
+
+static void identify(struct etcd_call *call) {
+    const char *token = rpc_metadata(call->rpc, "token");
+
+    if (!token)
+        token = rpc_metadata(call->rpc, "authorization");
+    call->has_token = token && token[0];
+    if (call->has_token)
+        ticket_identify(call->etcd->service, token, &call->asker);
+}
+
+struct etcd_call *etcd_call_open(struct rpc_call *rpc) {
+    const char *has_leader = rpc_metadata(rpc, "hasleader");
+    bool requires_leader = has_leader && strcmp(has_leader, "true") == 0;
+    struct etcd *etcd = rpc_context(rpc);
+    struct etcd_call *call;
+
+    if (requires_leader && service_position(etcd->service).leader == 0) {
+        rpc_fail(rpc, RPC_UNAVAILABLE, ETCD_NO_LEADER);
+        return NULL;
+    }
+    call = arena_take(rpc_arena(rpc), sizeof *call);
+    *call = (struct etcd_call){
+        .etcd = etcd,
+        .rpc = rpc,
+        .asker = *rpc_asker(rpc),
+        .requires_leader = requires_leader,
+        .header = ETCD__RESPONSE_HEADER__INIT,
+    };
+    identify(call);
+    rpc_set_data(rpc, call);
+    list_append(&etcd->calls, &call->link);
+    if (!uv_is_active((uv_handle_t *)&etcd->tick))
+        uv_timer_start(&etcd->tick, on_tick, ETCD_TICK_MS, ETCD_TICK_MS);
+    return call;
+}
+
+void etcd_call_dispatch(struct rpc_call *rpc, const ProtobufCMessage *request) {
+    const etcd_handler *handler = rpc_method(rpc)->detail;
+    struct etcd_call *call = etcd_call_open(rpc);
+
+    if (!call)
+        return;
+    call->request = request;
+    (*handler)(call);
+}
+
+void etcd_call_refuse(struct rpc_call *rpc, const ProtobufCMessage *request) {
+    (void)request;
+    rpc_fail(rpc, RPC_UNIMPLEMENTED, rpc_method(rpc)->detail);
+}
+
+void etcd_call_writable(struct rpc_call *rpc) {
+    struct etcd_call *call = rpc_data(rpc);
+
+    if (call && call->writable)
+        call->writable(call);
+}
+
+/* ---- memory ---- */
+
+void *etcd_alloc(struct etcd_call *call, size_t size) {
+    return memset(arena_take(rpc_arena(call->rpc), size), 0, size);
+}
+
+bool etcd_reserve(struct etcd_call *call, size_t size) {
+    if (call->etcd->assembly_bytes + size > ETCD_ASSEMBLY_MAX)
+        return false;
+    call->etcd->assembly_bytes += size;
+    call->assembly_bytes += size;
+    return true;
+}
+
+void etcd_unreserve(struct etcd_call *call) {
+    call->etcd->assembly_bytes -= call->assembly_bytes;
+    call->assembly_bytes = 0;
+}
+
+/* ---- native requests ---- */
+
+static void on_response(void *data, const Raftkv__V1__Response *response) {
+    struct etcd_call *call = data;
+
+    call->pending = NULL;
+    if (response->error && !call->takes_errors)
+        etcd_fail_native(call, response->error);
+    else
+        call->done(call, response);
+}
+
+static void submit(struct etcd_call *call, const Raftkv__V1__Request *request, etcd_done done) {
+    const struct service_caller caller = {
+        .door = ETCD_DOOR,
+        .asker = call->asker,
+        .client = rpc_service_client(call->rpc),
+        .flow = rpc_flow(call->rpc),
+        .reply = on_response,
+        .data = call,
+    };
+    Raftkv__V1__Request *copy = etcd_copy_request(request);
+    struct call *pending;
+
+    check(!call->pending);
+    if (copy->timeout_ms == 0)
+        copy->timeout_ms = ETCD_TIMEOUT_MS;
+    call->done = done;
+    call->pending_writes = request_writes(request);
+    call->pending_needs_leader = request_needs_leader(request);
+    pending = service_handle_for(call->etcd->service, copy, &caller);
+    if (pending) /* otherwise `done` has run, and the call may be gone */
+        call->pending = pending;
+}
+
+void etcd_submit(struct etcd_call *call, const Raftkv__V1__Request *request, etcd_done done) {
+    call->takes_errors = false;
+    submit(call, request, done);
+}
+
+void etcd_try(struct etcd_call *call, const Raftkv__V1__Request *request, etcd_done done) {
+    call->takes_errors = true;
+    submit(call, request, done);
+}
+
+struct watcher *etcd_start_watcher(struct etcd_call *call, Raftkv__V1__WatchRequest *request,
+                                   service_reply send, bool (*takes)(void *data), void *data) {
+    const struct watcher_options options = {
+        .asker = call->asker,
+        .client = rpc_service_client(call->rpc),
+        .send = send,
+        .takes = takes,
+        .data = data,
+        .allows_future = true,
+    };
+    struct watcher *watcher = watcher_new(call->etcd->service, &options);
+
+    watcher_handle(watcher, etcd_copy_request(NATIVE(WATCH, watch, request, .id = 1)));
+    return watcher;
+}
+
+Etcd__ResponseHeader *etcd_header(struct etcd_call *call, uint64_t revision) {
+    struct etcd *etcd = call->etcd;
+    struct service_position position = service_position(etcd->service);
+
+    etcd->revision = MAX(etcd->revision, revision > 0 ? revision : position.applied);
+    call->header.cluster_id = position.cluster_id;
+    call->header.member_id = position.member_id;
+    call->header.revision = (int64_t)(revision > 0 ? revision : etcd->revision);
+    call->header.raft_term = position.term;
+    return &call->header;
+}

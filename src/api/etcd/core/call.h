@@ -1,0 +1,114 @@
+/*
+ * api/etcd/core: what the methods of all etcd services share: the caller's identity, native
+ * requests, response headers and errors. It knows no particular method.
+ *
+ * A call ends with etcd_reply(), etcd_finish() or one of the etcd_fail functions, or from outside.
+ * In each case its native request is cancelled, `release` runs, and the call is gone.
+ */
+#pragma once
+
+#include "api/etcd/core/adapter.h"
+#include "api/etcd/core/errors.h"
+#include "api/etcd/core/messages.h"
+
+struct etcd_call;
+
+typedef void (*etcd_handler)(struct etcd_call *call);
+/* The response is valid until this returns. */
+typedef void (*etcd_done)(struct etcd_call *call, const Raftkv__V1__Response *response);
+
+struct etcd_call {
+    struct etcd *etcd;
+    struct rpc_call *rpc;
+    const void *request; /* of the method's type; NULL for a bidirectional call */
+    struct asker asker;  /* from the token or the client certificate */
+    bool has_token;
+
+    /* For the method; all start as NULL. */
+    void *data;
+    etcd_handler release;  /* frees `data`; must not use `rpc` */
+    etcd_handler writable; /* there is room again after rpc_has_room() returned false */
+    etcd_handler tick;     /* runs every ETCD_TICK_MS */
+
+    /* Set once the call has changed something, so that no later error claims otherwise. */
+    bool has_written;
+
+    /* Private. */
+    struct list link; /* in etcd->calls */
+    struct call *pending;
+    etcd_done done;
+    bool takes_errors, pending_writes, pending_needs_leader, requires_leader;
+    uint64_t leaderless_ms;
+    size_t assembly_bytes;
+    Etcd__ResponseHeader header;
+};
+
+/*
+ * A row for rpc_server_add(), whose context must be the `struct etcd`. The last arguments are the
+ * JSON paths, or NULL. For example:
+ *   ETCD_UNARY("/etcdserverpb.KV/Put", put_request, handle_put, "kv/put")
+ */
+#define ETCD_UNARY(...) ETCD_METHOD(RPC_UNARY, __VA_ARGS__)
+#define ETCD_SERVER_STREAM(...) ETCD_METHOD(RPC_SERVER_STREAM, __VA_ARGS__)
+#define ETCD_METHOD(kind_, path_, type, handler, ...)                                     \
+    {                                                                                     \
+        .path = (path_), .json_paths = {__VA_ARGS__}, .kind = (kind_),                    \
+        .request = &etcd__##type##__descriptor, .detail = &(const etcd_handler){handler}, \
+        .message = etcd_call_dispatch, .writable = etcd_call_writable,                    \
+        .cancelled = etcd_call_cancelled,                                                 \
+    }
+/* A row for a method that is answered with Unimplemented and this text. */
+#define ETCD_UNIMPLEMENTED(path_, text, ...)                                               \
+    {                                                                                      \
+        .path = (path_), .json_paths = {__VA_ARGS__}, .request = &etcd__empty__descriptor, \
+        .detail = (text), .message = etcd_call_refuse,                                     \
+    }
+
+/* The callbacks of these rows. */
+void etcd_call_dispatch(struct rpc_call *rpc, const ProtobufCMessage *request);
+void etcd_call_refuse(struct rpc_call *rpc, const ProtobufCMessage *request);
+void etcd_call_writable(struct rpc_call *rpc);
+void etcd_call_cancelled(struct rpc_call *rpc);
+/* For the open() of a bidirectional method. Returns NULL if it has refused the call. */
+struct etcd_call *etcd_call_open(struct rpc_call *rpc);
+
+/* Zeroed memory that lasts until the call ends. */
+void *etcd_alloc(struct etcd_call *call, size_t size);
+/* Accounts for memory in which a response is assembled from several native ones. Returns false if
+ * that would exceed ETCD_ASSEMBLY_MAX; the call can then end with etcd_fail_assembly(). */
+bool etcd_reserve(struct etcd_call *call, size_t size);
+/* Releases all that the call has reserved. Its end does so too. */
+void etcd_unreserve(struct etcd_call *call);
+
+/* A pointer to a temporary native request: NATIVE(PUT, put, &put), NATIVE(..., .timeout_ms = 9). */
+#define NATIVE(KIND, member, ...)                                                              \
+    (&(Raftkv__V1__Request){.base = PROTOBUF_C_MESSAGE_INIT(&raftkv__v1__request__descriptor), \
+                            .body_case = RAFTKV__V1__REQUEST__BODY_##KIND,                     \
+                            .member = __VA_ARGS__})
+
+/*
+ * Submits a copy of the request as the caller; one at a time. The timeout defaults to
+ * ETCD_TIMEOUT_MS. `done` may run before this returns, so do not use the call afterwards. An error
+ * ends the call, and `done` is not called.
+ */
+void etcd_submit(struct etcd_call *call, const Raftkv__V1__Request *request, etcd_done done);
+/* The same, but `done` also gets errors. */
+void etcd_try(struct etcd_call *call, const Raftkv__V1__Request *request, etcd_done done);
+
+/* Returns a new watcher with one native watch; see watcher_options. `send` may run before this
+ * returns. Free the watcher before the call ends. */
+struct watcher *etcd_start_watcher(struct etcd_call *call, Raftkv__V1__WatchRequest *request,
+                                   service_reply send, bool (*takes)(void *data), void *data);
+
+/* A header with this revision, or with etcd_revision() for 0. Valid until the next use. */
+Etcd__ResponseHeader *etcd_header(struct etcd_call *call, uint64_t revision);
+
+void etcd_reply(struct etcd_call *call, const ProtobufCMessage *response);
+/* Replies with a HeaderResponse. */
+void etcd_reply_header(struct etcd_call *call, uint64_t revision);
+/* Ends a stream successfully. */
+void etcd_finish(struct etcd_call *call);
+void etcd_fail(struct etcd_call *call, enum rpc_code code, const char *text);
+/* Fails with the code and text that etcd's clients expect for this error. */
+void etcd_fail_native(struct etcd_call *call, const Raftkv__V1__Error *error);
+void etcd_fail_assembly(struct etcd_call *call);

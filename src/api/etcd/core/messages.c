@@ -1,0 +1,172 @@
+#include "api/etcd/core/messages.h"
+
+#include "base/check.h"
+#include "base/limits.h"
+
+void *etcd_message_new(struct arena *arena, const ProtobufCMessageDescriptor *type) {
+    ProtobufCMessage *message = arena_take(arena, type->sizeof_message);
+
+    type->message_init(message);
+    return message;
+}
+
+void *etcd_pointers(struct arena *arena, size_t count) {
+    return count > 0 ? arena_take(arena, count * sizeof(void *)) : NULL;
+}
+
+/* ---- copies ---- */
+
+static void *duplicate(struct arena *arena, const void *data, size_t size) {
+    return memcpy(arena ? arena_take(arena, size) : xmalloc(size), data, size);
+}
+
+ProtobufCBinaryData etcd_copy_bytes(struct arena *arena, ProtobufCBinaryData bytes) {
+    return bytes_field(bytes.len > 0 ? duplicate(arena, bytes.data, bytes.len) : NULL, bytes.len);
+}
+
+/* Replaces what one value points to with a copy. */
+static void detach_value(struct arena *arena, const ProtobufCFieldDescriptor *field, void *value) {
+    void **pointer = value;
+
+    if (field->type == PROTOBUF_C_TYPE_BYTES)
+        *(ProtobufCBinaryData *)value = etcd_copy_bytes(arena, *(ProtobufCBinaryData *)value);
+    else if (field->type == PROTOBUF_C_TYPE_MESSAGE && *pointer)
+        *pointer = etcd_copy(arena, *pointer);
+    else if (field->type == PROTOBUF_C_TYPE_STRING && *pointer &&
+             (*pointer != field->default_value || field->label == PROTOBUF_C_LABEL_REPEATED))
+        *pointer = duplicate(arena, *pointer, strlen(*pointer) + 1);
+}
+
+static size_t element_size(ProtobufCType type) {
+    if (type == PROTOBUF_C_TYPE_BYTES)
+        return sizeof(ProtobufCBinaryData);
+    if (type == PROTOBUF_C_TYPE_MESSAGE || type == PROTOBUF_C_TYPE_STRING)
+        return sizeof(void *);
+    check(type == PROTOBUF_C_TYPE_UINT64); /* the only repeated number in what is copied */
+    return sizeof(uint64_t);
+}
+
+static void detach_array(struct arena *arena, const ProtobufCFieldDescriptor *field, char **array,
+                         size_t count) {
+    size_t size = element_size(field->type);
+
+    *array = count > 0 ? duplicate(arena, *array, count * size) : NULL;
+    for (size_t i = 0; i < count; i++)
+        detach_value(arena, field, *array + i * size);
+}
+
+void *etcd_copy(struct arena *arena, const ProtobufCMessage *message) {
+    const ProtobufCMessageDescriptor *type = message->descriptor;
+    ProtobufCMessage *copy = duplicate(arena, message, type->sizeof_message);
+
+    *copy = (ProtobufCMessage)PROTOBUF_C_MESSAGE_INIT(type); /* drops unknown fields */
+    for (unsigned i = 0; i < type->n_fields; i++) {
+        const ProtobufCFieldDescriptor *field = &type->fields[i];
+        const void *quantifier = (char *)copy + field->quantifier_offset;
+        void *value = (char *)copy + field->offset;
+
+        if (field->label == PROTOBUF_C_LABEL_REPEATED)
+            detach_array(arena, field, value, *(const size_t *)quantifier);
+        else if (!(field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) ||
+                 *(const uint32_t *)quantifier == field->id)
+            detach_value(arena, field, value);
+    }
+    return copy;
+}
+
+/* The bodies share one union, so there is no need to look at each of them. */
+Raftkv__V1__Request *etcd_copy_request(const Raftkv__V1__Request *request) {
+    Raftkv__V1__Request *copy = xmemdup(request, sizeof *request);
+
+    copy->put = etcd_copy(NULL, &request->put->base);
+    return copy;
+}
+
+size_t etcd_copy_size(const ProtobufCMessage *message, size_t items) {
+    enum { ITEM_OVERHEAD = 160 };
+
+    return protobuf_c_message_get_packed_size(message) + items * ITEM_OVERHEAD;
+}
+
+/* ---- items ---- */
+
+Etcd__KeyValue *etcd_item(struct arena *arena, const Raftkv__V1__KeyValue *item) {
+    Etcd__KeyValue *kv;
+
+    if (!item)
+        return NULL;
+    kv = ETCD_NEW(arena, key_value);
+    kv->key = item->key;
+    kv->create_revision = (int64_t)item->create_revision;
+    kv->mod_revision = (int64_t)item->modify_revision;
+    kv->version = (int64_t)item->version;
+    kv->value = item->value;
+    kv->lease = (int64_t)item->lease;
+    return kv;
+}
+
+Etcd__KeyValue **etcd_items(struct arena *arena, Raftkv__V1__KeyValue *const *items, size_t count) {
+    Etcd__KeyValue **kvs = etcd_pointers(arena, count);
+
+    for (size_t i = 0; i < count; i++)
+        kvs[i] = etcd_item(arena, items[i]);
+    return kvs;
+}
+
+/* ---- ranges ---- */
+
+int etcd_compare_keys(ProtobufCBinaryData a, ProtobufCBinaryData b) {
+    return bytes_compare((struct bytes){a.data, a.len}, (struct bytes){b.data, b.len});
+}
+
+bool etcd_is_single_key(ProtobufCBinaryData key, ProtobufCBinaryData end) {
+    return end.len == 0 && key.len <= KEY_SIZE_MAX;
+}
+
+static bool is_unbounded(ProtobufCBinaryData end) {
+    return end.len == 1 && end.data[0] == 0;
+}
+
+bool etcd_ends_before(ProtobufCBinaryData key, ProtobufCBinaryData end, ProtobufCBinaryData other) {
+    if (end.len == 0)
+        return etcd_compare_keys(key, other) < 0;
+    return !is_unbounded(end) && etcd_compare_keys(end, other) <= 0;
+}
+
+/* The first valid key at or after a bound; empty if there is none. Clients continue a list at the
+ * last key plus a zero byte, which can be longer than any key. */
+static ProtobufCBinaryData round_up(struct arena *arena, ProtobufCBinaryData bound) {
+    if (bound.len <= KEY_SIZE_MAX)
+        return bound;
+    bound.len = KEY_SIZE_MAX;
+    while (bound.len > 0 && bound.data[bound.len - 1] == UINT8_MAX)
+        bound.len--;
+    bound = etcd_copy_bytes(arena, bound);
+    if (bound.len > 0)
+        bound.data[bound.len - 1]++;
+    return bound;
+}
+
+static ProtobufCBinaryData successor(struct arena *arena, ProtobufCBinaryData key) {
+    uint8_t *next = memcpy(arena_take(arena, key.len + 1), key.data, key.len);
+
+    next[key.len] = 0;
+    return bytes_field(next, key.len + 1);
+}
+
+Raftkv__V1__KeyRange *etcd_range(struct arena *arena, ProtobufCBinaryData key,
+                                 ProtobufCBinaryData end) {
+    Raftkv__V1__KeyRange *range = NATIVE_NEW(arena, key_range);
+
+    range->from = round_up(arena, key);
+    if (!is_unbounded(end))
+        range->to = round_up(arena, end.len > 0 ? end : successor(arena, key));
+    if (range->from.len > 0 &&
+        (range->to.len == 0 || etcd_compare_keys(range->from, range->to) < 0))
+        return range;
+    /* Reversed bounds are invalid, so an empty range is one that starts after its prefix. */
+    range->prefix = bytes_field_of("a");
+    range->from = bytes_field_of("b");
+    range->to = bytes_field(NULL, 0);
+    return range;
+}

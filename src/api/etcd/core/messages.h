@@ -1,0 +1,38 @@
+/* Building and copying messages, and converting the keys and ranges that all services use. */
+#pragma once
+
+#include <sys/param.h>
+
+#include "proto/bytes.h"
+#include "proto/etcd/messages.h"
+#include "proto/unpack.h"
+
+/* A new, empty message: ETCD_NEW(arena, key_value), NATIVE_NEW(arena, put_request). */
+#define ETCD_NEW(arena, type) etcd_message_new(arena, &etcd__##type##__descriptor)
+#define NATIVE_NEW(arena, type) etcd_message_new(arena, &raftkv__v1__##type##__descriptor)
+void *etcd_message_new(struct arena *arena, const ProtobufCMessageDescriptor *type);
+/* Room for the elements of a repeated message field. */
+void *etcd_pointers(struct arena *arena, size_t count);
+
+/* Deep copies. Without an arena they are on the heap, as if they had been unpacked. */
+void *etcd_copy(struct arena *arena, const ProtobufCMessage *message);
+ProtobufCBinaryData etcd_copy_bytes(struct arena *arena, ProtobufCBinaryData bytes);
+/* A copy that the service can take over. */
+Raftkv__V1__Request *etcd_copy_request(const Raftkv__V1__Request *request);
+/* About how much memory a copy takes, if the message holds this many KeyValues. */
+size_t etcd_copy_size(const ProtobufCMessage *message, size_t items);
+
+/* The results of the following functions point to the bytes of their arguments. */
+
+/* Returns NULL for NULL. */
+Etcd__KeyValue *etcd_item(struct arena *arena, const Raftkv__V1__KeyValue *item);
+Etcd__KeyValue **etcd_items(struct arena *arena, Raftkv__V1__KeyValue *const *items, size_t count);
+
+int etcd_compare_keys(ProtobufCBinaryData a, ProtobufCBinaryData b);
+/* Whether a request's key and range_end name one valid key. */
+bool etcd_is_single_key(ProtobufCBinaryData key, ProtobufCBinaryData end);
+/* Whether a request's key and range_end select only keys before `other`. */
+bool etcd_ends_before(ProtobufCBinaryData key, ProtobufCBinaryData end, ProtobufCBinaryData other);
+/* The valid native range with the same keys as any key and range_end. */
+Raftkv__V1__KeyRange *etcd_range(struct arena *arena, ProtobufCBinaryData key,
+                                 ProtobufCBinaryData end);

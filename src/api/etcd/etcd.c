@@ -1,0 +1,46 @@
+#include "api/etcd/etcd.h"
+
+#include "api/etcd/concurrency/concurrency.h"
+#include "api/etcd/kv/kv.h"
+#include "api/etcd/lease/lease.h"
+#include "api/etcd/watch/watch.h"
+#include "base/check.h"
+
+static void open_timer(struct etcd *etcd, uv_loop_t *loop, uv_timer_t *timer) {
+    uv_timer_init(loop, timer);
+    timer->data = etcd;
+    etcd->open_handles++;
+}
+
+struct etcd *etcd_new(uv_loop_t *loop, struct service *service, struct rpc_server *rpc) {
+    struct etcd *etcd = xcalloc(1, sizeof *etcd);
+
+    etcd->service = service;
+    list_init(&etcd->calls);
+    list_init(&etcd->tasks);
+    open_timer(etcd, loop, &etcd->tick);
+    open_timer(etcd, loop, &etcd->task_timer);
+    etcd_add_kv(etcd, rpc);
+    etcd_add_watch(etcd, rpc);
+    etcd_add_lease(etcd, rpc);
+    etcd_add_keep_alive(etcd, rpc);
+    etcd_add_lock(etcd, rpc);
+    etcd_add_election(etcd, rpc);
+    return etcd;
+}
+
+static void on_closed(uv_handle_t *handle) {
+    struct etcd *etcd = handle->data;
+
+    if (--etcd->open_handles == 0)
+        free(etcd);
+}
+
+struct etcd *etcd_free(struct etcd *etcd) {
+    if (!etcd)
+        return NULL;
+    check(list_empty(&etcd->calls));
+    uv_close((uv_handle_t *)&etcd->tick, on_closed);
+    uv_close((uv_handle_t *)&etcd->task_timer, on_closed);
+    return NULL;
+}

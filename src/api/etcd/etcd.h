@@ -1,0 +1,17 @@
+/*
+ * api/etcd: etcd's v3 services as an adapter onto the request path (docs/internals/etcd.md). It
+ * translates messages and errors, and never stores data or decides who may do what. It may use
+ * base, proto, format, http, api/rpc, service and libuv.
+ */
+#pragma once
+
+#include <uv.h>
+
+#include "api/rpc/rpc.h"
+
+struct etcd;
+
+/* Adds all methods to `rpc`. */
+struct etcd *etcd_new(uv_loop_t *loop, struct service *service, struct rpc_server *rpc);
+/* After the end of all calls. The loop frees the memory. Takes NULL; returns NULL. */
+struct etcd *etcd_free(struct etcd *etcd);

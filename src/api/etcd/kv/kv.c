@@ -1,0 +1,253 @@
+#include "api/etcd/kv/kv.h"
+
+#include "api/etcd/kv/large_range.h"
+#include "api/etcd/kv/requests.h"
+#include "api/etcd/kv/responses.h"
+#include "api/etcd/kv/txn_reply.h"
+#include "api/etcd/kv/validate.h"
+#include "proto/reason.h"
+
+enum { SCRATCH_SIZE = 1024 }; /* enough for common requests and responses */
+
+static bool refuses(struct etcd_call *call, const char *error) {
+    if (error)
+        etcd_fail(call, RPC_INVALID_ARGUMENT, error);
+    return error != NULL;
+}
+
+/* A leader of an older release gives no reason. Its writes can only miss a lease. */
+static void fail_write(struct etcd_call *call, const Raftkv__V1__Response *response) {
+    if (etcd_error_is(response, ERROR_NOT_FOUND) && response->error->reason == REASON(NONE))
+        etcd_fail(call, RPC_NOT_FOUND, ETCD_LEASE_NOT_FOUND);
+    else
+        etcd_fail_native(call, response->error);
+}
+
+/*
+ * In etcd, even a serializable read sees the writes that the same member has acknowledged. Returns
+ * the revision that such a read has to wait for, or 0. Without a leader, it would wait in vain.
+ */
+static uint64_t unapplied_revision(const struct etcd *etcd) {
+    struct service_position position = service_position(etcd->service);
+
+    return position.applied < etcd->revision && position.leader != 0 ? etcd->revision : 0;
+}
+
+/* ---- Range ---- */
+
+static void on_get(struct etcd_call *call, const Raftkv__V1__Response *native) {
+    ARENA_ON_STACK(arena, SCRATCH_SIZE);
+    Etcd__RangeResponse *response = etcd_get_response(&arena, native->get);
+
+    response->header = etcd_header(call, MAX(native->get->revision, native->get->current_revision));
+    etcd_reply(call, &response->base);
+}
+
+static void on_list(struct etcd_call *call, const Raftkv__V1__Response *native) {
+    ARENA_ON_STACK(arena, SCRATCH_SIZE);
+    const Etcd__RangeRequest *request = call->request;
+    const Raftkv__V1__ListResponse *page = native->list;
+    uint64_t latest = MAX(page->revision, page->current_revision);
+    Etcd__RangeResponse *response;
+
+    if (etcd_list_is_partial(request, page)) {
+        const struct etcd_large_range range = {
+            .list = etcd_native_list(rpc_arena(call->rpc), request),
+            .limit = etcd_range_limit(request),
+            .header_revision = latest,
+            .count = page->total,
+            .was_latest = request->revision <= 0,
+        };
+
+        range.list->revision = page->revision;
+        etcd_send_large_range(call, &range);
+        return;
+    }
+    response = etcd_list_response(&arena, page);
+    response->header = etcd_header(call, latest);
+    etcd_reply(call, &response->base);
+}
+
+static void handle_range(struct etcd_call *call) {
+    ARENA_ON_STACK(arena, SCRATCH_SIZE);
+    const Etcd__RangeRequest *request = call->request;
+    uint64_t min_revision = request->serializable ? unapplied_revision(call->etcd) : 0;
+
+    if (refuses(call, etcd_validate_range(request)))
+        return;
+    if (etcd_range_is_get(request)) {
+        Raftkv__V1__GetRequest *get = etcd_native_get(&arena, request);
+
+        get->allow_missing = true;
+        get->stale = request->serializable;
+        get->min_revision = min_revision;
+        etcd_submit(call, NATIVE(GET, get, get), on_get);
+    } else {
+        Raftkv__V1__ListRequest *list = etcd_native_list(&arena, request);
+
+        list->stale = request->serializable;
+        list->min_revision = min_revision;
+        etcd_submit(call, NATIVE(LIST, list, list, .timeout_ms = ETCD_LONG_TIMEOUT_MS), on_list);
+    }
+}
+
+/* ---- Put ---- */
+
+static void on_put(struct etcd_call *call, const Raftkv__V1__Response *native) {
+    ARENA_ON_STACK(arena, SCRATCH_SIZE);
+    Etcd__PutResponse *response;
+
+    if (native->error) {
+        fail_write(call, native);
+        return;
+    }
+    response = etcd_put_response(&arena, native->put);
+    response->header = etcd_header(call, native->put->revision);
+    etcd_reply(call, &response->base);
+}
+
+static void handle_put(struct etcd_call *call) {
+    ARENA_ON_STACK(arena, SCRATCH_SIZE);
+
+    if (!refuses(call, etcd_validate_put(call->request)))
+        etcd_try(call, NATIVE(PUT, put, etcd_native_put(&arena, call->request)), on_put);
+}
+
+/* ---- DeleteRange ---- */
+
+static void reply_deleted(struct etcd_call *call, const Raftkv__V1__DeleteResponse *deleted) {
+    ARENA_ON_STACK(arena, SCRATCH_SIZE);
+    const Etcd__DeleteRangeRequest *request = call->request;
+    Etcd__DeleteRangeResponse *response;
+
+    if (request->prev_kv && deleted->n_previous < deleted->deleted) {
+        const struct etcd_large_range range = {
+            .list = etcd_native_deleted(rpc_arena(call->rpc), request, deleted->revision),
+            .limit = UINT64_MAX,
+            .header_revision = deleted->revision,
+            .count = deleted->deleted,
+            .is_delete = true,
+        };
+
+        etcd_send_large_range(call, &range);
+        return;
+    }
+    response = etcd_delete_response(&arena, deleted);
+    response->header = etcd_header(call, deleted->revision);
+    etcd_reply(call, &response->base);
+}
+
+static void on_counted(struct etcd_call *call, const Raftkv__V1__Response *native) {
+    Raftkv__V1__DeleteResponse deleted = RAFTKV__V1__DELETE_RESPONSE__INIT;
+
+    deleted.revision = native->list->revision + 1;
+    deleted.deleted = native->list->total;
+    reply_deleted(call, &deleted);
+}
+
+static void on_deleted(struct etcd_call *call, const Raftkv__V1__Response *native) {
+    ARENA_ON_STACK(arena, SCRATCH_SIZE);
+    Raftkv__V1__ListRequest *list;
+
+    call->has_written = true;
+    if (!native->delete_->at_least) {
+        reply_deleted(call, native->delete_);
+        return;
+    }
+    list = etcd_native_deleted(&arena, call->request, native->delete_->revision);
+    list->count_only = true;
+    etcd_submit(call, NATIVE(LIST, list, list, .timeout_ms = ETCD_LONG_TIMEOUT_MS), on_counted);
+}
+
+/* Previous items that do not fit into a native response are read from the history instead. */
+static void on_delete_attempted(struct etcd_call *call, const Raftkv__V1__Response *native) {
+    if (!native->error) {
+        on_deleted(call, native);
+    } else if (native->error->reason == REASON(RESULT_TOO_LARGE) && etcd_is_upgraded(call->etcd)) {
+        Raftkv__V1__DeleteRequest *again = etcd_native_delete(rpc_arena(call->rpc), call->request);
+
+        again->previous = false;
+        etcd_submit(call, NATIVE(DELETE, delete_, again), on_deleted);
+    } else {
+        etcd_fail_native(call, native->error);
+    }
+}
+
+static void handle_delete(struct etcd_call *call) {
+    ARENA_ON_STACK(arena, SCRATCH_SIZE);
+
+    if (!refuses(call, etcd_validate_delete(call->request)))
+        etcd_try(call, NATIVE(DELETE, delete_, etcd_native_delete(&arena, call->request)),
+                 on_delete_attempted);
+}
+
+/* ---- Txn ---- */
+
+static void on_txn(struct etcd_call *call, const Raftkv__V1__Response *native) {
+    static const Raftkv__V1__TransactionResponse failed = RAFTKV__V1__TRANSACTION_RESPONSE__INIT;
+
+    if (etcd_error_is(native, ERROR_COMPARE_FAILED)) /* only during an upgrade */
+        etcd_reply_txn(call, &failed);
+    else if (native->error)
+        fail_write(call, native);
+    else
+        etcd_reply_txn(call, native->transaction);
+}
+
+static bool are_serializable(Etcd__RequestOp *const *operations, size_t count) {
+    for (size_t i = 0; i < count; i++)
+        if (operations[i]->request_case != ETCD__REQUEST_OP__REQUEST_REQUEST_RANGE ||
+            !operations[i]->request_range->serializable)
+            return false;
+    return true;
+}
+
+static void handle_txn(struct etcd_call *call) {
+    ARENA_ON_STACK(arena, SCRATCH_SIZE);
+    const Etcd__TxnRequest *txn = call->request;
+    bool has_operations = txn->n_success + txn->n_failure > 0;
+    Raftkv__V1__TransactionRequest *native;
+
+    if (refuses(call, etcd_validate_txn(txn)))
+        return;
+    native = etcd_native_txn(&arena, txn);
+    native->always_respond =
+        !has_operations || (txn->n_failure == 0 && etcd_is_upgraded(call->etcd));
+    native->stale = has_operations && are_serializable(txn->success, txn->n_success) &&
+                    are_serializable(txn->failure, txn->n_failure) &&
+                    unapplied_revision(call->etcd) == 0;
+    etcd_try(call, NATIVE(TRANSACTION, transaction, native), on_txn);
+}
+
+/* ---- Compact ---- */
+
+static void on_compacted(struct etcd_call *call, const Raftkv__V1__Response *native) {
+    etcd_reply_header(call, native->compact->revision);
+}
+
+static void handle_compact(struct etcd_call *call) {
+    const Etcd__CompactionRequest *request = call->request;
+    Raftkv__V1__CompactRequest compact = RAFTKV__V1__COMPACT_REQUEST__INIT;
+
+    if (request->revision <= 0) {
+        etcd_fail(call, RPC_OUT_OF_RANGE, ETCD_COMPACTED);
+        return;
+    }
+    compact.revision = (uint64_t)request->revision;
+    etcd_submit(call, NATIVE(COMPACT, compact, &compact), on_compacted);
+}
+
+static const struct rpc_method methods[] = {
+    ETCD_UNARY("/etcdserverpb.KV/Range", range_request, handle_range, "kv/range"),
+    ETCD_UNARY("/etcdserverpb.KV/Put", put_request, handle_put, "kv/put"),
+    ETCD_UNARY("/etcdserverpb.KV/Txn", txn_request, handle_txn, "kv/txn"),
+    ETCD_UNARY("/etcdserverpb.KV/DeleteRange", delete_range_request, handle_delete,
+               "kv/deleterange"),
+    ETCD_UNARY("/etcdserverpb.KV/Compact", compaction_request, handle_compact, "kv/compaction"),
+    ETCD_UNIMPLEMENTED("/etcdserverpb.KV/RangeStream",
+                       "RangeStream is not supported. Use Range, or 'raftkvctl list'.", NULL),
+};
+
+void etcd_add_kv(struct etcd *etcd, struct rpc_server *rpc) {
+    rpc_server_add(rpc, methods, sizeof methods / sizeof *methods, etcd);
+}

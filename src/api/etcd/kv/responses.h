@@ -1,0 +1,19 @@
+/* Native results as KV responses, which point to the same keys and values. The caller adds the
+ * header. */
+#pragma once
+
+#include "api/etcd/core/messages.h"
+
+Etcd__RangeResponse *etcd_get_response(struct arena *arena, const Raftkv__V1__GetResponse *get);
+Etcd__RangeResponse *etcd_list_response(struct arena *arena, const Raftkv__V1__ListResponse *list);
+Etcd__PutResponse *etcd_put_response(struct arena *arena, const Raftkv__V1__PutResponse *put);
+Etcd__DeleteRangeResponse *etcd_delete_response(struct arena *arena,
+                                                const Raftkv__V1__DeleteResponse *deleted);
+/* The nested responses get their headers here. */
+Etcd__TxnResponse *etcd_txn_response(struct arena *arena,
+                                     const Raftkv__V1__TransactionResponse *transaction);
+
+/* Whether the request asks for more items than this page has. */
+bool etcd_list_is_partial(const Etcd__RangeRequest *range, const Raftkv__V1__ListResponse *list);
+/* Whether the operation has changed any key. */
+bool etcd_result_has_changes(const Raftkv__V1__TransactionResult *result);

@@ -1,0 +1,144 @@
+/* LeaseKeepAlive. Requests that arrive during one renewal share the next, and are answered in
+ * order. */
+#include "api/etcd/lease/lease.h"
+
+enum { QUEUE_MAX = 1024 };
+
+struct renewals {
+    struct buffer queue; /* the IDs of unanswered requests */
+    size_t in_flight;    /* how many of them, from the start, are being renewed */
+    bool half_closed;
+};
+
+static uint64_t *ids_of(const struct renewals *renewals) {
+    return (uint64_t *)renewals->queue.data;
+}
+
+static size_t count_of(const struct renewals *renewals) {
+    return renewals->queue.size / sizeof(uint64_t);
+}
+
+/* Answers the first `count` requests. */
+static void answer(struct etcd_call *call, const uint64_t *ttl_ms, size_t count) {
+    Etcd__LeaseKeepAliveResponse response = ETCD__LEASE_KEEP_ALIVE_RESPONSE__INIT;
+    struct renewals *renewals = call->data;
+
+    response.header = etcd_header(call, 0);
+    for (size_t i = 0; i < count; i++) {
+        response.id = (int64_t)ids_of(renewals)[i];
+        response.ttl = (int64_t)(ttl_ms[i] / 1000);
+        rpc_send(call->rpc, &response.base);
+    }
+    if (count_of(renewals) == QUEUE_MAX)
+        rpc_resume(call->rpc);
+    buffer_consume(&renewals->queue, count * sizeof(uint64_t));
+    renewals->in_flight = 0;
+}
+
+static void answer_ended(struct etcd_call *call) {
+    answer(call, &(const uint64_t){0}, 1);
+}
+
+static void advance(struct etcd_call *call);
+
+static void on_lease(struct etcd_call *call, const Raftkv__V1__Response *native) {
+    if (native->error && !etcd_error_is(native, ERROR_NOT_FOUND)) {
+        etcd_fail_native(call, native->error);
+        return;
+    }
+    if (native->error || native->leases->n_leases == 0)
+        answer_ended(call);
+    else
+        answer(call, &native->leases->leases[0]->ttl_ms, 1);
+    advance(call);
+}
+
+static void on_renewed(struct etcd_call *call, const Raftkv__V1__Response *native) {
+    const Raftkv__V1__RenewLeasesResponse *renewed = native->renew_leases;
+    Raftkv__V1__LeasesRequest lookup = RAFTKV__V1__LEASES_REQUEST__INIT;
+    const struct renewals *renewals = call->data;
+
+    if (renewed->n_ttl_ms == renewals->in_flight) {
+        answer(call, renewed->ttl_ms, renewed->n_ttl_ms);
+    } else if (renewed->n_ended > 0) {
+        answer_ended(call);
+    } else {
+        lookup.lease = ids_of(renewals)[0];
+        etcd_try(call, NATIVE(LEASES, leases, &lookup), on_lease);
+        return;
+    }
+    advance(call);
+}
+
+static void advance(struct etcd_call *call) {
+    Raftkv__V1__RenewLeasesRequest renew = RAFTKV__V1__RENEW_LEASES_REQUEST__INIT;
+    struct renewals *renewals = call->data;
+
+    if (renewals->in_flight > 0)
+        return;
+    while (count_of(renewals) > 0 && ids_of(renewals)[0] == 0)
+        answer_ended(call);
+    if (count_of(renewals) == 0) {
+        if (renewals->half_closed)
+            etcd_finish(call);
+        return;
+    }
+    /* An older leader does not report the time to live, so each lease is looked up afterwards. */
+    renew.with_ttl = etcd_is_upgraded(call->etcd);
+    renew.leases = ids_of(renewals);
+    renew.n_leases = 1;
+    while (renew.with_ttl && renew.n_leases < count_of(renewals) &&
+           renew.leases[renew.n_leases] != 0)
+        renew.n_leases++;
+    renewals->in_flight = renew.n_leases;
+    etcd_submit(call, NATIVE(RENEW_LEASES, renew_leases, &renew), on_renewed);
+}
+
+static void on_message(struct rpc_call *rpc, const ProtobufCMessage *message) {
+    const Etcd__LeaseKeepAliveRequest *request = (const Etcd__LeaseKeepAliveRequest *)message;
+    struct etcd_call *call = rpc_data(rpc);
+    struct renewals *renewals = call->data;
+
+    buffer_append(&renewals->queue, &request->id, sizeof request->id);
+    if (count_of(renewals) == QUEUE_MAX)
+        rpc_pause(rpc);
+    advance(call);
+}
+
+static void on_half_closed(struct rpc_call *rpc) {
+    struct etcd_call *call = rpc_data(rpc);
+    struct renewals *renewals = call->data;
+
+    renewals->half_closed = true;
+    advance(call);
+}
+
+static void release(struct etcd_call *call) {
+    struct renewals *renewals = call->data;
+
+    buffer_deinit(&renewals->queue);
+}
+
+static void on_open(struct rpc_call *rpc) {
+    struct etcd_call *call = etcd_call_open(rpc);
+
+    if (!call)
+        return;
+    call->data = etcd_alloc(call, sizeof(struct renewals));
+    call->release = release;
+}
+
+void etcd_add_keep_alive(struct etcd *etcd, struct rpc_server *rpc) {
+    static const struct rpc_method method = {
+        .path = "/etcdserverpb.Lease/LeaseKeepAlive",
+        .json_paths = {"lease/keepalive"},
+        .kind = RPC_BIDIRECTIONAL,
+        .request = &etcd__lease_keep_alive_request__descriptor,
+        .open = on_open,
+        .message = on_message,
+        .half_closed = on_half_closed,
+        .cancelled = etcd_call_cancelled,
+    };
+
+    rpc_server_add(rpc, &method, 1, etcd);
+}

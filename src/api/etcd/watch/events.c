@@ -1,0 +1,140 @@
+/*
+ * Clients resume a watch after the revision of the last event that they got, so a revision must
+ * reach them as a whole. One that arrives in parts is collected into one message. If it is too
+ * large for that, or the client has asked for fragments, it is sent as fragments. The Go client
+ * joins those even if it has not asked, but only if no other response comes between them.
+ */
+#include "api/etcd/watch/stream.h"
+
+enum { COLLECTED_MAX = 16 * 1024 * 1024 };
+
+Etcd__WatchResponse etcd_watch_response(struct etcd_stream *stream, int64_t id, uint64_t revision) {
+    Etcd__WatchResponse response;
+
+    etcd__watch_response__init(&response);
+    response.header = etcd_header(stream->call, revision);
+    response.watch_id = id;
+    return response;
+}
+
+void etcd_watch_announce(struct etcd_watch *watch) {
+    Etcd__WatchResponse response;
+
+    if (watch->announced)
+        return;
+    watch->announced = true;
+    response = etcd_watch_response(watch->stream, watch->id, 0);
+    response.created = true;
+    rpc_send(watch->stream->call->rpc, &response.base);
+}
+
+bool etcd_watch_takes(void *data) {
+    struct etcd_watch *watch = data;
+    struct etcd_stream *stream = watch->stream;
+
+    if ((!stream->split.watch || stream->split.watch == watch) && rpc_has_room(stream->call->rpc))
+        return true;
+    if (list_empty(&watch->waiting))
+        list_append(&stream->held, &watch->waiting);
+    return false;
+}
+
+static Etcd__Event *convert_event(struct arena *arena, const Raftkv__V1__Event *native) {
+    Etcd__Event *event = ETCD_NEW(arena, event);
+
+    if (native->kind == RAFTKV__V1__EVENT_KIND__EVENT_KIND_DELETE)
+        event->type = ETCD__EVENT__EVENT_TYPE__DELETE;
+    event->kv = etcd_item(arena, native->item);
+    if (!native->previous_lost)
+        event->prev_kv = etcd_item(arena, native->previous);
+    return event;
+}
+
+void etcd_stream_drop_collected(struct etcd_stream *stream) {
+    struct etcd_split_revision *split = &stream->split;
+
+    buffer_deinit(&split->events);
+    arena_deinit(&split->arena);
+    *split = (struct etcd_split_revision){.watch = split->watch};
+    etcd_unreserve(stream->call);
+}
+
+/* Sends the collected events, followed by these. */
+static void send_events(struct etcd_watch *watch, const Raftkv__V1__WatchResponse *native) {
+    ARENA_ON_STACK(arena, 4096);
+    Etcd__WatchResponse response = etcd_watch_response(watch->stream, watch->id, native->revision);
+    struct etcd_stream *stream = watch->stream;
+    const struct buffer *collected = &stream->split.events;
+
+    response.n_events = collected->size / sizeof(void *);
+    response.events = etcd_pointers(&arena, response.n_events + native->n_events);
+    if (collected->size > 0)
+        memcpy(response.events, collected->data, collected->size);
+    for (size_t i = 0; i < native->n_events; i++)
+        response.events[response.n_events++] = convert_event(&arena, native->events[i]);
+    response.fragment = native->more;
+    rpc_send(stream->call->rpc, &response.base);
+    if (collected->size > 0)
+        etcd_stream_drop_collected(stream);
+    stream->split.fragmented = native->more;
+    watch->sent_revision = native->revision;
+    watch->quiet_ms = 0;
+}
+
+/* Returns false if the events must be sent as a fragment instead. */
+static bool collect(struct etcd_watch *watch, const Raftkv__V1__WatchResponse *native) {
+    struct etcd_split_revision *split = &watch->stream->split;
+    size_t bytes;
+
+    if (watch->fragment || split->fragmented)
+        return false;
+    bytes = etcd_copy_size(&native->base, native->n_events);
+    if (split->bytes + bytes > COLLECTED_MAX || !etcd_reserve(watch->stream->call, bytes))
+        return false;
+    split->bytes += bytes;
+    for (size_t i = 0; i < native->n_events; i++) {
+        ARENA_ON_STACK(arena, 512);
+        void *event = etcd_copy(&split->arena, &convert_event(&arena, native->events[i])->base);
+
+        buffer_append(&split->events, &event, sizeof event);
+    }
+    return true;
+}
+
+void etcd_stream_end_split(struct etcd_stream *stream) {
+    etcd_stream_drop_collected(stream);
+    stream->split.watch = NULL;
+    etcd_schedule(stream->call->etcd, &stream->task);
+    rpc_resume(stream->call->rpc);
+}
+
+static void receive_events(struct etcd_watch *watch, const Raftkv__V1__WatchResponse *native) {
+    struct etcd_stream *stream = watch->stream;
+    bool completes = stream->split.watch == watch && !native->more;
+
+    if (watch->muted || (native->n_events == 0 && !completes))
+        return;
+    etcd_watch_announce(watch);
+    if (native->more && !stream->split.watch) {
+        stream->split.watch = watch;
+        rpc_pause(stream->call->rpc);
+    }
+    if (!native->more || !collect(watch, native))
+        send_events(watch, native);
+    if (completes)
+        etcd_stream_end_split(stream);
+}
+
+void etcd_watch_receive(void *data, const Raftkv__V1__Response *response) {
+    struct etcd_watch *watch = data;
+    struct etcd_stream *stream = watch->stream;
+
+    if (!response->error) {
+        receive_events(watch, response->watch);
+        return;
+    }
+    watch->error = etcd_copy(NULL, &response->error->base);
+    list_remove(&watch->waiting);
+    list_append(&stream->ended, &watch->waiting);
+    etcd_schedule(stream->call->etcd, &stream->task);
+}

@@ -1,0 +1,278 @@
+/* Creating and ending the watches of a stream. */
+#include "api/etcd/watch/watch.h"
+
+#include <search.h>
+
+#include "api/etcd/watch/stream.h"
+
+static int compare_ids(const void *a, const void *b) {
+    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
+
+    return (x > y) - (x < y);
+}
+
+static struct etcd_watch *find_watch(const struct etcd_stream *stream, int64_t id) {
+    struct etcd_watch **found = tfind(&id, &stream->by_id, compare_ids);
+
+    return found ? *found : NULL;
+}
+
+/* ---- ending ---- */
+
+static void free_watch(struct etcd_watch *watch) {
+    watcher_free(watch->watcher);
+    tdelete(watch, &watch->stream->by_id, compare_ids);
+    watch->stream->count--;
+    list_remove(&watch->link);
+    list_remove(&watch->waiting);
+    raftkv__v1__error__free_unpacked(watch->error, NULL);
+    free(watch);
+}
+
+/* With `watch` NULL, or not announced yet, this refuses a create request. */
+static void send_canceled(struct etcd_stream *stream, const struct etcd_watch *watch,
+                          const char *reason) {
+    bool refused = !watch || !watch->announced;
+    Etcd__WatchResponse response =
+        etcd_watch_response(stream, refused ? ETCD_NO_WATCH : watch->id, 0);
+
+    response.created = refused;
+    response.canceled = true;
+    response.cancel_reason = without_const(reason);
+    rpc_send(stream->call->rpc, &response.base);
+}
+
+static void send_compacted(struct etcd_watch *watch) {
+    Etcd__WatchResponse response = etcd_watch_response(watch->stream, watch->id, 0);
+    struct etcd_call *call = watch->stream->call;
+
+    etcd_watch_announce(watch);
+    response.header->revision = 0; /* there is no revision to resume from */
+    response.canceled = true;
+    response.compact_revision = (int64_t)watch->error->compacted_revision;
+    rpc_send(call->rpc, &response.base);
+}
+
+/* Clients match this form of the reason to decide whether to log in again. */
+static void send_denied(struct etcd_watch *watch, struct etcd_status status) {
+    static const char *const names[] = {
+        [RPC_INVALID_ARGUMENT] = "InvalidArgument",
+        [RPC_PERMISSION_DENIED] = "PermissionDenied",
+        [RPC_UNAUTHENTICATED] = "Unauthenticated",
+    };
+    _cleanup_free_ char *reason =
+        xasprintf("rpc error: code = %s desc = %s", names[status.code], status.text);
+
+    send_canceled(watch->stream, watch, reason);
+}
+
+/* Returns false if that has ended the whole stream, which makes clients resume on another node. */
+static bool report_error(struct etcd_watch *watch) {
+    struct etcd_stream *stream = watch->stream;
+    struct etcd_call *call = stream->call;
+    struct etcd_status status = etcd_status_of(watch->error, &call->asker, call->has_token);
+    enum error_code code = (enum error_code)watch->error->code;
+
+    if (status.code == RPC_UNAVAILABLE) {
+        etcd_fail(call, status.code, status.text);
+        return false;
+    }
+    if (code == ERROR_COMPACTED)
+        send_compacted(watch);
+    else if (code == ERROR_UNAUTHENTICATED || code == ERROR_PERMISSION_DENIED)
+        send_denied(watch, status);
+    else
+        send_canceled(stream, watch, watch->error->message);
+    if (stream->split.watch == watch)
+        etcd_stream_end_split(stream);
+    free_watch(watch);
+    return true;
+}
+
+static void cancel_watch(struct etcd_stream *stream, int64_t id) {
+    struct etcd_watch *watch = find_watch(stream, id);
+
+    if (!watch)
+        return;
+    send_canceled(stream, watch, "");
+    free_watch(watch);
+}
+
+/* ---- creating ---- */
+
+static ProtobufCBinaryData key_of(const Etcd__WatchCreateRequest *request) {
+    return request->key.len > 0 ? request->key : bytes_field("", 1);
+}
+
+static const char *validate(const struct etcd_stream *stream,
+                            const Etcd__WatchCreateRequest *request) {
+    if (etcd_ends_before(key_of(request), request->range_end, key_of(request)))
+        return "mvcc: watcher range is empty";
+    if (request->watch_id != 0 && find_watch(stream, request->watch_id))
+        return "mvcc: duplicate watch ID provided on the WatchStream";
+    if (request->watch_id == ETCD_NO_WATCH)
+        return "The watch ID -1 is reserved for progress responses. Choose another one.";
+    for (size_t i = 0; i < request->n_filters; i++)
+        if ((unsigned)request->filters[i] > ETCD__WATCH_CREATE_REQUEST__FILTER_TYPE__NODELETE)
+            return "The watch has an unknown filter. Use NOPUT or NODELETE.";
+    if (stream->count >= WATCHES_OF_WATCHER_MAX)
+        return "This stream has reached its limit of watches. Cancel some, or open another stream.";
+    return NULL;
+}
+
+static int64_t generate_id(struct etcd_stream *stream) {
+    while (find_watch(stream, stream->next_id))
+        stream->next_id++;
+    return stream->next_id++;
+}
+
+static struct etcd_watch *new_watch(struct etcd_stream *stream,
+                                    const Etcd__WatchCreateRequest *request) {
+    struct etcd_watch *watch = xcalloc(1, sizeof *watch);
+
+    watch->id = request->watch_id != 0 ? request->watch_id : generate_id(stream);
+    watch->stream = stream;
+    watch->progress_notify = request->progress_notify;
+    watch->fragment = request->fragment;
+    list_init(&watch->waiting);
+    list_append(&stream->watches, &watch->link);
+    if (!tsearch(watch, &stream->by_id, compare_ids))
+        abort(); /* out of memory */
+    stream->count++;
+    return watch;
+}
+
+/* "Now" is after every write that this node has acknowledged. A node that has not caught up since
+ * its restart does not know when that is, and the service refuses the 0. */
+static uint64_t start_revision(const struct etcd *etcd, int64_t requested) {
+    if (requested != 0)
+        return (uint64_t)MAX(requested, 1);
+    return service_position(etcd->service).readable ? etcd_revision(etcd) + 1 : 0;
+}
+
+static void start_watch(struct etcd_watch *watch, const Etcd__WatchCreateRequest *request) {
+    ARENA_ON_STACK(arena, 512);
+    ProtobufCBinaryData key = key_of(request);
+    Raftkv__V1__KeyRange *range = etcd_range(&arena, key, request->range_end);
+    Raftkv__V1__WatchRequest native = RAFTKV__V1__WATCH_REQUEST__INIT;
+
+    watch->start_revision = start_revision(watch->stream->call->etcd, request->start_revision);
+    if (request->range_end.len == 0) {
+        native.keys = &key;
+        native.n_keys = 1;
+    } else {
+        native.ranges = &range;
+        native.n_ranges = 1;
+    }
+    native.from_revision = watch->start_revision;
+    native.previous = request->prev_kv;
+    for (size_t i = 0; i < request->n_filters; i++)
+        if (request->filters[i] == ETCD__WATCH_CREATE_REQUEST__FILTER_TYPE__NOPUT)
+            native.without_puts = true;
+        else
+            native.without_deletes = true;
+    watch->muted = native.without_puts && native.without_deletes;
+    if (watch->muted)
+        native.without_deletes = native.previous = false;
+    watch->watcher = etcd_start_watcher(watch->stream->call, &native, etcd_watch_receive,
+                                        etcd_watch_takes, watch);
+}
+
+/* Answers at once, because clients match `created` responses to their requests by order. */
+static void create_watch(struct etcd_stream *stream, const Etcd__WatchCreateRequest *request) {
+    const char *refusal = validate(stream, request);
+    struct etcd_watch *watch;
+
+    if (refusal) {
+        send_canceled(stream, NULL, refusal);
+        return;
+    }
+    watch = new_watch(stream, request);
+    start_watch(watch, request);
+    if (watch->error)
+        report_error(watch);
+    else
+        etcd_watch_announce(watch);
+}
+
+/* ---- the stream ---- */
+
+static void resume_held(struct etcd_call *call) {
+    struct etcd_stream *stream = call->data;
+    struct list held, *element;
+
+    list_init(&held);
+    list_move(&held, &stream->held);
+    while ((element = list_pop(&held)))
+        watcher_resume(container_of(element, struct etcd_watch, waiting)->watcher);
+}
+
+static void run_task(struct etcd_task *task) {
+    struct etcd_stream *stream = container_of(task, struct etcd_stream, task);
+    struct list *element;
+
+    if (stream->split.watch) {
+        if (stream->split.watch->error)
+            report_error(stream->split.watch);
+        return;
+    }
+    while ((element = list_pop(&stream->ended)))
+        if (!report_error(container_of(element, struct etcd_watch, waiting)))
+            return;
+    resume_held(stream->call);
+    etcd_progress_answer(stream);
+}
+
+static void on_message(struct rpc_call *rpc, const ProtobufCMessage *message) {
+    const Etcd__WatchRequest *request = (const Etcd__WatchRequest *)message;
+    const struct etcd_call *call = rpc_data(rpc);
+
+    if (request->request_case == ETCD__WATCH_REQUEST__REQUEST_CREATE_REQUEST)
+        create_watch(call->data, request->create_request);
+    else if (request->request_case == ETCD__WATCH_REQUEST__REQUEST_CANCEL_REQUEST)
+        cancel_watch(call->data, request->cancel_request->watch_id);
+    else if (request->request_case == ETCD__WATCH_REQUEST__REQUEST_PROGRESS_REQUEST)
+        etcd_progress_request(call->data);
+}
+
+static void release(struct etcd_call *call) {
+    struct etcd_stream *stream = call->data;
+    struct list *element;
+
+    while ((element = list_pop(&stream->watches)))
+        free_watch(container_of(element, struct etcd_watch, link));
+    etcd_stream_drop_collected(stream);
+    list_remove(&stream->task.link);
+}
+
+static void on_open(struct rpc_call *rpc) {
+    struct etcd_call *call = etcd_call_open(rpc);
+    struct etcd_stream *stream;
+
+    if (!call)
+        return;
+    call->data = stream = etcd_alloc(call, sizeof *stream);
+    call->release = release;
+    call->writable = resume_held;
+    call->tick = etcd_progress_tick;
+    stream->call = call;
+    list_init(&stream->watches);
+    list_init(&stream->held);
+    list_init(&stream->ended);
+    etcd_task_init(&stream->task, run_task);
+}
+
+void etcd_add_watch(struct etcd *etcd, struct rpc_server *rpc) {
+    static const struct rpc_method method = {
+        .path = "/etcdserverpb.Watch/Watch",
+        .json_paths = {"watch"},
+        .kind = RPC_BIDIRECTIONAL,
+        .request = &etcd__watch_request__descriptor,
+        .open = on_open,
+        .message = on_message,
+        .writable = etcd_call_writable,
+        .cancelled = etcd_call_cancelled,
+    };
+
+    rpc_server_add(rpc, &method, 1, etcd);
+}

@@ -1,0 +1,22 @@
+#include "service/position.h"
+
+#include "service/core/core.h"
+#include "service/core/protocol.h"
+
+struct service_position service_position(const struct service *service) {
+    struct member_view view;
+
+    member_get_view(service->member, &view);
+    return (struct service_position){
+        .cluster_id = service->identity->cluster_id,
+        .member_id = view.id,
+        .term = view.term,
+        .leader = view.leader,
+        .applied = view.applied_index,
+        .readable = view.readable,
+    };
+}
+
+bool service_members_speak(const struct service *service, uint32_t protocol) {
+    return members_all_speak(service, protocol);
+}

@@ -1,0 +1,16 @@
+/* Where this node stands in the cluster. Cheap enough to get for every response. */
+#pragma once
+
+#include "service/service.h"
+
+struct service_position {
+    uint64_t cluster_id, member_id;
+    uint64_t term;
+    uint64_t leader; /* its ID; 0: none is known */
+    uint64_t applied;
+    bool readable; /* the node has caught up with what it showed before its restart */
+};
+
+struct service_position service_position(const struct service *service);
+/* Whether every member is known to understand this version of the protocol. */
+bool service_members_speak(const struct service *service, uint32_t protocol);
