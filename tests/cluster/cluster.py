@@ -97,11 +97,14 @@ def threads_of(pid):
 
 
 class Node:
+    serves_etcd = False  # whether nodes get a ListenEtcd=
+
     def __init__(self, directory, name, bus=None, bootstrap=False, settings=(), data=None):
         self.name = name
         self.bus = bus
         self.client_port = free_port()
         self.peer_port = free_port()
+        self.etcd_address = f"127.0.0.1:{free_port()}" if self.serves_etcd else None
         self.data = data or directory / name
         self.configuration = directory / f"{name}.conf"
         self.journal = directory / f"{name}.journal"
@@ -128,6 +131,7 @@ class Node:
             f"ListenPeers={self.peer_address}",
             f"DataDirectory={self.data}",
             f"Bootstrap={'yes' if self.bootstrap else 'no'}",
+            *([f"ListenEtcd={self.etcd_address}"] if self.etcd_address and self.program == RAFTKVD else []),
             *self.settings,
         ]
         self.configuration.write_text("\n".join(lines) + "\n")
@@ -272,6 +276,7 @@ class Cluster:
         name = name or "node" + chr(ord("A") + len(self.nodes) + len(self.outsiders))
         node = Node(self.directory, name, self.bus, settings=self.settings, **options)
         node.program = self.program
+        node.write_configuration()
         self.outsiders.append(node)
         return node
 
