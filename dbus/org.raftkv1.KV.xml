@@ -299,7 +299,8 @@
         @key: the key (s or ay)
         @value: its new value (s or ay)
         @options: only_if (a{sv}): a condition on this key; previous (b): return the previous item; lease (t): attach
-            the key to this lease, or detach it if the value is 0
+            the key to this lease, or detach it if the value is 0; ignore_value, ignore_lease (b): keep the value or
+            the lease of the key, which must exist
         @results: revision (t): the revision of this write; created (b): whether the key was created; previous (an
             item): present if requested and the key existed
 
@@ -307,7 +308,7 @@
         {modify_revision: 17} updates the key only if it was last changed at revision 17.
 
         Errors: org.raftkv1.Error.CompareFailed if the condition is false; NotFound if the lease does not exist;
-        TooLarge if the lease would have more than 10,000 keys or 64 MiB. Nothing is changed.
+        TooLarge if the lease would have more than 100,000 keys or 64 MiB. Nothing is changed.
     -->
     <method name="PutWithOptions">
       <arg name="key" type="v" direction="in"/>
@@ -320,14 +321,15 @@
         GetWithOptions:
         @key: the key (s or ay)
         @options: stale (b): read local data, like GetStale; min_revision (t): wait until the node has reached this
-            revision
+            revision; revision (t): read the key as it was at this revision; allow_missing (b): omit "item" instead of
+            failing with NotFound
         @results: item (an item): the key and its value; item_lease (t): its lease, if any; revision (t): the revision
-            of the data that was read
+            of the data that was read; current_revision (t): with the option "revision", the latest one
 
         Reads a key, like Get.
 
         Errors: org.raftkv1.Error.NotFound if the key does not exist; Timeout if min_revision is not reached within 20
-        s.
+        s; Compacted if the revision is no longer retained; InvalidArgument if it is in the future.
     -->
     <method name="GetWithOptions">
       <arg name="key" type="v" direction="in"/>
@@ -375,15 +377,20 @@
         @options: prefix, from, to (s or ay): as for DeleteRange; reverse (b): use descending order; limit (u),
             max_bytes (t): as for ListBytes; keys_only (b): omit the values; count_only (b): only count the keys, up to
             100000 per page; continuation (ay): from the previous page of the same list; stale (b): read local data,
-            like ListStale; min_revision (t): wait until the node has reached this revision
+            like ListStale; min_revision, revision (t): as for GetWithOptions; sort (s): key, version,
+            create-revision, modify-revision or value; min_create_revision, max_create_revision, min_modify_revision,
+            max_modify_revision (t): omit keys outside these inclusive bounds; with_total (b): also count the range;
+            with_sizes (b): with keys_only, return items_value_sizes (at), unless all values are empty
         @results: items (an array of items); items_leases (at): the lease of each item or 0, present if any item has a
             lease; continuation (ay): empty after the last page; next (ay): the key that currently starts the next page;
             count (t): with count_only, the number of keys in this page; revision (t): the revision of the data that was
-            read
+            read; current_revision (t): as for GetWithOptions; total (t): with with_total, the number of keys in the
+            rest of the range, regardless of limits and bounds
 
-        Lists keys in byte order, like List.
+        Lists keys, like List. To read all pages at one revision, pass the revision of the first page with each
+        continuation. A list that is not sorted by key requires this.
 
-        Errors: org.raftkv1.Error.Timeout if min_revision is not reached within 20 s.
+        Errors: org.raftkv1.Error.Timeout if min_revision is not reached within 20 s; Compacted as for GetWithOptions.
     -->
     <method name="ListWithOptions">
       <arg name="options" type="a{sv}" direction="in"/>
@@ -392,20 +399,23 @@
 
     <!--
         Transact:
-        @compares: up to 128 conditions, each with an additional entry "key" (s or ay)
+        @compares: up to 128 conditions, each with an additional entry "key" (s or ay), or "range" (a{sv}) for a
+            condition that must hold for every key in a range; lease (t) compares the lease ID
         @operations: up to 128 operations to run if all conditions are true
-        @options: otherwise (a(sa{sv})): the operations to run if a condition is false
+        @options: otherwise (a(sa{sv})): the operations to run if a condition is false; always_respond (b): return
+            results instead of CompareFailed; stale (b): read local data, if there are no writes
         @results: succeeded (b): whether all conditions were true; failed_compare (u): if not, the zero-based index of
             the first false one; revision (t): the revision of the writes, or of the data that was read; results (an
             array): the name and results of each operation that ran, in order
 
-        Runs several operations atomically and in order. Each key may be written at most once, and all writes share one
-        revision.
+        Runs several operations atomically and in order. A key that is put may not be written again, and all writes
+        share one revision.
 
         An operation (sa{sv}) consists of a name and a dictionary of arguments and options. "get", "put", "delete" and
         "list" use the same argument, option and result names as the corresponding "WithOptions" methods, except that
         only_if, stale, min_revision and continuation are not allowed. "delete" accepts a "range" (a{sv}), as for
-        DeleteRange, instead of "key". A "get" of a missing key returns no "item".
+        DeleteRange, instead of "key". A "get" of a missing key returns no "item". "transaction" nests a transaction
+        with the entries compares, operations and otherwise. All conditions are evaluated before any operation runs.
 
         Errors: org.raftkv1.Error.CompareFailed if a condition is false and "otherwise" is empty; TooLarge if the
         results would exceed 6 MiB. Nothing is changed.
@@ -437,13 +447,14 @@
 
     <!--
         GrantLease:
-        @ttl_ms: the time to live in milliseconds, from 1000 to 2592000000 (30 days)
-        @options: the session options described above
-        @results: lease (t): the lease ID
+        @ttl_ms: the time to live in milliseconds, from 1000 to 9000000000000
+        @options: lease (t): the ID to use, or 0 to generate one; the session options described above
+        @results: lease (t): the lease ID; revision (t): the revision of this write
 
         Creates a lease, which expires unless it is renewed within its time to live.
 
-        Errors: org.raftkv1.Error.Busy if a lease limit is reached. A cluster may have 1,000,000 leases. Once a role
+        Errors: org.raftkv1.Error.AlreadyExists if the chosen ID is in use;
+        Busy if a lease limit is reached. A cluster may have 1,000,000 leases. Once a role
         exists, some of them are reserved, a user who is not an administrator may have 250,000, and a user without a
         role 1,000.
     -->
@@ -456,8 +467,9 @@
     <!--
         RenewLeases:
         @leases: 1 to 10000 lease IDs
-        @options: none are defined
-        @results: ended (at): the leases that no longer exist; all others were renewed
+        @options: with_ttl (b): fill in ttl_ms
+        @results: ended (at): the leases that no longer exist; all others were renewed; ttl_ms (at): the time to live of
+            each requested lease, or 0; revision (t): the latest revision
 
         Resets the remaining time of each lease to its time to live. The caller should count that time from when it sent
         the call.
@@ -487,11 +499,12 @@
     <!--
         ListLeases:
         @options: lease (t): return only this lease, with its keys; from (t): the ID to start at; limit (u): the maximum
-            number of leases, up to 10000, where 0 means 1000
-        @results: leases (aa{sv}): the leases; next (t): the "from" option for the next page, or 0 after the last page
+            number of leases, up to 10000, where 0 means 1000; keys_from (s or ay): the key of a single lease to start at
+        @results: leases (aa{sv}): the leases; next (t): the "from" option for the next page, or 0 after the last page;
+            next_key (ay): the same for "keys_from"; revision (t): the revision of the data that was read
 
         Lists the leases known to the leader, sorted by ID. Each has the entries id, ttl_ms, remaining_ms (the time
-        until it expires) and key_count, all of type t. If a single lease was requested, keys (aay) holds its first 1000
+        until it expires) and key_count, all of type t. If a single lease was requested, keys (aay) holds a page of 1000
         keys, except those that the caller may not read.
 
         Errors: org.raftkv1.Error.NotFound if the requested lease does not exist.

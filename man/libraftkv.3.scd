@@ -100,6 +100,11 @@ After *fork*(2), only one of the two processes may go on using a client. If that
 example in an *atexit*(3) handler: the parent keeps its connections, sessions and locks. If it is the child, as in a daemon, the
 parent must exit without freeing the client.
 
+# EARLIER REVISIONS
+
+*raftkv_request_set_revision*() makes a get or list, also in a transaction, read the data as it was at that revision. To read all
+pages of a list at one revision, pass *raftkv_answer_revision*() of the first page with each continuation.
+
 # WATCHES AND MIRRORS
 
 Pass *raftkv_watch*() to *raftkv_call_async*() to receive every change of a set of keys, in order and exactly once. A _mirror_

@@ -69,6 +69,10 @@ unless it is a number.
 	*--min-revision*=_REVISION_
 		Wait until the node has applied this revision. Use it with *--stale* to read your own writes from any node.
 
+	*--revision*=_REVISION_
+		Read the key as it was at this revision. Fails with Compacted if the revision is no longer retained, and with
+		InvalidArgument if it is in the future. A node that has not applied it yet catches up first, even with *--stale*.
+
 	*--prefix*=_PREFIX_
 		Equivalent to *list* _PREFIX_. The following options of *list* then apply:
 
@@ -78,6 +82,7 @@ unless it is a number.
 	*--limit*=_NUMBER_
 	*--keys-only*
 	*--count*
+	*--consistent*
 
 *delete* [_KEY_]
 	Deletes the key. A key that does not exist is not an error.
@@ -106,6 +111,12 @@ unless it is a number.
 
 	If *--limit*= truncates the list, the JSON output contains _next_ (or _next\_base64_). To continue, pass that key to *--from*=,
 	or to *--to*= when using *--reverse*. On a terminal, the last line shows the option to use.
+
+	*--revision*=_REVISION_
+		List the keys as they were at this revision, as for *get*.
+
+	*--consistent*
+		Read all pages at the revision of the first one. Fails with Compacted if that revision is compacted meanwhile.
 
 	*--min-revision*=_REVISION_
 		Wait until the node has applied this revision.
@@ -208,7 +219,7 @@ unless it is a number.
 	revoked. The actions are:
 
 	*grant* _SECONDS_
-		Create a lease with this time to live (1 s to 30 days) and print its ID.
+		Create a lease with this time to live (1 s to 285 years) and print its ID.
 
 	*renew* _ID_
 		Restart the time to live. Fails with NotFound if the lease no longer exists.
@@ -582,13 +593,13 @@ the transaction fails with CompareFailed and changes nothing.
 
 *put* _KEY_ _VALUE_ [*--previous*] [*--lease*=_ID_]
 
-*get* _KEY_
+*get* _KEY_ [*--revision*=_N_]
 
 *delete* _KEY_ [*--previous*], *delete --prefix*=_PREFIX_, *delete --from*=_KEY_ *--to*=_KEY_
 
-*list* [_PREFIX_] [*--from*=_KEY_] [*--to*=_KEY_] [*--reverse*] [*--limit*=_NUMBER_] [*--keys-only*] [*--count*]
-	These work like the commands of the same name. The limit is 128 comparisons, and 128 operations in each branch. Two operations must not write
-	the same key.
+*list* [_PREFIX_] [*--from*=_KEY_] [*--to*=_KEY_] [*--reverse*] [*--limit*=_NUMBER_] [*--keys-only*] [*--count*] [*--revision*=_N_]
+	These work like the commands of the same name. The limit is 128 comparisons, and 128 operations in each branch. A key that a branch
+	puts must not be put again or deleted in it.
 
 Words are separated by spaces. Use double quotes around a word that contains spaces, is empty, or starts with "--". The escapes are
 \\\\, \\n, \\r, \\t, \\x followed by two hexadecimal digits, and \\" inside quotes. Lines that start with "#" are comments.

@@ -25,6 +25,8 @@ static bool spells(const char *word, const struct command_option *option) {
         return false;
     if (word[1] != '-')
         return word[1] == option->letter && (length == 2 || option->argument);
+    if (option->exact && length - 2 != strlen(option->name))
+        return false;
     return length > 2 && strncmp(word + 2, option->name, length - 2) == 0;
 }
 
@@ -44,6 +46,8 @@ static int call_getopt(const struct command_line *line, int argc) {
         const struct command_option *option = &line->options[i];
 
         if (!contains(line->accepted, i))
+            continue;
+        if (option->exact && (optind >= argc || !spells(line->argv[optind], option)))
             continue;
         *next++ = (struct option){.name = option->name,
                                   .has_arg = option->argument ? required_argument : no_argument,

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 
@@ -31,6 +32,7 @@ struct command_option {
     const char *help;
     enum option_repeat repeat;
     char letter; /* the short form; 0: none */
+    bool exact; /* cannot be abbreviated, so that abbreviations of older options stay unambiguous */
 };
 
 struct command_line {

@@ -151,24 +151,25 @@ static int append_entry(sd_bus_message *message, const ProtobufCFieldDescriptor 
     return r < 0 ? r : sd_bus_message_close_container(message);
 }
 
-/* The leases of the field's items, where they have any. */
-static int append_leases(sd_bus_message *message, const ProtobufCFieldDescriptor *field,
-                         const ProtobufCMessage *from) {
+/* The leases or value sizes of the field's items, where they have any. */
+static int append_extra(sd_bus_message *message, unsigned extra,
+                        const ProtobufCFieldDescriptor *field, const ProtobufCMessage *from) {
     bool repeated = field_is_repeated(field), any = false;
     size_t count = repeated ? *field_count(field, from) : 1;
     Raftkv__V1__KeyValue *const *items = field_value(field, from);
-    char name[LEASE_ENTRY_MAX];
+    char name[EXTRA_ENTRY_MAX];
     int r;
 
     if (repeated)
         items = *(Raftkv__V1__KeyValue *const *const *)items;
     for (size_t i = 0; i < count; i++)
-        any |= items[i]->lease > 0;
+        any |= *item_extra(&items[i]->base, extra) > 0;
     if (!any)
         return 0;
-    lease_entry_name(field, name);
+    extra_entry_name(field, extra, name);
     if (!repeated)
-        return sd_bus_message_append(message, "{sv}", name, "t", items[0]->lease);
+        return sd_bus_message_append(message, "{sv}", name, "t",
+                                     *item_extra(&items[0]->base, extra));
     r = sd_bus_message_open_container(message, SD_BUS_TYPE_DICT_ENTRY, "sv");
     if (r >= 0)
         r = sd_bus_message_append_basic(message, SD_BUS_TYPE_STRING, name);
@@ -177,7 +178,8 @@ static int append_leases(sd_bus_message *message, const ProtobufCFieldDescriptor
     if (r >= 0)
         r = sd_bus_message_open_container(message, SD_BUS_TYPE_ARRAY, "t");
     for (size_t i = 0; r >= 0 && i < count; i++)
-        r = sd_bus_message_append_basic(message, SD_BUS_TYPE_UINT64, &items[i]->lease);
+        r = sd_bus_message_append_basic(message, SD_BUS_TYPE_UINT64,
+                                        item_extra(&items[i]->base, extra));
     for (int i = 0; r >= 0 && i < 3; i++)
         r = sd_bus_message_close_container(message);
     return r;
@@ -196,7 +198,8 @@ static int append_entries(sd_bus_message *message, const ProtobufCMessage *from,
             continue;
         r = append_entry(message, field, from, omitted);
         if (r >= 0 && field->type == PROTOBUF_C_TYPE_MESSAGE && message_is_item(field->descriptor))
-            r = append_leases(message, field, from);
+            for (unsigned extra = 0; r >= 0 && extra < ITEM_EXTRAS; extra++)
+                r = append_extra(message, extra, field, from);
     }
     return r;
 }

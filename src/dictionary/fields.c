@@ -36,22 +36,35 @@ const ProtobufCFieldDescriptor *field_find(const ProtobufCMessageDescriptor *typ
                : NULL;
 }
 
-void lease_entry_name(const ProtobufCFieldDescriptor *field, char ret[static LEASE_ENTRY_MAX]) {
-    snprintf(ret, LEASE_ENTRY_MAX, "%s_%s", field->name,
-             field_is_repeated(field) ? "leases" : "lease");
+static const struct {
+    const char *name;
+    size_t offset;
+} extras[ITEM_EXTRAS] = {
+    {"lease", offsetof(Raftkv__V1__KeyValue, lease)},
+    {"value_size", offsetof(Raftkv__V1__KeyValue, value_size)},
+};
+
+void extra_entry_name(const ProtobufCFieldDescriptor *field, unsigned extra,
+                      char ret[static EXTRA_ENTRY_MAX]) {
+    snprintf(ret, EXTRA_ENTRY_MAX, "%s_%s%s", field->name, extras[extra].name,
+             field_is_repeated(field) ? "s" : "");
 }
 
-const ProtobufCFieldDescriptor *field_find_by_lease_entry(const ProtobufCMessageDescriptor *type,
-                                                          const char *name) {
+const ProtobufCFieldDescriptor *field_find_by_extra_entry(const ProtobufCMessageDescriptor *type,
+                                                          const char *name, unsigned *ret_extra) {
     for (unsigned i = 0; i < type->n_fields; i++) {
         const ProtobufCFieldDescriptor *field = &type->fields[i];
-        char entry[LEASE_ENTRY_MAX];
+        char entry[EXTRA_ENTRY_MAX];
 
         if (field->type != PROTOBUF_C_TYPE_MESSAGE || !message_is_item(field->descriptor))
             continue;
-        lease_entry_name(field, entry);
-        if (strcmp(entry, name) == 0)
+        for (unsigned extra = 0; extra < ITEM_EXTRAS; extra++) {
+            extra_entry_name(field, extra, entry);
+            if (strcmp(entry, name) != 0)
+                continue;
+            *ret_extra = extra;
             return field;
+        }
     }
     return NULL;
 }
@@ -110,6 +123,10 @@ bool field_takes(const ProtobufCFieldDescriptor *field, const char *type) {
 
 static void *at(const ProtobufCMessage *message, unsigned offset) {
     return (char *)(uintptr_t)message + offset;
+}
+
+uint64_t *item_extra(const ProtobufCMessage *item, unsigned extra) {
+    return at(item, extras[extra].offset);
 }
 
 void *field_value(const ProtobufCFieldDescriptor *field, const ProtobufCMessage *message) {

@@ -5,7 +5,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-enum { ENUM_WORD_MAX = 32, LEASE_ENTRY_MAX = 32 };
+enum { ENUM_WORD_MAX = 32, EXTRA_ENTRY_MAX = 32, ITEM_EXTRAS = 2 };
 
 #define ITEM_TYPES "ayayttt" /* of a KeyValue */
 
@@ -26,12 +26,15 @@ const ProtobufCFieldDescriptor *field_find(const ProtobufCMessageDescriptor *typ
 /*
  * The form of a KeyValue can't grow, as clients read it by its type. So the lease of the field
  * "item" is the entry "item_lease" (t), and those of the field "items", one of each, "items_leases"
- * (at). Where none has a lease there is no such entry.
+ * (at). Where none has a lease there is no such entry. "value_size" works in the same way.
  */
-void lease_entry_name(const ProtobufCFieldDescriptor *field, char ret[static LEASE_ENTRY_MAX]);
+void extra_entry_name(const ProtobufCFieldDescriptor *field, unsigned extra,
+                      char ret[static EXTRA_ENTRY_MAX]);
+/* That number in a KeyValue; `extra` is below ITEM_EXTRAS. */
+uint64_t *item_extra(const ProtobufCMessage *item, unsigned extra);
 /* The field to which the entry belongs; NULL: it is no such entry. */
-const ProtobufCFieldDescriptor *field_find_by_lease_entry(const ProtobufCMessageDescriptor *type,
-                                                          const char *name);
+const ProtobufCFieldDescriptor *field_find_by_extra_entry(const ProtobufCMessageDescriptor *type,
+                                                          const char *name, unsigned *ret_extra);
 /* Whether a value of that D-Bus type can stand in the field. */
 bool field_takes(const ProtobufCFieldDescriptor *field, const char *type);
 /* The D-Bus type of one of the field's values, as it is appended. */

@@ -8,6 +8,9 @@
 #include "dictionary/fields.h"
 #include "proto/requests.h"
 
+/* Each level of a reply takes five containers, and the bus disconnects a sender above 64. */
+enum { TRANSACTION_LEVELS_MAX = 10 };
+
 /* What the entries of a dictionary are read into. */
 struct target {
     ProtobufCMessage *message;
@@ -21,6 +24,8 @@ struct reader {
     /* Where what is wrong is told. NULL: what is not known comes from a newer node, and is passed
      * over. */
     struct failure *failure;
+    size_t *parts;    /* of a request: the messages in all its arrays, which may be nested */
+    unsigned nesting; /* of transactions */
 };
 
 static int read_dictionary(const struct reader *reader, const char *where, ProtobufCMessage *ret);
@@ -98,6 +103,7 @@ static ProtobufCMessage *message_new(const ProtobufCMessageDescriptor *type) {
 
 /* Which one, and its fields. */
 static int read_choice(const struct reader *reader, const char *where, ProtobufCMessage *ret) {
+    struct reader inner = *reader;
     const ProtobufCFieldDescriptor *field;
     const char *name;
     ProtobufCMessage *chosen;
@@ -115,10 +121,16 @@ static int read_choice(const struct reader *reader, const char *where, ProtobufC
                            "Unknown entry in %s: \"%.50s\". Valid entries: %s.", where, name,
                            known);
     }
+    if (field->descriptor == &raftkv__v1__transaction_request__descriptor &&
+        ++inner.nesting == TRANSACTION_LEVELS_MAX)
+        return failure_set(
+            reader->failure, ERROR_INVALID_ARGUMENT,
+            "The transaction is nested too deeply; the limit over D-Bus is %d levels.",
+            TRANSACTION_LEVELS_MAX);
     chosen = message_new(field->descriptor);
     *field_case(field, ret) = (int)field->id;
     *(ProtobufCMessage **)field_value(field, ret) = chosen;
-    r = read_dictionary(reader, field->name, chosen);
+    r = read_dictionary(&inner, field->name, chosen);
     return r != 0 ? r : sd_bus_message_exit_container(reader->message) < 0 ? -EBADMSG : 0;
 }
 
@@ -181,6 +193,12 @@ static int read_array(const struct reader *reader, const ProtobufCFieldDescripto
         if (reader->failure && *count == most)
             return failure_set(reader->failure, ERROR_INVALID_ARGUMENT,
                                "Too many %s; the limit is %zu.", field->name, most);
+        if (reader->parts && field->type == PROTOBUF_C_TYPE_MESSAGE &&
+            ++*reader->parts > TRANSACTION_PARTS_MAX)
+            return failure_set(
+                reader->failure, ERROR_INVALID_ARGUMENT,
+                "Too many comparisons and operations on all levels; the limit is %d.",
+                TRANSACTION_PARTS_MAX);
         if (*count == room) {
             room = room > 0 ? 2 * room : 8;
             *values = xrealloc(*values, room * size);
@@ -242,35 +260,38 @@ static int check_entry(const struct reader *reader, const char *where,
     return 0;
 }
 
-/* Leases of the items that the field has already; what does not fit them is passed over. */
-static int read_leases(sd_bus_message *message, const ProtobufCFieldDescriptor *field,
-                       const char *type, const ProtobufCMessage *from) {
+/* Leases or value sizes of the items that the field has already; what does not fit them is passed
+ * over. */
+static int read_extra(sd_bus_message *message, unsigned extra,
+                      const ProtobufCFieldDescriptor *field, const char *type,
+                      const ProtobufCMessage *from) {
     bool repeated = field_is_repeated(field);
     Raftkv__V1__KeyValue *const *items = field_value(field, from);
     size_t count = repeated ? *field_count(field, from) : *items != NULL, size;
-    const void *leases;
+    const void *numbers;
     int r;
 
     if (strcmp(type, repeated ? "at" : "t") != 0 || count == 0)
         return sd_bus_message_skip(message, "v");
     if (!repeated)
-        return sd_bus_message_read(message, "v", "t", &items[0]->lease);
+        return sd_bus_message_read(message, "v", "t", item_extra(&items[0]->base, extra));
     r = sd_bus_message_enter_container(message, SD_BUS_TYPE_VARIANT, type);
     if (r >= 0)
-        r = sd_bus_message_read_array(message, SD_BUS_TYPE_UINT64, &leases, &size);
+        r = sd_bus_message_read_array(message, SD_BUS_TYPE_UINT64, &numbers, &size);
     if (r < 0)
         return r;
     items = *(Raftkv__V1__KeyValue *const *const *)items;
     for (size_t i = 0; i < count && i < size / sizeof(uint64_t); i++)
-        items[i]->lease = ((const uint64_t *)leases)[i];
+        *item_extra(&items[i]->base, extra) = ((const uint64_t *)numbers)[i];
     return sd_bus_message_exit_container(message);
 }
 
 static int pass_over(sd_bus_message *message, const char *name, const char *type,
                      const struct target *target) {
+    unsigned extra = 0;
     const ProtobufCFieldDescriptor *items =
-        field_find_by_lease_entry(target->message->descriptor, name);
-    int r = items ? read_leases(message, items, type, target->message)
+        field_find_by_extra_entry(target->message->descriptor, name, &extra);
+    int r = items ? read_extra(message, extra, items, type, target->message)
                   : sd_bus_message_skip(message, "v");
 
     return r < 0 ? r : 0;
@@ -364,7 +385,7 @@ static ProtobufCMessage *set_body(ProtobufCMessage *message,
 
 int dictionary_read_request(sd_bus_message *message, const struct dictionary_method *method,
                             Raftkv__V1__Request *request, struct failure *failure) {
-    const struct reader reader = {.message = message, .failure = failure};
+    const struct reader reader = {.message = message, .failure = failure, .parts = &(size_t){0}};
     ProtobufCMessage *body = set_body(&request->base, method);
     struct target session = {.message = &request->base, .allowed = session_options};
     struct target options = {.message = body, .allowed = method->options};

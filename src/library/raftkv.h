@@ -186,7 +186,7 @@ struct raftkv_request *raftkv_watch(struct raftkv_range range) RAFTKV_USE_RESULT
 /* A watch of nothing yet. */
 struct raftkv_request *raftkv_watch_keys(void) RAFTKV_USE_RESULT;
 /* A lease lives as long as somebody renews it in time, and keys that were put with it are deleted
- * when it ends. From 1000 ms to 30 days. A session (see below) renews its own. */
+ * when it ends. From 1000 ms to 285 years. A session (see below) renews its own. */
 struct raftkv_request *raftkv_grant_lease(uint64_t ttl_ms) RAFTKV_USE_RESULT;
 struct raftkv_request *raftkv_renew_lease(uint64_t lease) RAFTKV_USE_RESULT;
 struct raftkv_request *raftkv_revoke_lease(uint64_t lease) RAFTKV_USE_RESULT;
@@ -225,6 +225,11 @@ void raftkv_request_set_flags(struct raftkv_request *request, unsigned flags);
 void raftkv_request_set_timeout(struct raftkv_request *request, uint32_t milliseconds);
 /* get, list: wait until the state that answers has come that far. */
 void raftkv_request_set_min_revision(struct raftkv_request *request, uint64_t revision);
+/* get, list, also in a transaction: reads the data as it was at this revision. Fails with
+ * RAFTKV_ERROR_COMPACTED if the history starts later, and with RAFTKV_ERROR_INVALID_ARGUMENT if the
+ * revision is in the future. To read all pages of a list at one revision, pass
+ * raftkv_answer_revision() of the first page. */
+void raftkv_request_set_revision(struct raftkv_request *request, uint64_t revision);
 /* watch: the first one that is wanted. */
 void raftkv_request_set_from_revision(struct raftkv_request *request, uint64_t revision);
 /* put: delete the key when this lease ends. */
@@ -397,8 +402,8 @@ typedef void (*raftkv_session_callback)(void *data, struct raftkv_session *sessi
  * Begins a session: a lease that the client renews by itself, as long as its descriptor is served.
  * Keys that are put with raftkv_session_lease() are deleted when it ends, and writes of the session
  * (raftkv_request_set_session()) take effect once, however often they have to be sent. It ends when
- * it is freed, or could not be renewed for the time to live (1000 ms to 30 days); or at once, when
- * it can't begin within the client's timeout. `callback` may be NULL.
+ * it is freed, or could not be renewed for the time to live (1000 ms to 285 years); or at once,
+ * when it can't begin within the client's timeout. `callback` may be NULL.
  */
 struct raftkv_session *raftkv_session_new(struct raftkv_client *client, uint64_t ttl_ms,
                                           raftkv_session_callback callback, void *data);

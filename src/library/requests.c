@@ -250,6 +250,15 @@ void raftkv_request_set_min_revision(struct raftkv_request *request, uint64_t re
         request_refuse_setter(request, "set_min_revision", "a get or a list");
 }
 
+void raftkv_request_set_revision(struct raftkv_request *request, uint64_t revision) {
+    if (request->message.body_case == BODY(GET))
+        request->body.get.revision = revision;
+    else if (request->message.body_case == BODY(LIST))
+        request->body.list.revision = revision;
+    else
+        request_refuse_setter(request, "set_revision", "a get or a list");
+}
+
 void raftkv_request_set_from_revision(struct raftkv_request *request, uint64_t revision) {
     if (request->message.body_case == BODY(WATCH))
         request->body.watch.from_revision = revision;

@@ -28,7 +28,7 @@ def test_a_lease_is_granted_renewed_listed_and_revoked(bus):
     item = results(bus, "nodeC", "GetWithOptions", "va{sv}", "s", "leased", 0)
     assert item["item_lease"] == lease
     renewed = results(bus, "nodeB", "RenewLeases", "ata{sv}", 2, lease, 1000000, 0)
-    assert renewed == {"ended": [1000000]}
+    assert renewed.pop("revision") > 0 and renewed == {"ended": [1000000], "ttl_ms": []}
     shown = results(bus, "nodeC", "ListLeases", "a{sv}", 1, "lease", "t", lease)["leases"][0]
     assert shown["ttl_ms"]["data"] == TTL_MS and shown["key_count"]["data"] == 1
     assert [bytes(key) for key in shown["keys"]["data"]] == [b"leased"]
@@ -45,3 +45,14 @@ def test_a_write_of_a_session_takes_effect_once_through_whichever_node(bus):
     assert put(bus, "nodeB", "once", session=session, number=2, answered=1) != first
     with pytest.raises(BusError, match="number"):
         put(bus, "nodeA", "once", session=session, number=1)
+
+
+def test_the_reply_to_the_deepest_transaction_is_valid_on_the_bus(bus):
+    def transact(levels):
+        nesting = ["transaction", 1, "operations", "a(sa{sv})", 1] * (levels - 1)
+        return results(bus, "nodeA", "Transact", "aa{sv}a(sa{sv})a{sv}", 0, 1, *nesting, "list", 0, 0)
+
+    put(bus, "nodeA", "deep")
+    assert transact(10)["succeeded"]
+    with pytest.raises(BusError, match="nested too deeply"):
+        transact(11)

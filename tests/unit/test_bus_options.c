@@ -85,7 +85,7 @@ static void a_wrong_option_is_refused_with_what_is_allowed(void **state) {
     assert_error(
         unknown, INVALID,
         "PutWithOptions does not accept \"if_absent\". Valid names: only_if (a{sv}), previous (b), "
-        "lease (t), session (t), number (t), answered (t).");
+        "lease (t), ignore_value (b), ignore_lease (b), session (t), number (t), answered (t).");
     type = call(*state, KV, "ListWithOptions", "a{sv}", 1, "limit", "t", UINT64_C(5));
     assert_error(type, INVALID, "ListWithOptions takes limit (u), but it was given the type t.");
     nested = call(*state, KV, "DeleteWithOptions", "va{sv}", "s", "k", 1, "only_if", "a{sv}", 1,
@@ -105,7 +105,8 @@ static void a_wrong_option_is_refused_with_what_is_allowed(void **state) {
     assert_error(key, INVALID, "The key of GetWithOptions must be a string or an array of bytes");
     none =
         call(*state, KV, "RenewLeases", "ata{sv}", 1, UINT64_C(7), 1, "session", "t", UINT64_C(5));
-    assert_error(none, INVALID, "RenewLeases does not accept \"session\". Valid names: none.");
+    assert_error(none, INVALID,
+                 "RenewLeases does not accept \"session\". Valid names: with_ttl (b).");
     assert_int_equal(fake.handled, 0);
 }
 
@@ -204,7 +205,8 @@ static void a_transaction_has_compares_and_operations(void **state) {
     assert_bytes(asked->otherwise[0]->get->key, "lock");
     unknown = call(*state, KV, "Transact", "aa{sv}a(sa{sv})a{sv}", 0, 1, "add", 0, 0);
     assert_error(unknown, INVALID,
-                 "Unknown entry in operations: \"add\". Valid entries: get, list, put, delete.");
+                 "Unknown entry in operations: \"add\". Valid entries: get, list, put, delete, "
+                 "transaction.");
 }
 
 static void a_long_transaction_is_refused_before_it_takes_memory(void **state) {

@@ -5,10 +5,11 @@
 #include "client/certificates/certificate.h"
 #include "client/lock/lock.h"
 
-#define OPTIONS_OF_LIST                                                                        \
-    (OPTION_BIT(OPTION_FROM) | OPTION_BIT(OPTION_TO) | OPTION_BIT(OPTION_REVERSE) |            \
-     OPTION_BIT(OPTION_LIMIT) | OPTION_BIT(OPTION_KEYS_ONLY) | OPTION_BIT(OPTION_COUNT_KEYS) | \
-     OPTION_BIT(OPTION_STALE) | OPTION_BIT(OPTION_MIN_REVISION))
+#define OPTIONS_OF_LIST                                                                         \
+    (OPTION_BIT(OPTION_FROM) | OPTION_BIT(OPTION_TO) | OPTION_BIT(OPTION_REVERSE) |             \
+     OPTION_BIT(OPTION_LIMIT) | OPTION_BIT(OPTION_KEYS_ONLY) | OPTION_BIT(OPTION_COUNT_KEYS) |  \
+     OPTION_BIT(OPTION_STALE) | OPTION_BIT(OPTION_MIN_REVISION) | OPTION_BIT(OPTION_REVISION) | \
+     OPTION_BIT(OPTION_CONSISTENT))
 
 const struct command commands[] = {
     {"put", "KEY VALUE", "Set a key",
@@ -40,10 +41,11 @@ const struct command commands[] = {
      "  if KEY exists|absent\n"
      "  if KEY value|version|create_revision|modify_revision =|!=|<|> VALUE\n"
      "  put KEY VALUE [--previous] [--lease=ID]\n"
-     "  get KEY\n"
+     "  get KEY [--revision=N]\n"
      "  delete KEY [--previous] | --prefix=PREFIX | --from=KEY --to=KEY\n"
      "  list [PREFIX] [--from=KEY] [--to=KEY] [--reverse] [--limit=NUMBER] [--keys-only] "
      "[--count]\n"
+     "       [--revision=N]\n"
      "  otherwise\n\n"
      "If a comparison is false, the operations after \"otherwise\" run instead, and the exit "
      "status is 3. Without that branch, it fails with CompareFailed. "

@@ -58,6 +58,7 @@ static int fill_get(union body *body, const struct session *session) {
     body->get.key = bytes_of(session->arguments->positional[0]);
     body->get.stale = session->arguments->stale;
     body->get.min_revision = session->arguments->min_revision;
+    body->get.revision = session->arguments->revision;
     return 0;
 }
 

@@ -178,6 +178,7 @@ static Raftkv__V1__ListRequest list_request(const struct arguments *arguments,
     body.stale = arguments->stale;
     body.keys_only = arguments->keys_only;
     body.min_revision = arguments->min_revision;
+    body.revision = last && arguments->consistent ? last->revision : arguments->revision;
     return body;
 }
 
@@ -274,7 +275,7 @@ int run_list(struct session *session, const struct arguments *arguments) {
 int run_get(struct session *session, const struct arguments *arguments) {
     bool has_key = arguments->positional_count > 0;
     bool lists = arguments->from || arguments->to || arguments->reverse || arguments->limit ||
-                 arguments->keys_only || arguments->count;
+                 arguments->keys_only || arguments->count || arguments->consistent;
     const char *wrong = NULL;
 
     if (has_key == (arguments->prefix != NULL))

@@ -30,9 +30,9 @@ _raftkvctl() {
         [delete]='--if-revision= --previous --prefix= --from= --to='
         [demote-voter]='--expected-index= --force'
         [elect]='--value= --ttl= --nonblock --show --follow'
-        [get]='--raw --stale --min-revision= --prefix= --from= --to= --reverse --limit= --keys-only --count'
+        [get]='--raw --stale --min-revision= --revision= --consistent --prefix= --from= --to= --reverse --limit= --keys-only --count'
         [import]='--skip='
-        [list]='--stale --min-revision= --from= --to= --reverse --limit= --keys-only --count'
+        [list]='--stale --min-revision= --revision= --consistent --from= --to= --reverse --limit= --keys-only --count'
         [lock]='--ttl= --nonblock'
         [members]='--stale --pending'
         [put]='--file= --if-absent --if-revision= --if-value= --previous --lease='
@@ -61,7 +61,7 @@ _raftkvctl() {
     for ((i = 1; i < COMP_CWORD; i++)); do
         case ${COMP_WORDS[i]} in
         -o | --endpoints | --bus | --node | --output | --timeout | --file | --from | --to | --prefix | --limit | --expected-index | \
-            --if-revision | --if-value | --min-revision | --skip | --from-revision | --lease | --ttl | --value | \
+            --if-revision | --if-value | --min-revision | --revision | --skip | --from-revision | --lease | --ttl | --value | \
             --address | --authority | --days | --directory | --user | --password-file | --account)
             i=$((i + 1))
             ;;

@@ -69,6 +69,10 @@ static const struct command_option descriptions[OPTION_COUNT] = {
     [OPTION_MIN_REVISION] = {"min-revision", "REVISION",
                              .help = "Wait until the node has applied this revision",
                              .repeat = REPEAT_OVERRIDES},
+    [OPTION_REVISION] = {"revision", "REVISION", .help = "Read the data as it was at this revision",
+                         .exact = true, .repeat = REPEAT_OVERRIDES},
+    [OPTION_CONSISTENT] = {"consistent", NULL, .help = "Read all pages at the same revision",
+                           .exact = true},
     [OPTION_FROM_REVISION] = {"from-revision", "REVISION",
                               .help = "Start with the changes made at this revision",
                               .repeat = REPEAT_OVERRIDES},
@@ -340,6 +344,11 @@ static int take_option(struct arguments *arguments, enum option_id id, const cha
         return 0;
     case OPTION_MIN_REVISION:
         return parse_number("min-revision", value, &arguments->min_revision);
+    case OPTION_REVISION:
+        return parse_number("revision", value, &arguments->revision);
+    case OPTION_CONSISTENT:
+        arguments->consistent = true;
+        return 0;
     case OPTION_FROM_REVISION:
         return parse_number("from-revision", value, &arguments->from_revision);
     case OPTION_SKIP:

@@ -38,6 +38,8 @@ enum option_id {
     OPTION_REVERSE,
     OPTION_COUNT_KEYS,
     OPTION_MIN_REVISION,
+    OPTION_REVISION,
+    OPTION_CONSISTENT,
     OPTION_SKIP,
     OPTION_FROM_REVISION,
     OPTION_LEASE,
@@ -92,8 +94,9 @@ struct arguments {
     const char *from, *to, *prefix;
     uint64_t limit;          /* of a list; 0: none */
     uint64_t expected_index; /* 0: any */
-    bool if_absent, previous, reverse, count;
+    bool if_absent, previous, reverse, count, consistent;
     uint64_t min_revision; /* 0: any */
+    uint64_t revision;     /* 0: the latest */
     uint64_t skip;
     uint64_t from_revision; /* 0: from now on */
     uint64_t if_revision;   /* 0: any */

@@ -77,9 +77,10 @@ bool bus_needs_no_options(const Request *request) {
 
     switch (request->body_case) {
     case RAFTKV__V1__REQUEST__BODY_GET:
-        return request->get->min_revision == 0;
+        return request->get->min_revision == 0 && request->get->revision == 0;
     case RAFTKV__V1__REQUEST__BODY_LIST:
-        return list->to.len == 0 && !list->reverse && !list->count_only && list->min_revision == 0;
+        return list->to.len == 0 && !list->reverse && !list->count_only &&
+               list->min_revision == 0 && list->revision == 0;
     default:
         return false;
     }

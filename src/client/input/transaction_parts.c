@@ -29,7 +29,7 @@ static const struct part_kind operation_kinds[] = {
      {"key", "value", "previous", "lease"},
      "put KEY VALUE [--previous] [--lease=ID]",
      BODY(PUT, put)},
-    {"get", {"key"}, 1, {"key"}, "get KEY", BODY(GET, get)},
+    {"get", {"key"}, 1, {"key", "revision"}, "get KEY [--revision=N]", BODY(GET, get)},
     {"delete",
      {"key"},
      0,
@@ -39,8 +39,9 @@ static const struct part_kind operation_kinds[] = {
     {"list",
      {"prefix"},
      0,
-     {"prefix", "from", "to", "reverse", "limit", "keys_only", "count"},
-     "list [PREFIX] [--from=KEY] [--to=KEY] [--reverse] [--limit=NUMBER] [--keys-only] [--count]",
+     {"prefix", "from", "to", "reverse", "limit", "keys_only", "count", "revision"},
+     "list [PREFIX] [--from=KEY] [--to=KEY] [--reverse] [--limit=NUMBER] [--keys-only] [--count] "
+     "[--revision=N]",
      BODY(LIST, list)},
 };
 
