@@ -57,6 +57,11 @@ Changes require a restart, unless the description of the key mentions a reload (
 	The address at which other nodes reach this node. Required if the node listens on a wildcard address. Default: the
 	value of _ListenPeers_=.
 
+*AdvertiseEtcd*=
+	This node's client URL in etcd's member list, which clients such as Patroni connect to. Takes _http://HOST:PORT_,
+	_https://HOST:PORT_, or _HOST:PORT_, which means https if the port has TLS. If _ListenEtcd_= is a wildcard address, the
+	default has the host of _AdvertiseClients_=, or of _AdvertisePeers_= if that is loopback. Default: _ListenEtcd_=.
+
 *DataDirectory*=
 	The directory for the log and the state. Takes an absolute path of less than 4096 bytes. With _raftkv@NAME.service_, a
 	directory other than the default must be owned by the user raftkv, and listed in _ReadWritePaths=_ in a drop-in for the

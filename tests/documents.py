@@ -53,9 +53,9 @@ def journal_fields():
     return {message_id: re.findall(r"RAFTKV_[A-Z_]+", text) for message_id, text in listed}
 
 
-def documented_rights():
+def documented_rights(title="## What a role allows"):
     """Of each request: its name, and who may make it, a letter (y or n) for each column of docs/guide/users.md."""
-    table = section("docs/guide/users.md", "## What a role allows")
+    table = section("docs/guide/users.md", title)
     lines = [line for line in table.splitlines() if line.startswith("| ")]
     rows = [[cell.strip() for cell in line.strip("|").split("|")] for line in lines]
     return {request: "".join(cell[0] for cell in who) for request, *who in rows[1:]}

@@ -15,6 +15,14 @@ static void warn_if_unprotected(struct etcd_port *port, const struct etcd_port_o
     service_set_unprotected(how->service);
 }
 
+static void advertise(const struct etcd_port_options *how) {
+    const char *address = how->options->advertise_etcd;
+    const char *scheme = how->rules.credentials ? "https://" : "http://";
+    _cleanup_free_ char *url = xasprintf("%s%s", strchr(address, '/') ? "" : scheme, address);
+
+    service_set_etcd_url(how->service, url);
+}
+
 int etcd_port_open(struct etcd_port *port, const struct etcd_port_options *how,
                    struct failure *failure) {
     const struct http_server_options http_options = {
@@ -31,9 +39,10 @@ int etcd_port_open(struct etcd_port *port, const struct etcd_port_options *how,
     r = http_server_open(&port->http, &http_options, failure);
     if (r != 0)
         return r;
+    advertise(how);
     warn_if_unprotected(port, how);
     port->rpc = rpc_server_new(port->http, how->service, how->options->plain_passwords);
-    port->etcd = etcd_new(how->loop, how->service, port->rpc);
+    port->etcd = etcd_new(how->loop, how->service, port->rpc, port->http);
     return 0;
 }
 

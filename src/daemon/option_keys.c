@@ -26,6 +26,10 @@ const struct option_key option_keys[KEY_COUNT] = {
         {"Node", "AdvertisePeers", OPTION_ADVERTISE, AT(advertise_peers), "<ListenPeers=>", 0, 0,
          "Address that other nodes connect to; required when listening on a wildcard address.",
          .reloads = false},
+    [KEY_ADVERTISE_ETCD] = {"Node", "AdvertiseEtcd", OPTION_URL, AT(advertise_etcd),
+                            "<ListenEtcd=>", 0, 0,
+                            "Address or URL of this node in the member list of the etcd v3 API.",
+                            .reloads = false},
     [KEY_DATA_DIRECTORY] = {"Node", "DataDirectory", OPTION_PATH, AT(data_directory),
                             "</var/lib/raftkv/NAME>", 0, 0, "Directory for the log and the state.",
                             .reloads = false},
@@ -143,6 +147,10 @@ const char *option_allowed(const struct option_key *key, char *buffer, size_t si
         snprintf(buffer, size,
                  "HOST:PORT that others can connect to, such as db1.example.org:4711, "
                  "192.0.2.1:4711 or [2001:db8::1]:4711");
+        break;
+    case OPTION_URL:
+        snprintf(buffer, size,
+                 "HOST:PORT, http://HOST:PORT or https://HOST:PORT that others can connect to");
         break;
     case OPTION_ADDRESSES:
         snprintf(buffer, size, "1 to %d peer addresses (HOST:PORT), separated by spaces",

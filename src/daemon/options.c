@@ -117,6 +117,8 @@ static int value_set(struct options *options, const struct option_key *key, cons
     case OPTION_ADVERTISE:
         return address_valid(value) && !address_is_wildcard(value) ? text_set(options, key, value)
                                                                    : -EINVAL;
+    case OPTION_URL:
+ return url_valid(value) || (address_valid(value) && !address_is_wildcard(value)) ? text_set(options, key, value) : -EINVAL;
     case OPTION_ADDRESSES:
         return addresses_set(options, value);
     case OPTION_POLICY:
@@ -289,6 +291,21 @@ static void settle_advertised(struct loading *loading, int listen, int advertise
         strcpy(advertised, listened);
 }
 
+/* A wildcard is replaced by a host at which others already reach this node. */
+static void settle_advertised_etcd(struct options *options) {
+    const char *host = options->listen_etcd, *port = strrchr(host, ':');
+    _cleanup_free_ char *address = NULL;
+
+    if (!port || options->advertise_etcd[0])
+        return;
+    if (address_is_wildcard(host))
+        host = address_is_loopback(options->advertise_clients) ? options->advertise_peers : options->advertise_clients;
+    if (!host[0]) /* already reported */
+        return;
+    address = xasprintf("%.*s%s", (int)(strrchr(host, ':') - host), host, port);
+    snprintf(options->advertise_etcd, sizeof options->advertise_etcd, "%s", address);
+}
+
 static void settle_beginning(struct loading *loading, const char *file) {
     unsigned line;
     const char *where = place(loading, KEY_JOIN, file, &line);
@@ -406,6 +423,7 @@ int options_load_from(struct options *ret, const char *name, const char *file,
     settle_name(&loading, name, file);
     settle_advertised(&loading, KEY_LISTEN_CLIENTS, KEY_ADVERTISE_CLIENTS, file);
     settle_advertised(&loading, KEY_LISTEN_PEERS, KEY_ADVERTISE_PEERS, file);
+    settle_advertised_etcd(&loading.options);
     settle_listeners(&loading, file);
     settle_beginning(&loading, file);
     settle_heartbeat(&loading, file);

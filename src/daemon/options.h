@@ -21,6 +21,7 @@ struct options {
     char listen_etcd[ADDRESS_MAX + 1]; /* empty: off */
     char advertise_clients[ADDRESS_MAX + 1];
     char advertise_peers[ADDRESS_MAX + 1];
+    char advertise_etcd[ADDRESS_MAX + 1]; /* HOST:PORT, or a URL */
     char data_directory[PATH_MAX];
     bool bootstrap;
     char join[JOIN_ADDRESSES_MAX * (ADDRESS_MAX + 1)]; /* one blank between two */
@@ -58,6 +59,7 @@ enum option_type {
     OPTION_LISTEN,    /* HOST:PORT, perhaps a wildcard */
     OPTION_ADVERTISE, /* HOST:PORT that others can dial */
     OPTION_ADDRESSES, /* several of them */
+    OPTION_URL, /* one of them, perhaps after http:// or https:// */
     OPTION_PATH,      /* absolute */
     OPTION_POLICY,    /* of AllowJoin= */
     OPTION_DEMAND,    /* of ClientCertificates= */
@@ -74,6 +76,7 @@ enum {
     KEY_LISTEN_ETCD,
     KEY_ADVERTISE_CLIENTS,
     KEY_ADVERTISE_PEERS,
+    KEY_ADVERTISE_ETCD,
     KEY_DATA_DIRECTORY,
     KEY_BOOTSTRAP,
     KEY_JOIN,

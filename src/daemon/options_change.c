@@ -20,6 +20,7 @@ const char *option_value(const struct options *options, const struct option_key 
     case OPTION_NAME:
     case OPTION_LISTEN:
     case OPTION_ADVERTISE:
+    case OPTION_URL:
     case OPTION_ADDRESSES:
     case OPTION_PATH:
         return place;

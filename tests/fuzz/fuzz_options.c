@@ -70,6 +70,9 @@ static void look_at(const struct options *options, const struct option_key *key)
     case OPTION_ADVERTISE:
         check(address_valid(text) && !address_is_wildcard(text));
         break;
+    case OPTION_URL:
+        check(!text[0] || url_valid(text) || address_valid(text));
+        break;
     case OPTION_ADDRESSES:
         look_at_addresses(text);
         break;

@@ -1,5 +1,6 @@
 #include "api/etcd/etcd.h"
 
+#include "api/etcd/admin/admin.h"
 #include "api/etcd/concurrency/concurrency.h"
 #include "api/etcd/kv/kv.h"
 #include "api/etcd/lease/lease.h"
@@ -12,7 +13,8 @@ static void open_timer(struct etcd *etcd, uv_loop_t *loop, uv_timer_t *timer) {
     etcd->open_handles++;
 }
 
-struct etcd *etcd_new(uv_loop_t *loop, struct service *service, struct rpc_server *rpc) {
+struct etcd *etcd_new(uv_loop_t *loop, struct service *service, struct rpc_server *rpc,
+                      struct http_server *http) {
     struct etcd *etcd = xcalloc(1, sizeof *etcd);
 
     etcd->service = service;
@@ -26,6 +28,12 @@ struct etcd *etcd_new(uv_loop_t *loop, struct service *service, struct rpc_serve
     etcd_add_keep_alive(etcd, rpc);
     etcd_add_lock(etcd, rpc);
     etcd_add_election(etcd, rpc);
+    etcd_add_auth(etcd, rpc);
+    etcd_add_auth_changes(etcd, rpc);
+    etcd_add_cluster(etcd, rpc);
+    etcd_add_maintenance(etcd, rpc);
+    etcd_add_snapshot(etcd, rpc);
+    etcd_add_health(etcd, rpc, http);
     return etcd;
 }
 

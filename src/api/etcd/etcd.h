@@ -12,6 +12,7 @@
 struct etcd;
 
 /* Adds all methods to `rpc`. */
-struct etcd *etcd_new(uv_loop_t *loop, struct service *service, struct rpc_server *rpc);
+struct etcd *etcd_new(uv_loop_t *loop, struct service *service, struct rpc_server *rpc,
+                      struct http_server *http);
 /* After the end of all calls. The loop frees the memory. Takes NULL; returns NULL. */
 struct etcd *etcd_free(struct etcd *etcd);

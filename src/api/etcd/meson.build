@@ -1,6 +1,13 @@
 lib_etcd = static_library(
   'etcd',
   [
+    'admin/auth.c',
+    'admin/auth_changes.c',
+    'admin/cluster.c',
+    'admin/health.c',
+    'admin/maintenance.c',
+    'admin/permission.c',
+    'admin/snapshot.c',
     'concurrency/election.c',
     'concurrency/lock.c',
     'concurrency/queue.c',
@@ -22,6 +29,7 @@ lib_etcd = static_library(
     'watch/watch.c',
   ],
   link_with: lib_rpc,
-  dependencies: [dep_etcd_proto, libuv],
+  dependencies: [dep_etcd_proto, libuv, openssl],
+  implicit_include_directories: false, # kv/kv.h is that of src/kv
   include_directories: includes,
 )

@@ -1,0 +1,31 @@
+/*
+ * api/etcd/admin: etcd's Auth, Cluster and Maintenance services, and its health checks. It keeps no
+ * state between calls, and decides no permission. May use api/etcd/core, http and format.
+ */
+#pragma once
+
+#include "api/etcd/core/call.h"
+
+/* The level of etcd's protocol that the port offers. Clients choose features by it. */
+#define ETCD_VERSION "3.5.24"
+#define ETCD_CLUSTER_VERSION "3.5.0"
+
+void etcd_add_auth(struct etcd *etcd, struct rpc_server *server);
+void etcd_add_auth_changes(struct etcd *etcd, struct rpc_server *server);
+void etcd_add_cluster(struct etcd *etcd, struct rpc_server *server);
+void etcd_add_maintenance(struct etcd *etcd, struct rpc_server *server);
+void etcd_add_snapshot(struct etcd *etcd, struct rpc_server *server);
+void etcd_add_health(struct etcd *etcd, struct rpc_server *server, struct http_server *http);
+
+/* ---- private to this folder ---- */
+
+#define ETCD_USER_NOT_FOUND "etcdserver: user name not found"
+#define ETCD_ROLE_NOT_FOUND "etcdserver: role name not found"
+
+/* Reads the users and roles, which only an administrator may do. */
+void etcd_read_access(struct etcd_call *call, etcd_done done);
+/* NULL: there is none. */
+const Raftkv__V1__User *etcd_find_user(const Raftkv__V1__AccessResponse *access, const char *name);
+/* Whether the member reports this alarm. */
+bool etcd_has_alarm(const Raftkv__V1__MemberStatus *member, Etcd__AlarmType alarm);
+const char *etcd_alarm_name(Etcd__AlarmType alarm);

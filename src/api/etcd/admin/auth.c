@@ -1,0 +1,152 @@
+/* Logging in, and reading users and roles. */
+#include "api/etcd/admin/admin.h"
+#include "api/etcd/admin/permission.h"
+
+static void reply_authenticate(struct etcd_call *call, const Raftkv__V1__Response *response) {
+    enum error_code code = response->error ? (enum error_code)response->error->code : ERROR_OK;
+    Etcd__AuthenticateResponse reply;
+
+    if (code == ERROR_UNAUTHENTICATED) {
+        etcd_fail(call, RPC_INVALID_ARGUMENT,
+                  "etcdserver: authentication failed, invalid user ID or password");
+    } else if (code == ERROR_PERMISSION_DENIED) { /* the message explains PlainPasswords= */
+        etcd_fail(call, RPC_PERMISSION_DENIED, response->error->message);
+    } else if (response->error) {
+        etcd_fail_native(call, response->error);
+    } else if (!response->authenticate->ticket[0]) {
+        etcd_fail(call, RPC_FAILED_PRECONDITION, "etcdserver: authentication is not enabled");
+    } else {
+        etcd__authenticate_response__init(&reply);
+        reply.header = etcd_header(call, 0);
+        reply.token = response->authenticate->ticket;
+        etcd_reply(call, &reply.base);
+    }
+}
+
+static void handle_authenticate(struct etcd_call *call) {
+    const Etcd__AuthenticateRequest *request = call->request;
+    Raftkv__V1__AuthenticateRequest login;
+
+    raftkv__v1__authenticate_request__init(&login);
+    login.user = request->name;
+    login.password = request->password;
+    login.ticket = true;
+    etcd_try(call, NATIVE(AUTHENTICATE, authenticate, &login), reply_authenticate);
+}
+
+void etcd_read_access(struct etcd_call *call, etcd_done done) {
+    Raftkv__V1__AccessRequest access = RAFTKV__V1__ACCESS_REQUEST__INIT;
+
+    etcd_submit(call, NATIVE(ACCESS, access, &access), done);
+}
+
+const Raftkv__V1__User *etcd_find_user(const Raftkv__V1__AccessResponse *access, const char *name) {
+    for (size_t i = 0; i < access->n_users; i++)
+        if (strcmp(access->users[i]->name, name) == 0)
+            return access->users[i];
+    return NULL;
+}
+
+static void reply_status(struct etcd_call *call, const Raftkv__V1__Response *response) {
+    Etcd__AuthStatusResponse reply = ETCD__AUTH_STATUS_RESPONSE__INIT;
+
+    reply.header = etcd_header(call, 0);
+    reply.enabled = response->access->n_roles > 0 && !response->access->disabled;
+    reply.authrevision = response->access->revision ?: 1;
+    etcd_reply(call, &reply.base);
+}
+
+static void handle_status(struct etcd_call *call) {
+    etcd_read_access(call, reply_status);
+}
+
+static int order_names(const void *a, const void *b) {
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+static void reply_user_get(struct etcd_call *call, const Raftkv__V1__Response *response) {
+    const Etcd__AuthUserGetRequest *request = call->request;
+    const Raftkv__V1__User *user = etcd_find_user(response->access, request->name);
+    Etcd__AuthUserGetResponse reply = ETCD__AUTH_USER_GET_RESPONSE__INIT;
+    char *roles[ROLES_OF_USER_MAX];
+
+    if (!user) {
+        etcd_fail(call, RPC_FAILED_PRECONDITION, ETCD_USER_NOT_FOUND);
+        return;
+    }
+    for (; reply.n_roles < user->n_roles && reply.n_roles < ROLES_OF_USER_MAX; reply.n_roles++)
+        roles[reply.n_roles] = user->roles[reply.n_roles];
+    qsort(roles, reply.n_roles, sizeof *roles, order_names);
+    reply.header = etcd_header(call, 0);
+    reply.roles = roles;
+    etcd_reply(call, &reply.base);
+}
+
+static void handle_user_get(struct etcd_call *call) {
+    etcd_read_access(call, reply_user_get);
+}
+
+static void reply_user_list(struct etcd_call *call, const Raftkv__V1__Response *response) {
+    Etcd__AuthUserListResponse reply = ETCD__AUTH_USER_LIST_RESPONSE__INIT;
+
+    reply.header = etcd_header(call, 0);
+    reply.n_users = response->access->n_users;
+    reply.users = etcd_alloc(call, reply.n_users * sizeof *reply.users);
+    for (size_t i = 0; i < reply.n_users; i++)
+        reply.users[i] = response->access->users[i]->name;
+    etcd_reply(call, &reply.base);
+}
+
+static void handle_user_list(struct etcd_call *call) {
+    etcd_read_access(call, reply_user_list);
+}
+
+static void reply_role_list(struct etcd_call *call, const Raftkv__V1__Response *response) {
+    Etcd__AuthRoleListResponse reply = ETCD__AUTH_ROLE_LIST_RESPONSE__INIT;
+
+    reply.header = etcd_header(call, 0);
+    reply.n_roles = response->access->n_roles;
+    reply.roles = etcd_alloc(call, reply.n_roles * sizeof *reply.roles);
+    for (size_t i = 0; i < reply.n_roles; i++)
+        reply.roles[i] = response->access->roles[i]->name;
+    etcd_reply(call, &reply.base);
+}
+
+static void handle_role_list(struct etcd_call *call) {
+    etcd_read_access(call, reply_role_list);
+}
+
+static void reply_role_get(struct etcd_call *call, const Raftkv__V1__Response *response) {
+    Etcd__AuthRoleGetResponse reply = ETCD__AUTH_ROLE_GET_RESPONSE__INIT;
+    const Etcd__AuthRoleGetRequest *request = call->request;
+
+    for (size_t i = 0; i < response->access->n_roles; i++) {
+        if (strcmp(response->access->roles[i]->name, request->role) != 0)
+            continue;
+        reply.header = etcd_header(call, 0);
+        permissions_to_etcd(call, response->access->roles[i], &reply);
+        etcd_reply(call, &reply.base);
+        return;
+    }
+    etcd_fail(call, RPC_FAILED_PRECONDITION, ETCD_ROLE_NOT_FOUND);
+}
+
+static void handle_role_get(struct etcd_call *call) {
+    etcd_read_access(call, reply_role_get);
+}
+
+static const struct rpc_method methods[] = {
+    ETCD_UNARY("/etcdserverpb.Auth/Authenticate", authenticate_request, handle_authenticate,
+               "auth/authenticate"),
+    ETCD_UNARY("/etcdserverpb.Auth/AuthStatus", empty, handle_status, "auth/status"),
+    ETCD_UNARY("/etcdserverpb.Auth/UserGet", auth_user_get_request, handle_user_get,
+               "auth/user/get"),
+    ETCD_UNARY("/etcdserverpb.Auth/UserList", empty, handle_user_list, "auth/user/list"),
+    ETCD_UNARY("/etcdserverpb.Auth/RoleGet", auth_role_get_request, handle_role_get,
+               "auth/role/get"),
+    ETCD_UNARY("/etcdserverpb.Auth/RoleList", empty, handle_role_list, "auth/role/list"),
+};
+
+void etcd_add_auth(struct etcd *etcd, struct rpc_server *server) {
+    rpc_server_add(server, methods, sizeof methods / sizeof *methods, etcd);
+}

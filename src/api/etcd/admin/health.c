@@ -1,0 +1,111 @@
+/* The pages /version and /health, and gRPC's health service. None of them needs a user. */
+#include <stdio.h>
+
+#include "api/etcd/admin/admin.h"
+
+enum { CONFIRM_TIMEOUT_MS = 3000 };
+
+#define NO_LEADER "RAFT NO LEADER"
+
+static void respond_json(struct http_stream *stream, unsigned status, const char *text) {
+    http_respond(stream, status, "application/json",
+                 (struct bytes){(const uint8_t *)text, strlen(text)});
+}
+
+static void serve_version(void *data, struct http_stream *stream) {
+    (void)data;
+    respond_json(stream, 200,
+                 "{\"etcdserver\":\"" ETCD_VERSION "\",\"etcdcluster\":\"" ETCD_CLUSTER_VERSION
+                 "\"}");
+}
+
+/* An empty reason means that the member is healthy. */
+static void respond_health(struct http_stream *stream, const char *reason) {
+    char text[96];
+
+    snprintf(text, sizeof text, "{\"health\":\"%s\",\"reason\":\"%s\"}", *reason ? "false" : "true",
+             reason);
+    respond_json(stream, *reason ? 503 : 200, text);
+}
+
+/* A request for /health that waits for the leader. */
+struct probe {
+    struct http_stream *stream; /* NULL: the client is gone */
+};
+
+static void probe_aborted(void *data) {
+    ((struct probe *)data)->stream = NULL;
+}
+
+static void probe_answered(void *data, const Raftkv__V1__Response *response) {
+    struct probe *probe = data;
+
+    if (probe->stream)
+        respond_health(probe->stream, response->error ? NO_LEADER : "");
+    free(probe);
+}
+
+static void confirm_leader(struct etcd *etcd, struct http_stream *stream) {
+    static const struct http_stream_events events = {.aborted = probe_aborted};
+    Raftkv__V1__VerifyLeaderRequest verify = RAFTKV__V1__VERIFY_LEADER_REQUEST__INIT;
+    struct probe *probe = xmalloc(sizeof *probe);
+    const struct service_caller caller = {
+        .door = ETCD_DOOR, .reply = probe_answered, .data = probe};
+
+    probe->stream = stream;
+    http_stream_attach(stream, &events, probe);
+    service_handle_for(etcd->service,
+                       etcd_copy_request(NATIVE(VERIFY_LEADER, verify_leader, &verify,
+                                                .timeout_ms = CONFIRM_TIMEOUT_MS)),
+                       &caller);
+}
+
+static bool fails_for(const struct http_stream *stream, const Raftkv__V1__MemberStatus *status,
+                      Etcd__AlarmType alarm) {
+    return etcd_has_alarm(status, alarm) &&
+           !http_query_has(stream, "exclude", etcd_alarm_name(alarm));
+}
+
+static void serve_health(void *data, struct http_stream *stream) {
+    struct etcd *etcd = data;
+    Raftkv__V1__MemberStatus *status = service_local_status(etcd->service);
+
+    if (fails_for(stream, status, ETCD__ALARM_TYPE__CORRUPT))
+        respond_health(stream, "ALARM CORRUPT");
+    else if (fails_for(stream, status, ETCD__ALARM_TYPE__NOSPACE))
+        respond_health(stream, "ALARM NOSPACE");
+    else if (http_query_has(stream, "serializable", "true"))
+        respond_health(stream, "");
+    else if (!status->leader[0])
+        respond_health(stream, NO_LEADER);
+    else
+        confirm_leader(etcd, stream);
+    raftkv__v1__member_status__free_unpacked(status, NULL);
+}
+
+/* As in etcd, this reports only that the port serves, and knows only the empty service name. */
+static void handle_check(struct etcd_call *call) {
+    Etcd__HealthCheckResponse reply = ETCD__HEALTH_CHECK_RESPONSE__INIT;
+    const Etcd__HealthCheckRequest *request = call->request;
+
+    reply.status = request->service[0]
+                       ? ETCD__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVICE_UNKNOWN
+                       : ETCD__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING;
+    if (rpc_method(call->rpc)->kind == RPC_SERVER_STREAM)
+        rpc_send(call->rpc, &reply.base);
+    else if (request->service[0])
+        etcd_fail(call, RPC_NOT_FOUND, "unknown service");
+    else
+        etcd_reply(call, &reply.base);
+}
+
+static const struct rpc_method methods[] = {
+    ETCD_UNARY("/grpc.health.v1.Health/Check", health_check_request, handle_check, NULL),
+    ETCD_SERVER_STREAM("/grpc.health.v1.Health/Watch", health_check_request, handle_check, NULL),
+};
+
+void etcd_add_health(struct etcd *etcd, struct rpc_server *server, struct http_server *http) {
+    rpc_server_add(server, methods, sizeof methods / sizeof *methods, etcd);
+    http_server_add_page(http, "/version", serve_version, etcd);
+    http_server_add_page(http, "/health", serve_health, etcd);
+}

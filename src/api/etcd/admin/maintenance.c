@@ -1,0 +1,243 @@
+/* Status, alarms and hashes. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "api/etcd/admin/admin.h"
+#include "base/without_const.h"
+#include "proto/bytes.h"
+
+#define NOSPACE ETCD__ALARM_TYPE__NOSPACE
+#define CORRUPT ETCD__ALARM_TYPE__CORRUPT
+
+enum {
+    ALARM_TYPES = 2,
+    /* etcdctl lists the alarms in each health check, so a hung member must not delay it much. */
+    ALARMS_TIMEOUT_MS = 500,
+};
+
+static bool contains(char *const *names, size_t count, const char *name) {
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(names[i], name) == 0)
+            return true;
+    return false;
+}
+
+bool etcd_has_alarm(const Raftkv__V1__MemberStatus *member, Etcd__AlarmType alarm) {
+    const char *name = alarm_name(alarm == NOSPACE ? ALARM_NO_SPACE : ALARM_DATA_DIFFERS);
+
+    for (size_t i = 0; i < member->n_alarms; i++)
+        if (strcmp(member->alarms[i]->name, name) == 0)
+            return true;
+    return strcmp(member->alarm, name) == 0; /* older members send no list */
+}
+
+const char *etcd_alarm_name(Etcd__AlarmType alarm) {
+    return alarm == NOSPACE ? "NOSPACE" : "CORRUPT";
+}
+
+/* ---- Status ---- */
+
+static void reply_status(struct etcd_call *call, const Raftkv__V1__Response *response) {
+    const Raftkv__V1__MemberStatus *self = response->status->self;
+    Etcd__StatusResponse reply;
+    char texts[ALARM_TYPES + 1][64], *errors[ALARM_TYPES + 1];
+
+    etcd__status_response__init(&reply);
+    reply.header = etcd_header(call, 0);
+    reply.version = without_const(ETCD_VERSION);
+    reply.dbsize = reply.dbsizeinuse = (int64_t)self->state_bytes;
+    reply.leader = service_position(call->etcd->service).leader;
+    reply.raftindex = self->commit_index;
+    reply.raftterm = self->term;
+    reply.raftappliedindex = self->applied_index;
+    reply.islearner = self->role == RAFTKV__V1__ROLE__ROLE_NONVOTER;
+    reply.errors = errors;
+    if (reply.leader == 0)
+        errors[reply.n_errors++] = without_const("etcdserver: no leader");
+    for (Etcd__AlarmType alarm = NOSPACE; alarm <= CORRUPT; alarm++) {
+        if (!etcd_has_alarm(self, alarm))
+            continue;
+        snprintf(texts[alarm], sizeof *texts, "memberID:%" PRIu64 " alarm:%s ", self->id,
+                 etcd_alarm_name(alarm));
+        errors[reply.n_errors++] = texts[alarm];
+    }
+    etcd_reply(call, &reply.base);
+}
+
+static void handle_status(struct etcd_call *call) {
+    Raftkv__V1__StatusRequest status = RAFTKV__V1__STATUS_REQUEST__INIT;
+
+    etcd_submit(call, NATIVE(STATUS, status, &status), reply_status);
+}
+
+/* ---- Alarm ---- */
+
+/* CORRUPT is replicated, so it is also known for members that are down. */
+static bool is_raised(const Raftkv__V1__StatusResponse *status,
+                      const Raftkv__V1__MemberStatus *member, Etcd__AlarmType alarm) {
+    const Raftkv__V1__MemberStatus *newest = status->self;
+
+    if (alarm != CORRUPT)
+        return etcd_has_alarm(member, alarm);
+    for (size_t i = 0; i < status->n_members; i++)
+        if (status->members[i]->applied_index > newest->applied_index)
+            newest = status->members[i];
+    return contains(newest->differing, newest->n_differing, member->name);
+}
+
+static Etcd__AlarmResponse *select_alarms(struct etcd_call *call,
+                                          const Raftkv__V1__StatusResponse *status) {
+    Etcd__AlarmResponse *reply = etcd_alloc(call, sizeof *reply);
+    const Etcd__AlarmRequest *request = call->request;
+
+    etcd__alarm_response__init(reply);
+    reply->alarms = etcd_alloc(call, ALARM_TYPES * status->n_members * sizeof *reply->alarms);
+    for (size_t i = 0; i < status->n_members; i++)
+        for (Etcd__AlarmType alarm = NOSPACE; alarm <= CORRUPT; alarm++) {
+            const Raftkv__V1__MemberStatus *member = status->members[i];
+            Etcd__AlarmMember *found;
+
+            if ((request->memberid != 0 && request->memberid != member->id) ||
+                (request->alarm != ETCD__ALARM_TYPE__NONE && request->alarm != alarm) ||
+                !is_raised(status, member, alarm))
+                continue;
+            found = reply->alarms[reply->n_alarms++] = etcd_alloc(call, sizeof *found);
+            etcd__alarm_member__init(found);
+            found->memberid = member->id;
+            found->alarm = alarm;
+        }
+    return reply;
+}
+
+static void reply_alarms(struct etcd_call *call, const Raftkv__V1__Response *response) {
+    Etcd__AlarmResponse *reply = call->data;
+
+    (void)response;
+    reply->header = etcd_header(call, 0);
+    etcd_reply(call, &reply->base);
+}
+
+static void disarm(struct etcd_call *call, const Etcd__AlarmResponse *raised) {
+    Raftkv__V1__UpdateMembersRequest body = RAFTKV__V1__UPDATE_MEMBERS_REQUEST__INIT;
+
+    body.n_updates = raised->n_alarms;
+    body.updates = etcd_alloc(call, raised->n_alarms * sizeof *body.updates);
+    for (size_t i = 0; i < raised->n_alarms; i++) {
+        if (raised->alarms[i]->alarm == NOSPACE) {
+            etcd_fail(
+                call, RPC_FAILED_PRECONDITION,
+                "raftkv: NOSPACE ends by itself once the disk has space; see \"raftkvctl usage\"");
+            return;
+        }
+        body.updates[i] = etcd_alloc(call, sizeof **body.updates);
+        raftkv__v1__member_update__init(body.updates[i]);
+        body.updates[i]->id = raised->alarms[i]->memberid;
+        body.updates[i]->attribute_case = RAFTKV__V1__MEMBER_UPDATE__ATTRIBUTE_DIFFERS;
+    }
+    etcd_submit(call, NATIVE(UPDATE_MEMBERS, update_members, &body), reply_alarms);
+}
+
+static void alarms_collected(struct etcd_call *call, const Raftkv__V1__Response *response) {
+    Etcd__AlarmResponse *raised = select_alarms(call, response->status);
+    const Etcd__AlarmRequest *request = call->request;
+
+    call->data = raised;
+    if (request->action == ETCD__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE && raised->n_alarms > 0)
+        disarm(call, raised);
+    else
+        reply_alarms(call, response);
+}
+
+static void collect_alarms(struct etcd_call *call, const Raftkv__V1__Response *response) {
+    Raftkv__V1__StatusRequest status = RAFTKV__V1__STATUS_REQUEST__INIT;
+
+    (void)response;
+    status.cluster = true;
+    etcd_submit(call, NATIVE(STATUS, status, &status, .timeout_ms = ALARMS_TIMEOUT_MS),
+                alarms_collected);
+}
+
+static void handle_alarm(struct etcd_call *call) {
+    const Etcd__AlarmRequest *request = call->request;
+
+    if (request->action == ETCD__ALARM_REQUEST__ALARM_ACTION__GET)
+        collect_alarms(call, NULL);
+    else if (request->action == ETCD__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE)
+        etcd_read_access(call, collect_alarms);
+    else
+        etcd_fail(
+            call, RPC_UNIMPLEMENTED,
+            "raftkv: only nodes raise alarms; see \"raftkvctl status\" and \"raftkvctl verify\"");
+}
+
+/* ---- Hash, HashKV and Defragment ---- */
+
+static void reply_hash(struct etcd_call *call, const Raftkv__V1__Response *response) {
+    Etcd__HashKVResponse reply = ETCD__HASH_KVRESPONSE__INIT;
+    const Etcd__HashKVRequest *request = call->data;
+
+    /* For the latest revision, only the header tells the client which one that was. */
+    reply.header =
+        etcd_header(call, request && request->revision > 0 ? 0 : response->hash->revision);
+    reply.hash = (uint32_t)response->hash->hash;
+    if (request)
+        reply.compact_revision = (int64_t)response->hash->compacted_revision ?: -1;
+    etcd_reply(call, &reply.base);
+}
+
+static void handle_hash(struct etcd_call *call) {
+    Raftkv__V1__HashRequest hash = RAFTKV__V1__HASH_REQUEST__INIT;
+    const Etcd__HashKVRequest *request = call->data;
+
+    if (request && request->revision > 0)
+        hash.revision = (uint64_t)request->revision;
+    etcd_submit(call, NATIVE(HASH, hash, &hash, .timeout_ms = ETCD_LONG_TIMEOUT_MS), reply_hash);
+}
+
+static void revision_exists(struct etcd_call *call, const Raftkv__V1__Response *response) {
+    (void)response;
+    handle_hash(call);
+}
+
+/* A hash request would wait for a future revision, so a linearizable read refuses that first. */
+static void handle_hash_kv(struct etcd_call *call) {
+    Raftkv__V1__GetRequest get = RAFTKV__V1__GET_REQUEST__INIT;
+    const Etcd__HashKVRequest *request = call->request;
+
+    call->data = without_const(request);
+    if (request->revision <= (int64_t)service_position(call->etcd->service).applied) {
+        handle_hash(call);
+        return;
+    }
+    get.key = bytes_field_of("\xff");
+    get.revision = (uint64_t)request->revision;
+    get.allow_missing = true;
+    etcd_submit(call, NATIVE(GET, get, &get), revision_exists);
+}
+
+static void reply_defragmented(struct etcd_call *call, const Raftkv__V1__Response *response) {
+    (void)response;
+    etcd_reply_header(call, 0);
+}
+
+/* Space returns by itself, so this only checks that the caller is an administrator. */
+static void handle_defragment(struct etcd_call *call) {
+    etcd_read_access(call, reply_defragmented);
+}
+
+static const struct rpc_method methods[] = {
+    ETCD_UNARY("/etcdserverpb.Maintenance/Status", empty, handle_status, "maintenance/status"),
+    ETCD_UNARY("/etcdserverpb.Maintenance/Alarm", alarm_request, handle_alarm, "maintenance/alarm"),
+    ETCD_UNARY("/etcdserverpb.Maintenance/Hash", empty, handle_hash, NULL),
+    ETCD_UNARY("/etcdserverpb.Maintenance/HashKV", hash_kvrequest, handle_hash_kv,
+               "maintenance/hashkv", "maintenance/hash"),
+    ETCD_UNARY("/etcdserverpb.Maintenance/Defragment", empty, handle_defragment,
+               "maintenance/defragment"),
+    ETCD_UNIMPLEMENTED("/etcdserverpb.Maintenance/Downgrade",
+                       "raftkv: to downgrade, restore a \"raftkvctl backup\" of the older version",
+                       "maintenance/downgrade"),
+};
+
+void etcd_add_maintenance(struct etcd *etcd, struct rpc_server *server) {
+    rpc_server_add(server, methods, sizeof methods / sizeof *methods, etcd);
+}

@@ -1,0 +1,179 @@
+/*
+ * Maintenance.Snapshot streams a raftkv backup file:
+ *
+ * 1. A linearizable read finds the cluster's revision, and the node waits until it has applied it.
+ *    Without a leader, the backup holds what the node has and is marked as stale.
+ * 2. Each chunk is read when the client has taken the previous one.
+ * 3. The file is padded to a multiple of 512 bytes and followed by its SHA-256, because etcdctl
+ *    saves no other file.
+ */
+#include <openssl/evp.h>
+#include <openssl/sha.h>
+#include <time.h>
+
+#include "api/etcd/admin/admin.h"
+#include "base/check.h"
+#include "format/backup.h"
+#include "proto/bytes.h"
+
+enum { BLOB_SIZE = 128 * 1024, PADDED_TO = 512 };
+
+struct download {
+    bool confirmed;
+    uint64_t token, sequence;
+    struct backup_writer writer;
+    EVP_MD_CTX *digest;
+    uint64_t size;
+};
+
+static void release(struct etcd_call *call) {
+    Raftkv__V1__BackupRequest end = RAFTKV__V1__BACKUP_REQUEST__INIT;
+    struct download *download = call->data;
+
+    end.token = download->token;
+    end.end = true;
+    if (end.token != 0)
+        etcd_submit_orphan(call->etcd, &call->asker, NATIVE(BACKUP, backup, &end));
+    backup_writer_deinit(&download->writer);
+    EVP_MD_CTX_free(download->digest);
+}
+
+static void send_blob(struct etcd_call *call, const uint8_t *data, size_t size,
+                      uint64_t remaining) {
+    Etcd__SnapshotResponse reply = ETCD__SNAPSHOT_RESPONSE__INIT;
+
+    reply.blob = bytes_field(data, size);
+    reply.remaining_bytes = remaining;
+    rpc_send(call->rpc, &reply.base);
+}
+
+/* The size of the file is not known yet, so the remaining bytes are a lower bound. */
+static void send_content(struct etcd_call *call, struct bytes content) {
+    struct download *download = call->data;
+
+    check(EVP_DigestUpdate(download->digest, content.data, content.size) == 1);
+    download->size += content.size;
+    while (content.size > 0) {
+        size_t size = content.size < BLOB_SIZE ? content.size : BLOB_SIZE;
+
+        content.size -= size;
+        send_blob(call, content.data, size, content.size + SHA256_DIGEST_LENGTH);
+        content.data += size;
+    }
+}
+
+static void finish(struct etcd_call *call) {
+    static const uint8_t zeros[PADDED_TO];
+    const struct download *download = call->data;
+    uint8_t digest[SHA256_DIGEST_LENGTH];
+
+    send_content(call, (struct bytes){zeros, -download->size % PADDED_TO});
+    check(EVP_DigestFinal_ex(download->digest, digest, NULL) == 1);
+    send_blob(call, digest, sizeof digest, 0);
+    etcd_finish(call);
+}
+
+static int encode_header(struct download *download, ProtobufCBinaryData encoded,
+                         struct buffer *content, struct failure *failure) {
+    const uint64_t now = (uint64_t)time(NULL);
+    struct backup_header header;
+    int r = backup_header_decode(&header, encoded.data, encoded.len, failure);
+
+    if (r != 0)
+        return r;
+    header.taken = now <= BACKUP_TAKEN_MAX ? now : 0;
+    header.stale = !download->confirmed;
+    backup_writer_begin(&download->writer, &header, content);
+    backup_header_deinit(&header);
+    return 0;
+}
+
+static void read_chunk(struct etcd_call *call);
+
+static void chunk_read(struct etcd_call *call, const Raftkv__V1__Response *response) {
+    _cleanup_(buffer_deinit) struct buffer content = BUFFER_NULL;
+    const Raftkv__V1__BackupResponse *backup = response->backup;
+    struct download *download = call->data;
+    struct failure failure;
+    int r = 0;
+
+    download->token = backup->token;
+    if (download->sequence++ == 0)
+        r = encode_header(download, backup->header, &content, &failure);
+    if (r == 0)
+        r = backup_writer_chunk(&download->writer, backup->chunk.data, backup->chunk.len, &content,
+                                &failure);
+    if (r == 0 && backup->last)
+        r = backup_writer_end(&download->writer, &content, &failure);
+    if (r != 0) {
+        etcd_fail(call, RPC_DATA_LOSS, failure.message);
+        return;
+    }
+    send_content(call, buffer_bytes(&content));
+    if (backup->last)
+        finish(call);
+    else
+        read_chunk(call);
+}
+
+static void read_chunk(struct etcd_call *call) {
+    Raftkv__V1__BackupRequest backup = RAFTKV__V1__BACKUP_REQUEST__INIT;
+    const struct download *download = call->data;
+
+    call->writable = rpc_has_room(call->rpc) ? NULL : read_chunk;
+    if (call->writable)
+        return;
+    backup.token = download->token;
+    backup.sequence = download->sequence;
+    etcd_submit(call, NATIVE(BACKUP, backup, &backup, .timeout_ms = BACKUP_IDLE_MS), chunk_read);
+}
+
+/* Only its revision matters. */
+static Raftkv__V1__ListRequest cheap_read(void) {
+    Raftkv__V1__ListRequest list = RAFTKV__V1__LIST_REQUEST__INIT;
+
+    list.prefix = bytes_field_of("\xff");
+    list.limit = 1;
+    list.keys_only = true;
+    return list;
+}
+
+static void caught_up(struct etcd_call *call, const Raftkv__V1__Response *response) {
+    struct download *download = call->data;
+
+    (void)response;
+    download->confirmed = true;
+    read_chunk(call);
+}
+
+static void revision_read(struct etcd_call *call, const Raftkv__V1__Response *response) {
+    Raftkv__V1__ListRequest list = cheap_read();
+
+    if (response->error) {
+        read_chunk(call); /* refused in turn, unless the cause was the leader */
+        return;
+    }
+    list.stale = true;
+    list.min_revision = response->list->revision;
+    etcd_submit(call, NATIVE(LIST, list, &list), caught_up);
+}
+
+static void handle_snapshot(struct etcd_call *call) {
+    struct download *download = etcd_alloc(call, sizeof *download);
+    Raftkv__V1__ListRequest list = cheap_read();
+
+    download->digest = EVP_MD_CTX_new();
+    check(download->digest && EVP_DigestInit_ex(download->digest, EVP_sha256(), NULL) == 1);
+    call->data = download;
+    call->release = release;
+    etcd_try(call, NATIVE(LIST, list, &list), revision_read);
+}
+
+static const struct rpc_method methods[] = {
+    ETCD_SERVER_STREAM("/etcdserverpb.Maintenance/Snapshot", empty, handle_snapshot,
+                       "maintenance/snapshot"),
+};
+
+void etcd_add_snapshot(struct etcd *etcd, struct rpc_server *server) {
+    rpc_server_add(server, methods, sizeof methods / sizeof *methods, etcd);
+}

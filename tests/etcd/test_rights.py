@@ -1,0 +1,110 @@
+"""The table of who may call which method, in docs/guide/users.md."""
+
+import re
+
+import pytest
+from admin_client import READ, READWRITE, WRITE, fast_password
+from documents import documented_rights
+from etcd_client import METHODS, EtcdError, Grpc, Json, prefix
+from releases import REPOSITORY
+
+PASSWORD = fast_password(1)
+ROLES = dict(reader=(READ, b"a/"), other=(READ, b"b/"), writer=(WRITE, b"a/"), both=(READWRITE, b"a/"))
+COLUMNS = [None, *ROLES, "root"]
+TABLE = {
+    row: who
+    for rows, who in documented_rights("## Users on the etcd port").items()
+    for row in rows.split(", ")
+}
+STREAMS = ("Watch", "Observe", "LeaseKeepAlive", "Snapshot", "Health.Watch")
+REFUSALS = ("permission denied", "user name is empty", "invalid auth token")
+UNIMPLEMENTED = 12
+
+
+def samples(lease, leader):
+    key, user, role = dict(key=b"a/x"), dict(name="nobody"), dict(role="none")
+    candidate = dict(leader=dict(name=b"a/x", key=b"a/x/1", rev=1, lease=lease))
+    nested = dict(request_txn=dict(failure=[dict(request_put=dict(key=b"b/x"))]))
+    return {
+        **dict.fromkeys(["Range", "Put", "DeleteRange", "Unlock"], key),
+        **dict.fromkeys(["Put with prev_kv", "DeleteRange with prev_kv"], dict(key, prev_kv=True)),
+        **dict.fromkeys(["Leader", "Observe"], dict(name=b"a/elected")),
+        **dict.fromkeys(["Lock", "Campaign"], dict(name=b"a/x%d" % lease, lease=lease)),
+        **dict.fromkeys(["Proclaim", "Resign"], candidate),
+        **dict.fromkeys(["LeaseKeepAlive", "LeaseTimeToLive", "LeaseRevoke"], dict(ID=lease)),
+        **dict.fromkeys(["UserAdd", "UserChangePassword"], dict(user, password=PASSWORD)),
+        **dict.fromkeys(["UserGet", "UserDelete", "RoleAdd"], user),
+        **dict.fromkeys(["RoleGet", "RoleDelete"], role),
+        "Range of all keys": dict(key=b"\0", range_end=b"\0"),
+        "Txn that reads": dict(success=[dict(request_range=key)]),
+        "Txn that compares": dict(compare=[key]),
+        "Txn that writes": dict(success=[dict(request_put=key)]),
+        "Txn with a nested write of `b/x`": dict(failure=[nested]),
+        "Watch": dict(create_request=key),
+        "LeaseGrant": dict(TTL=600),
+        "Compact": dict(revision=1),
+        "Authenticate": dict(name="reader", password=PASSWORD),
+        "Alarm to disarm": dict(action="DEACTIVATE", alarm="CORRUPT"),
+        "MoveLeader": dict(targetID=leader),
+        "UserGrantRole": dict(role, user="nobody"),
+        "UserRevokeRole": dict(role, **user),
+        "RoleGrantPermission": dict(name="none", perm=key),
+        "RoleRevokePermission": dict(role, **key),
+    }
+
+
+@pytest.fixture(scope="module")
+def tokens(_shared_cluster):
+    client = Grpc(_shared_cluster.leader().etcd_address)
+    client.call("Put", key=b"a/elected/1")
+    for name, (kind, start) in ROLES.items():
+        client.call("RoleAdd", name=name)
+        client.call("RoleGrantPermission", name=name, perm=dict(prefix(start), permType=kind))
+    for name in COLUMNS[1:]:
+        client.call("UserAdd", name=name, password=PASSWORD)
+        client.call("UserGrantRole", user=name, role=name)
+    client.call("AuthEnable")
+    found = {name: client.call("Authenticate", name=name, password=PASSWORD).token for name in COLUMNS[1:]}
+    client.close()
+    return found | {None: "", "forger": found["reader"].replace("reader", "root")}
+
+
+def is_allowed(client, method, fields):
+    """A call may also fail for a missing user, role or leader, or a compacted revision."""
+    try:
+        if method not in STREAMS:
+            client.call(method, **fields)
+            return True
+        reason = getattr(client.stream(method, fields).receive(), "cancel_reason", "")
+        assert not reason or reason.endswith(REFUSALS)
+        return not reason
+    except EtcdError as error:
+        code, text = error.args
+        if text.endswith(REFUSALS) or (code == UNIMPLEMENTED and "raftkvctl" in text):
+            return False
+        assert re.search("name not found|already exists|not leader|compacted", text), (method, text)
+        return True
+
+
+@pytest.mark.parametrize("user", [*COLUMNS, "forger"])
+def test_each_method_is_for_the_users_in_the_table(cluster, tokens, connect, transport, user):
+    node = cluster.followers()[0]
+    client, root = connect(node, transport, token=tokens[user]), connect(node, token=tokens["root"])
+    column = COLUMNS.index(user) if user in COLUMNS else 0
+    lease = (client if column else root).call("LeaseGrant", TTL=600).ID
+    requests = samples(lease, root.call("Status").leader)
+    wrong = []
+    for row, who in TABLE.items():
+        method = row.split()[0]
+        if transport is Json and METHODS[method].json_path == "/v3/":
+            continue
+        if is_allowed(client, method, requests.get(row, {})) != (who[column] == "y"):
+            wrong.append(row)
+        if method == "AuthDisable":
+            root.call("AuthEnable")
+    assert not wrong
+
+
+def test_the_table_has_every_method():
+    source = "".join(file.read_text() for file in (REPOSITORY / "src/api/etcd").rglob("*.c"))
+    assert set(re.findall(r'"(/\w+\.[\w.]+/\w+)"', source)) == {METHODS[row.split()[0]].path for row in TABLE}
