@@ -28,19 +28,29 @@ static nghttp2_session *session_of(const struct http_client *client) {
 
 /* ---- responses ---- */
 
+/* Frees the part of the output that was sent. Until then it counts as memory in use. */
+static void compact(struct http_stream *stream) {
+    struct connection *connection = &stream->client->connection;
+    struct buffer rest = BUFFER_NULL;
+
+    if (http_queued(stream) > 0)
+        buffer_append(&rest, stream->output.data + stream->output_start, http_queued(stream));
+    connection_set_owner_output(connection, connection->owner_output - stream->output_start);
+    buffer_deinit(&stream->output);
+    stream->output = rest;
+    stream->output_start = 0;
+}
+
 /* Removes bytes from the front of a stream's queue. */
 static void dequeue(struct http_stream *stream, size_t size) {
     struct http_client *client = stream->client;
 
-    connection_set_owner_output(&client->connection, client->connection.owner_output - size);
     if (stream->ended)
         client->complete_unsent -= size;
     stream->output_moved = http_now(client->server);
     stream->output_start += size;
-    if (http_queued(stream) > 0)
-        return;
-    buffer_deinit(&stream->output);
-    stream->output_start = 0;
+    if (http_queued(stream) == 0)
+        compact(stream);
 }
 
 static uint8_t *append(struct http_stream *stream, size_t size) {
@@ -51,8 +61,7 @@ static uint8_t *append(struct http_stream *stream, size_t size) {
         stream->output_moved = http_now(client->server);
         nghttp2_session_resume_data(session_of(client), stream->id);
     } else if (stream->output_start >= http_queued(stream)) {
-        buffer_consume(&stream->output, stream->output_start);
-        stream->output_start = 0;
+        compact(stream);
     }
     data = buffer_reserve(&stream->output, size);
     stream->output.size += size;
