@@ -14,3 +14,12 @@ executable(
   link_with: libraftkv,
   include_directories: include_directories('../../src/library'),
 )
+
+# For test_http.py and test_rpc.py.
+executable(
+  'rpc-server',
+  'rpc_server.c',
+  link_with: [lib_rpc, lib_proto, lib_base],
+  dependencies: [dep_etcd_proto, libprotobuf_c, libuv],
+  include_directories: includes,
+)

@@ -559,6 +559,7 @@ int main(int count, char **arguments) {
     tls();
     seeds_of_tls_files();
     client_frames();
+    seeds_of_http();
     links();
     configurations();
     peer_messages();

@@ -25,12 +25,14 @@ fuzz_targets = {
   'client_frames': [[], [lib_peer] + fuzz_client, fuzz_store_dependencies + [libraft, libuv, openssl], 30000, 4096],
   'command': [[], [lib_kv, lib_proto, lib_proto_generated, lib_base], [dep_proto, libprotobuf_c, libdb], 30000, 4096],
   'configuration': [[], fuzz_raft, fuzz_raft_dependencies, 50000, 2048],
+  'http': [[], [lib_rpc, lib_proto, lib_base], [dep_etcd_proto, libuv], 15000, 2048],
   'link': [[], [lib_peer, lib_proto, lib_proto_generated, lib_base], [dep_proto, libprotobuf_c, libuv], 8000, 4096],
   'log': [[], fuzz_store, fuzz_store_dependencies, 800, 1024],
   'member': [['stand.c', 'stand_snapshot.c'], fuzz_raft, fuzz_raft_dependencies, 8000, 1024],
   'options': [[], [lib_daemon, lib_base], [libuv], 5000, 4096],
   'peer_message': [[], fuzz_raft, fuzz_raft_dependencies, 50000, 4096],
   'record': [[], fuzz_store, fuzz_store_dependencies, 50000, 2048],
+  'rpc_message': [[], [lib_rpc, lib_proto, lib_base], [dep_etcd_proto], 30000, 2048],
   'small_files': [[], fuzz_store, fuzz_store_dependencies, 5000, 1024],
   'snapshot': [['chunks.c'], fuzz_store, fuzz_store_dependencies, 20000, 2048],
   'text': [[], [lib_bus, lib_client, lib_daemon, lib_base], [dep_proto, libsystemd, libuv], 30000, 512],
@@ -40,7 +42,7 @@ fuzz_targets = {
 
 fuzz_seeds = executable(
   'fuzz-seeds',
-  ['make_seeds.c', 'seeds_snapshot.c', 'seeds_tls_files.c'],
+  ['make_seeds.c', 'seeds_http.c', 'seeds_snapshot.c', 'seeds_tls_files.c'],
   link_with: [lib_fuzz, lib_certificates, lib_peer, lib_kv, lib_raft, lib_store, lib_daemon, lib_format, lib_proto, lib_proto_generated, lib_base],
   dependencies: [dep_proto, libraft, libprotobuf_c, libdb, libuv, openssl, threads],
   include_directories: includes,

@@ -12,5 +12,8 @@ void write_with(const char *target, const void *first, size_t first_size, const 
 /* seeds_snapshot.c: of the targets snapshot and backup */
 void seeds_of_snapshots(void);
 
+/* seeds_http.c */
+void seeds_of_http(void);
+
 /* seeds_tls_files.c */
 void seeds_of_tls_files(void);

@@ -260,6 +260,18 @@ foreach name, sources : net_tests
 endforeach
 
 test(
+  'rpc-json',
+  executable(
+    'test_rpc_json',
+    'test_rpc_json.c',
+    link_with: [lib_rpc, lib_base],
+    dependencies: [dep_etcd_proto, cmocka],
+    include_directories: includes,
+  ),
+  suite: 'unit',
+)
+
+test(
   'bus-flush',
   executable(
     'test-bus-flush',

@@ -1,0 +1,53 @@
+/* Seeds of the targets http and rpc_message. */
+#include "base/memory.h"
+#include "seeds.h"
+
+#define LITERAL(text) text, sizeof(text) - 1
+#define TRANSACTION "\x0a\x07\x10\x02\x1a\x01k\x30\x05\x12\x04\x22\x02\x1a\x00"
+
+enum { DATA = 0, HEADERS = 1, RST_STREAM = 3, SETTINGS = 4, END_STREAM = 1, END_HEADERS = 4 };
+
+static void add_frame(struct buffer *to, uint8_t type, uint8_t flags, uint8_t stream,
+                      const char *payload, size_t size) {
+    const uint8_t header[] = {0, 0, (uint8_t)size, type, flags, 0, 0, 0, stream};
+
+    buffer_append(to, header, sizeof header);
+    buffer_append(to, payload, size);
+}
+
+/* POST, http, an authority, the path, the content type and a timeout, in HPACK. */
+#define GRPC_HEADERS(path) \
+    "\x83\x86\1\1t\4\2" path "\17\20\20application/grpc\0\14grpc-timeout\0025S"
+
+static void http2(void) {
+    _cleanup_(buffer_deinit) struct buffer seed = BUFFER_NULL;
+
+    buffer_append(&seed, LITERAL("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"));
+    add_frame(&seed, SETTINGS, 0, 0, LITERAL("\0\4\0\0\0\x20"));
+    add_frame(&seed, HEADERS, END_HEADERS, 1, LITERAL(GRPC_HEADERS("/b")));
+    add_frame(&seed, HEADERS, END_HEADERS, 3, LITERAL(GRPC_HEADERS("/u")));
+    add_frame(&seed, DATA, 0, 1, LITERAL("\0\0\0\0\17" TRANSACTION "\0\0\0\0\17" TRANSACTION));
+    add_frame(&seed, DATA, END_STREAM, 3, LITERAL("\0\0\0\0\17" TRANSACTION));
+    add_frame(&seed, HEADERS, END_HEADERS | END_STREAM, 5, LITERAL("\x82\x86\1\1t\4\6/p?a=b"));
+    add_frame(&seed, RST_STREAM, 0, 1, LITERAL("\0\0\0\10"));
+    write_with("http", LITERAL("\x11"), seed.data, seed.size);
+}
+
+void seeds_of_http(void) {
+    http2();
+    write_seed(
+        "http",
+        LITERAL("\x10HEAD http://t/p?c&a=b HTTP/1.1\r\nUpgrade: h2c\r\nConnection: upgrade\r\n\r\n"
+                "POST /v3/u HTTP/1.0\r\nContent-Length: 2\r\n\r\n{}"));
+    write_seed(
+        "http",
+        LITERAL("\x10POST /v3beta/b HTTP/1.1\r\nExpect: 100-continue\r\nGrpc-Timeout: 1m\r\n"
+                "Transfer-Encoding: chunked\r\n\r\n3\r\n{}{\r\n1\r\n}\r\n0\r\na: b\r\n\r\n"));
+    write_seed("rpc_message", LITERAL(TRANSACTION));
+    write_seed(
+        "rpc_message",
+        LITERAL(
+            "{\"compare\":[{\"target\":\"MOD\",\"key\":\"YQ==\",\"modRevision\":\"-5\"}],"
+            "\"success\":[{\"request_range\":{\"limit\":1e3,\"sort_order\":2,\"keys_only\":true}},"
+            "{\"request_txn\":{\"failure\":null,\"x\":\"\\\"\"}}]}"));
+}
