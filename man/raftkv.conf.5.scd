@@ -165,7 +165,8 @@ one other member must remain at its known address.
 
 # [TLS] SECTION
 
-A node that has a certificate, its key and a CA certificate requires TLS 1.3 on both ports. It looks for _tls.crt_, _tls.key_ and
+A node that has a certificate, its key and a CA certificate requires TLS 1.3, or on the etcd port at least TLS 1.2.
+It looks for _tls.crt_, _tls.key_ and
 _ca.crt_ first among its credentials (LoadCredential= in *systemd.exec*(5)), then in _/etc/raftkv/NAME/_, next to its configuration
 file. *raftkvctl certificate* creates them. If none of them exists, TLS is disabled. If only some exist, or one is unusable, the node
 does not start.

@@ -1,5 +1,5 @@
 /*
- * tls: TLS 1.3 by OpenSSL, as a machine that takes bytes and gives bytes: what is read from and
+ * tls: TLS by OpenSSL, as a machine that takes bytes and gives bytes: what is read from and
  * written to sockets, when, and what the journal hears of it are the business of others. No secret
  * gets into a failure or a reason. May use base, certificates and OpenSSL.
  *
