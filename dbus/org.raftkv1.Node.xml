@@ -110,14 +110,22 @@
         Later versions may add names, but do not remove any. Statistics without a known value are omitted. REQUEST is a
         request type, named like the raftkvctl command. OUTCOME is OK or an error name.
 
+        alarms.ALARM: 1 while the alarm is raised, otherwise 0;
+        raft.has_leader: 1 if this node is in contact with a leader or is one, otherwise 0;
+        raft.is_leader: 1 on the leader, otherwise 0;
+        raft.leader_changes: terms in which this node has seen a leader;
+        raft.voters: voters in the cluster;
+        raft.voters_reachable: voters that this node is connected to, including itself;
         raft.term: the current term;
         raft.commit_index: the highest index known to be committed;
         raft.applied_index: the index up to which the log is applied;
+        raft.apply_lag: committed entries that are not applied yet;
         raft.first_index: the first index of the log;
         raft.last_index: the last index of the log;
         raft.leader_contact (ms): time since the last message from a leader (not on the leader);
         raft.peers.MEMBER.contact (ms): time since the member's last response (leader only);
         raft.peers.MEMBER.match_index: the last index replicated to the member (leader only);
+        raft.peers.MEMBER.lag: committed entries that the member lacks (leader only);
         raft.peers.MEMBER.reachable: 1 if this node is connected to the member, otherwise 0;
         raft.elections: elections started by this node;
         raft.elections_won: elections won by this node;
@@ -128,50 +136,131 @@
         log.files: number of log files;
         log.flushes: flushes of the log to the disk;
         log.write_latency (us): duration of log writes, including the flush;
+        snapshots.count: compactions of the log;
+        snapshots.index: index of the last log compaction;
+        snapshots.bytes (bytes): size of the entries covered by the last log compaction;
+        snapshots.duration (ms): duration of the last log compaction;
         state.keys: number of keys;
-        state.bytes (bytes): size of the pages that hold the keys;
+        state.bytes (bytes): size of the state on the disk;
+        state.files: number of files that hold the state;
         state.cache_hits: pages found in the cache;
         state.cache_misses: pages read from the disk;
-        leases.count: number of leases (leader only);
-        leases.renewed: renewals that this node accepted;
-        leases.lapsed: leases expired by this node;
-        snapshots.count: compactions of the log;
-        snapshots.index: index of the last compaction;
-        snapshots.bytes (bytes): size of the entries covered by the last compaction;
-        snapshots.duration (ms): duration of the last compaction;
+        merges.count: completed merges of the state's files;
+        merges.bytes (bytes): data written by merges;
+        merges.duration (us): time spent on merges;
+        merges.backlog (bytes): data that is waiting to be merged;
+        history.compacted_revision: the oldest revision that can be read;
+        history.bytes (bytes): size of the history, as counted against HistoryBytes=;
+        history.compactions: compactions of the history;
         disk.free (bytes): free space for log and state;
         disk.ballast (bytes): space reserved in case other programs fill the disk;
+        disk.stall (ms): age of the oldest disk operation in progress;
+        backups.last_time (s): Unix time of the last backup of this node; 0 if there was none since it started;
+        backups.last_revision: revision of the last backup;
+        backups.last_bytes (bytes): size of the last backup;
+        verify.runs: comparisons of the members' data that this node completed;
+        verify.revision: revision of the last of these comparisons;
         requests.under_way: requests in flight;
         requests.bytes (bytes): size of the requests in memory;
         requests.of_members: requests forwarded by other members;
         requests.answered.REQUEST.OUTCOME: client requests with this outcome;
         requests.latency.REQUEST (us): response time of client requests;
+        requests.slow: requests that took at least SlowRequestSec=;
+        leases.count: number of leases (leader only);
+        leases.renewed: renewals that this node accepted;
+        leases.lapsed: leases expired by this node;
         watches.open: watches on this node;
         watches.behind: watches with undelivered changes;
         watches.bytes (bytes): size of the watched keys and ranges;
-        watches.events: changes sent to watches so far;
+        watches.events: changes sent to watches;
         users.USER.requests: the user's requests in flight;
         users.USER.bytes (bytes): size of these requests;
         users.USER.watches: open watches of this user;
         users.USER.refused: requests and watches refused because of the user's quota;
-        clients.connections: open client connections;
-        clients.accepted: client connections accepted;
+        clients.connections: open connections to the client port;
+        clients.accepted: connections accepted on the client port;
         clients.turned_away: connections refused because there were too many;
-        clients.received (bytes): data received from clients;
-        clients.sent (bytes): data sent to clients;
+        clients.received (bytes): data received on the client port;
+        clients.sent (bytes): data sent on the client port;
+        etcd.connections: open connections to the etcd port;
+        etcd.accepted: connections accepted on the etcd port;
+        etcd.turned_away: connections to the etcd port refused because there were too many;
+        etcd.received (bytes): data received on the etcd port;
+        etcd.sent (bytes): data sent on the etcd port;
         peers.connections: incoming and outgoing peer connections;
         peers.received (bytes): data received from other nodes;
         peers.sent (bytes): data sent to other nodes;
         bus.connections: D-Bus connections that have made calls;
         bus.calls_under_way: D-Bus calls in flight;
-        bus.calls: D-Bus calls so far;
+        bus.calls: D-Bus calls received;
         bus.received (bytes): size of the arguments of D-Bus calls;
-        bus.sent (bytes): size of the results of D-Bus calls.
+        bus.sent (bytes): size of the results of D-Bus calls;
+        certificates.KIND.expiry (s): Unix time at which the first certificate or CRL of this kind expires;
+        process.start_time (s): Unix time at which the node started;
+        process.cpu (us): user and system CPU time;
+        process.resident (bytes): resident memory;
+        process.virtual (bytes): virtual memory;
+        process.open_fds: open file descriptors;
+        process.max_fds: limit on open file descriptors.
 
         Errors: org.raftkv1.Error.Busy, Timeout, Unavailable.
     -->
     <method name="Stats">
       <arg name="statistics" type="a{sv}" direction="out"/>
+    </method>
+
+    <!--
+        GetMetrics:
+        @options: none are defined
+        @results: text (s): the metrics in the Prometheus text format
+
+        Returns this node's metrics, even without a leader or with a hung disk. Anyone may call it. Unlike Stats, it includes
+        histogram buckets, so two calls give the latencies of the time between them.
+
+        Errors: org.raftkv1.Error.Busy, Unavailable.
+    -->
+    <method name="GetMetrics">
+      <arg name="options" type="a{sv}" direction="in"/>
+      <arg name="results" type="a{sv}" direction="out"/>
+    </method>
+
+    <!--
+        ListClients:
+        @options: limit (u): the maximum number of connections, up to 5000; the default is 1000
+        @results: total (t): the number of connections; clients (aa{sv}): each with interface (s), address (s), user (s),
+            connected_ms (t), requests (t), requests_per_minute (t), received_bytes (t), sent_bytes (t), watches (t), leases (t)
+
+        Lists this node's client connections, highest request rate first.
+
+        Callers other than root and the daemon's user need the polkit action org.raftkv1.manage-cluster.
+
+        Errors: org.raftkv1.Error.InvalidArgument, Busy, Unavailable, PermissionDenied.
+    -->
+    <method name="ListClients">
+      <arg name="options" type="a{sv}" direction="in"/>
+      <arg name="results" type="a{sv}" direction="out"/>
+    </method>
+
+    <!--
+        RecordBackup:
+        @taken: the time of the backup, in seconds since 1970
+        @revision: its revision
+        @size: its size in bytes
+        @options: none are defined
+        @results: none are defined
+
+        Reports that a current backup from ReadBackup is safely stored. The node shows it in its metrics until it restarts.
+
+        Callers other than root and the daemon's user need the polkit action org.raftkv1.read-keys.
+
+        Errors: org.raftkv1.Error.InvalidArgument, Busy, Unavailable, PermissionDenied.
+    -->
+    <method name="RecordBackup">
+      <arg name="taken" type="t" direction="in"/>
+      <arg name="revision" type="t" direction="in"/>
+      <arg name="size" type="t" direction="in"/>
+      <arg name="options" type="a{sv}" direction="in"/>
+      <arg name="results" type="a{sv}" direction="out"/>
     </method>
 
     <!--
@@ -336,10 +425,15 @@
     </property>
 
     <!--
-        Alarm: the active alarm, or empty. "no-space" means that free disk space is below ReserveBytes= or that a write
+        Alarm: the most severe alarm, or empty. "no-space" means that free disk space is below ReserveBytes= or that a write
         failed for lack of space; it clears automatically. "certificate-ends" means that the node's TLS certificate or a
         CA in its chain expires soon or has expired.
     -->
     <property name="Alarm" type="s" access="read"/>
+
+    <!--
+        Alarms: all active alarms, the most severe first. Each has a name and a short description.
+    -->
+    <property name="Alarms" type="a(ss)" access="read"/>
   </interface>
 </node>

@@ -118,6 +118,15 @@ Changes require a restart, unless the description of the key mentions a reload (
 	_64M_.
 	Changes take effect on reload.
 
+*ListenMetrics*=
+	The _HOST:PORT_ on which to serve /metrics, /livez and /readyz. The port uses plain HTTP and needs no login, even with
+	TLS and roles. It shows no keys, values or user names. Default: none.
+
+*SlowRequestSec*=
+	Requests that take at least this long are logged with their user, their address and where the time went, at most five
+	in 10 s. 0 disables this. Takes a time span from 0s to 1h. Default: _500ms_.
+	Changes take effect on reload.
+
 To change a member's addresses, stop it, edit its configuration, and start it again. It notifies the leader, which
 updates the cluster configuration so that clients are directed to the new address. Move one member at a time: at least
 one other member must remain at its known address.

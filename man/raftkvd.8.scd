@@ -103,6 +103,13 @@ terminal and as a service.
 A node that was removed while it was down detects this after it has run for ten election timeouts without hearing from a
 leader. If it is then started again, it waits to be added.
 
+# SCHEDULED BACKUPS
+
+*raftkv-backup@*_NAME_*.timer* starts *raftkv-backup@*_NAME_*.service* daily, which runs *raftkvctl backup --keep*= for the node
+_NAME_ over the system bus. It needs no password or certificate. If the backup fails, or no leader confirms it, the unit fails and
+removes no older backup. Set the variables _KEEP_ (7) and _DIRECTORY_ with Environment= in a drop-in. Another directory must be
+writable by the user raftkv, and listed in ReadWritePaths=.
+
 # FILES
 
 _/etc/raftkv/NAME.conf_, _/etc/raftkv/NAME.conf.d/\*.conf_
@@ -115,6 +122,12 @@ _/etc/raftkv/NAME/tls.crt_, _tls.key_, _ca.crt_, _ca.crl_
 _/var/lib/raftkv/NAME_
 	The default data directory; see _DataDirectory_=. Never copy it to another node or replace it with an older copy. A
 	member that forgets what it has acknowledged can cause the cluster to lose writes.
+
+_/var/backups/raftkv/NAME_
+	The default directory of scheduled backups.
+
+_/usr/share/raftkv/prometheus/alerts.yml_
+	Alert rules for Prometheus.
 
 _/usr/share/doc/raftkv/credentials.conf_
 	An example drop-in for *raftkv@.service* that passes the TLS key with LoadCredential=; see *systemd.exec*(5).
@@ -311,6 +324,9 @@ _ccdb8c535f0447ba984e9fb7b80f026f_
 _5d0e7c1f8b9a4c63a2f4716e0bd83c95_
 	Clients are refused because _MaxConnections_= was reached. Logged at most once a minute. RAFTKV_CONNECTIONS, RAFTKV_PORT.
 
+_94ce07c8222b45e7aeab2027a39177ac_
+	A request took at least _SlowRequestSec_=. RAFTKV_USER, RAFTKV_REQUEST, RAFTKV_PEER, RAFTKV_MILLISECONDS.
+
 _7e16066d011d482c88d516efa4e821b7_
 	A client connection was refused because the TLS handshake failed. RAFTKV_PEER.
 
@@ -395,6 +411,9 @@ RAFTKV_USER, RAFTKV_REQUEST
 
 RAFTKV_SUBJECT
 	The name of the user, role or member being changed.
+
+RAFTKV_MILLISECONDS
+	The duration of a slow request.
 
 RAFTKV_ALARM
 	_no-space_, or empty when the alarm is cleared.

@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/journal.h"
 #include "base/memory.h"
+#include "metrics/statistics.h"
 #include "tls/expiry.h"
 #include "tls/validate.h"
 
@@ -265,6 +266,7 @@ struct survey {
     int64_t now;
     int64_t next; /* when to check again */
     bool alarm;
+    int64_t expiries[TLS_CRL + 1];
 };
 
 static bool has_passed(struct survey *survey, int64_t time) {
@@ -287,6 +289,8 @@ static void check_expiry(void *data, const struct tls_expiry *expiry) {
     struct survey *survey = data;
     bool expired = has_passed(survey, expiry->end), vital = kinds[expiry->kind].vital;
 
+    if (survey->expiries[expiry->kind] == 0 || expiry->end < survey->expiries[expiry->kind])
+        survey->expiries[expiry->kind] = expiry->end;
     if (!has_passed(survey, expiry->warn_from))
         return;
     survey->alarm |= vital && expiry->end - survey->now <= ALARM_MAX;
@@ -306,9 +310,25 @@ static void check_expiries(uv_timer_t *timer) {
         tls_visit_expiries(certificates->credentials, check_expiry, &survey);
     if (certificates->etcd)
         tls_visit_expiries(certificates->etcd, check_expiry, &survey);
+    memcpy(certificates->expiries, survey.expiries, sizeof survey.expiries);
     service_set_alarm(certificates->service, ALARM_CERTIFICATE_ENDS,
                       survey.alarm ? "certificate expires soon" : NULL);
     check(uv_timer_start(timer, check_expiries, (uint64_t)(survey.next - now) * 1000, 0) == 0);
+}
+
+void certificates_add_statistics(const struct certificates *certificates,
+                                 struct statistics *statistics) {
+    static const char *const kinds[] = {
+        [TLS_OWN_CERTIFICATE] = "node",
+        [TLS_ISSUING_CA] = "issuing_ca",
+        [TLS_OTHER_CA] = "other_ca",
+        [TLS_CRL] = "crl",
+    };
+
+    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++)
+        if (certificates->expiries[i] > 0)
+            statistics_add(statistics, STATISTIC_CERTIFICATE_EXPIRY, kinds[i],
+                           (uint64_t)certificates->expiries[i]);
 }
 
 /* ---- a running node ---- */

@@ -6,12 +6,14 @@
 #include "daemon/options.h"
 #include "net/secure.h"
 #include "service/service.h"
+#include "tls/expiry.h"
 
 struct certificates {
     struct tls_credentials *credentials; /* NULL: this node speaks no TLS */
     struct tls_credentials *etcd;        /* NULL: the etcd port uses those of the node */
     struct service *service;
-    uv_timer_t timer; /* of the next expiry check */
+    uv_timer_t timer;              /* of the next expiry check */
+    int64_t expiries[TLS_CRL + 1]; /* the earliest of each kind, as Unix time; 0: none */
 };
 
 /*
@@ -33,6 +35,8 @@ int certificates_reread(const struct certificates *certificates, const struct op
 void certificates_init(struct certificates *certificates, uv_loop_t *loop);
 /* Starts the daily expiry warnings and the alarm. */
 void certificates_watch(struct certificates *certificates, struct service *service);
+void certificates_add_statistics(const struct certificates *certificates,
+                                 struct statistics *statistics);
 /* What the doors are to do. */
 struct secure_rules certificates_rules(const struct certificates *certificates,
                                        const struct options *options);

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <time.h>
 #include <unistd.h>
 #include <uv.h>
 
@@ -20,13 +21,16 @@
 #include "daemon/etcd_port.h"
 #include "daemon/exit_status.h"
 #include "daemon/host_uv.h"
+#include "daemon/metrics_port.h"
 #include "daemon/notify.h"
 #include "daemon/owner.h"
+#include "daemon/process.h"
 #include "daemon/reload.h"
 #include "daemon/start_timeout.h"
 #include "node/node.h"
 #include "api/native/client_door.h"
 #include "peer/links.h"
+#include "service/monitor/probes.h"
 #include "service/service.h"
 #include "store/fs/sync.h"
 
@@ -56,10 +60,12 @@ struct daemon {
     struct links *links;         /* NULL: not open, or closed */
     struct client_door *clients; /* NULL: not open, or closed */
     struct etcd_port etcd;
+    struct metrics_port metrics;
     struct bus_loop bus;
     enum phase phase;
     bool told_to_stop; /* by a signal */
     int status;
+    time_t started;
 };
 
 /* ---- failures that end the process ---- */
@@ -138,6 +144,7 @@ static void close_doors(struct daemon *daemon) {
     host_uv_set_links(&daemon->host, NULL);
     bus_loop_close(&daemon->bus);
     etcd_port_close(&daemon->etcd);
+    metrics_port_close(&daemon->metrics);
     if (daemon->clients)
         client_door_close(daemon->clients, clients_closed, daemon);
     if (daemon->links)
@@ -165,7 +172,7 @@ static void advance(struct daemon *daemon) {
     if (daemon->phase == PHASE_DRAINED)
         close_doors(daemon);
     if (daemon->phase == PHASE_CLOSING && !daemon->clients && !daemon->links &&
-        !daemon->etcd.http && lanes_idle(&daemon->host.lanes))
+        !daemon->etcd.http && !daemon->metrics.http && lanes_idle(&daemon->host.lanes))
         close_rest(daemon);
 }
 
@@ -261,13 +268,19 @@ static void status_changed(void *data) {
 
 /* A door that is not open has nothing to tell. */
 static void add_statistics(void *data, struct statistics *statistics) {
-    const struct daemon *daemon = data;
+    struct daemon *daemon = data;
 
     if (daemon->clients)
         client_door_add_statistics(daemon->clients, statistics);
     if (daemon->links)
         links_add_statistics(daemon->links, statistics);
     bus_loop_add_statistics(&daemon->bus, statistics);
+    etcd_port_add_statistics(&daemon->etcd, statistics);
+    certificates_add_statistics(&daemon->certificates, statistics);
+    process_add_statistics(statistics);
+    statistics_add(statistics, STATISTIC_PROCESS_START, NULL, (uint64_t)daemon->started);
+    statistics_add(statistics, STATISTIC_DISK_STALL, NULL,
+                   lanes_longest(&daemon->host.lanes) / 1000000);
 }
 
 /* ---- what the links ask the node ---- */
@@ -317,7 +330,8 @@ static void peer_describe(void *data, uint64_t member_id, struct journal_event *
  * enough for on each port, at least 1. */
 static unsigned raise_descriptor_limit(const struct options *options) {
     uint64_t max_connections = options->max_connections, ports = options->listen_etcd[0] ? 2 : 1;
-    uint64_t wanted = ports * max_connections + DESCRIPTORS_KEPT, left;
+    uint64_t kept = DESCRIPTORS_KEPT + (options->listen_metrics[0] ? METRICS_CONNECTIONS_MAX : 0);
+    uint64_t wanted = ports * max_connections + kept, left;
     struct rlimit limit;
 
     check(getrlimit(RLIMIT_NOFILE, &limit) == 0);
@@ -327,8 +341,7 @@ static unsigned raise_descriptor_limit(const struct options *options) {
     check(getrlimit(RLIMIT_NOFILE, &limit) == 0);
     if (limit.rlim_cur >= wanted)
         return (unsigned)max_connections;
-    left =
-        limit.rlim_cur > DESCRIPTORS_KEPT + ports ? (limit.rlim_cur - DESCRIPTORS_KEPT) / ports : 1;
+    left = limit.rlim_cur > kept + ports ? (limit.rlim_cur - kept) / ports : 1;
     journal(LOG_WARNING,
             "The limit of open files is %" PRIu64 ", below the %" PRIu64
             " that MaxConnections=%" PRIu64 " needs; client connections are limited to %" PRIu64,
@@ -427,6 +440,7 @@ static int open_node(struct daemon *daemon) {
     host_uv_set_node(&daemon->host, daemon->node);
     service_set_observer(node_service(daemon->node), status_changed, daemon);
     service_set_doors(node_service(daemon->node), add_statistics, daemon);
+    service_set_slow_threshold(node_service(daemon->node), daemon->options->slow_request);
     certificates_watch(&daemon->certificates, node_service(daemon->node));
     return 0;
 }
@@ -486,6 +500,19 @@ static int open_etcd(struct daemon *daemon, unsigned max_connections) {
     return r != 0 ? refuse(r, &failure) : 0;
 }
 
+static int open_metrics(struct daemon *daemon) {
+    struct metrics_port *port = &daemon->metrics;
+    struct failure failure;
+    int r;
+
+    port->service = node_service(daemon->node);
+    port->lanes = &daemon->host.lanes;
+    if (daemon->etcd.http)
+        metrics_port_add_pages(port, daemon->etcd.http);
+    r = metrics_port_open(port, &daemon->loop, daemon->options->listen_metrics, &failure);
+    return r != 0 ? refuse(r, &failure) : 0;
+}
+
 static int open_bus(struct daemon *daemon) {
     const struct bus_options bus_options = {
         .address = daemon->start->bus,
@@ -535,6 +562,7 @@ static void told_to_reload(uv_signal_t *handle, int number) {
         reload_options(daemon->options, daemon->start->file, daemon->start->report)) {
         limits = node_options(options);
         node_set_limits(daemon->node, &limits);
+        service_set_slow_threshold(node_service(daemon->node), options->slow_request);
         reload_ports(daemon, &newer);
     }
     notify_reloaded(&daemon->notify);
@@ -586,7 +614,7 @@ static void start(struct daemon *daemon) {
         return;
     }
     listening = open_links(daemon) == 0 && open_clients(daemon, max_connections) == 0 &&
-                open_etcd(daemon, max_connections) == 0;
+                open_etcd(daemon, max_connections) == 0 && open_metrics(daemon) == 0;
     check(uv_signal_start(&daemon->terminate, told_to_stop, SIGTERM) == 0);
     check(uv_signal_start(&daemon->interrupt, told_to_stop, SIGINT) == 0);
     if (!listening || open_bus(daemon) < 0) {
@@ -603,6 +631,7 @@ static void start(struct daemon *daemon) {
 int daemon_run(const struct daemon_start *how) {
     struct daemon daemon = {.start = how, .options = how->options, .status = EXIT_SUCCESS};
 
+    daemon.started = time(NULL);
     init_handles(&daemon);
     start(&daemon);
     check(uv_run(&daemon.loop, UV_RUN_DEFAULT) == 0);

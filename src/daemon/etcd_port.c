@@ -2,6 +2,7 @@
 
 #include "api/etcd/etcd.h"
 #include "base/journal.h"
+#include "metrics/statistics.h"
 
 static void warn_if_unprotected(struct etcd_port *port, const struct etcd_port_options *how) {
     if (http_server_port(port->http)->listener.only_loopback ||
@@ -52,6 +53,19 @@ void etcd_port_reload(struct etcd_port *port, unsigned max_connections,
         return;
     http_server_port(port->http)->max_connections = max_connections;
     port_set_rules(http_server_port(port->http), rules);
+}
+
+void etcd_port_add_statistics(const struct etcd_port *port, struct statistics *statistics) {
+    const struct port *tcp;
+
+    if (!port->http)
+        return;
+    tcp = http_server_port(port->http);
+    statistics_add(statistics, STATISTIC_ETCD_CONNECTIONS, NULL, tcp->connections);
+    statistics_add(statistics, STATISTIC_ETCD_ACCEPTED, NULL, tcp->accepted_ever);
+    statistics_add(statistics, STATISTIC_ETCD_TURNED_AWAY, NULL, tcp->turned_away_ever);
+    statistics_add(statistics, STATISTIC_ETCD_RECEIVED, NULL, tcp->network.received);
+    statistics_add(statistics, STATISTIC_ETCD_SENT, NULL, tcp->network.sent);
 }
 
 void etcd_port_drain(struct etcd_port *port) {

@@ -24,6 +24,7 @@ int etcd_port_open(struct etcd_port *port, const struct etcd_port_options *how,
 /* Call it before the old credentials are freed. */
 void etcd_port_reload(struct etcd_port *port, unsigned max_connections,
                       const struct secure_rules *rules);
+void etcd_port_add_statistics(const struct etcd_port *port, struct statistics *statistics);
 void etcd_port_drain(struct etcd_port *port);
 /* port->http becomes NULL once all connections have closed. */
 void etcd_port_close(struct etcd_port *port);

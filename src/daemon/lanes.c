@@ -88,14 +88,20 @@ bool lanes_idle(const struct lanes *lanes) {
     return true;
 }
 
+uint64_t lanes_job_age(struct lanes *lanes, enum lane lane) {
+    uint64_t now = uv_hrtime(), since = lanes->queues[lane].since;
+
+    return since && since < now ? now - since : 0;
+}
+
 uint64_t lanes_longest(struct lanes *lanes) {
-    uint64_t now = uv_hrtime(), longest = 0;
+    uint64_t longest = 0;
 
-    for (size_t i = 0; i < LANE_COUNT; i++) {
-        uint64_t since = lanes->queues[i].since;
+    for (enum lane lane = 0; lane < LANE_COUNT; lane++) {
+        uint64_t age = lanes_job_age(lanes, lane);
 
-        if (since && since < now && now - since > longest)
-            longest = now - since;
+        if (age > longest)
+            longest = age;
     }
     return longest;
 }

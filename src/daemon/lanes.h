@@ -45,3 +45,5 @@ void lanes_submit(struct lanes *lanes, enum lane lane, struct job *job);
 bool lanes_idle(const struct lanes *lanes);
 /* For how long (ns) the job has been running that runs longest; 0: none. */
 uint64_t lanes_longest(struct lanes *lanes);
+/* The same for one lane. */
+uint64_t lanes_job_age(struct lanes *lanes, enum lane lane);

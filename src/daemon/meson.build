@@ -12,7 +12,10 @@ lib_daemon = static_library(
 # The parts of a whole node.
 lib_whole = static_library(
   'whole',
-  ['bus_loop.c', 'certificates.c', 'daemon.c', 'etcd_port.c', 'host_uv.c', 'notify.c', 'owner.c', 'reload.c', 'start_timeout.c'],
+  [
+    'bus_loop.c', 'certificates.c', 'daemon.c', 'etcd_port.c', 'host_uv.c', 'metrics_port.c', 'notify.c', 'owner.c',
+    'process.c', 'reload.c', 'start_timeout.c',
+  ],
   dependencies: [dep_proto, node_dependencies, libuv, libsystemd],
   include_directories: includes,
 )

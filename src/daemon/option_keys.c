@@ -66,6 +66,12 @@ const struct option_key option_keys[KEY_COUNT] = {
     [KEY_RESERVE_BYTES] =
         {"Node", "ReserveBytes", OPTION_SIZE, AT(reserve_bytes), "64M", 32 * MIB, 65536 * MIB,
          "Minimum free disk space. Puts fail unless a majority of the voters has this much.", true},
+    [KEY_LISTEN_METRICS] = {"Node", "ListenMetrics", OPTION_LISTEN, AT(listen_metrics), "<none>", 0,
+                            0, "Address on which to serve /metrics, /livez and /readyz over HTTP.",
+                            .reloads = false},
+    [KEY_SLOW_REQUEST] = {"Node", "SlowRequestSec", OPTION_SPAN, AT(slow_request), "500ms", 0,
+                          3600000, "Log requests that take at least this long. 0 disables.",
+                          .reloads = true},
     [KEY_ELECTION_TIMEOUT] =
         {"Raft", "ElectionTimeoutSec", OPTION_SPAN, AT(election_timeout), "1s", 50, 60000,
          "How long a follower waits for the leader before it starts an election.",

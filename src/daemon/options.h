@@ -33,8 +33,10 @@ struct options {
     uint64_t entry_cache_size; /* bytes */
     uint64_t stop_timeout;     /* ms */
     uint64_t reserve_bytes;
-    uint64_t election_timeout; /* ms */
-    uint64_t heartbeat;        /* ms */
+    char listen_metrics[ADDRESS_MAX + 1]; /* empty: off */
+    uint64_t slow_request;                /* ms; 0: off */
+    uint64_t election_timeout;            /* ms */
+    uint64_t heartbeat;                   /* ms */
     uint64_t snapshot_entries;
     uint64_t snapshot_bytes;
     uint64_t trailing_entries;
@@ -59,7 +61,7 @@ enum option_type {
     OPTION_LISTEN,    /* HOST:PORT, perhaps a wildcard */
     OPTION_ADVERTISE, /* HOST:PORT that others can dial */
     OPTION_ADDRESSES, /* several of them */
-    OPTION_URL, /* one of them, perhaps after http:// or https:// */
+    OPTION_URL,       /* one of them, perhaps after http:// or https:// */
     OPTION_PATH,      /* absolute */
     OPTION_POLICY,    /* of AllowJoin= */
     OPTION_DEMAND,    /* of ClientCertificates= */
@@ -88,6 +90,8 @@ enum {
     KEY_ENTRY_CACHE_BYTES,
     KEY_STOP_TIMEOUT,
     KEY_RESERVE_BYTES,
+    KEY_LISTEN_METRICS,
+    KEY_SLOW_REQUEST,
     KEY_ELECTION_TIMEOUT,
     KEY_HEARTBEAT,
     KEY_SNAPSHOT_ENTRIES,

@@ -8,6 +8,7 @@
 #define NONE ((const char *const[]){NULL})
 #define KV "org.raftkv1.KV"
 #define ACCESS "org.raftkv1.Access"
+#define NODE "org.raftkv1.Node"
 
 const struct dictionary_method dictionary_methods[] = {
     {KV, "PutWithOptions", NAMES("key", "value"),
@@ -50,6 +51,11 @@ const struct dictionary_method dictionary_methods[] = {
      BUS_PERMISSION_MANAGE},
     {ACCESS, "GetAccess", NONE, NONE, RAFTKV__V1__REQUEST__BODY_ACCESS, BUS_PERMISSION_MANAGE},
     {ACCESS, "WhoAmI", NONE, NONE, RAFTKV__V1__REQUEST__BODY_WHO_AM_I, BUS_PERMISSION_NONE},
+    {NODE, "GetMetrics", NONE, NONE, RAFTKV__V1__REQUEST__BODY_METRICS, BUS_PERMISSION_NONE},
+    {NODE, "ListClients", NONE, NAMES("limit"), RAFTKV__V1__REQUEST__BODY_CLIENTS,
+     BUS_PERMISSION_MANAGE},
+    {NODE, "RecordBackup", NAMES("taken", "revision", "size"), NONE,
+     RAFTKV__V1__REQUEST__BODY_RECORD_BACKUP, BUS_PERMISSION_READ},
     {.name = NULL},
 };
 

@@ -5,8 +5,6 @@
 #include "base/memory.h"
 #include "metrics/statistics.h"
 
-#define PREFIX "raftkv_"
-
 /* Upper bounds of the buckets of every histogram, in microseconds. */
 static const uint64_t bounds[] = {
     100,   250,    500,    1000,   2500,    5000,    10000,   25000,
@@ -58,7 +56,7 @@ static void append_line(struct buffer *text, const struct metric *metric,
                         struct number value) {
     size_t labels = 0;
 
-    APPEND(text, PREFIX, metric->name, suffix);
+    APPEND(text, metric->name, suffix);
     for (; labels < METRIC_LABELS_MAX && metric->labels[labels]; labels++)
         append_label(text, labels, metric->labels[labels], sample->labels[labels]);
     if (bound)
@@ -93,8 +91,8 @@ static void append_family(struct buffer *text, const struct metric *metric,
         [METRIC_HISTOGRAM] = "histogram",
     };
 
-    APPEND(text, "# HELP ", PREFIX, metric->name, " ", metric->help, ".\n");
-    APPEND(text, "# TYPE ", PREFIX, metric->name, " ", types[metric->type], "\n");
+    APPEND(text, "# HELP ", metric->name, " ", metric->help, ".\n");
+    APPEND(text, "# TYPE ", metric->name, " ", types[metric->type], "\n");
     for (; sample; sample = sample->next) {
         if (sample->histogram)
             append_histogram(text, metric, sample);

@@ -121,7 +121,7 @@ struct metric {
     enum metric_type type;
     enum metric_unit unit;
     const char *stats_name; /* each * stands for the value of a label; NULL: not in `stats` */
-    const char *name;       /* without the prefix raftkv_; NULL: only in `stats` */
+    const char *name;       /* for Prometheus; NULL: only in `stats` */
     const char *help;
     const char *labels[METRIC_LABELS_MAX];
 };

@@ -1,5 +1,8 @@
 #include "net/caller.h"
 
+#include <netdb.h>
+#include <stdio.h>
+
 #include "base/limits.h"
 #include "net/listen.h"
 
@@ -30,4 +33,17 @@ const char *caller_user(const struct connection *connection) {
     const char *name = connection_peer_name(connection);
 
     return name && strlen(name) <= USER_NAME_MAX ? name : "";
+}
+
+void caller_address(const struct connection *connection, char *text, size_t size) {
+    struct sockaddr_storage address = {0};
+    int length = sizeof address;
+    char host[64], port[8];
+
+    if (uv_tcp_getpeername(&connection->tcp, (struct sockaddr *)&address, &length) < 0 ||
+        getnameinfo((struct sockaddr *)&address, (socklen_t)length, host, sizeof host, port,
+                    sizeof port, NI_NUMERICHOST | NI_NUMERICSERV) != 0)
+        text[0] = '\0';
+    else
+        snprintf(text, size, address.ss_family == AF_INET6 ? "[%s]:%s" : "%s:%s", host, port);
 }

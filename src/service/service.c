@@ -115,6 +115,8 @@ uint64_t service_next_deadline(const struct service *service) {
         next = service->retry_at;
     if (roles_deadline(service) < next)
         next = roles_deadline(service);
+    if (slow_deadline(service) < next)
+        next = slow_deadline(service);
     if (operations_deadline(service) < next)
         next = operations_deadline(service);
     for (const struct feature *const *each = service->features; *each; each++) {
@@ -130,6 +132,7 @@ void service_tick(struct service *service) {
     uint64_t now = service->host->now(service->host);
     struct deadline *first;
 
+    slow_tick(service);
     while ((first = deadlines_first(&service->deadlines)) && first->time <= now)
         call_expire(container_of(first, struct call, deadline));
     if (service->retry_at <= now) {

@@ -1,6 +1,7 @@
 /*
  * A disk that fails, for a process that loads this before libc (LD_PRELOAD): while the file that
- * FAILING_DISK names exists, syncs of the raft log's files fail with EIO.
+ * FAILING_DISK names exists, syncs of the raft log's files fail with EIO. While the file that
+ * HANGING_DISK names exists, they hang.
  */
 #include <dlfcn.h>
 #include <errno.h>
@@ -10,8 +11,8 @@
 #include <string.h>
 #include <unistd.h>
 
-static bool fails(int fd) {
-    const char *switch_on = getenv("FAILING_DISK");
+static bool is_affected(int fd, const char *variable) {
+    const char *switch_on = getenv(variable);
     char link[64], path[512];
     ssize_t size;
 
@@ -28,7 +29,9 @@ static bool fails(int fd) {
 static int sync_or_fail(const char *name, int fd) {
     int (*next)(int fd) = (int (*)(int))dlsym(RTLD_NEXT, name);
 
-    if (!fails(fd))
+    while (is_affected(fd, "HANGING_DISK"))
+        usleep(10000);
+    if (!is_affected(fd, "FAILING_DISK"))
         return next(fd);
     errno = EIO;
     return -1;

@@ -28,8 +28,9 @@ static Etcd__KeyValue large = ETCD__KEY_VALUE__INIT, empty = ETCD__KEY_VALUE__IN
 static size_t unsent_peak;
 
 void service_client_open(struct service *service, struct service_client *client,
-                         client_describe describe) {
+                         client_describe describe, struct asker *latest) {
     (void)service, (void)client, (void)describe;
+    (void)latest;
 }
 
 void service_client_close(struct service *service, struct service_client *client) {

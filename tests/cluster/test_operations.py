@@ -378,7 +378,7 @@ def documented_statistics():
     """The names that the introspection XML gives, as patterns."""
     text = (SCHEMAS.parent / "dbus/org.raftkv1.Node.xml").read_text()
     text = text[text.index("        Stats:") : text.index('<method name="Stats">')]
-    words = {"MEMBER": r"node\w+", "REQUEST": r"[a-z-]+", "OUTCOME": r"[A-Za-z]+"}
+    words = {"MEMBER": r"node\w+", "REQUEST": r"[a-z-]+", "OUTCOME": r"[A-Za-z]+", "ALARM": r"[a-z-]+"}
     patterns = []
     for name in re.findall(r"^        ([a-z_]+\.[\w.]+)(?: \(\w+\))?:", text, re.MULTILINE):
         patterns.append(re.sub("|".join(words), lambda m: words[m.group()], re.escape(name)))
@@ -406,7 +406,7 @@ def test_the_statistics_are_those_that_are_documented(cluster, door, asked):
     for name in statistics:
         assert any(re.fullmatch(pattern, name) for pattern in patterns), name
     for pattern in patterns:
-        if not re.search(r"peers\\\.node|^users|leader_contact|leases\\\.count", pattern):
+        if not re.search(r"peers\\\.node|^(users|etcd|certificates)|leader_contact|leases\\\.count", pattern):
             assert any(re.fullmatch(pattern, name) for name in statistics), pattern
     assert statistics["raft.elections"] + statistics["raft.elections_won"] < 1000
     assert statistics["log.flushes"] >= statistics["log.write_latency"]["count"] > 0

@@ -12,8 +12,9 @@
 static size_t open_calls;
 
 void service_client_open(struct service *service, struct service_client *client,
-                         client_describe describe) {
+                         client_describe describe, struct asker *latest) {
     (void)service, (void)client, (void)describe;
+    (void)latest;
 }
 
 void service_client_close(struct service *service, struct service_client *client) {

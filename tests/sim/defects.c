@@ -39,6 +39,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_COPY_TAKES_PART] = "copy-takes-part",
     [DEFECT_READ_INDEX_WITHOUT_ROUND] = "read-index-without-round",
     [DEFECT_RUNS_FORGOTTEN] = "runs-forgotten",
+    [DEFECT_SCRAPE_WAITS_FOR_DISK] = "scrape-waits-for-disk",
     [DEFECT_TRANSACTION_IN_PART] = "transaction-in-part",
     [DEFECT_RANGE_END_INCLUDED] = "range-end-included",
     [DEFECT_SLICE_READS_LATEST] = "slice-reads-latest",

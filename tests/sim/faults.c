@@ -12,6 +12,7 @@
 #include "node/node_internal.h"
 #include "oracle.h"
 #include "raft/member_internal.h"
+#include "scrapes.h"
 #include "strays.h"
 
 enum fault {
@@ -213,6 +214,7 @@ static void slow_lane(void) {
     lane->latency_high = chance_latency(1 * MS, 3 * SECOND);
     record("a lane of %s takes up to %llu us", machine->name,
            (unsigned long long)lane->latency_high);
+    scrapes_begin(machine);
 }
 
 /* Two at a time at most, and never all voters: who has moved is found by telling one who has not,

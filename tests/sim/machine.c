@@ -15,6 +15,7 @@
 #include "node/node_internal.h"
 #include "oracle.h"
 #include "raft/member_internal.h"
+#include "scrapes.h"
 #include "watchers.h"
 
 struct machine machines[MACHINES_MAX + 1];
@@ -108,6 +109,7 @@ static void wake(struct happening *happening) {
     must(++machine->woken < 200, "%s spins: it wants to be woken in the past", machine->name);
     machine->wake_time = UINT64_MAX;
     node_tick(machine->node);
+    scrapes_check(machine);
     machine_turn(machine);
 }
 
@@ -343,6 +345,7 @@ static void bury(struct machine *machine) {
     clients_lose(machine);
     watchers_lose(machine);
     admin_lose(machine);
+    scrapes_lose(machine);
     faults->log_full = faults->state_full = false;
     network_fail_askings(machine);
     drain(machine);

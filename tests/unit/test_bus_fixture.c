@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "service/core/clients.h"
 
 struct fake fake;
 
@@ -51,6 +52,19 @@ struct call *service_handle_for(struct service *service, Raftkv__V1__Request *re
                                 const struct service_caller *caller) {
     fake.asker = caller->asker;
     return take_request(service, request, caller->reply, caller->data);
+}
+
+void service_client_open(struct service *service, struct service_client *client,
+                         client_describe describe, struct asker *latest) {
+    (void)service;
+    client->describe = describe;
+    client->latest = latest;
+}
+
+void service_client_close(struct service *service, struct service_client *client) {
+    (void)service;
+    assert_non_null(client->describe);
+    client->describe = NULL;
 }
 
 void service_cancel(struct service *service, struct call *cancelled) {

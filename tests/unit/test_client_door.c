@@ -15,6 +15,7 @@
 #include "base/journal.h"
 #include "base/limits.h"
 #include "api/native/client_door_private.h"
+#include "service/core/clients.h"
 #include "service/watch/watcher.h"
 #include "test_wire.h"
 
@@ -97,6 +98,19 @@ struct call *service_handle_for(struct service *service, Raftkv__V1__Request *re
         return NULL;
     }
     return take_request(service, request, caller->reply, caller->data);
+}
+
+void service_client_open(struct service *service, struct service_client *client,
+                         client_describe describe, struct asker *latest) {
+    (void)service;
+    client->describe = describe;
+    client->latest = latest;
+}
+
+void service_client_close(struct service *service, struct service_client *client) {
+    (void)service;
+    assert_non_null(client->describe);
+    client->describe = NULL;
 }
 
 void service_cancel(struct service *service, struct call *call) {

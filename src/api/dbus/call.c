@@ -153,6 +153,8 @@ static size_t items_of(const Raftkv__V1__Response *response) {
     switch (response->body_case) {
     case RAFTKV__V1__RESPONSE__BODY_LIST:
         return response->list->n_items;
+    case RAFTKV__V1__RESPONSE__BODY_CLIENTS:
+        return 6 * response->clients->n_clients; /* for the names of ten fields */
     case RAFTKV__V1__RESPONSE__BODY_DELETE:
         return response->delete_->n_previous;
     case RAFTKV__V1__RESPONSE__BODY_TRANSACTION:
@@ -184,7 +186,10 @@ static void succeed(struct method_call *call, const Raftkv__V1__Response *respon
     int r = results_answer(call, response, &answer, &failure);
 
     if (r == 0) {
-        call->bus->sent += raftkv__v1__response__get_packed_size(response);
+        size_t size = raftkv__v1__response__get_packed_size(response);
+
+        call->bus->sent += size;
+        call->sender->sent += size;
         finish(call, answer, answer_size(response));
         return;
     }
@@ -254,6 +259,7 @@ static void begin(struct method_call *call) {
                                 &(struct service_caller){
                                     .door = "D-Bus",
                                     .asker = authorize_asker(call->sender),
+                                    .client = &call->sender->client,
                                     .flow = &call->sender->flow,
                                     .reply = on_response,
                                     .data = call,
@@ -365,6 +371,7 @@ int method_call_arrived(struct bus *bus, sd_bus_message *message, const struct m
     }
     bus->calls_ever++;
     bus->received += call->bytes;
+    sender->received += call->bytes;
     authorize(call);
     return 1;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/crc32c.h"
 #include "base/memory.h"
 #include "api/dbus/backups.h"
 #include "api/dbus/call.h"
@@ -115,6 +116,23 @@ static int get_property(sd_bus *connection, const char *at, const char *interfac
     }
 }
 
+static int get_alarms(sd_bus *connection, const char *at, const char *interface,
+                      const char *property, sd_bus_message *reply, void *userdata,
+                      sd_bus_error *error) {
+    const struct bus *bus = userdata;
+    _cleanup_(status_free) Raftkv__V1__MemberStatus *status = service_local_status(bus->service);
+    int r = sd_bus_message_open_container(reply, SD_BUS_TYPE_ARRAY, "(ss)");
+
+    (void)connection;
+    (void)at;
+    (void)interface;
+    (void)property;
+    (void)error;
+    for (size_t i = 0; r >= 0 && i < status->n_alarms; i++)
+        r = results_append(reply, "(ss)", status->alarms[i]->name, status->alarms[i]->message);
+    return r < 0 ? r : sd_bus_message_close_container(reply);
+}
+
 /* What PropertiesChanged tells of. */
 struct announced {
     uint64_t cluster_id;
@@ -122,6 +140,7 @@ struct announced {
     int role;
     int state;
     char alarm[32];
+    uint32_t alarms; /* a checksum of their messages */
     char leader[MEMBER_NAME_MAX + 1];
 };
 
@@ -134,6 +153,9 @@ static size_t list(const struct bus *bus, void *ret) {
                                .role = (int)status->role,
                                .state = (int)status->state};
     snprintf(node->alarm, sizeof node->alarm, "%s", status->alarm);
+    for (size_t i = 0; i < status->n_alarms; i++)
+        node->alarms =
+            crc32c(node->alarms, status->alarms[i]->message, strlen(status->alarms[i]->message));
     snprintf(node->leader, sizeof node->leader, "%s", status->leader);
     return 1;
 }
@@ -165,6 +187,8 @@ static size_t compare(const void *before, const void *after,
         ret[count++] = "Leader";
     if (strcmp(new->alarm, old->alarm) != 0)
         ret[count++] = "Alarm";
+    if (new->alarms != old->alarms)
+        ret[count++] = "Alarms";
     return count;
 }
 
@@ -399,6 +423,7 @@ static const sd_bus_vtable vtable[] = {
     SD_BUS_PROPERTY("ClientAddress", "s", get_property, 0, SD_BUS_VTABLE_PROPERTY_CONST),
     SD_BUS_PROPERTY("Version", "s", get_property, 0, SD_BUS_VTABLE_PROPERTY_CONST),
     SD_BUS_PROPERTY("Alarm", "s", get_property, 0, SD_BUS_VTABLE_PROPERTY_EMITS_CHANGE),
+    SD_BUS_PROPERTY("Alarms", "a(ss)", get_alarms, 0, SD_BUS_VTABLE_PROPERTY_EMITS_CHANGE),
     SD_BUS_VTABLE_END,
 };
 /* clang-format on */

@@ -1,5 +1,6 @@
 #include "api/dbus/sender.h"
 
+#include <stdio.h>
 #include <string.h>
 #include <time.h>
 
@@ -171,6 +172,7 @@ static void sender_free(struct senders *senders, struct sender *sender) {
         cancel(TAILQ_FIRST(&sender->calls));
     end_backups(sender);
     bus_watches_deinit(&sender->watches);
+    service_client_close(sender->bus->service, &sender->client);
     TAILQ_REMOVE(&senders->list, sender, entry);
     senders->count--;
     polkit_cancel(sender->question);
@@ -202,6 +204,16 @@ static bool has_room(struct flow *flow) {
            sender->bus->shares.all.taken.of[TAKEN_HELD] < BUS_HELD_MAX;
 }
 
+static void describe(struct service_client *client, struct client_description *ret) {
+    const struct sender *sender = container_of(client, struct sender, client);
+
+    ret->interface = "D-Bus";
+    snprintf(ret->address, sizeof ret->address, "%s", sender->name);
+    ret->asker = sender->latest;
+    ret->received = sender->received;
+    ret->sent = sender->sent + sender->watches.sent;
+}
+
 static struct sender *sender_new(struct bus *bus, const char *name) {
     struct sender *sender = xcalloc(1, sizeof *sender);
 
@@ -210,6 +222,8 @@ static struct sender *sender_new(struct bus *bus, const char *name) {
     sender->name = xstrdup(name);
     unread_init(&sender->unread, bus->connection, &bus->shares, sender->share, sender->name);
     bus_watches_init(&sender->watches, bus->service, &sender->unread, &bus->backlog);
+    service_client_open(bus->service, &sender->client, describe, &sender->latest);
+    sender->watches.client = &sender->client;
     flow_init(&sender->flow, has_room);
     TAILQ_INIT(&sender->calls);
     return sender;

@@ -13,6 +13,7 @@
 #include "api/dbus/unread.h"
 #include "api/dbus/watches.h"
 #include "proto/unpack.h"
+#include "service/core/clients.h"
 
 struct bus;
 struct call;
@@ -72,7 +73,10 @@ struct sender {
     struct polkit_question *question; /* about its first call that waits */
     struct unread unread;
     struct flow flow;
-    size_t held; /* bytes of answers that wait until it has read others */
+    struct service_client client;
+    struct asker latest;     /* only for the list of clients */
+    uint64_t received, sent; /* bytes of arguments and of results */
+    size_t held;             /* bytes of answers that wait until it has read others */
     struct bus_watches watches;
     TAILQ_ENTRY(sender) entry;
 };

@@ -68,11 +68,12 @@ static sd_bus_message *signal_new(const struct bus_watches *watches, const struc
 static void send_changes(struct bus_watches *watches, struct bus_watch *watch,
                          const Raftkv__V1__WatchResponse *changes) {
     _cleanup_message_ sd_bus_message *signal = signal_new(watches, watch, "Changed");
-    size_t size = MESSAGE_SIZE + raftkv__v1__watch_response__get_packed_size(changes) +
-                  changes->n_events * EVENT_SIZE;
+    size_t packed = raftkv__v1__watch_response__get_packed_size(changes);
+    size_t size = MESSAGE_SIZE + packed + changes->n_events * EVENT_SIZE;
 
     if (signal && dictionary_append_changes(signal, changes) >= 0)
         send(watches, signal, size);
+    watches->sent += packed;
     watch->revision = changes->revision;
 }
 
@@ -207,10 +208,12 @@ int bus_watch_start(struct bus_watches *watches, struct bus_watch *watch, sd_bus
     if (!watch->request)
         return failure_set(failure, ERROR_INVALID_ARGUMENT, "The watch has already been started.");
     if (!watches->watcher)
-        watches->watcher = watcher_new(
-            watches->service,
-            &(struct watcher_options){
-                .asker = watches->asker, .send = on_response, .takes = takes, .data = watches});
+        watches->watcher =
+            watcher_new(watches->service, &(struct watcher_options){.asker = watches->asker,
+                                                                    .client = watches->client,
+                                                                    .send = on_response,
+                                                                    .takes = takes,
+                                                                    .data = watches});
     watch->start = sd_bus_message_ref(call);
     watcher_handle(watches->watcher, TAKE(watch->request));
     return 0;

@@ -29,6 +29,8 @@ struct bus_watch;
 struct bus_watches {
     LIST_HEAD(, bus_watch) list;
     struct service *service;
+    struct service_client *client;
+    uint64_t sent;         /* bytes of changes */
     struct asker asker;    /* known before the first watch is started */
     struct unread *unread; /* of the connection, whose bus, name and share are there */
     struct backlog *backlog;

@@ -134,6 +134,16 @@ static void identify(struct client_session *session) {
     snprintf(asker->user, sizeof asker->user, "%s", caller_user(&session->connection));
 }
 
+static void describe(struct service_client *client, struct client_description *ret) {
+    const struct client_session *session = container_of(client, struct client_session, client);
+
+    ret->interface = "TCP";
+    caller_address(&session->connection, ret->address, sizeof ret->address);
+    ret->received = session->connection.received;
+    ret->sent = session->connection.sent;
+    ret->asker = session->asker;
+}
+
 /* What comes from now on is asked by the user who has said who he is. */
 static void take_user(struct client_session *session,
                       const Raftkv__V1__AuthenticateResponse *response) {
@@ -184,6 +194,7 @@ static void handle(struct client_session *session, Raftkv__V1__Request *message)
                               &(struct service_caller){
                                   .door = "TCP",
                                   .asker = session->asker,
+                                  .client = &session->client,
                                   .flow = &session->flow,
                                   .reply = on_reply,
                                   .progress = on_progress,
@@ -214,6 +225,7 @@ static void handle_watch(struct client_session *session, Raftkv__V1__Request *me
     if (!session->watcher)
         session->watcher = watcher_new(session->sessions->service, &(struct watcher_options){
                                                                        .asker = session->asker,
+                                                                       .client = &session->client,
                                                                        .send = on_watch_answer,
                                                                        .takes = takes_changes,
                                                                        .data = session,
@@ -228,7 +240,7 @@ static void handle_watch(struct client_session *session, Raftkv__V1__Request *me
 static bool is_about_watches(const Raftkv__V1__Request *message) {
     return message->watch && (message->body_case == RAFTKV__V1__REQUEST__BODY_WATCH ||
                               message->body_case == RAFTKV__V1__REQUEST__BODY_UNWATCH ||
- message->body_case == RAFTKV__V1__REQUEST__BODY_WATCH_PROGRESS);
+                              message->body_case == RAFTKV__V1__REQUEST__BODY_WATCH_PROGRESS);
 }
 
 /* ---- frames ---- */
@@ -333,6 +345,7 @@ static void on_ended(struct connection *connection, int status) {
 static void on_closed(struct connection *connection) {
     struct client_session *session = container_of(connection, struct client_session, connection);
 
+    service_client_close(session->sessions->service, &session->client);
     port_release(&session->sessions->port, session->admission);
     free(session);
 }
@@ -355,6 +368,7 @@ struct client_session *client_session_accept(struct client_sessions *sessions,
     session->admission = admission;
     flow_init(&session->flow, takes_responses);
     session->flow.resumed = on_flow_resumed;
+    service_client_open(sessions->service, &session->client, describe, NULL);
     LIST_INIT(&session->requests);
     LIST_INSERT_HEAD(&sessions->open, session, entry);
     connection_init(&session->connection, &sessions->port.network, &events, FRAME_PLAIN,

@@ -9,6 +9,7 @@
 
 #include "base/complaints.h"
 #include "net/port.h"
+#include "service/core/clients.h"
 #include "service/service.h"
 
 struct client_request;
@@ -33,6 +34,7 @@ struct client_session {
     LIST_HEAD(, client_request) requests; /* under way */
     unsigned in_flight;
     struct flow flow;
+    struct service_client client;
     struct asker asker;      /* by his certificate, or by the password that he has given since */
     bool identified;         /* the asker is known, as far as he is */
     struct watcher *watcher; /* NULL: it has had no watches yet */

@@ -19,7 +19,8 @@ static void describe(struct service_client *listed, struct client_description *r
     const struct connection *connection = http_client_connection(client->http);
 
     ret->interface = "etcd";
-    snprintf(ret->address, sizeof ret->address, "%s", client->asker.address);
+    caller_address(connection, ret->address, sizeof ret->address);
+    ret->asker = client->latest;
     ret->received = connection->received;
     ret->sent = connection->sent;
 }
@@ -43,7 +44,7 @@ struct rpc_client *rpc_client_get(struct http_client *http, struct service *serv
     client = xcalloc(1, sizeof *client);
     client->http = http;
     client->service = service;
-    service_client_open(service, &client->listed, describe);
+    service_client_open(service, &client->listed, describe, &client->latest);
     flow_init(&client->flow, takes_responses);
     client->flow.unordered = true;
     list_init(&client->waiting);

@@ -12,6 +12,7 @@ struct rpc_client {
     struct http_client *http;
     struct service *service;
     struct service_client listed;
+    struct asker latest; /* only for the list of clients */
     struct asker asker;
     struct flow flow;
     size_t reserved;     /* bytes of the large requests that were admitted */

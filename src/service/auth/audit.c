@@ -8,16 +8,12 @@
 #include "service/auth/rights.h"
 #include "service/core/core.h"
 
-struct name {
-    char text[USER_NAME_MAX + 1];
-};
-
-static struct name name_of(const struct service *service, const struct asker *asker) {
+struct audit_name audit_name_of(const struct service *service, const struct asker *asker) {
     const struct kv_user *user = rights_find_user(service->access, asker);
-    struct name name = {"nobody"};
+    struct audit_name name = {"nobody"};
 
     if (asker->machine)
-        return (struct name){"root"};
+        return (struct audit_name){"root"};
     if (user || asker->user[0])
         snprintf(name.text, sizeof name.text, "%s", user ? user->stored->user->name : asker->user);
     else if (asker->account > 0)
@@ -25,8 +21,8 @@ static struct name name_of(const struct service *service, const struct asker *as
     return name;
 }
 
-static void add_fields(const struct service *service, const struct name *user, const char *request,
-                       struct journal_event *event) {
+static void add_fields(const struct service *service, const struct audit_name *user,
+                       const char *request, struct journal_event *event) {
     member_event(event, service->member, NULL);
     journal_field(event, "RAFTKV_USER=%s", user->text);
     journal_field(event, "RAFTKV_REQUEST=%s", request);
@@ -35,7 +31,7 @@ static void add_fields(const struct service *service, const struct name *user, c
 void audit_refusal(struct service *service, const struct asker *asker, const char *request,
                    enum error_code code) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_REQUEST_REFUSED);
-    const struct name user = name_of(service, asker);
+    const struct audit_name user = audit_name_of(service, asker);
 
     add_fields(service, &user, request, &event);
     journal_field(&event, "RAFTKV_PEER=%s", asker->address);
@@ -62,7 +58,7 @@ static const char *change_name(const struct call *call) {
 }
 
 static void log_change(const struct call *call, const char *subject, struct journal_event *event) {
-    const struct name user = name_of(call->service, &call->asker);
+    const struct audit_name user = audit_name_of(call->service, &call->asker);
 
     add_fields(call->service, &user, call->kind->name, event);
     journal_field(event, "RAFTKV_SUBJECT=%s", subject);

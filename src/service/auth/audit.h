@@ -6,6 +6,13 @@
 
 #include "service/service.h"
 
+struct audit_name {
+    char text[USER_NAME_MAX + 1];
+};
+
+/* The user's name, or else "root", "account UID" or "nobody". */
+struct audit_name audit_name_of(const struct service *service, const struct asker *asker);
+
 /* Not more often than once a minute for the same user, address and request. */
 void audit_refusal(struct service *service, const struct asker *asker, const char *request,
                    enum error_code code);

@@ -32,7 +32,7 @@ void alarms_fill_status(const struct service *service, Raftkv__V1__MemberStatus 
     }
 }
 
-void alarms_add_statistics(const struct service *service, struct statistics *statistics) {
+void alarms_add_statistics(struct service *service, struct statistics *statistics) {
     for (enum alarm alarm = 0; alarm < ALARM_COUNT; alarm++)
         statistics_add(statistics, STATISTIC_ALARM, alarm_name(alarm),
                        service->cluster->alarms[alarm] != NULL);

@@ -2,13 +2,11 @@
 
 #include "base/memory.h"
 #include "service/core/core.h"
-#include "service/core/counts.h"
 
 static void init(struct service *service, const struct service_options *options) {
     (void)options;
     service->cluster = xcalloc(1, sizeof *service->cluster);
     list_init(&service->cluster->compacting);
-    list_init(&service->cluster->measuring);
     joins_init(service);
     member_records_init(service);
 }
@@ -25,15 +23,10 @@ static void view_changed(struct service *service) {
     member_records_check(service);
 }
 
-static void add_statistics(struct service *service, struct statistics *statistics) {
-    service->node->add_statistics(service->node->data, statistics);
-    stats_add_requests(service, statistics);
-    alarms_add_statistics(service, statistics);
-}
-
 static const struct request_handler *const handlers[] = {
-    backup_handlers,    join_handlers,     member_handlers, member_record_handlers, office_handlers,
-    operation_handlers, snapshot_handlers, stats_handlers,  status_handlers,        NULL};
+    backup_handlers,        join_handlers,   member_handlers,
+    member_record_handlers, office_handlers, operation_handlers,
+    snapshot_handlers,      status_handlers, NULL};
 
 const struct feature cluster_feature = {
     .handlers = handlers,
@@ -45,5 +38,5 @@ const struct feature cluster_feature = {
     .view_changed = view_changed,
     .applied = member_records_applied,
     .state_replaced = member_records_reload,
-    .add_statistics = add_statistics,
+    .add_statistics = alarms_add_statistics,
 };

@@ -1,5 +1,5 @@
 /*
- * service/cluster: administration: members, leadership, status, statistics, snapshots, backups and
+ * service/cluster: administration: members, leadership, status, alarms, snapshots, backups and
  * operations. It never reads or writes a key; the member and the node do the work. May use the core
  * and auth.
  */
@@ -19,17 +19,13 @@ extern const struct request_handler member_handlers[];
 extern const struct request_handler office_handlers[];
 extern const struct request_handler operation_handlers[];
 extern const struct request_handler snapshot_handlers[];
-extern const struct request_handler stats_handlers[];
 extern const struct request_handler status_handlers[];
 
 struct cluster {
     struct joins *joins;
     struct member_records records;
-    struct list compacting; /* calls that wait for service_compacted() */
-    struct list measuring;  /* calls that wait for service_measured() */
-    size_t collections;     /* calls that wait for the status of all members */
-    service_doors doors;
-    void *doors_data;
+    struct list compacting;    /* calls that wait for service_compacted() */
+    size_t collections;        /* calls that wait for the status of all members */
     char *alarms[ALARM_COUNT]; /* their messages; NULL: not raised */
     bool unprotected;
 };
@@ -38,7 +34,7 @@ struct operation;
 
 /* alarms.c */
 void alarms_fill_status(const struct service *service, Raftkv__V1__MemberStatus *status);
-void alarms_add_statistics(const struct service *service, struct statistics *statistics);
+void alarms_add_statistics(struct service *service, struct statistics *statistics);
 void alarms_deinit(struct service *service);
 
 /* execute_members.c */

@@ -3,6 +3,7 @@
 #include "base/journal.h"
 #include "service/core/clients.h"
 #include "service/core/core.h"
+#include "service/core/counts.h"
 #include "service/core/forward.h"
 #include "service/core/operations.h"
 #include "service/core/route.h"
@@ -148,6 +149,8 @@ struct call *service_handle_for(struct service *service, Raftkv__V1__Request *re
 void service_cancel(struct service *service, struct call *call) {
     check(call->service == service);
     call->client = NULL;
+    if (!call->ended)
+        stats_cancelled(call);
     if (!call->ended && !operation_outlives(call))
         call_end(call);
 }

@@ -66,6 +66,7 @@ static void free_if_unused(struct call *call) {
             flow_control_release_node(call);
     }
     free_request(call->request);
+    free(call->profile);
     raftkv__v1__password_hash__free_unpacked(call->new_password, NULL);
     free(call);
 }
@@ -138,7 +139,7 @@ void call_answer(struct call *call, Raftkv__V1__Response *response) {
     if (call->flow && flow_control_defers(call, response))
         return;
     call_hold(call);
-    stats_count(call, response->error);
+    stats_count(call, response);
     mark_ended(call);
     response->id = call->request->id;
     service->replying++;

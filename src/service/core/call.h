@@ -27,6 +27,8 @@ struct stage {
     void (*expire)(struct call *call);
     /* The call is an operation: gives operation_report() how far it has come. */
     void (*report)(struct call *call);
+    /* A static, more precise name, for the log of slow requests. */
+    const char *(*activity)(const struct call *call);
     /* What held the call back is over. */
     void (*resume)(struct call *call);
     /* A member has answered forward_send(). The response is NULL if it is invalid. */

@@ -9,10 +9,11 @@ enum {
 };
 
 void service_client_open(struct service *service, struct service_client *client,
-                         client_describe describe) {
+                         client_describe describe, struct asker *latest) {
     uint64_t now = service->host->now(service->host);
 
-    *client = (struct service_client){.describe = describe, .opened = now, .window = now};
+    *client = (struct service_client){
+        .describe = describe, .latest = latest, .opened = now, .window = now};
     list_init(&client->leases);
     list_append(&service->clients, &client->link);
 }
@@ -34,7 +35,8 @@ static void advance_window(struct service_client *client, uint64_t now) {
 
 void client_count_request(struct service_client *client, const struct asker *asker, uint64_t now) {
     advance_window(client, now);
-    client->asker = *asker;
+    if (client->latest)
+        *client->latest = *asker;
     client->requests++;
     client->current++;
 }

@@ -12,18 +12,18 @@ struct client_description {
     const char *interface; /* "TCP", "etcd" or "D-Bus"; static */
     char address[80];
     uint64_t received, sent; /* bytes */
-    struct asker asker;      /* preset to that of the latest request */
+    struct asker asker;
 };
 
-/* Called only when the connections are listed. Must not call the service. */
+/* Called to list the connections or to log a slow request. Must not call the service. */
 typedef void (*client_describe)(struct service_client *client, struct client_description *ret);
 
 /* Private to the service. */
 struct service_client {
     struct list link;
     client_describe describe;
-    struct asker asker;
-    uint64_t opened; /* host time */
+    struct asker *latest; /* may be NULL */
+    uint64_t opened;      /* host time */
     uint64_t requests;
     uint64_t window;            /* host time at which the current window of the rate began */
     uint64_t current, previous; /* requests in that window, and in the one before it */
@@ -32,8 +32,9 @@ struct service_client {
     size_t lease_count;
 };
 
+/* Unless `latest` is NULL, the service stores there who made the latest request. */
 void service_client_open(struct service *service, struct service_client *client,
-                         client_describe describe);
+                         client_describe describe, struct asker *latest);
 /* Call it after cancelling its calls and freeing its watchers, and before service_free(). */
 void service_client_close(struct service *service, struct service_client *client);
 

@@ -20,25 +20,48 @@ void stats_deinit(struct service *service) {
     free(TAKE(service->counts));
 }
 
-void stats_count(const struct call *call, const Raftkv__V1__Error *error) {
-    struct service *service = call->service;
-    unsigned code = error ? (unsigned)error->code : ERROR_OK;
+static const char *outcome_name(enum error_code code) {
+    return code == ERROR_OK ? "OK" : error_name(code);
+}
+
+static uint64_t age_of(const struct call *call) {
+    return call->service->host->microseconds(call->service->host) - call->begun_microseconds;
+}
+
+static bool is_slow(const struct service *service, uint64_t microseconds) {
+    return microseconds >= service->slow.threshold_ms * 1000 && service->slow.threshold_ms > 0;
+}
+
+void stats_count(struct call *call, const Raftkv__V1__Response *response) {
+    unsigned code = response->error ? (unsigned)response->error->code : ERROR_OK;
+    uint64_t microseconds = age_of(call);
     struct request_counts *counts;
 
+    if (code >= ERROR_CODE_COUNT)
+        code = ERROR_INTERNAL;
+    if (is_slow(call->service, microseconds))
+        slow_report(call, outcome_name(code));
     if (call->from || !call->kind)
         return;
-    counts = &service->counts[call->request->body_case];
-    counts->answered[code < ERROR_CODE_COUNT ? code : ERROR_INTERNAL]++;
+    if (call->handler->succeeded && call->client && response->body_case == call->kind->answer)
+        call->handler->succeeded(call, response);
+    counts = &call->service->counts[call->request->body_case];
+    counts->answered[code]++;
     if (!counts->latency)
         counts->latency = xcalloc(1, sizeof *counts->latency);
-    histogram_add(counts->latency,
-                  service->host->microseconds(service->host) - call->begun_microseconds);
+    histogram_add(counts->latency, microseconds);
+}
+
+void stats_cancelled(struct call *call) {
+    if (is_slow(call->service, age_of(call)))
+        slow_report(call, "Cancelled");
 }
 
 void stats_add_requests(const struct service *service, struct statistics *statistics) {
     statistics_add(statistics, STATISTIC_REQUESTS_UNDER_WAY, NULL, service->unanswered);
     statistics_add(statistics, STATISTIC_REQUESTS_BYTES, NULL, service->bytes);
     statistics_add(statistics, STATISTIC_REQUESTS_OF_MEMBERS, NULL, service->forwarded_to_us);
+    statistics_add(statistics, STATISTIC_REQUESTS_SLOW, NULL, service->slow.count);
     for (size_t i = 0; i < REQUEST_BODY_LIMIT; i++) {
         const struct request_counts *counts = &service->counts[i];
         const char *kind = request_kind(i) ? request_kind(i)->name : "";
@@ -46,8 +69,7 @@ void stats_add_requests(const struct service *service, struct statistics *statis
         for (enum error_code code = ERROR_OK; code < ERROR_CODE_COUNT; code++) {
             if (counts->answered[code] > 0)
                 statistics_add_pair(statistics, STATISTIC_REQUESTS_ANSWERED, kind,
-                                    code == ERROR_OK ? "OK" : error_name(code),
-                                    counts->answered[code]);
+                                    outcome_name(code), counts->answered[code]);
         }
         if (counts->latency)
             statistics_add_histogram(statistics, STATISTIC_REQUESTS_LATENCY, kind, counts->latency);

@@ -5,6 +5,7 @@
 
 void stats_init(struct service *service);
 void stats_deinit(struct service *service);
-/* A call is answered, with an error or (NULL) not. */
-void stats_count(const struct call *call, const Raftkv__V1__Error *error);
+void stats_count(struct call *call, const Raftkv__V1__Response *response);
+/* The caller has given up. That is not counted, but the call may have been slow. */
+void stats_cancelled(struct call *call);
 void stats_add_requests(const struct service *service, struct statistics *statistics);

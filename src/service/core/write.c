@@ -66,7 +66,25 @@ static uint64_t lease_owner(const struct call *call) {
     return call->service->authorizer->lease_owner(call->service->access, &call->asker);
 }
 
-static const struct stage stage_proposed = {.name = "proposed", .may_take_effect = true};
+static const char *proposal_activity(const struct call *call) {
+    const struct service *service = call->service;
+    uint64_t index = call->proposal.index, durable, contact;
+    struct member_view view;
+
+    if (index == 0)
+        return "waiting for earlier log writes";
+    if (member_progress(service->member, service->identity->member_id, &durable, &contact) &&
+        durable < index)
+        return "writing the log";
+    member_get_view(service->member, &view);
+    return view.commit_index < index ? "waiting for a majority" : "applying";
+}
+
+static const struct stage stage_proposed = {
+    .name = "proposed",
+    .may_take_effect = true,
+    .activity = proposal_activity,
+};
 
 void write_propose(struct call *call, uint8_t *data, size_t size) {
     const struct kv_session_write write = {

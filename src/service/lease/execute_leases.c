@@ -13,6 +13,7 @@
 #include "service/core/validate.h"
 #include "service/core/write.h"
 #include "service/lease/checkpoints.h"
+#include "service/lease/holders.h"
 #include "service/lease/lease.h"
 #include "service/lease/leases.h"
 
@@ -428,6 +429,7 @@ const struct request_handler lease_handlers[] = {
         .validate = validate_grant_lease,
         .execute = execute_grant_lease,
         .applied = answer_granted,
+        .succeeded = holders_granted,
     },
     {
         .body = RAFTKV__V1__REQUEST__BODY_RENEW_LEASES,
@@ -435,6 +437,7 @@ const struct request_handler lease_handlers[] = {
         .validate = validate_renew_leases,
         .execute = execute_renew_leases,
         .confirmed = answer_renewed,
+        .succeeded = holders_renewed,
     },
     {
         .body = RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE,

@@ -4,6 +4,7 @@
 #include "metrics/statistics.h"
 #include "service/core/core.h"
 #include "service/lease/checkpoints.h"
+#include "service/lease/holders.h"
 #include "service/lease/leases.h"
 
 static void init(struct service *service, const struct service_options *options) {
@@ -15,6 +16,13 @@ static void init(struct service *service, const struct service_options *options)
 static void deinit(struct service *service) {
     leases_deinit(service);
     free(TAKE(service->leases));
+}
+
+static void applied(struct service *service, const struct service_batch *batch) {
+    leases_applied(service, batch);
+    for (size_t i = 0; service->leases->holdings && i < batch->count; i++)
+        if (batch->results[i].ended_lease != 0)
+            holders_lease_ended(service, batch->results[i].ended_lease);
 }
 
 static void add_statistics(struct service *service, struct statistics *statistics) {
@@ -37,6 +45,8 @@ const struct feature lease_feature = {
     .tick = leases_tick,
     .view_changed = leases_follow,
     .access_changed = leases_check_owners,
-    .applied = leases_applied,
+    .applied = applied,
+    .state_replaced = holders_state_replaced,
+    .client_closed = holders_client_closed,
     .add_statistics = add_statistics,
 };

@@ -40,9 +40,10 @@ struct checkpoints {
 };
 
 struct leases {
-    uint64_t term; /* in which this member serves; 0: it does not, and the table is empty */
-    void *by_id;   /* a tsearch(3) tree */
-    void *owners;  /* another, with the number of leases of each owner */
+    void *holdings; /* a tsearch() tree, on every node; see holders.h */
+    uint64_t term;  /* in which this member serves; 0: it does not, and the table is empty */
+    void *by_id;    /* a tsearch(3) tree */
+    void *owners;   /* another, with the number of leases of each owner */
     size_t count;
 
     bool known;               /* all leases have been read from the state */

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "service/auth/audit.h"
 #include "service/auth/rights.h"
+#include "service/core/clients.h"
 #include "service/core/core.h"
 #include "service/core/validate.h"
 #include "service/watch/watch.h"
@@ -254,6 +255,10 @@ static void handle_unwatch(struct watcher *watcher, const Raftkv__V1__Request *r
 }
 
 void watcher_handle(struct watcher *watcher, Raftkv__V1__Request *request) {
+    struct host *host = watcher->service->host;
+
+    if (watcher->options.client)
+        client_count_request(watcher->options.client, &watcher->options.asker, host->now(host));
     if (request->body_case == RAFTKV__V1__REQUEST__BODY_WATCH)
         begin_watch(watcher, request);
     else if (request->body_case == RAFTKV__V1__REQUEST__BODY_WATCH_PROGRESS)

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "metrics/statistics.h"
 #include "service/auth/rights.h"
+#include "service/core/clients.h"
 #include "service/core/core.h"
 #include "service/core/response.h"
 #include "service/watch/watches.h"
@@ -169,6 +170,8 @@ void watch_add(struct watch *watch) {
     list_init(&watch->link);
     list_append(&watcher->watches, &watch->of_watcher);
     watcher->count++;
+    if (watcher->options.client)
+        watcher->options.client->watches++;
     watches->count++;
     watches->with_previous += watch->previous && !watch->keys_only;
     watches->bytes += watch->bytes;
@@ -182,6 +185,8 @@ void watch_remove(struct watch *watch) {
     list_remove(&watch->of_watcher);
     tdelete(watch, &watcher->by_id, compare_ids);
     watcher->count--;
+    if (watcher->options.client)
+        watcher->options.client->watches--;
     if (--watches->count == 0) { /* nothing keeps these up to date from now on */
         watches->no_leader = false;
         watches->no_leader_at = 0;

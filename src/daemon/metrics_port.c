@@ -1,0 +1,99 @@
+#include "daemon/metrics_port.h"
+
+#include <stdio.h>
+
+#include "service/monitor/probes.h"
+
+#define SECOND_NS UINT64_C(1000000000)
+
+/* How long a disk operation may run before a probe fails. The second is the unit's WatchdogSec=. */
+enum { READY_STALL_S = 5, LIVE_STALL_S = 30 };
+
+static const char disk_hangs[] = "a disk operation hangs";
+
+struct page_scrape {
+    struct scrape scrape;
+    struct http_stream *stream;
+};
+
+static void scrape_done(struct scrape *scrape, const char *text) {
+    struct page_scrape *page = container_of(scrape, struct page_scrape, scrape);
+
+    http_respond(page->stream, 200, "text/plain; version=0.0.4; charset=utf-8",
+                 (struct bytes){(const uint8_t *)text, strlen(text)});
+    free(page);
+}
+
+static void scrape_aborted(void *data) {
+    struct page_scrape *page = data;
+
+    service_cancel_scrape(&page->scrape);
+    free(page);
+}
+
+static void serve_metrics(void *data, struct http_stream *stream) {
+    static const struct http_stream_events events = {.aborted = scrape_aborted};
+    const struct metrics_port *port = data;
+    struct page_scrape *page = xmalloc(sizeof *page);
+
+    *page = (struct page_scrape){.scrape.done = scrape_done, .stream = stream};
+    http_stream_attach(stream, &events, page);
+    service_scrape(port->service, &page->scrape);
+}
+
+static void answer_probe(struct http_stream *stream, const char *problem) {
+    char text[128];
+
+    snprintf(text, sizeof text, "%s\n", problem ?: "ok");
+    http_respond_text(stream, problem ? 503 : 200, text);
+}
+
+static void serve_livez(void *data, struct http_stream *stream) {
+    const struct metrics_port *port = data;
+
+    answer_probe(stream, lanes_longest(port->lanes) > LIVE_STALL_S * SECOND_NS ? disk_hangs : NULL);
+}
+
+/* Requests do not wait for the other lanes. */
+static void serve_readyz(void *data, struct http_stream *stream) {
+    const struct metrics_port *port = data;
+    bool hangs = lanes_job_age(port->lanes, LANE_LOG) > READY_STALL_S * SECOND_NS ||
+                 lanes_job_age(port->lanes, LANE_STATE) > READY_STALL_S * SECOND_NS;
+
+    answer_probe(stream, hangs ? disk_hangs : service_why_not_ready(port->service));
+}
+
+void metrics_port_add_pages(struct metrics_port *port, struct http_server *server) {
+    http_server_add_page(server, "/metrics", serve_metrics, port);
+    http_server_add_page(server, "/livez", serve_livez, port);
+    http_server_add_page(server, "/readyz", serve_readyz, port);
+}
+
+int metrics_port_open(struct metrics_port *port, uv_loop_t *loop, const char *address,
+                      struct failure *failure) {
+    const struct http_server_options options = {
+        .loop = loop,
+        .name = "metrics",
+        .listen = address,
+        .max_connections = METRICS_CONNECTIONS_MAX,
+    };
+    int r;
+
+    if (!address[0])
+        return 0;
+    r = http_server_open(&port->http, &options, failure);
+    if (r == 0)
+        metrics_port_add_pages(port, port->http);
+    return r;
+}
+
+static void on_closed(void *data) {
+    struct metrics_port *port = data;
+
+    port->http = NULL;
+}
+
+void metrics_port_close(struct metrics_port *port) {
+    if (port->http)
+        http_server_close(port->http, on_closed, port);
+}

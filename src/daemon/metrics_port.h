@@ -1,0 +1,26 @@
+/*
+ * metrics_port: /metrics, /livez and /readyz, on ListenMetrics= and on the etcd port. They need no
+ * user, no leader and no working disk.
+ */
+#pragma once
+
+#include "daemon/lanes.h"
+#include "http/server.h"
+#include "service/service.h"
+
+enum { METRICS_CONNECTIONS_MAX = 1024 };
+
+/* Zero-initialised is closed. Set the first two members before use. */
+struct metrics_port {
+    struct service *service;
+    struct lanes *lanes;
+    struct http_server *http; /* NULL: not open, or closed */
+};
+
+/* Does nothing if the address is empty. Returns 0, or an error code with a failure. */
+int metrics_port_open(struct metrics_port *port, uv_loop_t *loop, const char *address,
+                      struct failure *failure);
+/* Serves the pages on another server too, which must be closed before the service. */
+void metrics_port_add_pages(struct metrics_port *port, struct http_server *server);
+/* port->http becomes NULL once all connections have closed. */
+void metrics_port_close(struct metrics_port *port);

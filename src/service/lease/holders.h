@@ -1,0 +1,14 @@
+/*
+ * Counts the leases of each client connection. A lease does not belong to a connection, so it is
+ * counted for the one that last created or renewed it through this node, until either of them ends.
+ */
+#pragma once
+
+#include "service/core/call.h"
+
+void holders_granted(struct call *call, const Raftkv__V1__Response *response);
+void holders_renewed(struct call *call, const Raftkv__V1__Response *response);
+void holders_lease_ended(struct service *service, uint64_t lease);
+void holders_client_closed(struct service *service, struct service_client *client);
+/* It is unknown which leases have ended. The others are counted again at their next renewal. */
+void holders_state_replaced(struct service *service, uint64_t index);

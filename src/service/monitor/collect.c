@@ -1,0 +1,157 @@
+/*
+ * Collects the statistics. The node first reads what only its lanes know; then everything that is
+ * waiting gets the same values. Metrics are needed most when the disk hangs, so they wait only
+ * briefly.
+ */
+#include "base/defect.h"
+#include "base/memory.h"
+#include "metrics/statistics.h"
+#include "service/core/core.h"
+#include "service/monitor/monitor.h"
+
+static const struct stage stage_measuring = {.name = "waiting for the log and state lanes"};
+
+static void answer_all(struct list *waiting, Raftkv__V1__Response *response) {
+    struct list calls, *link;
+
+    list_init(&calls);
+    list_move(&calls, waiting);
+    while ((link = list_pop(&calls))) {
+        struct call *call = container_of(link, struct call, link);
+
+        call->stage = &stage_routing;
+        call_answer(call, response);
+    }
+}
+
+static void answer_stats(struct service *service) {
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+    _cleanup_(statistics_deinit) struct statistics statistics = {0};
+
+    FEATURES_CALL(service, add_statistics, &statistics);
+    quotas_add_statistics(&service->quotas, &statistics);
+    response.body_case = RAFTKV__V1__RESPONSE__BODY_STATS;
+    response.stats = statistics_to_message(&statistics);
+    answer_all(&service->monitor->stats_calls, &response);
+    raftkv__v1__stats_response__free_unpacked(response.stats, NULL);
+}
+
+static void answer_metrics(struct service *service) {
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+    Raftkv__V1__MetricsResponse body;
+    _cleanup_(statistics_deinit) struct statistics statistics = {0};
+    struct list scrapes, *link;
+
+    service->monitor->scrape_deadline = UINT64_MAX;
+    FEATURES_CALL(service, add_statistics, &statistics);
+    raftkv__v1__metrics_response__init(&body);
+    body.text = statistics_to_prometheus(&statistics);
+    list_init(&scrapes);
+    list_move(&scrapes, &service->monitor->scrapes);
+    while ((link = list_pop(&scrapes))) {
+        struct scrape *scrape = container_of(link, struct scrape, link);
+
+        scrape->done(scrape, body.text);
+    }
+    response.body_case = RAFTKV__V1__RESPONSE__BODY_METRICS;
+    response.metrics = &body;
+    answer_all(&service->monitor->metrics_calls, &response);
+    free(body.text);
+}
+
+void service_measured(struct service *service) {
+    if (!list_empty(&service->monitor->stats_calls))
+        answer_stats(service);
+    if (service->monitor->scrape_deadline != UINT64_MAX)
+        answer_metrics(service);
+}
+
+uint64_t collect_deadline(const struct service *service) {
+    return DEFECT(SCRAPE_WAITS_FOR_DISK) ? UINT64_MAX : service->monitor->scrape_deadline;
+}
+
+void collect_tick(struct service *service) {
+    if (collect_deadline(service) <= service->host->now(service->host))
+        answer_metrics(service);
+}
+
+static void measure_briefly(struct service *service) {
+    if (service->monitor->scrape_deadline == UINT64_MAX)
+        service->monitor->scrape_deadline = service->host->now(service->host) + SCRAPE_WAIT_MS;
+    service->node->measure(service->node->data);
+}
+
+void service_scrape(struct service *service, struct scrape *scrape) {
+    list_append(&service->monitor->scrapes, &scrape->link);
+    measure_briefly(service);
+}
+
+void service_cancel_scrape(struct scrape *scrape) {
+    list_remove(&scrape->link);
+}
+
+/* Returns false after refusing the call. */
+static bool enqueue(struct call *call, struct list *waiting) {
+    if (!call->service->node || !call->service->node->measure) {
+        call_fail_with(call, ERROR_UNSUPPORTED, "This node does not provide statistics.");
+        return false;
+    }
+    call->stage = &stage_measuring;
+    list_append(waiting, &call->link);
+    return true;
+}
+
+static void execute_stats(struct call *call) {
+    struct service *service = call->service;
+
+    if (enqueue(call, &service->monitor->stats_calls))
+        service->node->measure(service->node->data);
+}
+
+static void execute_metrics(struct call *call) {
+    struct service *service = call->service;
+
+    if (enqueue(call, &service->monitor->metrics_calls))
+        measure_briefly(service);
+}
+
+static int validate_record_backup(const Raftkv__V1__Request *request, struct failure *failure) {
+    if (request->record_backup->taken == 0)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The time of the backup is missing; expected seconds since 1970.");
+    return 0;
+}
+
+static void execute_record_backup(struct call *call) {
+    const Raftkv__V1__RecordBackupRequest *backup = call->request->record_backup;
+    Raftkv__V1__RecordBackupResponse body = RAFTKV__V1__RECORD_BACKUP_RESPONSE__INIT;
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+    struct monitor *monitor = call->service->monitor;
+
+    monitor->backup.taken = backup->taken;
+    monitor->backup.revision = backup->revision;
+    monitor->backup.size = backup->size;
+    response.body_case = RAFTKV__V1__RESPONSE__BODY_RECORD_BACKUP;
+    response.record_backup = &body;
+    call_answer(call, &response);
+}
+
+const struct request_handler collect_handlers[] = {
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_STATS,
+        .needs = NEEDS_NOTHING,
+        .execute = execute_stats,
+    },
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_METRICS,
+        .needs = NEEDS_NOTHING,
+        .execute = execute_metrics,
+    },
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_RECORD_BACKUP,
+        .needs = NEEDS_ADMINISTRATOR,
+        .validate = validate_record_backup,
+        .execute = execute_record_backup,
+    },
+    {0},
+};

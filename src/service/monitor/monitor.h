@@ -1,0 +1,43 @@
+/*
+ * service/monitor: statistics, metrics, readiness, the list of clients and the log of slow
+ * requests. It only observes this node, and never contacts another one. May use the core and auth.
+ */
+#pragma once
+
+#include "service/core/feature.h"
+#include "service/monitor/probes.h"
+
+extern const struct feature monitor_feature;
+
+/* ---- private to this folder ---- */
+
+struct monitor {
+    /* These wait for service_measured(); the last two only until scrape_deadline. */
+    struct list stats_calls, metrics_calls, scrapes;
+    uint64_t scrape_deadline; /* UINT64_MAX: none is waiting */
+    service_doors doors;
+    void *doors_data;
+    uint64_t leader_changes, led_term; /* the last term in which a leader was known */
+    struct {
+        uint64_t taken, revision, size;
+    } backup;
+    struct {
+        uint64_t window_end; /* host time */
+        unsigned logged;     /* in this window */
+        uint64_t omitted;    /* since the last message */
+    } slow_log;
+};
+
+extern const struct request_handler client_handlers[];
+extern const struct request_handler collect_handlers[];
+
+/* collect.c */
+uint64_t collect_deadline(const struct service *service);
+void collect_tick(struct service *service);
+
+/* leadership.c */
+void leadership_view_changed(struct service *service);
+void leadership_add_statistics(const struct service *service, struct statistics *statistics);
+
+/* slow_log.c */
+void slow_log(struct service *service, const struct call *call, const char *outcome);

@@ -1,0 +1,26 @@
+/* Monitoring for the daemon. These calls bypass admission, so that they work on an overloaded node.
+ */
+#pragma once
+
+#include "base/list.h"
+#include "service/service.h"
+
+/* A scrape waits this long for the sizes of log and state, and then uses the previous ones. */
+enum { SCRAPE_WAIT_MS = 250 };
+
+/* Embed it. It must be finished or cancelled before service_free(). */
+struct scrape {
+    /* Called once, after service_scrape() has returned. The text is valid during the call. */
+    void (*done)(struct scrape *scrape, const char *text);
+    struct list link; /* the service's */
+};
+
+/* Requests the metrics in the Prometheus text format. Concurrent scrapes share the work. */
+void service_scrape(struct service *service, struct scrape *scrape);
+void service_cancel_scrape(struct scrape *scrape);
+
+/* Returns NULL if the node can serve reads and writes, or else a static reason. Sends nothing. */
+const char *service_why_not_ready(const struct service *service);
+
+/* Logs requests that take at least this long. 0, the initial value, logs none. */
+void service_set_slow_threshold(struct service *service, uint64_t milliseconds);

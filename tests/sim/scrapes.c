@@ -1,0 +1,44 @@
+#include "scrapes.h"
+
+#include <string.h>
+
+#include "machine.h"
+#include "service/monitor/probes.h"
+
+enum { SLOW_REQUEST_MS = 5000 };
+
+static struct {
+    struct scrape scrape; /* in flight while `done` is set */
+    uint64_t due;         /* on the machine's clock */
+} scrapes[MACHINES_MAX + 1];
+
+static void scraped(struct scrape *scrape, const char *text) {
+    must(strstr(text, "\nraftkv_has_leader "), "a scrape lacks raftkv_has_leader");
+    scrape->done = NULL;
+}
+
+void scrapes_begin(struct machine *machine) {
+    struct scrape *scrape = &scrapes[machine->number].scrape;
+
+    if (!machine_up(machine) || scrape->done)
+        return;
+    scrape->done = scraped;
+    scrapes[machine->number].due = machine_clock(machine) + SCRAPE_WAIT_MS;
+    service_set_slow_threshold(node_service(machine->node), SLOW_REQUEST_MS);
+    service_scrape(node_service(machine->node), scrape);
+    machine_turn(machine);
+}
+
+void scrapes_check(struct machine *machine) {
+    must(!scrapes[machine->number].scrape.done || machine->dying_of ||
+             machine_clock(machine) < scrapes[machine->number].due,
+         "%s does not answer a scrape in time", machine->name);
+}
+
+void scrapes_lose(struct machine *machine) {
+    struct scrape *scrape = &scrapes[machine->number].scrape;
+
+    if (scrape->done)
+        service_cancel_scrape(scrape);
+    scrape->done = NULL;
+}

@@ -1,0 +1,10 @@
+/* Scrapes the metrics of a machine whose disk has become slow. They must still arrive in time. */
+#pragma once
+
+struct machine;
+
+/* Also turns on the sampling of slow requests, until the node restarts. */
+void scrapes_begin(struct machine *machine);
+/* Call it after the node's timers have run. */
+void scrapes_check(struct machine *machine);
+void scrapes_lose(struct machine *machine);
