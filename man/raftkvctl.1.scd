@@ -355,6 +355,10 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	with 15 (NoLeader) or 17 (Timeout), or with 1 if no node can be reached. Intended for scripts and load balancers. The default timeout is 5 s.
 	The JSON output has _healthy_, and either _leader_ and _term_ or _error_ and _message_.
 
+	*--strict*
+		Also fail, with 22 (Unavailable), if the cluster is degraded: a member does not answer, has an alarm, has no contact
+		with the leader, or does not catch up within half of the timeout. The JSON output lists the reasons in _problems_.
+
 *members* [_MEMBER_]
 	Lists the committed membership and its configuration index, for use with *--expected-index*=. _MEMBER_ selects one member by
 	name or ID. An ID can be given as 16 hexadecimal digits, as shown here and in the journal, or in decimal, as on D-Bus.
@@ -443,6 +447,19 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	them. The JSON output maps each name to a number or, for latencies, to an object with _count_, _mean_, _maximum_, _p50_, _p90_,
 	_p99_ and _p999_.
 
+*metrics*
+	Prints the node's metrics in the Prometheus text format. This works without _ListenMetrics_= and without a leader. The JSON
+	output has the same _text_; use *stats* for numbers in JSON.
+
+*clients*
+	Lists the node's TCP, etcd and D-Bus connections, highest request rate first. Only administrators may do this. The rate
+	covers the last 5 to 10 seconds. A lease counts for the connection that last created or renewed it. The JSON output has
+	_total_ and _clients_, each with _interface_, _address_, _user_, _connected_ms_, _requests_, _requests_per_minute_,
+	_received_bytes_, _sent_bytes_, _watches_ and _leases_.
+
+	*--limit*=_NUMBER_
+		Show at most this many connections, up to 5000. The default is 1000.
+
 *snapshot*
 	Compacts the node's log: flushes the state to disk and discards old entries, keeping the last _TrailingEntries_=.
 	This does not create a backup. Prints the index
@@ -458,6 +475,11 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 
 	_FILE_, or its target if it is a symbolic link, is replaced only by a complete, synced backup. Only its owner can read it.
 	The timeout applies to each step, not to the whole backup. To restore it, see *raftkvd*(8).
+
+	*--keep*=_NUMBER_
+		Treat _FILE_ as a directory, and create it if necessary. The backup is read back, verified, and named
+		_TIME_-_CLUSTER_.backup. Only then are the oldest backups of the same cluster removed, so that _NUMBER_ remain.
+		Implies *--require-leader*.
 
 	*--require-leader*
 		Wait for a leader until the timeout, then fail with _NoLeader_. Use this for scheduled backups.

@@ -2,9 +2,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <libgen.h>
-#include <limits.h>
-#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -12,6 +9,8 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "client/commands/backup_rotation.h"
+#include "client/commands/backup_target.h"
 #include "client/commands/commands.h"
 #include "client/commands/catch_up.h"
 #include "format/backup.h"
@@ -20,149 +19,6 @@ typedef Raftkv__V1__Request Request;
 typedef Raftkv__V1__Response Response;
 typedef Raftkv__V1__BackupRequest BackupRequest;
 typedef Raftkv__V1__BackupResponse BackupResponse;
-
-/* ---- where a backup goes ---- */
-
-enum { LINKS_MAX = 40 }; /* followed in a row, as by the kernel */
-
-/* A file beside the one that is wanted, which it replaces when it is complete and on the disk. */
-struct target {
-    const char *path; /* as the user has given it */
-    char *final;      /* the same behind symbolic links; NULL: standard output */
-    char *temporary;
-    int fd;
-};
-
-/* For the signals that end the program: what is half written goes. */
-static char *volatile to_remove;
-static const int ending[] = {SIGINT, SIGTERM, SIGHUP};
-
-static void remove_and_die(int number) {
-    if (to_remove)
-        unlink(to_remove);
-    signal(number, SIG_DFL);
-    raise(number);
-}
-
-static void catch_signals(void) {
-    struct sigaction action = {.sa_handler = remove_and_die};
-
-    for (size_t i = 0; i < sizeof ending / sizeof ending[0]; i++)
-        sigaction(ending[i], &action, NULL);
-    signal(SIGPIPE, SIG_IGN); /* the node is told when nobody reads any more */
-}
-
-/* Makes the file, for nobody else (mode 0600); no signal comes between it and its mention. */
-static int make_temporary(char *name) {
-    sigset_t blocked, before;
-    int fd;
-
-    sigemptyset(&blocked);
-    for (size_t i = 0; i < sizeof ending / sizeof ending[0]; i++)
-        sigaddset(&blocked, ending[i]);
-    sigprocmask(SIG_BLOCK, &blocked, &before);
-    fd = mkostemp(name, O_CLOEXEC);
-    if (fd < 0)
-        fd = -errno;
-    else
-        to_remove = name;
-    sigprocmask(SIG_SETMASK, &before, NULL);
-    return fd;
-}
-
-/* Gives the file that a path means: a symbolic link stays, and what it leads to, which need not be
- * there yet, is replaced. */
-static int resolve(const char *path, char **ret) {
-    _cleanup_free_ char *at = xstrdup(path);
-
-    for (int links = 0; links < LINKS_MAX; links++) {
-        _cleanup_free_ char *copy = xstrdup(at);
-        char target[PATH_MAX];
-        ssize_t n = readlink(at, target, sizeof target - 1);
-        char *next;
-
-        if (n < 0 && (errno == EINVAL || errno == ENOENT)) {
-            *ret = TAKE(at);
-            return 0;
-        }
-        if (n < 0)
-            return -errno;
-        target[n] = 0;
-        next = target[0] == '/' ? xstrdup(target) : xasprintf("%s/%s", dirname(copy), target);
-        free(at);
-        at = next;
-    }
-    return -ELOOP;
-}
-
-static int target_open(struct target *target, const char *path) {
-    struct stat found;
-    int r;
-
-    *target = (struct target){.path = path, .fd = STDOUT_FILENO};
-    catch_signals();
-    if (strcmp(path, "-") == 0) {
-        target->path = "standard output";
-        return isatty(STDOUT_FILENO) ? -ENOTSUP : 0;
-    }
-    if (stat(path, &found) == 0 && !S_ISREG(found.st_mode))
-        return S_ISDIR(found.st_mode) ? -EISDIR : -EEXIST;
-    r = resolve(path, &target->final);
-    if (r < 0)
-        return r;
-    target->temporary = xasprintf("%s.XXXXXX", target->final);
-    target->fd = make_temporary(target->temporary);
-    if (target->fd < 0)
-        free(TAKE(target->temporary));
-    return target->fd < 0 ? target->fd : 0;
-}
-
-static int target_write(struct target *target, struct buffer *buffer) {
-    size_t done = 0;
-
-    while (done < buffer->size) {
-        ssize_t n = write(target->fd, buffer->data + done, buffer->size - done);
-
-        if (n < 0 && errno != EINTR)
-            return -errno;
-        if (n > 0)
-            done += (size_t)n;
-    }
-    buffer->size = 0;
-    return 0;
-}
-
-static int sync_directory_of(const char *path) {
-    _cleanup_free_ char *copy = xstrdup(path);
-    int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC), r;
-
-    if (fd < 0)
-        return -errno;
-    r = fsync(fd) < 0 ? -errno : 0;
-    close(fd);
-    return r;
-}
-
-/* The backup is complete: it gets its name. */
-static int target_finish(struct target *target) {
-    if (!target->temporary)
-        return 0;
-    if (fsync(target->fd) < 0 || rename(target->temporary, target->final) < 0)
-        return -errno;
-    to_remove = NULL;
-    free(TAKE(target->temporary));
-    return sync_directory_of(target->final);
-}
-
-static void target_close(struct target *target) {
-    if (target->temporary)
-        unlink(target->temporary);
-    to_remove = NULL;
-    if (target->fd >= 0 && target->fd != STDOUT_FILENO)
-        close(target->fd);
-    free(target->temporary);
-    free(target->final);
-}
 
 /* ---- backup ---- */
 
@@ -175,6 +31,7 @@ struct transfer {
     uint64_t token, sequence;
     uint64_t confirmed; /* revision that the backup must include; 0: no leader confirmed one */
     struct target target;
+    struct rotation *rotation; /* NULL without --keep */
     struct backup_header header;
     struct backup_writer writer;
     struct buffer buffer;
@@ -327,29 +184,88 @@ static void show(const struct session *session, const struct transfer *transfer)
     output_backup(&output, &summary);
 }
 
-int run_backup(struct session *session, const struct arguments *arguments) {
-    struct transfer transfer = {.session = session, .timeout_ms = arguments->timeout_ms};
-    const char *path = arguments->positional[0];
-    int status, r = target_open(&transfer.target, path);
+/* For the node's metrics. The backup is good even if this fails, as it does on older nodes. */
+static void record(const struct transfer *transfer) {
+    Raftkv__V1__RecordBackupRequest body = RAFTKV__V1__RECORD_BACKUP_REQUEST__INIT;
+    Request request = RAFTKV__V1__REQUEST__INIT;
+    _cleanup_(response_free) Response *response = NULL;
+    struct failure ignored = {0};
 
+    body.taken = transfer->header.taken;
+    body.revision = transfer->header.snapshot.index;
+    body.size = transfer->size;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_RECORD_BACKUP;
+    request.record_backup = &body;
+    transport_set_deadline(transfer->session->transport, transport_now() + transfer->timeout_ms);
+    (void)transport_call(transfer->session->transport, &request, &response, &ignored);
+}
+
+/* Verifies what is on the disk, not in the page cache. Returns as backup_check(). */
+static int read_back(int fd, struct failure *failure) {
+    struct backup_summary summary;
+    int r;
+
+    if (fsync(fd) < 0 || lseek(fd, 0, SEEK_SET) < 0)
+        return -errno;
+    (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+    r = backup_check(fd, NULL, NULL, &summary, failure);
+    if (r == 0)
+        backup_summary_deinit(&summary);
+    return r;
+}
+
+/* Older backups are removed only once the new one is verified and durable. */
+static int rotate(struct transfer *transfer, uint64_t keep, struct failure *failure) {
+    int r = read_back(transfer->target.fd, failure);
+
+    if (r != 0)
+        return r;
+    free(transfer->target.final);
+    transfer->target.final = rotation_new_path(transfer->rotation, transfer->header.cluster_id);
+    r = target_finish(&transfer->target);
+    return r < 0 ? r : rotation_prune(transfer->rotation, keep);
+}
+
+/* Returns an exit status. */
+static int finish(struct transfer *transfer, uint64_t keep) {
+    struct failure failure = {0};
+    int r =
+        transfer->rotation ? rotate(transfer, keep, &failure) : target_finish(&transfer->target);
+
+    if (r < 0)
+        return say_local(transfer->session, transfer->target.path, r);
+    if (r > 0)
+        return report_failure(transfer->session->errors, &failure);
+    if (!transfer->header.stale)
+        record(transfer);
+    return 0;
+}
+
+static int back_up(struct session *session, const struct arguments *arguments,
+                   struct rotation *rotation) {
+    struct transfer transfer = {
+        .session = session, .timeout_ms = arguments->timeout_ms, .rotation = rotation};
+    const char *path = arguments->positional[0];
+    bool require_leader = arguments->require_leader || rotation;
+    int status, r = target_open(&transfer.target, rotation ? rotation->incomplete : path);
+
+    if (rotation)
+        transfer.target.path = path;
     if (r < 0) {
         free(transfer.target.final);
         return say_local(session, transfer.target.path, r);
     }
-    status = arguments->stale ? 0 : catch_up(&transfer, arguments->require_leader);
+    status = arguments->stale ? 0 : catch_up(&transfer, require_leader);
     if (status == 0)
         status = receive_all(&transfer);
     progress_line_clear(&session->progress);
-    if (status == error_exit_status(ERROR_NO_LEADER) && arguments->login.user &&
-        !arguments->require_leader)
+    if (status == error_exit_status(ERROR_NO_LEADER) && arguments->login.user && !require_leader)
         fputs("raftkvctl: A login needs a leader. Use an administrator's certificate instead, or "
               "run this as root on the node's machine with --bus=system --node=NAME.\n",
               session->errors);
     let_go(&transfer);
-    if (status == 0) {
-        r = target_finish(&transfer.target);
-        status = r < 0 ? say_local(session, path, r) : 0;
-    }
+    if (status == 0)
+        status = finish(&transfer, arguments->keep);
     if (status == 0 && transfer.header.stale && !arguments->stale)
         fputs("raftkvctl: warning: no leader confirmed this backup, so it may lack acknowledged "
               "writes. Use --require-leader to make this an error.\n",
@@ -361,6 +277,25 @@ int run_backup(struct session *session, const struct arguments *arguments) {
     backup_writer_deinit(&transfer.writer);
     buffer_deinit(&transfer.buffer);
     return status;
+}
+
+int run_backup(struct session *session, const struct arguments *arguments) {
+    _cleanup_(rotation_close) struct rotation rotation = ROTATION_NULL;
+    const char *path = arguments->positional[0];
+    int r;
+
+    if (arguments->keep == 0)
+        return back_up(session, arguments, NULL);
+    if (strcmp(path, "-") == 0) {
+        fputs("raftkvctl: --keep needs a directory, not standard output.\n", session->errors);
+        return EXIT_STATUS_USAGE;
+    }
+    r = rotation_open(&rotation, path);
+    if (r == -EWOULDBLOCK) {
+        fprintf(session->errors, "raftkvctl: %s: Another backup is being written there.\n", path);
+        return EXIT_STATUS_LOCAL;
+    }
+    return r < 0 ? say_local(session, path, r) : back_up(session, arguments, &rotation);
 }
 
 /* ---- check ---- */

@@ -122,8 +122,9 @@ const struct command commands[] = {
     {"health", "", "Check whether the cluster is available",
      "Exits with 0 if a majority of the voters follows a leader, so that the cluster can serve "
      "reads and writes. Otherwise exits with the status of the error. Intended for scripts and "
-     "load balancers. The default timeout is 5 seconds.",
-     0, 0, 0, run_health},
+     "load balancers. The default timeout is 5 seconds. With --strict, also fails with "
+     "Unavailable if a member does not answer, is behind, or has an alarm.",
+     OPTION_BIT(OPTION_STRICT), 0, 0, run_health},
     {"members", "[MEMBER]", "List the members",
      "Lists the committed membership and its configuration index, for use with --expected-index. "
      "MEMBER selects one member by name or by ID (hexadecimal, or decimal as on D-Bus).",
@@ -163,6 +164,15 @@ const struct command commands[] = {
      "Shows the node's statistics since it started: Raft, log, state, snapshots, requests and "
      "connections. Over D-Bus, units and descriptions are omitted; see org.raftkv1(5).",
      0, 0, 0, run_exchange},
+    {"metrics", "", "Print the metrics of a node",
+     "Prints the node's metrics in the Prometheus text format, as served at /metrics. Works "
+     "without "
+     "ListenMetrics= and without a leader.",
+     0, 0, 0, run_metrics},
+    {"clients", "", "List the client connections of a node",
+     "Lists the node's TCP, etcd and D-Bus connections with their user, request rate, bytes, "
+     "watches and leases, busiest first. For administrators. The default limit is 1000.",
+     OPTION_BIT(OPTION_LIMIT), 0, 0, run_clients},
     {"operations", "", "List long-running operations",
      "Lists the node's membership changes, leadership transfers, snapshots and backups that are "
      "running or finished in the last 5 minutes. Each has a token for use with await and cancel.",
@@ -193,8 +203,10 @@ const struct command commands[] = {
      "continue. The backup holds every write that was acknowledged before the command started. "
      "Without a leader it holds what the node has, and a warning is printed. FILE is replaced only "
      "by a complete backup, and only its owner can read it. --timeout= applies to each step, not "
-     "to the whole backup. To restore it, use \"raftkvd --restore\".",
-     OPTION_BIT(OPTION_REQUIRE_LEADER) | OPTION_BIT(OPTION_STALE), 1, 1, run_backup},
+     "to the whole backup. To restore it, use \"raftkvd --restore\". With --keep, a leader is "
+     "required, and the oldest backups are removed after the new one has been verified.",
+     OPTION_BIT(OPTION_KEEP) | OPTION_BIT(OPTION_REQUIRE_LEADER) | OPTION_BIT(OPTION_STALE), 1, 1,
+     run_backup},
     {"check", "FILE", "Verify a backup",
      "Verifies the backup in FILE, or on standard input for \"-\", and shows what it holds and "
      "when it was taken. Needs no node. A damaged backup fails with InvalidArgument.",

@@ -43,6 +43,10 @@ int run_health(struct session *session, const struct arguments *arguments);
 /* Says so when too few voters answer, or none leads. */
 void report_majority(FILE *file, const Raftkv__V1__StatusResponse *status);
 
+/* monitor.c */
+int run_metrics(struct session *session, const struct arguments *arguments);
+int run_clients(struct session *session, const struct arguments *arguments);
+
 /* backup.c */
 int run_backup(struct session *session, const struct arguments *arguments);
 int run_check(struct session *session, const struct arguments *arguments);

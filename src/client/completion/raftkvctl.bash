@@ -19,18 +19,20 @@ __raftkvctl_listed() {
 }
 
 _raftkvctl() {
-    local commands='accept add-nonvoter add-voter await backup barrier cancel certificate check delete demote-voter elect get health help import lease list lock members operations put reject remove-server role snapshot stats status transfer-leadership txn user verify-leader watch whoami'
+    local commands='accept add-nonvoter add-voter await backup barrier cancel certificate check clients delete demote-voter elect get health help import lease list lock members metrics operations put reject remove-server role snapshot stats status transfer-leadership txn user verify-leader watch whoami'
     local global='--endpoints= --bus= --node= --output= --timeout= --user= --password-file= --help --version'
     local -A own=(
         [accept]='--nonvoter --expected-index='
         [add-nonvoter]='--expected-index='
         [add-voter]='--expected-index='
-        [backup]='--require-leader --stale'
+        [backup]='--keep= --require-leader --stale'
         [certificate]='--address= --authority= --days= --directory= --force'
+        [clients]='--limit='
         [delete]='--if-revision= --previous --prefix= --from= --to='
         [demote-voter]='--expected-index= --force'
         [elect]='--value= --ttl= --nonblock --show --follow'
         [get]='--raw --stale --min-revision= --revision= --consistent --prefix= --from= --to= --reverse --limit= --keys-only --count'
+        [health]='--strict'
         [import]='--skip='
         [list]='--stale --min-revision= --revision= --consistent --from= --to= --reverse --limit= --keys-only --count'
         [lock]='--ttl= --nonblock'
@@ -62,7 +64,7 @@ _raftkvctl() {
         case ${COMP_WORDS[i]} in
         -o | --endpoints | --bus | --node | --output | --timeout | --file | --from | --to | --prefix | --limit | --expected-index | \
             --if-revision | --if-value | --min-revision | --revision | --skip | --from-revision | --lease | --ttl | --value | \
-            --address | --authority | --days | --directory | --user | --password-file | --account)
+            --address | --authority | --days | --directory | --user | --password-file | --account | --keep)
             i=$((i + 1))
             ;;
         -*) ;;

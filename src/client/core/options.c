@@ -46,7 +46,7 @@ static const struct command_option descriptions[OPTION_COUNT] = {
     [OPTION_STALE] = {"stale", NULL,
                       .help = "Read the node's local state, which may be out of date"},
     [OPTION_FROM] = {"from", "KEY", .help = "Start of the key range (inclusive)"},
-    [OPTION_LIMIT] = {"limit", "NUMBER", .help = "Show at most this many keys",
+    [OPTION_LIMIT] = {"limit", "NUMBER", .help = "Show at most this many results",
                       .repeat = REPEAT_OVERRIDES},
     [OPTION_KEYS_ONLY] = {"keys-only", NULL, .help = "Omit the values"},
     [OPTION_EXPECTED_INDEX] = {"expected-index", "INDEX",
@@ -57,6 +57,10 @@ static const struct command_option descriptions[OPTION_COUNT] = {
     [OPTION_PENDING] = {"pending", NULL, .help = "List the nodes that are waiting to join"},
     [OPTION_NONVOTER] = {"nonvoter", NULL, .help = "Add the node as a non-voter"},
     [OPTION_REQUIRE_LEADER] = {"require-leader", NULL, .help = "Fail if there is no leader"},
+    [OPTION_KEEP] = {"keep", "NUMBER",
+                     .help = "Treat FILE as a directory, and keep this many backups in it",
+                     .repeat = REPEAT_OVERRIDES},
+    [OPTION_STRICT] = {"strict", NULL, .help = "Also fail if the cluster is degraded"},
     [OPTION_IF_ABSENT] = {"if-absent", NULL, .help = "Only if the key does not exist"},
     [OPTION_IF_REVISION] = {"if-revision", "REVISION",
                             .help = "Only if the key was last modified at this revision"},
@@ -315,6 +319,11 @@ static int take_option(struct arguments *arguments, enum option_id id, const cha
         return 0;
     case OPTION_REQUIRE_LEADER:
         arguments->require_leader = true;
+        return 0;
+    case OPTION_KEEP:
+        return parse_number("keep", value, &arguments->keep);
+    case OPTION_STRICT:
+        arguments->strict = true;
         return 0;
     case OPTION_NONVOTER:
         arguments->nonvoter = true;

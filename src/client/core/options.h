@@ -29,6 +29,8 @@ enum option_id {
     OPTION_PENDING,
     OPTION_NONVOTER,
     OPTION_REQUIRE_LEADER,
+    OPTION_KEEP,
+    OPTION_STRICT,
     OPTION_IF_ABSENT,
     OPTION_IF_REVISION,
     OPTION_IF_VALUE,
@@ -90,10 +92,11 @@ struct arguments {
     uint32_t timeout_ms;
     bool timeout_given;
     const char *file;
-    bool raw, stale, keys_only, force, pending, nonvoter, require_leader;
+    bool raw, stale, keys_only, force, pending, nonvoter, require_leader, strict;
     const char *from, *to, *prefix;
     uint64_t limit;          /* of a list; 0: none */
     uint64_t expected_index; /* 0: any */
+    uint64_t keep;           /* backups; 0: no rotation */
     bool if_absent, previous, reverse, count, consistent;
     uint64_t min_revision; /* 0: any */
     uint64_t revision;     /* 0: the latest */

@@ -80,6 +80,25 @@ static void add_snapshots(struct json_object *object, const Raftkv__V1__MemberSt
     json_object_object_add(object, "sending", sending);
 }
 
+static struct json_object *json_alarms(const Raftkv__V1__MemberStatus *member) {
+    struct json_object *alarms = json_object_new_object();
+
+    for (size_t i = 0; i < member->n_alarms; i++)
+        json_add_string(alarms, member->alarms[i]->name, member->alarms[i]->message);
+    return alarms;
+}
+
+static void add_alarms_cell(struct table *table, const Raftkv__V1__MemberStatus *member) {
+    _cleanup_free_ char *names = xstrdup(member->alarm);
+
+    for (size_t i = 1; i < member->n_alarms; i++) {
+        _cleanup_free_ char *start = names;
+
+        names = xasprintf("%s, %s", start, member->alarms[i]->name);
+    }
+    table_add_format(table, "yes: %s", names);
+}
+
 static struct json_object *json_member_status(const Raftkv__V1__MemberStatus *member) {
     struct json_object *object = json_object_new_object();
 
@@ -101,6 +120,8 @@ static struct json_object *json_member_status(const Raftkv__V1__MemberStatus *me
     json_add_string(object, "client_address", member->client_address);
     json_add_id(object, "cluster_id", member->cluster_id);
     json_add_string(object, "alarm", member->alarm);
+    if (member->n_alarms > 0)
+        json_object_object_add(object, "alarms", json_alarms(member));
     if (member->unprotected)
         json_add_boolean(object, "unprotected", true);
     add_snapshots(object, member);
@@ -118,7 +139,7 @@ static void add_status_row(struct table *table, const Raftkv__V1__MemberStatus *
     table_add(table, number_cell(answers, member->lag));
     table_add(table, text_cell(member->client_address));
     if (answers && *member->alarm)
-        table_add_format(table, "yes: %s", member->alarm);
+        add_alarms_cell(table, member);
     else if (answers || !*member->error)
         table_add_format(table, "%s", answers ? "yes" : "no");
     else

@@ -41,6 +41,7 @@
  *   status   {"node", "members": [{"name", "id", "role", "state", "term", "leader",
  *             "commit_index", "applied_index", "first_index", "last_index", "lag", "answers",
  *             "error", "version", "peer_address", "client_address", "cluster_id", "alarm",
+ *             "alarms": {NAME: message} (if there are any),
  *             "snapshot_count", "snapshot_index", "snapshot_milliseconds", "snapshot_bytes",
  *             "receiving": null or progress, "sending": [progress]}]}, where progress, of a state
  *             on its way from one member to another, is {"member", "bytes", "total_bytes",
@@ -56,7 +57,10 @@
  *   barrier                                  {"index"}
  *   verify-leader                            {"leader", "term"}
  *   health                                   {"healthy": true, "leader", "term"}, or {"healthy":
- *             false, "error" (its name; null: no node could be reached), "message"}
+ *             false, "error" (its name; null: no node could be reached), "message",
+ *             "problems": [text] (only for a degraded cluster)}
+ *   metrics                                  {"text"}
+ *   clients  {"clients": [the fields of ClientConnection in raftkv.proto], "total"}
  *   stats    {NAME: number, or {"count", "mean", "maximum", "p50", "p90", "p99", "p999"}}
  *   snapshot                                 {"index", "milliseconds"}
  *   await                                    as the command that began it; of a backup {"last"}
@@ -112,9 +116,6 @@ void output_transfer(const struct output *output,
 void output_barrier(const struct output *output, const Raftkv__V1__BarrierResponse *response);
 void output_verify_leader(const struct output *output,
                           const Raftkv__V1__VerifyLeaderResponse *response);
-void output_healthy(const struct output *output, const Raftkv__V1__VerifyLeaderResponse *response);
-/* `error`: its name, or NULL when no node could be reached. */
-void output_unhealthy(const struct output *output, const char *error, const char *message);
 void output_operations(const struct output *output, Raftkv__V1__Operation *const *operations,
                        size_t count);
 void output_stats(const struct output *output, const Raftkv__V1__StatsResponse *response);

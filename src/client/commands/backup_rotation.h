@@ -1,0 +1,26 @@
+/*
+ * The directory of backup --keep. Backups are named TIME-CLUSTER.backup. Only those of the same
+ * cluster are rotated, so that a node that was wiped and started empty cannot displace the backups
+ * of its lost data. The functions return 0 or a negative errno.
+ */
+#pragma once
+
+#include <stdint.h>
+
+struct rotation {
+    const char *directory;
+    int fd;           /* holds the lock */
+    char *incomplete; /* the path prefix for files that are being written */
+    char name[64];    /* of the new backup */
+};
+
+#define ROTATION_NULL ((struct rotation){.fd = -1})
+
+/* Creates and locks the directory, and removes what a killed run has left. Returns -EWOULDBLOCK if
+ * another run has the lock. */
+int rotation_open(struct rotation *rotation, const char *directory);
+/* Names the new backup. The caller frees the path. */
+char *rotation_new_path(struct rotation *rotation, uint64_t cluster_id);
+/* Keeps the new backup, even if the clock went back, and the newest keep - 1 others. */
+int rotation_prune(const struct rotation *rotation, uint64_t keep);
+void rotation_close(struct rotation *rotation);

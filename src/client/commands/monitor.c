@@ -1,0 +1,105 @@
+/* metrics and clients. */
+#include <inttypes.h>
+
+#include "base/memory.h"
+#include "client/commands/commands.h"
+#include "client/output/json.h"
+#include "client/output/text.h"
+
+int run_metrics(struct session *session, const struct arguments *arguments) {
+    Raftkv__V1__MetricsRequest body = RAFTKV__V1__METRICS_REQUEST__INIT;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
+    const char *text;
+    int status;
+
+    request.body_case = RAFTKV__V1__REQUEST__BODY_METRICS;
+    request.metrics = &body;
+    status = session_call(session, &request, &response);
+    if (status != 0)
+        return status;
+    text = response->metrics->text;
+    if (!text_is_printable((const uint8_t *)text, strlen(text), true)) {
+        fputs("raftkvctl: The node sent metrics with control characters.\n", session->errors);
+        return EXIT_STATUS_LOCAL;
+    }
+    if (arguments->json) {
+        struct json_object *object = json_object_new_object();
+
+        json_add_string(object, "text", text);
+        json_print(&session->output, object);
+    } else {
+        fputs(text, session->output.file);
+    }
+    return 0;
+}
+
+static struct json_object *json_client(const Raftkv__V1__ClientConnection *client) {
+    struct json_object *object = json_object_new_object();
+
+    json_add_string(object, "interface", client->interface);
+    json_add_string(object, "address", client->address);
+    json_add_string(object, "user", client->user);
+    json_add_number(object, "connected_ms", client->connected_ms);
+    json_add_number(object, "requests", client->requests);
+    json_add_number(object, "requests_per_minute", client->requests_per_minute);
+    json_add_number(object, "received_bytes", client->received_bytes);
+    json_add_number(object, "sent_bytes", client->sent_bytes);
+    json_add_number(object, "watches", client->watches);
+    json_add_number(object, "leases", client->leases);
+    return object;
+}
+
+static void print_json(const struct output *output, const Raftkv__V1__ClientsResponse *response) {
+    struct json_object *object = json_object_new_object(), *clients = json_object_new_array();
+
+    for (size_t i = 0; i < response->n_clients; i++)
+        json_object_array_add(clients, json_client(response->clients[i]));
+    json_object_object_add(object, "clients", clients);
+    json_add_number(object, "total", response->total);
+    json_print(output, object);
+}
+
+static void print_table(const struct output *output, const Raftkv__V1__ClientsResponse *response) {
+    static const char *const headers[] = {"VIA",      "ADDRESS", "USER",     "SECONDS",
+                                          "REQUESTS", "REQ/S",   "RECEIVED", "SENT",
+                                          "WATCHES",  "LEASES",  NULL};
+    struct table *table = table_new(headers);
+
+    for (size_t i = 0; i < response->n_clients; i++) {
+        const Raftkv__V1__ClientConnection *client = response->clients[i];
+
+        table_add(table, text_cell(client->interface));
+        table_add(table, text_cell(client->address));
+        table_add(table, text_cell(client->user));
+        table_add_format(table, "%" PRIu64, client->connected_ms / 1000);
+        table_add_format(table, "%" PRIu64, client->requests);
+        table_add_format(table, "%.1f", (double)client->requests_per_minute / 60);
+        table_add_format(table, "%" PRIu64, client->received_bytes);
+        table_add_format(table, "%" PRIu64, client->sent_bytes);
+        table_add_format(table, "%" PRIu64, client->watches);
+        table_add_format(table, "%" PRIu64, client->leases);
+    }
+    table_print(table, output->file, output->color);
+    table_free(table);
+}
+
+int run_clients(struct session *session, const struct arguments *arguments) {
+    Raftkv__V1__ClientsRequest body = RAFTKV__V1__CLIENTS_REQUEST__INIT;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
+    int status;
+
+    body.limit = arguments->limit < UINT32_MAX ? (uint32_t)arguments->limit : UINT32_MAX;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_CLIENTS;
+    request.clients = &body;
+    status = session_call(session, &request, &response);
+    if (status != 0)
+        return status;
+    (arguments->json ? print_json : print_table)(&session->output, response->clients);
+    if (arguments->limit == 0 && response->clients->total > response->clients->n_clients)
+        fprintf(session->errors,
+                "raftkvctl: These are the %zu busiest of %" PRIu64 " connections; see --limit.\n",
+                response->clients->n_clients, response->clients->total);
+    return 0;
+}
