@@ -1,0 +1,194 @@
+# Prometheus alert rules for raftkv. Scrape each cluster as a job of its own.
+# The guides named here are in /usr/share/doc/raftkv/docs.
+groups:
+  - name: raftkv
+    rules:
+      - alert: RaftkvNoLeader
+        expr: raftkv_has_leader == 0 and raftkv_voters > 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }} has no leader'
+          description: >-
+            This node serves only stale reads. Run "raftkvctl status" to see which voters answer. If a
+            majority is down, start those nodes or repair the network; if they are lost for good, follow
+            guide/recovery.md. If only this node is affected, check its connections to the peer ports.
+
+      - alert: RaftkvMemberDown
+        expr: count by (job, peer) (raftkv_peer_reachable == 0 or raftkv_peer_contact_seconds > 10)
+        for: 30s
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Member {{ $labels.peer }} does not answer'
+          description: >-
+            The cluster now tolerates fewer failures, so do not stop another member. On the member's machine,
+            read "systemctl status raftkv@{{ $labels.peer }}". If it is running, check the network and the
+            certificates. If its disk is lost, replace it as in guide/recovery.md.
+
+      - alert: RaftkvScrapeFailed
+        expr: up{job=~"raftkv.*"} == 0 or (up == 0 and on (job, instance) last_over_time(raftkv_build_info[1d]))
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }} cannot be scraped'
+          description: >-
+            Most other alerts cannot fire for this node, and none can if all nodes are down. Run "raftkvctl
+            health --strict". If the node is healthy, check ListenMetrics= and the firewall.
+
+      - alert: RaftkvLeaderChangesOften
+        expr: max by (job) (increase(raftkv_leader_changes_total[15m])) > 5
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The leader changes often'
+          description: >-
+            Each change interrupts writes. Look in the journals for restarts and closed links, and check for
+            slow disks, packet loss and lack of CPU time. On a slow network, raise ElectionTimeoutSec= on all
+            members.
+
+      - alert: RaftkvMemberBehind
+        expr: raftkv_peer_lag_entries > 10000 and raftkv_peer_reachable == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Member {{ $labels.peer }} is far behind the leader'
+          description: >-
+            If "raftkvctl status" shows a snapshot transfer that makes progress, wait for it. Otherwise the
+            member's disk or network is too slow for the write rate, or its disk is full. Find the writers
+            with "raftkvctl clients".
+
+      - alert: RaftkvDataDiffers
+        expr: raftkv_alarm{alarm="data-differs"} == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The data of {{ $labels.instance }} differs from that of the other members'
+          description: >-
+            This member may return wrong data. Run "raftkvctl verify" to confirm it, take a backup from
+            another member, and keep a copy of the data directory for analysis. Then check the machine's
+            memory and disk, and replace the member as in guide/verify.md.
+
+      - alert: RaftkvNoSpace
+        expr: raftkv_alarm{alarm="no-space"} == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }} is out of disk space'
+          description: >-
+            Puts fail once this is true of a majority of the voters. Enlarge the file system, remove other
+            files, or delete keys; "raftkvctl usage" shows what takes the space. The alarm clears
+            automatically.
+
+      - alert: RaftkvNoSpaceForSnapshot
+        expr: raftkv_alarm{alarm="no-space-for-snapshot"} == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} has no space to receive a snapshot'
+          description: >-
+            The member works, but could not catch up after a long outage. Enlarge the file system, or delete
+            keys, until a second copy of the state fits. See guide/disk-space.md.
+
+      - alert: RaftkvDiskFillingUp
+        expr: predict_linear(raftkv_disk_free_bytes[6h], 24 * 3600) < 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The disk of {{ $labels.instance }} will be full within a day'
+          description: >-
+            Compare raftkv_state_bytes with the free space to see whether raftkv or another program is
+            growing. "raftkvctl usage" shows keys and history by prefix. Delete keys, lower HistoryBytes=, or
+            enlarge the file system.
+
+      - alert: RaftkvDiskHangs
+        expr: raftkv_disk_stall_seconds > 10
+        labels:
+          severity: critical
+        annotations:
+          summary: 'A disk operation hangs on {{ $labels.instance }}'
+          description: >-
+            Read the kernel log with "journalctl -k", and check the storage. The systemd watchdog will try to
+            restart the node. If it is still the leader, move leadership with "raftkvctl transfer-leadership",
+            or stop it.
+
+      - alert: RaftkvSlowDisk
+        expr: histogram_quantile(0.99, rate(raftkv_log_sync_duration_seconds_bucket[5m])) > 0.25
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Log syncs are slow on {{ $labels.instance }}'
+          description: >-
+            Every write waits for the disks of a majority. Look for other programs that use this disk, and for
+            throttling by a cloud provider. Give the data directory its own SSD.
+
+      - alert: RaftkvSlowRequests
+        expr: |
+          histogram_quantile(0.99, sum without (request)
+            (rate(raftkv_request_duration_seconds_bucket{request=~"get|put|transaction"}[5m]))) > 0.5
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Requests are slow on {{ $labels.instance }}'
+          description: >-
+            Search the node's journal for "Slow request" to see where the time goes; for forwarded requests,
+            read the leader's journal. "raftkvctl clients" shows who causes the load.
+
+      - alert: RaftkvRequestsFail
+        expr: |
+          sum without (request, outcome)
+            (rate(raftkv_requests_total{outcome=~"Busy|Internal|NoLeader|NoSpace|Timeout|Unavailable"}[5m]))
+          / sum without (request, outcome) (rate(raftkv_requests_total[5m])) > 0.05
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'More than 5% of the requests to {{ $labels.instance }} fail'
+          description: >-
+            Look at raftkv_requests_total by outcome. For Busy and Timeout, find the source of the load with
+            "raftkvctl clients". For Internal, read the journal. For the others, run "raftkvctl health
+            --strict".
+
+      - alert: RaftkvCertificateExpires
+        expr: raftkv_alarm{alarm="certificate-ends"} == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: 'A certificate of {{ $labels.instance }} expires soon or has expired'
+          description: >-
+            Once it has expired, clients and members cannot connect. The journal names the certificate and the
+            date. Renew it with "raftkvctl certificate renew", or replace the CA as in guide/certificates.md,
+            and reload the node.
+
+      - alert: RaftkvBackupTooOld
+        expr: |
+          time() - max by (job) (max_over_time(raftkv_last_backup_timestamp_seconds[26h])) > 26 * 3600
+          and on (job) last_over_time(raftkv_build_info[1d] offset 26h)
+        labels:
+          severity: warning
+        annotations:
+          summary: 'No member has been backed up for more than a day'
+          description: >-
+            Read "journalctl -u raftkv-backup@NAME" for the cause, and take a backup with "systemctl start
+            raftkv-backup@NAME". If none is scheduled, run "systemctl enable --now raftkv-backup@NAME.timer"
+            on at least one member.
+
+      - alert: RaftkvConnectionsRefused
+        expr: |
+          increase(raftkv_client_connections_refused_total[5m]) > 0
+          or increase(raftkv_etcd_connections_refused_total[5m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} refuses client connections'
+          description: >-
+            The node has reached MaxConnections= or its limit of open files. Look for a client that leaks
+            connections with "raftkvctl --bus=system --node=NAME clients", which needs no TCP connection.
