@@ -22,9 +22,15 @@ raftkv_unit = configure_file(
   configuration: {'SBINDIR': get_option('prefix') / get_option('sbindir')},
   install_dir: unit_directory,
 )
-raftkv_units = [raftkv_unit, files('raftkv.target')]
+backup_unit = configure_file(
+  input: 'raftkv-backup@.service.in',
+  output: 'raftkv-backup@.service',
+  configuration: {'BINDIR': get_option('prefix') / get_option('bindir')},
+  install_dir: unit_directory,
+)
+raftkv_units = [raftkv_unit, files('raftkv.target'), backup_unit, files('raftkv-backup@.timer')]
 raftkv_catalog = files('raftkv.catalog')
-install_data('raftkv.target', install_dir: unit_directory)
+install_data('raftkv.target', 'raftkv-backup@.timer', install_dir: unit_directory)
 install_data('raftkv.preset', rename: '90-raftkv.preset', install_dir: preset_directory)
 install_data('raftkv.sysusers', rename: 'raftkv.conf', install_dir: sysusers_directory)
 install_data('raftkv.tmpfiles', rename: 'raftkv.conf', install_dir: tmpfiles_directory)

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """What systemd reads: the unit is sound and closed, and the catalog explains every message id.
 
-test_units.py UNIT TARGET CATALOG IDS RAFTKVD"""
+test_units.py UNIT TARGET BACKUP-UNIT BACKUP-TIMER CATALOG IDS RAFTKVD"""
 
 import os
 import re
@@ -42,6 +42,14 @@ def check_restarts(text):
     assert "78" in prevented and "1" not in prevented, prevented
 
 
+def check_backup_units(directory, service, timer):
+    instances = [Path(directory) / unit.name.replace("@", "@nodeA") for unit in (service, timer)]
+    instances[0].write_text(re.sub(r"=/\S*/raftkvctl ", "=/bin/true ", service.read_text()))
+    shutil.copy(timer, instances[1])
+    check_exposure(instances[0])
+    check_soundness(directory, *instances)
+
+
 def check_catalog(catalog, ids):
     """Each id is explained once, with a subject and a text."""
     defined = re.findall(r'MESSAGE_\w+ "MESSAGE_ID=(.*)"', ids.read_text())
@@ -56,7 +64,7 @@ def check_catalog(catalog, ids):
 
 
 def main():
-    unit, target, catalog, ids, raftkvd = (Path(argument) for argument in sys.argv[1:])
+    unit, target, backup, timer, catalog, ids, raftkvd = (Path(argument) for argument in sys.argv[1:])
     with tempfile.TemporaryDirectory() as directory:
         instance = Path(directory) / "raftkv@nodeA.service"
         text = unit.read_text()
@@ -66,6 +74,7 @@ def main():
         check_restarts(text)
         check_exposure(instance)
         check_soundness(directory, instance, Path(directory) / target.name)
+        check_backup_units(directory, backup, timer)
     check_catalog(catalog, ids)
 
 

@@ -1,0 +1,86 @@
+"""raftkv-backup@.timer and its service on a fresh host, and a restore from what they saved."""
+
+import pytest
+from documents import blocks, commands, form, section
+
+from cluster import Node
+from hosts import Host, wait_until
+
+GUIDE = section("docs/guide/backups.md", "## Scheduled backups")
+SERVICE, TIMER = "raftkv-backup@nodeA.service", "raftkv-backup@nodeA.timer"
+PLACE = "/var/backups/raftkv/nodeA"
+
+
+@pytest.fixture
+def host(work, root, bare_hosts, packages, secure):
+    host = Host(work, root, 15 if secure else 14)
+    host.boot()
+    packages.install(host)
+    host.write("/etc/raftkv/nodeA.conf", "[Node]\nBootstrap=yes\n")
+    if secure:
+        for words in ["authority"], ["node", "nodeA"], ["user", "admin"]:
+            host.run("raftkvctl", "certificate", *words)
+    start(host)
+    if secure:
+        for command in "user set admin all", "user token admin", "role set all administer":
+            host.run("raftkvctl", *command.split())
+    yield host
+    host.scrap()
+
+
+def start(host):
+    Node("nodeA", host).systemctl("start")
+    wait_until("the node serves", lambda: host.run("raftkvctl", "health"))
+
+
+def backups(host, place=PLACE):
+    return host.run("ls", place).split()
+
+
+def drop_in(host, unit, text):
+    """The test starts the units more often than systemd allows by default."""
+    host.write(f"/etc/systemd/system/{unit}.d/override.conf", "[Unit]\nStartLimitIntervalSec=0\n" + text)
+    host.run("systemctl", "daemon-reload")
+
+
+def let_the_timer_fire(host):
+    before = set(backups(host))
+    drop_in(host, TIMER, "[Timer]\nOnCalendar=\nOnActiveSec=1\nRandomizedDelaySec=0\nAccuracySec=1ms\n")
+    host.run("systemctl", "restart", TIMER)
+    wait_until("there is a new backup", lambda: set(backups(host)) - before)
+    host.run("systemctl", "stop", TIMER)
+    wait_until("the unit has succeeded", lambda: host.show(SERVICE, "ActiveState") == "inactive")
+
+
+@pytest.mark.parametrize("secure", [False, True], ids=["open", "tls-and-roles"])
+def test_a_node_is_restored_from_a_scheduled_backup(host, secure):
+    for _, command, shown in commands(blocks(GUIDE, "console")[0]):
+        assert set(map(form, host.run("sh", "-c", command).splitlines())) == set(map(form, shown))
+    first = backups(host)[0]
+    drop_in(host, SERVICE, "[Service]\nEnvironment=KEEP=2\n")
+    host.run("systemctl", "start", SERVICE)
+    host.run("raftkvctl", "put", "key", "saved")
+    let_the_timer_fire(host)
+    kept = backups(host)
+    assert len(kept) == 2 and first not in kept
+    host.fails("cat", f"{PLACE}/{kept[-1]}", user="nobody")
+
+    host.run("raftkvctl", "put", "key", "lost")
+    Node("nodeA", host).systemctl("stop")
+    host.fails("systemctl", "start", SERVICE)
+    assert host.show(SERVICE, "ActiveState") == "failed" and backups(host) == kept
+
+    host.run("find", "/var/lib/raftkv/nodeA", "-mindepth", "1", "-delete")
+    host.run("raftkvd", f"--restore={PLACE}/{kept[-1]}", "nodeA")
+    start(host)
+    assert host.run("raftkvctl", "get", "key") == "saved\n"
+    assert ("administer" in host.run("raftkvctl", "role", "list")) == secure
+
+    host.run("install", "-d", "-o", "raftkv", "/srv/backups")
+    drop_in(host, SERVICE, blocks(GUIDE, "ini")[0])
+    host.run("systemctl", "start", SERVICE)
+    assert len(backups(host, "/srv/backups/nodeA")) == 1
+
+    host.run("apt-get", "-y", "purge", "raftkv")
+    assert backups(host) == kept
+    assert host.run("find", "/etc/systemd/system", "-type", "l", "-name", "raftkv*") == ""
