@@ -229,10 +229,21 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     (void)flags, (void)data;
     if (!stream || stream->dispatched)
         return 0;
+    if (!nghttp2_check_header_name(name, name_size) ||
+        !nghttp2_check_header_value(value, value_size))
+        http_stream_fail(stream, 400, "A header contains an invalid character.\n");
     http_stream_add_header(stream, (struct bytes){name, name_size},
                            (struct bytes){value, value_size});
     /* Compression can expand a small frame to far more than is worth an explanation. */
     return stream->header_bytes > 16 * HTTP_HEADER_BYTES_MAX ? NGHTTP2_ERR_CALLBACK_FAILURE : 0;
+}
+
+static void end_request(struct http_stream *stream) {
+    const char *length = http_request_header(stream, "content-length");
+
+    if (length && strtoull(length, NULL, 10) != stream->received && !stream->ended)
+        http_stream_fail(stream, 400, "The body does not match Content-Length.\n");
+    http_stream_receive_end(stream);
 }
 
 static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *data) {
@@ -244,7 +255,7 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
     if (!stream->dispatched)
         http_dispatch(stream);
     if (frame->hd.flags & NGHTTP2_FLAG_END_STREAM)
-        http_stream_receive_end(stream);
+        end_request(stream);
     return 0;
 }
 
@@ -265,6 +276,7 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
     (void)data;
     if (stream) {
         http_stream_receive(stream, (struct bytes){piece, size});
+        stream->received += size;
         stream->unacknowledged += size;
         if (!stream->paused && !(flags & NGHTTP2_FLAG_END_STREAM))
             open_window(stream, 0);
@@ -318,6 +330,8 @@ static void new_session(struct http2 *h) {
     nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, on_frame_sent);
     nghttp2_session_callbacks_set_send_data_callback(callbacks, send_data);
     nghttp2_option_set_no_auto_window_update(option, 1);
+    /* libnghttp2 would reject the :authority of some etcd clients, such as "http://host:2379". */
+    nghttp2_option_set_no_http_messaging(option, 1);
     nghttp2_option_set_no_closed_streams(option, 1);
     nghttp2_option_set_stream_reset_rate_limit(option, HTTP_RESETS_BURST, HTTP_RESETS_PER_SECOND);
     check(nghttp2_session_server_new2(&h->session, callbacks, h, option) == 0);

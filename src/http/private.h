@@ -67,6 +67,7 @@ struct http_stream {
     /* HTTP/2 only. */
     int32_t id;
     bool reset;
+    uint64_t received;     /* bytes of the body */
     size_t unacknowledged; /* bytes received while paused */
     struct buffer output;  /* waits for the client's window */
     size_t output_start;

@@ -48,9 +48,9 @@ class Http2:
     def flush(self):
         self.socket.sendall(self.h2.data_to_send())
 
-    def start(self, path, body=framed(b""), end=True, headers=(), method="POST"):
+    def start(self, path, body=framed(b""), end=True, headers=(), method="POST", host="test"):
         stream = self.h2.get_next_available_stream_id()
-        pseudo = [(":method", method), (":scheme", "http"), (":authority", "test"), (":path", path)]
+        pseudo = [(":method", method), (":scheme", "http"), (":authority", host), (":path", path)]
         self.h2.send_headers(stream, [*pseudo, ("content-type", "application/grpc"), *headers])
         self.h2.send_data(stream, body, end_stream=end)
         return stream

@@ -96,6 +96,14 @@ def test_large_headers_cost_only_their_stream(server):
     assert client.call("/test/echo")["grpc-status"] == "0"
 
 
+def test_any_authority_is_accepted_and_other_headers_are_checked(server):
+    client = Http2(server.connect())
+    for host in "http://127.0.0.1:2379", "#initially=[https://a:2379;https://b:2379]", "":
+        assert client.call("/test/echo", host=host)["grpc-status"] == "0"
+    for header in ("token", "a\1b"), ("a(", "b"), ("content-length", "6"):
+        assert client.call("/test/hold", headers=[header])[":status"] == "400"
+
+
 def test_pings_are_answered_without_a_stream(server):
     client = Http2(server.connect())
     for _ in range(20):
