@@ -29,7 +29,7 @@ int kv_read_changes(struct state *state, struct change_place from, size_t enough
     int r = state_walk_changes(state, from, add_piece, &reading);
 
     if (r == ERROR_COMPACTED)
-        *ret_revision = state_first_changes(state);
+        *ret_revision = state_floor(state) + 1;
     if (r != 0)
         return r;
     state_applied(state, &applied_index, &term);

@@ -49,6 +49,24 @@ struct walk {
     struct buffer at;
 };
 
+static bool visit_and_delete(void *data, const uint8_t *key, size_t key_size,
+                             const struct state_record *record) {
+    struct walk *walk = data;
+
+    if (!walk->visit(walk->data, key, key_size, record))
+        return false;
+    walk->result = state_delete(walk->state, key, key_size, 0);
+    return walk->result == 0;
+}
+
+static int walk_deleting(struct state *state, const void *from, size_t from_size, state_visit visit,
+                         void *data) {
+    struct walk walk = {.state = state, .visit = visit, .data = data};
+    int r = state_walk(state, from, from_size, visit_and_delete, &walk);
+
+    return r != 0 ? r : walk.result;
+}
+
 static bool pass(void *data, const uint8_t *key, size_t key_size,
                  const struct state_record *record) {
     uint64_t modify_revision = record->modify_revision;
@@ -127,7 +145,7 @@ static int walk(struct state *state, walker go, uint64_t revision, struct bytes 
     struct walk walk = {
         .state = state,
         .revision = revision,
-        .removes = go == state_walk_deleting,
+        .removes = go == walk_deleting,
         .backwards = go == state_walk_back || go == state_walk_back_headers,
         .visit = visit,
         .data = data,
@@ -156,13 +174,12 @@ int keys_walk_headers(struct state *state, const void *from, size_t from_size, s
 
 int keys_walk_deleting(struct state *state, const void *from, size_t from_size, state_visit visit,
                        void *data) {
-    return walk(state, state_walk_deleting, UINT64_MAX, (struct bytes){from, from_size}, visit,
-                data);
+    return walk(state, walk_deleting, UINT64_MAX, (struct bytes){from, from_size}, visit, data);
 }
 
 int keys_walk_deleting_at(struct state *state, uint64_t revision, const void *from,
                           size_t from_size, state_visit visit, void *data) {
-    return walk(state, state_walk_deleting, revision, (struct bytes){from, from_size}, visit, data);
+    return walk(state, walk_deleting, revision, (struct bytes){from, from_size}, visit, data);
 }
 
 int keys_walk_back(struct state *state, const void *before, size_t before_size, state_visit visit,
@@ -224,7 +241,7 @@ int keys_remove_deleted(struct state *state, const void *key, size_t key_size) {
         return r;
     deleted_by->deleted++;
     r = deletes_write(state, deleted_by);
-    return r != 0 ? r : state_delete(state, key, key_size);
+    return r != 0 ? r : state_delete(state, key, key_size, 0);
 }
 
 int keys_put(struct state *state, const void *key, size_t key_size,
@@ -253,5 +270,5 @@ int keys_delete(struct state *state, const void *key, size_t key_size) {
             r = deletes_note_removal(state, deletes, (struct bytes){key, key_size},
                                      record.modify_revision);
     }
-    return r != 0 ? r : state_delete(state, key, key_size);
+    return r != 0 ? r : state_delete(state, key, key_size, 0);
 }

@@ -113,10 +113,10 @@ int lease_read_granted(struct state *state, uint64_t lease, uint64_t granted,
 int lease_remove(struct state *state, uint64_t lease, struct bytes key_names) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL, answers = BUFFER_NULL;
     struct bytes name = shared_name(SHARED_LEASE, lease, (struct bytes){0}, &memory);
-    int r = state_delete_known_shared(state, name, STORED_LEASE_SIZE_MAX);
+    int r = state_delete_shared(state, name);
 
     while (r == 0 && shared_next_name(&key_names, &name))
-        r = state_delete_known_shared(state, name, sizeof(uint64_t));
+        r = state_delete_shared(state, name);
     if (r == 0)
         r = shared_find(state, SHARED_ANSWER, lease, &answers);
     if (r == 0)

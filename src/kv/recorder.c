@@ -72,7 +72,7 @@ void recorder_end_part(struct recorder *recorder, bool keep) {
 
 void recorder_end(struct recorder *recorder, uint64_t last_revision) {
     store_piece(recorder);
-    state_end_changes(recorder->state, last_revision);
+    (void)last_revision;
 }
 
 void recorder_deinit(struct recorder *recorder) {

@@ -122,54 +122,21 @@ static void mark_done(struct job *job) {
 
 /* ---- the first step: what the mark names is made durable in the state ---- */
 
-static void run_checkpoint(struct job *job) {
-    struct node *node = container_of(job, struct node, compaction.job);
-
-    if (DEFECT(CUT_BEFORE_FLUSH)) {
-        node->compaction.durable_index = node->compaction.mark.index;
-        return;
-    }
-    node->compaction.result = state_checkpoint(node->state, &node->compaction.durable_index);
-}
-
-static void checkpoint_done(struct job *job) {
-    struct node *node = container_of(job, struct node, compaction.job);
-    struct compaction *compaction = &node->compaction;
-
-    if (compaction->result < 0 && compaction->result != -ENOSPC) {
-        node_state_fatal(node, "The state can't be written", compaction->result);
-        return;
-    }
-    checkpoint_ended(node);
-    if (compaction->result < 0) {
-        finish(node, compaction->result);
-        return;
-    }
-    /* The log is about to begin anew, behind a later state: the mark comes too late. */
-    if (node->install.under_way) {
-        finish(node, -EAGAIN);
-        return;
-    }
-    check(compaction->durable_index >= compaction->mark.index);
-    compaction->job = (struct job){.run = run_mark, .done = mark_done};
-    node->host->submit(node->host, LANE_LOG, &compaction->job);
-}
-
 void compaction_resume(struct node *node) {
     struct compaction *compaction = &node->compaction;
-    bool merged = node->merge.backlog.merged_index >= compaction->mark.index;
+    bool flushed =
+        node->merge.backlog.durable_index >= compaction->mark.index || DEFECT(CUT_BEFORE_FLUSH);
 
     if (!compaction->awaits_merge ||
-        !(merged || node->install.under_way || retry_is_needed(&node->merge.retry)))
+        !(flushed || node->install.under_way || retry_is_needed(&node->merge.retry)))
         return;
     compaction->awaits_merge = false;
-    if (!merged || node->install.under_way) {
+    if (!flushed || node->install.under_way) {
         finish(node, node->install.under_way ? -EAGAIN : -ENOSPC);
         return;
     }
-    checkpoint_begun(node);
-    compaction->job = (struct job){.run = run_checkpoint, .done = checkpoint_done};
-    node->host->submit(node->host, LANE_BACKGROUND, &compaction->job);
+    compaction->job = (struct job){.run = run_mark, .done = mark_done};
+    node->host->submit(node->host, LANE_LOG, &compaction->job);
 }
 
 void compaction_begin(struct node *node, uint64_t mark_index, uint64_t entries, uint64_t bytes) {

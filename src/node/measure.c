@@ -54,7 +54,13 @@ static void add_measured(const struct node *node, struct statistics *statistics)
     statistics_add(statistics, STATISTIC_LOG_FILES, NULL, log->files);
     statistics_add(statistics, STATISTIC_LOG_FLUSHES, NULL, log->flushes);
     statistics_add(statistics, STATISTIC_STATE_KEYS, NULL, state->keys);
-    statistics_add(statistics, STATISTIC_STATE_BYTES, NULL, state->bytes);
+    statistics_add(statistics, STATISTIC_STATE_BYTES, NULL, state_get_room(node->state).bytes);
+    statistics_add(statistics, STATISTIC_STATE_FILES, NULL, state->files);
+    statistics_add(statistics, STATISTIC_MERGES_COUNT, NULL, state->flushes + state->merges);
+    statistics_add(statistics, STATISTIC_MERGES_BYTES, NULL,
+                   state->flushed_bytes + state->merged_bytes);
+    statistics_add(statistics, STATISTIC_MERGES_DURATION, NULL, node->merge.microseconds);
+    statistics_add(statistics, STATISTIC_MERGES_BACKLOG, NULL, state->garbage_bytes);
     statistics_add(statistics, STATISTIC_STATE_CACHE_HITS, NULL, state->cache_hits);
     statistics_add(statistics, STATISTIC_STATE_CACHE_MISSES, NULL, state->cache_misses);
 }

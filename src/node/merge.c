@@ -1,34 +1,48 @@
 /*
- * merge: when what was applied goes from the state's table in memory to its trees. That is when the
- * table is full, a compaction needs it there, or writes have paused.
+ * merge: schedules the state's flushes and merges (store/state/maintenance.h). Each step is
+ * prepared on the state lane, runs on the merge lane, and is finished on the state lane.
  *
- * A merge takes many short steps on the state lane, so requests wait for one step at most. What is
- * applied meanwhile fills the next table, and keeps in step with the merge: otherwise nothing would
- * bound the memory. The merge stops pausing between its steps before it comes to that.
+ * What is applied meanwhile fills the next table. Its allowance grows as the step proceeds, so a
+ * slow disk delays every write a little instead of stopping all of them for a whole step.
  */
 #include <errno.h>
 #include <malloc.h>
+#include <sys/param.h>
 
 #include "node/node_internal.h"
+#include "store/fs/ballast.h"
 
 enum {
-    QUIET_MS = 1000,    /* without a write, */
-    AGE_MS = 30 * 1000, /* or since the first one: then a merge begins */
-    PAUSE_MS = 1,
-    LOOK_MS = 5, /* whether the disk has taken more pages */
-    STEP_ROWS_MAX = 128,
-    TRIM_WEIGHT =
-        1024 * 1024, /* after so much, a pause gives the tables' memory back to the system */
+    QUIET_MS = 1000,           /* without a write: the table is flushed */
+    AGE_MS = 30 * 1000,        /* since its first write: the same */
+    TIGHT_AGE_MS = 250,        /* on a nearly full disk, where only a flush frees deleted data */
+    THROTTLE_MS = 2,           /* between looks at a step's progress while applying waits */
+    SCRATCH_RETRY_MS = 2000,   /* of a merge that lacks space */
+    TRIM_WEIGHT = 1024 * 1024, /* after a table this large, a pause returns memory to the system */
 };
 
-/* What the next table may weigh: beside a merge an eighth of the limit at first, and half at its
- * end. */
-static uint64_t allowed_weight(const struct node *node) {
-    const struct state_backlog *backlog = &node->merge.backlog;
-    uint64_t eighth = space_for_table(node) / 8;
+/* ---- throttling ---- */
 
-    return backlog->rows == 0 ? 9 * eighth
-                              : eighth + 3 * eighth * backlog->rows_done / backlog->rows;
+bool merge_progress(const struct node *node, uint64_t *ret_done, uint64_t *ret_total) {
+    uint64_t done = state_step_progress(node->state);
+
+    if (!node->merge.running)
+        return false;
+    *ret_total = node->merge.expected;
+    *ret_done = MIN(done, *ret_total);
+    return true;
+}
+
+/* During a flush the next table may fill up. Each merge step allows half of the remaining room. */
+static uint64_t allowed_weight(const struct node *node) {
+    const struct merge *merge = &node->merge;
+    uint64_t limit = space_for_table(node), most = limit + limit / 2, room, done, total;
+
+    if (!merge_progress(node, &done, &total) || merge->start_weight >= most)
+        return most;
+    room = merge->options.flush ? MIN(limit, most - merge->start_weight)
+                                : (most - merge->start_weight) / 2;
+    return merge->start_weight + room / 2 + room / 2 * done / total;
 }
 
 bool merge_holds_applies(const struct node *node) {
@@ -41,93 +55,164 @@ void merge_note_applied(struct node *node, const struct state_backlog *backlog) 
     merge->last_applied_at = node->host->now(node->host);
     if (merge->backlog.weight == 0)
         merge->first_applied_at = merge->last_applied_at;
+    if (backlog->weight >= space_for_table(node) / 2)
+        merge->busy_until = merge->last_applied_at + AGE_MS;
     merge->backlog = *backlog;
     merge->has_grown |= backlog->weight >= TRIM_WEIGHT;
 }
 
+/* ---- one step ---- */
+
+static void submit(struct node *node, enum lane lane, void (*run)(struct job *job),
+                   void (*done)(struct job *job)) {
+    node->merge.job = (struct job){.run = run, .done = done};
+    node->host->submit(node->host, lane, &node->merge.job);
+}
+
+static void run_finish(struct job *job) {
+    struct node *node = container_of(job, struct node, merge.job);
+
+    node->merge.step.result = state_finish_step(node->state);
+    node->merge.step.backlog = state_get_backlog(node->state);
+    if (node->merge.step.look.wanted)
+        node->merge.step.look = space_look(node);
+}
+
+static void finish_done(struct job *job) {
+    struct node *node = container_of(job, struct node, merge.job);
+    struct merge *merge = &node->merge;
+    int result = merge->step.result;
+
+    if (result < 0 && result != -ENOSPC) {
+        node_state_fatal(node, "The state can't be written", result);
+        return;
+    }
+    merge->under_way = merge->running = false;
+    merge->backlog = merge->step.backlog;
+    merge->microseconds += merge->step.microseconds;
+    space_seen(node, merge->step.look);
+    if (merge->options.flush) {
+        merge->steps_since_flush = 0;
+        storage_note_flush(node, result);
+    } else {
+        merge->steps_since_flush++;
+        merge->checked_mode = merge->options.mode;
+        merge->scratch_retry_at = result != 0 ? node->host->now(node->host) + SCRATCH_RETRY_MS : 0;
+    }
+    compaction_resume(node);
+}
+
 static void run_step(struct job *job) {
     struct node *node = container_of(job, struct node, merge.job);
-    struct merge_step *step = &node->merge.step;
+    uint64_t begun = node->host->microseconds(node->host);
 
-    if (step->hurries_checkpoint)
-        state_hurry_checkpoint(node->state);
-    step->result = step->has_space ? state_merge_step(node->state, step->rows) : -ENOSPC;
-    step->backlog = state_get_backlog(node->state);
-    step->trims &= step->backlog.rows == 0;
-    if (step->trims)
+    state_run_step(node->state);
+    node->merge.step.microseconds = node->host->microseconds(node->host) - begun;
+    if (node->merge.step.trims)
         malloc_trim(0);
-    if (step->look.wanted)
-        step->look = space_look(node);
 }
 
 static void step_done(struct job *job) {
     struct node *node = container_of(job, struct node, merge.job);
-    struct merge *merge = &node->merge;
-    uint64_t now = node->host->now(node->host);
 
-    if (merge->step.result != 0 && merge->step.result != -ENOSPC) {
-        node_state_fatal(node, "The state can't be written", merge->step.result);
-        return;
-    }
-    merge->under_way = false;
+    node->merge.step.look.wanted = space_wants_look(node);
+    submit(node, LANE_STATE, run_finish, finish_done);
+}
+
+static void run_prepare(struct job *job) {
+    struct node *node = container_of(job, struct node, merge.job);
+
+    state_prepare_step(node->state, &node->merge.options);
+    node->merge.step.backlog = state_get_backlog(node->state);
+}
+
+static void prepare_done(struct job *job) {
+    struct node *node = container_of(job, struct node, merge.job);
+    struct merge *merge = &node->merge;
+
+    merge->expected = merge->options.flush ? merge->backlog.weight + 1 : node->limits.table_bytes;
     merge->backlog = merge->step.backlog;
-    merge->has_grown &= !merge->step.trims;
-    merge->pause_until = now + PAUSE_MS;
-    space_seen(node, merge->step.look);
-    if (storage_waits_for_space(node, &merge->retry, merge->step.result))
-        return;
-    compaction_resume(node); /* first: it has a checkpoint of its own */
-    checkpoint_count(node, merge->backlog.rows == 0);
+    merge->start_weight = merge->backlog.weight;
+    merge->running = true;
+    submit(node, LANE_MERGE, run_step, step_done);
 }
 
-static void submit_step(struct node *node) {
-    struct merge *merge = &node->merge;
-    uint64_t rows = 1 + node->limits.table_bytes / 1024;
+/* ---- when ---- */
 
-    merge->under_way = true;
-    merge->step = (struct merge_step){
-        .rows = rows < STEP_ROWS_MAX ? rows : STEP_ROWS_MAX,
-        .has_space = space_is_left(node, STATE_SPACE_MIN),
-        .hurries_checkpoint = checkpoint_is_late(node),
-        .trims =
-            merge->has_grown && node->host->now(node->host) >= merge->last_applied_at + QUIET_MS,
-        .look.wanted = space_wants_look(node),
-    };
-    merge->job = (struct job){.run = run_step, .done = step_done};
-    node->host->submit(node->host, LANE_STATE, &merge->job);
+static bool is_tight(const struct node *node) {
+    return node->space.alarm || node->space.free < node->space.reserve + node->space.reserve / 4;
 }
 
-/* When the next step is wanted. */
-static uint64_t due_at(const struct node *node) {
+static uint64_t quiet_at(const struct merge *merge) {
+    return merge->last_applied_at + QUIET_MS;
+}
+
+static enum merge_mode current_mode(const struct node *node, uint64_t now) {
+    if (is_tight(node))
+        return MERGE_TIGHT;
+    return now < MIN(node->merge.busy_until, quiet_at(&node->merge)) ? MERGE_BUSY : MERGE_QUIET;
+}
+
+/* Merges return what they take of the ballast; a quarter is left for the raft log meanwhile. */
+static uint64_t find_scratch(const struct node *node) {
+    if (node->space.free == UINT64_MAX)
+        return UINT64_MAX;
+    return node->space.free + ballast_available(node->directory.ballast) / 4 * 3;
+}
+
+static uint64_t flush_due_at(const struct node *node) {
     const struct merge *merge = &node->merge;
-    const struct state_backlog *backlog = &merge->backlog;
-    uint64_t quiet = merge->last_applied_at + QUIET_MS, old = merge->first_applied_at + AGE_MS;
 
     if (retry_is_needed(&merge->retry))
         return retry_deadline(&merge->retry);
-    if (backlog->rows > 0)
-        return backlog->slows_walks || backlog->weight >= allowed_weight(node) / 2
-                   ? 0
-                   : merge->pause_until;
-    if (backlog->weight == 0)
-        return merge->has_grown ? quiet : UINT64_MAX;
-    if (backlog->weight >= space_for_table(node) || backlog->slows_walks || node->space.alarm ||
-        node->compaction.awaits_merge)
+    if (merge->backlog.weight == 0)
+        return UINT64_MAX;
+    if (merge->backlog.weight >= space_for_table(node) || node->compaction.awaits_merge ||
+        state_wants_flush(node->state))
         return 0;
-    return quiet < old ? quiet : old;
+    return MIN(quiet_at(merge), merge->first_applied_at + (is_tight(node) ? TIGHT_AGE_MS : AGE_MS));
+}
+
+static uint64_t merge_due_at(const struct node *node, uint64_t now) {
+    const struct merge *merge = &node->merge;
+
+    if (node->stopping)
+        return UINT64_MAX;
+    if (state_wants_merge(node->state) || current_mode(node, now) > merge->checked_mode)
+        return 0;
+    if (merge->scratch_retry_at != 0)
+        return merge->scratch_retry_at;
+    return merge->backlog.weight == 0 && (merge->has_grown || merge->checked_mode == MERGE_BUSY)
+               ? quiet_at(merge)
+               : UINT64_MAX;
+}
+
+static void start_step(struct node *node, bool flush, uint64_t now) {
+    struct merge *merge = &node->merge;
+
+    merge->under_way = true;
+    merge->options =
+        (struct state_step_options){flush, current_mode(node, now), find_scratch(node)};
+    merge->step.trims =
+        merge->has_grown && !flush && merge->backlog.weight == 0 && now >= quiet_at(merge);
+    merge->has_grown &= !merge->step.trims;
+    submit(node, LANE_STATE, run_prepare, prepare_done);
 }
 
 void merge_advance(struct node *node) {
     struct merge *merge = &node->merge;
-    uint64_t now = node->host->now(node->host);
+    uint64_t now = node->host->now(node->host), flush_at, merge_at;
 
-    merge->deadline = merge->under_way || node->install.under_way ? UINT64_MAX : due_at(node);
-    if (merge->deadline > now)
+    merge->deadline = merge->running && node->apply_held ? now + THROTTLE_MS : UINT64_MAX;
+    if (merge->under_way || node->install.under_way)
         return;
-    if (checkpoint_holds_merge(node)) {
-        merge->deadline = now + LOOK_MS;
-        return;
-    }
-    merge->deadline = UINT64_MAX;
-    submit_step(node);
+    flush_at = flush_due_at(node);
+    merge_at = merge_due_at(node, now);
+    if (merge_at <= now &&
+        (flush_at > now || merge->steps_since_flush < merge->backlog.merge_steps))
+        start_step(node, false, now);
+    else if (flush_at <= now)
+        start_step(node, true, now);
+    else
+        merge->deadline = MIN(flush_at, merge_at);
 }

@@ -4,7 +4,6 @@ lib_node = static_library(
     'announce.c',
     'answers.c',
     'backups.c',
-    'checkpoint.c',
     'compaction.c',
     'copies.c',
     'doors.c',

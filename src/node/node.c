@@ -114,15 +114,14 @@ void node_tick(struct node *node) {
 }
 
 bool node_is_busy(const struct node *node) {
-    return member_busy(node->member) || node->compaction.under_way || node->checkpoint.under_way ||
-           node->write_back.under_way || streams_busy(node) || backups_busy(node) ||
-           staging_busy(node) || node->install.under_way || space_busy(node) ||
-           node->measure.under_way || node->merge.under_way;
+    return member_busy(node->member) || node->compaction.under_way || streams_busy(node) ||
+           backups_busy(node) || staging_busy(node) || node->install.under_way ||
+           space_busy(node) || node->measure.under_way || node->merge.under_way;
 }
 
 bool node_waits(const struct node *node) {
-    return retry_waits(&node->write_retry) || retry_waits(&node->apply_retry) ||
-           retry_waits(&node->install.retry) || node->apply_held || node->compaction.awaits_merge;
+    return retry_waits(&node->write_retry) || retry_waits(&node->install.retry) ||
+           node->apply_held || node->compaction.awaits_merge;
 }
 
 struct node *node_close(struct node *node) {
@@ -141,9 +140,6 @@ struct node *node_close(struct node *node) {
     log_mark_deinit(&node->compaction.mark);
     storage_deinit(node);
     runs_deinit(node);
-    /* Otherwise, or when it fails, the next start applies those entries again. */
-    if (node->state && space_is_left(node, STATE_SPACE_MIN))
-        (void)state_merge_all(node->state);
     node->state = state_close(node->state);
     node->log = log_store_close(node->log);
     directory_deinit(&node->directory);

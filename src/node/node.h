@@ -28,13 +28,11 @@ struct node_options {
     uint64_t heartbeat;           /* ms */
     size_t state_cache_size;      /* bytes; 0: the default */
     size_t state_table_size;      /* bytes of changes that wait in memory; 0: by the cache's size */
-    uint32_t state_log_size;      /* bytes of one file of the state\'s own log; 0: the default */
-    uint32_t state_journal_pages; /* in a half of its page journal; 0: the default */
+    size_t state_file_size;       /* bytes of one file of the state; 0: the default */
     uint64_t snapshot_entries;    /* the log is cut when so many have gathered; 0: the default */
     uint64_t snapshot_bytes;      /* or so many bytes of them */
     uint64_t trailing_entries;    /* and keeps so many ... */
     uint64_t trailing_bytes;      /* ... within so many bytes */
-    uint64_t checkpoint_bytes; /* of the state's own log, then comes a checkpoint; 0: the default */
     size_t snapshot_chunk_bytes;  /* of the state, in one chunk of a stream; 0: the default */
     size_t entry_cache_size;      /* bytes of recent log entries in memory; 0: the default */
     size_t log_batch_bytes;       /* of entries in one record of the log; 0: the default */

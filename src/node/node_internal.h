@@ -14,6 +14,7 @@
 #include "service/watch/watcher.h"
 #include "store/fs/directory.h"
 #include "store/log/log.h"
+#include "store/state/maintenance.h"
 #include "store/state/snapshot.h"
 #include "store/state/stage.h"
 #include "store/state/state.h"
@@ -49,7 +50,7 @@ struct compaction {
     bool awaits_merge; /* of what its mark names */
     struct job job;
     struct log_mark mark;
-    uint64_t durable_index, keep_from, first_index;
+    uint64_t keep_from, first_index;
     uint64_t begun; /* host time */
     struct retry retry;
     int result;
@@ -58,33 +59,6 @@ struct compaction {
     struct {
         uint64_t count, index, duration_ms, bytes;
     } stats;
-};
-
-/*
- * With less free space the state is not changed: it undoes what finds no space, but Berkeley DB
- * gives up when it can't even make a file, or has no page left to undo it with.
- */
-enum { STATE_SPACE_MIN = 4 * 1024 * 1024 };
-
-/* What the state's own log and trees grow by until a checkpoint is due. */
-enum { CHECKPOINT_BYTES = 8 * 1024 * 1024 };
-
-/* A checkpoint of the state alone (checkpoint.c). */
-struct checkpoint {
-    bool under_way;
-    struct job job;
-    int result;
-    unsigned running; /* this one, that of a compaction, or one behind the other */
-    uint64_t bytes;   /* what the state's own log and trees took since the last one began */
-    uint64_t pages;   /* that the disk had taken then ... */
-    uint64_t logged;  /* ... and what that log had taken in all */
-};
-
-/* The state's pages on their way to their places (checkpoint.c). */
-struct write_back {
-    bool under_way;
-    struct job job;
-    int result;
 };
 
 /* One chunk of a stream, kept until it has arrived. */
@@ -150,7 +124,6 @@ struct staging {
 
 /* A place is free for others once its end was asked for; as many may be closing besides. */
 enum { BACKUP_PLACES = 2 * BACKUPS_MAX };
-_Static_assert(STREAMS_MAX + BACKUP_PLACES <= SNAPSHOTS_MAX, "each reads a snapshot");
 
 /* A state that a client reads (backups.c). */
 struct backup {
@@ -200,9 +173,7 @@ struct space {
     uint64_t seen_at; /* host time of the last look */
     uint64_t reserve; /* bytes below which there is no room for what grows */
     struct space_look found;
-    uint64_t free;   /* bytes on the disk that nothing is on its way to */
-    uint64_t unused; /* in the state's files, for what is put next; counted when there is little */
-    uint64_t counted;
+    uint64_t free; /* bytes on the disk that nothing is on its way to */
     bool alarm;
     struct {
         uint64_t full;    /* the size that it should have */
@@ -302,19 +273,27 @@ struct measure {
     struct histogram write_latency; /* us, of a write to the log */
 };
 
-/* The state's table on its way to the trees (merge.c). */
+/* Flushes and merges of the state (merge.c). Times are the host's. */
 struct merge {
     struct state_backlog backlog;               /* as of the last job that changed it */
-    uint64_t first_applied_at, last_applied_at; /* host times, of what waits for the next merge */
-    uint64_t pause_until;
-    uint64_t deadline; /* when merge_advance() is to be called at the latest */
-    struct retry retry;
-    bool has_grown; /* the memory, since it was last given back */
-    bool under_way; /* a step is */
+    uint64_t first_applied_at, last_applied_at; /* of the active table */
+    uint64_t busy_until;                        /* tables fill up quickly */
+    uint64_t deadline;            /* when merge_advance() is to be called at the latest */
+    struct retry retry;           /* of a flush */
+    uint64_t scratch_retry_at;    /* of a merge; 0: none lacks space */
+    enum merge_mode checked_mode; /* of the last merge step */
+    unsigned steps_since_flush;
+    uint64_t microseconds; /* of all steps */
+    bool has_grown;        /* the memory, since it was last given back */
+
+    bool under_way, running; /* a step is; it has been prepared */
+    struct state_step_options options;
+    uint64_t start_weight; /* of the active table when it was prepared */
+    uint64_t expected;     /* about how many bytes it writes */
     struct job job;
-    struct merge_step {
-        size_t rows;
-        bool has_space, hurries_checkpoint, trims;
+    struct {
+        bool trims;
+        uint64_t microseconds;
         int result;
         struct state_backlog backlog;
         struct space_look look;
@@ -353,8 +332,6 @@ struct node {
     struct kv_changes apply_changes; /* of that part, for watches */
     bool apply_wants_changes;
     int apply_result;
-    struct retry apply_retry;
-    bool apply_has_space;
     bool apply_held; /* while a merge is behind */
     /* In turn: the next batch may be under way while the last one's results are handed on. */
     struct apply_results {
@@ -365,8 +342,6 @@ struct node {
 
     struct merge merge;                   /* merge.c */
     struct compaction compaction;         /* compaction.c */
-    struct checkpoint checkpoint;         /* checkpoint.c */
-    struct write_back write_back;         /* the same */
     struct stream streams[STREAMS_MAX];   /* streams.c */
     struct backup backups[BACKUP_PLACES]; /* backups.c */
     uint64_t staging_not_before;          /* host time; the disk was full */
@@ -381,7 +356,7 @@ struct node {
     struct runs runs;                     /* runs.c */
     struct {
         uint64_t snapshot_entries, snapshot_bytes, trailing_entries, trailing_bytes;
-        uint64_t checkpoint_bytes, table_bytes;
+        uint64_t table_bytes;
         size_t chunk_bytes;
     } limits;
     enum join_policy allow_join;
@@ -419,9 +394,8 @@ void storage_load(void *data, uint64_t first_index, size_t count, size_t max_byt
                   uint64_t cookie);
 void storage_tick(struct node *node);
 uint64_t storage_deadline(const struct node *node);
-/* Whether a change of the state with this result is to be tried again. Says when that begins and
- * ends. */
-bool storage_waits_for_space(struct node *node, struct retry *retry, int result);
+/* Schedules the retry of a flush that found no space, and logs when that begins and ends. */
+void storage_note_flush(struct node *node, int result);
 /* Goes on with what a merge held, if it holds no longer. */
 void storage_resume_apply(struct node *node);
 /* The log begins anew: entries of a write that waits and is not in its buffer must not get there.
@@ -438,10 +412,6 @@ struct space_look space_look(const struct node *node);
 /* Whether the next write is to look at the free space. */
 bool space_wants_look(const struct node *node);
 void space_seen(struct node *node, struct space_look look);
-/* The state has grown by about so much. */
-void space_taken(struct node *node, uint64_t bytes);
-/* Whether so much can be written, with what the ballast gives up. */
-bool space_is_left(const struct node *node, uint64_t bytes);
 /* The size that the ballast should have. */
 void space_set_ballast(struct node *node, uint64_t size);
 /* The limit, or what there is space for: logs are kept shorter on a disk that is nearly full. */
@@ -459,23 +429,8 @@ bool merge_holds_applies(const struct node *node);
 void merge_note_applied(struct node *node, const struct state_backlog *backlog);
 /* At the end of each turn of the loop. */
 void merge_advance(struct node *node);
-
-/* checkpoint.c */
-
-/* Counts what the state has written. Between merges a checkpoint starts, if that is
- * enough. */
-void checkpoint_count(struct node *node, bool merged);
-/* Unless one is under way. */
-void checkpoint_start(struct node *node);
-/* A checkpoint was submitted; it is done. A compaction begins with one, too. */
-void checkpoint_begun(struct node *node);
-void checkpoint_ended(struct node *node);
-/* So much was merged beside the one under way that it should not take its time; that no more may
- * be until the disk has taken more of its pages. */
-bool checkpoint_is_late(const struct node *node);
-bool checkpoint_holds_merge(const struct node *node);
-/* How many pages one under way has written, of how many; false: none is, or it is not known yet. */
-bool checkpoint_progress(const struct node *node, uint64_t *ret_done, uint64_t *ret_total);
+/* Bytes that the running step has written, of about how many. False: none is running. */
+bool merge_progress(const struct node *node, uint64_t *ret_done, uint64_t *ret_total);
 
 /* compaction.c */
 /* A mark at this index is in the log, from an earlier run or an installed state; so much behind it

@@ -181,8 +181,7 @@ static int open_stores(struct node *node, const struct node_options *options,
     struct state_options state = {
         .directory = node->directory.state_path,
         .cache_size = options->state_cache_size,
-        .log_file_size = options->state_log_size,
-        .journal_pages = options->state_journal_pages,
+        .file_size = options->state_file_size,
         .merges_later = true,
     };
     int result = state_open(&node->state, &state, failure);
@@ -312,8 +311,6 @@ int node_open(struct node **ret, struct host *host, const struct node_options *o
     };
     space_init(node);
     announce_init(node, options->join, options->election_timeout);
-    node->limits.checkpoint_bytes =
-        options->checkpoint_bytes ? options->checkpoint_bytes : CHECKPOINT_BYTES;
     node->limits.table_bytes = table_size_of(options);
     node->limits.chunk_bytes =
         options->snapshot_chunk_bytes ? options->snapshot_chunk_bytes : SNAPSHOT_CHUNK_BYTES;

@@ -24,36 +24,25 @@ enum {
     PLENTY_LOOK_MS = 20,
     MEBIBYTE = 1024 * 1024,
     LOG_MIN = 8 * MEBIBYTE, /* a file of the log, which goes as a whole */
-    TABLE_MIN = 64 * 1024,
-    /* Times its weight a table usually takes of the disk: twice in the state's log, once in pages.
-     */
+    TABLE_MIN = MEBIBYTE,
+    /* The frozen and the active table together weigh at most so many full ones. */
     TABLE_FACTOR = 3,
 };
 
 static bool is_waiting(const struct node *node) {
-    return retry_is_needed(&node->write_retry) || retry_is_needed(&node->apply_retry) ||
-           retry_is_needed(&node->merge.retry) || retry_is_needed(&node->install.retry) ||
-           retry_is_needed(&node->compaction.retry) ||
+    return retry_is_needed(&node->write_retry) || retry_is_needed(&node->merge.retry) ||
+           retry_is_needed(&node->install.retry) || retry_is_needed(&node->compaction.retry) ||
            node->host->now(node->host) < node->staging_not_before;
 }
 
-/*
- * Bytes that the state may grow by. The pages that deletions left in its files count too; but the
- * logs always need half of the reserve on the disk itself. To end, an alarm needs an eighth more,
- * so that it does not come and go with each file of the log.
- */
+/* Bytes that the state may grow by. To end, an alarm needs an eighth more than the reserve, so that
+ * it does not come and go with each file of the log. */
 static uint64_t find_room(const struct space *space) {
-    uint64_t more = space->alarm ? space->reserve / 8 : 0;
-    uint64_t for_logs = space->reserve / 2 + more, for_all = space->reserve + more;
-    uint64_t room = space->free, all = space->free + space->unused;
+    uint64_t kept = space->reserve + (space->alarm ? space->reserve / 8 : 0);
 
     if (space->free == UINT64_MAX)
         return UINT64_MAX;
-    if (room <= for_logs || all <= for_all)
-        return 0;
-    room -= for_logs;
-    all -= for_all;
-    return room < all ? room : all;
+    return space->free > kept ? space->free - kept : 0;
 }
 
 static void say(const struct node *node, bool waiting) {
@@ -110,20 +99,12 @@ static bool has_plenty(const struct space *space) {
     return !space->alarm && space->free >= 2 * space->reserve + PLENTY;
 }
 
-/* At worst each row of 64 bytes splits a page, which takes 16 KiB with its log: half of the space.
- */
 uint64_t space_for_table(const struct node *node) {
-    uint64_t share = node->space.free / 512, limit = node->limits.table_bytes;
+    uint64_t share = node->space.free / 32, limit = node->limits.table_bytes;
 
     if (share < TABLE_MIN)
         share = TABLE_MIN;
     return share < limit ? share : limit;
-}
-
-bool space_is_left(const struct node *node, uint64_t bytes) {
-    uint64_t free = node->space.free;
-
-    return free >= bytes || free + ballast_available(node->directory.ballast) >= bytes;
 }
 
 /* ---- the ballast ---- */
@@ -228,34 +209,6 @@ void space_seen(struct node *node, struct space_look look) {
     space_update(node);
 }
 
-void space_taken(struct node *node, uint64_t bytes) {
-    struct space *space = &node->space;
-
-    space->unused = space->unused > bytes ? space->unused - bytes : 0;
-}
-
-static void finish(struct node *node) {
-    node->space.under_way = false;
-    node->space.look_at = node->host->now(node->host) + LOOK_MS;
-    space_update(node);
-}
-
-static void run_count(struct job *job) {
-    struct node *node = container_of(job, struct node, space.job);
-    struct space *space = &node->space;
-
-    /* Of a state that can't be read the next read says so. */
-    if (state_count_unused(node->state, 2 * space->reserve, &space->counted) != 0)
-        space->counted = 0;
-}
-
-static void count_done(struct job *job) {
-    struct node *node = container_of(job, struct node, space.job);
-
-    node->space.unused = node->space.counted;
-    finish(node);
-}
-
 static void run_look(struct job *job) {
     struct node *node = container_of(job, struct node, space.job);
 
@@ -269,13 +222,8 @@ static void look_done(struct job *job) {
 
     space_seen(node, space->found);
     say_ballast(node);
-    if (space->free >= 2 * space->reserve || node->install.under_way) {
-        space->unused = 0;
-        finish(node);
-        return;
-    }
-    space->job = (struct job){.run = run_count, .done = count_done};
-    node->host->submit(node->host, LANE_STATE, &space->job);
+    space->under_way = false;
+    space->look_at = node->host->now(node->host) + LOOK_MS;
 }
 
 void space_init(struct node *node) {

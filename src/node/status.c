@@ -9,7 +9,7 @@ void status_compact(void *data) {
 }
 
 bool status_compacting(void *data, uint64_t *ret_done, uint64_t *ret_total) {
-    return checkpoint_progress(data, ret_done, ret_total);
+    return merge_progress(data, ret_done, ret_total);
 }
 
 void status_state_failed(void *data, int error) {

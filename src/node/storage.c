@@ -77,12 +77,9 @@ void storage_persist(void *data, const struct member_write *write) {
 static void run_apply(struct job *job) {
     struct node *node = container_of(job, struct node, apply_job);
 
-    if (!node->apply_has_space) {
-        node->apply_result = -ENOSPC;
-        return;
-    }
     /* What watches need of the past are the values too, and those are in the log only. */
-    state_forget_changes(node->state, node->apply_history_first);
+    if (node->apply_history_first > 0)
+        (void)state_set_floor(node->state, node->apply_history_first - 1);
     node->apply_result = kv_apply_some(
         node->state, node->apply_first + node->apply_done, node->apply_entries + node->apply_done,
         node->apply_count - node->apply_done, node->apply_weight_max,
@@ -116,21 +113,15 @@ static void hand_on_results(struct node *node) {
         kv_result_deinit(&results[i]);
 }
 
-bool storage_waits_for_space(struct node *node, struct retry *retry, int result) {
-    bool waited = retry_is_needed(&node->apply_retry) || retry_is_needed(&node->merge.retry);
-
+void storage_note_flush(struct node *node, int result) {
     if (result == -ENOSPC) {
-        retry_later(retry, node->host->now(node->host) + RETRY_MS);
-        if (!waited)
+        if (retry_later(&node->merge.retry, node->host->now(node->host) + RETRY_MS))
             journal(LOG_ERR, "The disk of the state is full; waiting for space to apply entries.");
-        checkpoint_start(node); /* it may give back what the state's own log takes */
         space_update(node);
-    } else if (retry_end(retry) && !retry_is_needed(&node->apply_retry) &&
-               !retry_is_needed(&node->merge.retry)) {
+    } else if (retry_end(&node->merge.retry)) {
         journal(LOG_NOTICE, "The disk of the state has space again.");
         space_update(node);
     }
-    return result == -ENOSPC;
 }
 
 /* A node that catches up may have gigabytes of results in one batch, and no caller for them. */
@@ -146,18 +137,13 @@ static void submit_apply(struct node *node);
 static void apply_done(struct job *job) {
     struct node *node = container_of(job, struct node, apply_job);
 
-    if (node->apply_result != 0 && node->apply_result != -ENOSPC) {
+    if (node->apply_result != 0) {
         node_state_fatal(node, "The state can't be written",
                          node->apply_result < 0 ? node->apply_result : -EIO);
         return;
     }
-    if (storage_waits_for_space(node, &node->apply_retry, node->apply_result))
-        return;
     merge_note_applied(node, &node->apply_backlog);
-    for (size_t i = 0; i < node->apply_part; i++)
-        space_taken(node, node->apply_entries[node->apply_done + i].size);
     space_seen(node, node->apply_look);
-    checkpoint_count(node, node->apply_backlog.rows == 0); /* its reads push pages out, too */
     tell_changes(node);
     node->apply_done += node->apply_part;
     if (node->apply_done < node->apply_count) {
@@ -180,7 +166,6 @@ static void submit_apply(struct node *node) {
     kv_changes_deinit(&node->apply_changes);
     node->apply_wants_changes =
         node->service && service_wants_changes(node->service, &node->apply_changes.with_previous);
-    node->apply_has_space = space_is_left(node, STATE_SPACE_MIN);
     node->host->submit(node->host, LANE_STATE, &node->apply_job);
 }
 
@@ -270,16 +255,10 @@ void storage_tick(struct node *node) {
             node->write.count = 0;
         node->host->submit(node->host, LANE_LOG, &node->persist_job);
     }
-    if (retry_begin(&node->apply_retry, now))
-        submit_apply(node);
 }
 
 uint64_t storage_deadline(const struct node *node) {
-    uint64_t deadline = retry_deadline(&node->write_retry);
-
-    if (retry_deadline(&node->apply_retry) < deadline)
-        deadline = retry_deadline(&node->apply_retry);
-    return deadline;
+    return retry_deadline(&node->write_retry);
 }
 
 void storage_overtake(struct node *node) {

@@ -66,7 +66,7 @@ static int apply_log(struct directory *directory, uint64_t *ret_index, uint64_t 
     _cleanup_(close_log) struct log_store *log = NULL;
     struct state_options options = {.directory = directory->state_path};
     struct log_recovery recovery = {0};
-    uint64_t index, term, durable;
+    uint64_t index, term;
     int r = state_open(&state, &options, failure);
 
     if (r == 0)
@@ -75,7 +75,7 @@ static int apply_log(struct directory *directory, uint64_t *ret_index, uint64_t 
         return r;
     r = apply_rest(state, log);
     if (r == 0)
-        r = state_checkpoint(state, &durable);
+        r = state_flush(state);
     state_applied(state, &index, &term);
     *ret_index = index;
     *ret_term = recovery.term > term ? recovery.term : term;

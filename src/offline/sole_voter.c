@@ -7,6 +7,7 @@
 
 #include "base/memory.h"
 #include "raft/configuration.h"
+#include "store/state/history.h"
 
 static void close_state(struct state **state) {
     state_close(*state);
@@ -55,7 +56,6 @@ static void encode_sole_voter(const struct directory *directory, const struct id
 
 static int write_state(struct state *state, const struct directory *directory,
                        const struct identity *identity, uint64_t index, uint64_t term) {
-    uint64_t durable;
     uint8_t *data;
     size_t size;
     int r;
@@ -67,8 +67,10 @@ static int write_state(struct state *state, const struct directory *directory,
     state_set_configuration(state, index, data, size);
     raft_free(data);
     state_set_installed(state, index);
-    r = state_commit(state, index, term);
-    return r == 0 ? state_checkpoint(state, &durable) : r;
+    r = state_set_floor(state, index);
+    if (r == 0)
+        r = state_commit(state, index, term);
+    return r == 0 ? state_flush(state) : r;
 }
 
 /* The state counts as installed, so opening the log begins it anew; only the term is missing. */

@@ -5,8 +5,7 @@
 #include "raft/member_internal.h"
 #include "service/cluster/cluster.h"
 #include "service/core/core.h"
-#include "store/state/page_journal.h"
-#include "store/state/snapshot_internal.h"
+#include "store/state/state_internal.h"
 
 static void within(const struct machine *machine, const char *what, uint64_t value,
                    uint64_t limit) {
@@ -76,12 +75,12 @@ static void look_at_states(const struct machine *machine, const struct node *nod
         look_at_chunks(machine, "chunks of a state that are not staged",
                        "bytes of a state that are not staged", staging->queue,
                        staging->received - staging->staged, STAGING_BYTES_MAX);
-    for (const struct snapshot *s = node->state->snapshots; s; s = s->next)
+    for (const struct list *view = node->state->views.next; view != &node->state->views;
+         view = view->next)
         snapshots++;
     within(machine, "snapshots", snapshots, STREAMS_MAX + BACKUPS_MAX);
-    if (state_is_open(node->state))
-        within(machine, "pages in a half of the page journal",
-               page_journal_gathered(node->state->pages), node->state->journal_pages);
+    if (node->merge.scratch_retry_at == 0 && !node->space.alarm)
+        within(machine, "runs", node->state->stats.runs, 64);
 }
 
 static void look_at_service(const struct machine *machine, const struct service *service) {

@@ -66,11 +66,10 @@ static void take_over(struct machine *copy, const struct machine *original) {
     strcpy(copy->name, original->name);
     copy->log_file_size = original->log_file_size;
     copy->log_batch_bytes = original->log_batch_bytes;
-    copy->state_log_size = original->state_log_size;
+    copy->state_file_size = original->state_file_size;
     copy->snapshot_entries = original->snapshot_entries;
     copy->trailing_entries = original->trailing_entries;
     copy->snapshot_chunk_bytes = original->snapshot_chunk_bytes;
-    copy->checkpoint_bytes = original->checkpoint_bytes;
 }
 
 void copies_start(struct machine *original) {

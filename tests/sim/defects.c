@@ -26,12 +26,12 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_LOST_SECOND_CHANGE] = "lost-second-change",
     [DEFECT_REPLACED_MEMBER_LOCKED_OUT] = "replaced-member-locked-out",
     [DEFECT_SWITCH_NOT_ATOMIC] = "switch-not-atomic",
-    [DEFECT_NOTHING_KEPT_ASIDE] = "nothing-kept-aside",
+    [DEFECT_VIEW_SEES_LATER_WRITES] = "view-sees-later-writes",
     [DEFECT_CUT_BEFORE_FLUSH] = "cut-before-flush",
     [DEFECT_LOG_NOT_RESET] = "log-not-reset",
     [DEFECT_CUT_UNDER_STREAM] = "cut-under-stream",
     [DEFECT_DAMAGE_ACCEPTED] = "damage-accepted",
-    [DEFECT_PAGES_BEFORE_JOURNAL] = "pages-before-journal",
+    [DEFECT_MANIFEST_BEFORE_FILES] = "manifest-before-files",
     [DEFECT_FAREWELL_TO_ALL] = "farewell-to-all",
     [DEFECT_CACHE_WITHOUT_LIMIT] = "cache-without-limit",
     [DEFECT_WINDOW_WITHOUT_LIMIT] = "window-without-limit",
@@ -53,7 +53,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_OLD_ROLES_TRUSTED] = "old-roles-trusted",
     [DEFECT_HASH_OF_LATEST_REVISION] = "hash-of-latest-revision",
     [DEFECT_FROZEN_TABLE_NOT_READ] = "frozen-table-not-read",
-    [DEFECT_MERGE_NOT_ATOMIC] = "merge-not-atomic",
+    [DEFECT_MERGE_DROPS_TOMBSTONES] = "merge-drops-tombstones",
 };
 
 bool defects_choose(const char *name) {

@@ -490,8 +490,8 @@ static unsigned bad_moment(const struct node *node, const struct job *job, uint6
         *ret_at = chance_between(1, 3); /* the log still is what it was before */
     if (job == &node->install.job)
         return node->install.switched ? 3 : node->install.identified ? 2 : 4;
-    if (job == &node->checkpoint.job)
-        return 50;
+    if (job == &node->merge.job)
+        return 500;
     return job == &node->staging.job || job == &node->compaction.job ? 200 : 0;
 }
 

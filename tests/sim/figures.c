@@ -40,7 +40,7 @@ static const char *const names[FIGURE_COUNT] = {
     [FIGURE_STOPS] = "stops in order",
     [FIGURE_CUTS] = "cuts of logs",
     [FIGURE_INSTALLS] = "installed states",
-    [FIGURE_CHECKPOINTS] = "checkpoints",
+    [FIGURE_TABLE_FLUSHES] = "table flushes",
 };
 
 struct figures *figures_share(void) {

@@ -39,7 +39,7 @@ enum figure {
     FIGURE_STOPS,
     FIGURE_CUTS,
     FIGURE_INSTALLS,
-    FIGURE_CHECKPOINTS, /* that are not part of a cut */
+    FIGURE_TABLE_FLUSHES, /* that are not part of a cut */
     FIGURE_COUNT
 };
 

@@ -291,7 +291,7 @@ void machine_init(struct machine *machine, unsigned number) {
         .clock = {.since = world_now(), .then = world_now(), .per_mille = 1000},
         .log_file_size = 16384u << chance_below(6),
         .log_batch_bytes = chance_one_in(2) ? chance_latency(50, 4096) : 0,
-        .state_log_size = 65536u << chance_below(4),
+        .state_file_size = 1024u << chance_below(7),
         .state_table_size = 2048u << chance_below(7),
     };
     snprintf(machine->name, sizeof machine->name, "n%u", number);
@@ -305,6 +305,8 @@ void machine_init(struct machine *machine, unsigned number) {
     machine->lanes[LANE_STATE].latency_high = 5 * MS;
     machine->lanes[LANE_BACKGROUND].latency_low = 1 * MS;
     machine->lanes[LANE_BACKGROUND].latency_high = 500 * MS;
+    machine->lanes[LANE_MERGE].latency_low = 1 * MS;
+    machine->lanes[LANE_MERGE].latency_high = 100 * MS;
 }
 
 /* Brings everything that is under way to its end, without effect. */
@@ -333,7 +335,7 @@ static void forget_work(struct node *node) {
     member->installing = false;
     for (size_t i = 0; i < member->sender_count; i++)
         member->senders[i].loading = false;
-    node->compaction.under_way = node->checkpoint.under_way = false;
+    node->compaction.under_way = false;
     node->install.under_way = node->space.under_way = node->merge.under_way = false;
 }
 
@@ -462,15 +464,13 @@ void machine_start(struct machine *machine) {
         .heartbeat = 100,
         .state_cache_size = 160 * 1024,
         .entry_cache_size = 8192u << (unsigned)machine->name[1] % 4,
-        .state_journal_pages = 4u << (unsigned)machine->name[1] % 4,
         .log_file_size = machine->log_file_size,
         .log_batch_bytes = machine->log_batch_bytes,
-        .state_log_size = machine->state_log_size,
+        .state_file_size = machine->state_file_size,
         .state_table_size = machine->state_table_size,
         .snapshot_entries = machine->snapshot_entries,
         .trailing_entries = machine->trailing_entries,
         .snapshot_chunk_bytes = machine->snapshot_chunk_bytes,
-        .checkpoint_bytes = machine->checkpoint_bytes,
         .auto_promote_voters = machine->auto_promote_voters,
         .auto_promote_after = machine->auto_promote_after,
         .delete_step_keys = machine->delete_step_keys,

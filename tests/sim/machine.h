@@ -50,12 +50,11 @@ struct machine {
     bool bootstrap;
     bool joins; /* with an empty disk it asks the others to be taken in (Join=) */
     enum join_policy allow_join;
-    uint32_t log_file_size, state_log_size;
+    uint32_t log_file_size, state_file_size;
     size_t log_batch_bytes; /* 0: the default, about as much as is written at a time */
     uint64_t snapshot_entries, trailing_entries; /* 0: the defaults, which no seed comes to */
     size_t snapshot_chunk_bytes;
     size_t state_table_size;
-    uint64_t checkpoint_bytes;    /* 0: the default, which no seed comes to */
     unsigned auto_promote_voters; /* 0: silent voters are not replaced */
     uint64_t auto_promote_after;  /* ms */
     uint32_t delete_step_keys;    /* 0: the default */

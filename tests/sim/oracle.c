@@ -580,7 +580,8 @@ void oracle_ran(struct machine *machine, struct job *job) {
         look_at_write(machine);
     if (job == &node->install.job)
         look_at_install(machine);
-    oracle.figures.checkpoints += job == &node->checkpoint.job;
+    oracle.figures.flushes +=
+        job == &node->merge.job && node->merge.options.flush && !node->merge.running;
     if (job != &node->apply_job || node->apply_result != 0)
         return;
     for (size_t i = node->apply_done; i < node->apply_done + node->apply_part; i++)

@@ -31,7 +31,7 @@ struct machine *oracle_leader(void);
 /* Whether another one was elected in a later term, of which this leader may not know yet. */
 bool oracle_is_deposed(const struct machine *leader);
 struct oracle_figures {
-    unsigned long cuts, installs, checkpoints;
+    unsigned long cuts, installs, flushes;
 };
 const struct oracle_figures *oracle_figures(void);
 /* Whether all members, by the leader's configuration, have the same state, complete. */

@@ -143,8 +143,6 @@ static void begin(void) {
             machines[i].trailing_entries = chance_latency(1, 300);
             machines[i].snapshot_chunk_bytes = chance_latency(50, 16 * 1024);
         }
-        if (chance_one_in(2))
-            machines[i].checkpoint_bytes = chance_latency(16 * 1024, 1024 * 1024);
         machines[i].auto_promote_voters = voters;
         machines[i].auto_promote_after = silence;
         machines[i].delete_step_keys = step;
@@ -217,7 +215,7 @@ static void gather(struct figures *ret) {
                 [FIGURE_STOPS] = faults->stops,
                 [FIGURE_CUTS] = oracle->cuts,
                 [FIGURE_INSTALLS] = oracle->installs,
-                [FIGURE_CHECKPOINTS] = oracle->checkpoints,
+                [FIGURE_TABLE_FLUSHES] = oracle->flushes,
             },
     };
     for (unsigned i = 1; i <= machine_count; i++) {
@@ -238,7 +236,6 @@ void seed_run(uint64_t seed, unsigned seconds, bool trace, struct figures *ret) 
     signal(SIGABRT, on_signal);
     signal(SIGSEGV, on_signal);
     store_sync_init();
-    db_env_set_func_yield(store_work_in_pause);
     begin();
     rights_start(seed);
     run_until(world_now() + seconds * (uint64_t)SECOND);

@@ -111,7 +111,6 @@ int main(void) {
     int failed;
 
     store_sync_init();
-    db_env_set_func_yield(store_work_in_pause);
     failed = cmocka_run_group_tests(tests, begin, NULL);
     /* Nodes that crash leave the memory of Berkeley DB behind: nothing may look for leaks. */
     fflush(NULL);

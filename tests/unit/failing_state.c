@@ -6,7 +6,7 @@
 #include "store/state/snapshot.h"
 
 int failing_open(struct state **ret, const char *directory, struct failure *failure) {
-    struct state_options options = {.directory = directory};
+    struct state_options options = {.directory = directory, .file_size = 128 * 1024};
 
     return state_open(ret, &options, failure);
 }
@@ -37,9 +37,13 @@ int failing_apply(struct state *state, size_t count) {
     return r;
 }
 
-/* Without space a checkpoint comes later. */
 int failing_checkpoint(struct state *state, uint64_t *ret_durable) {
-    return FAILING_WITH_SPACE(state_checkpoint(state, ret_durable));
+    int r = FAILING_WITH_SPACE(state_flush(state));
+    uint64_t term;
+
+    if (r == 0)
+        state_applied(state, ret_durable, &term);
+    return r;
 }
 
 static bool look(void *data, const uint8_t *key, size_t key_size,
@@ -56,15 +60,13 @@ static void do_what_was_queued(struct state *state) {
     struct snapshot *snapshot = NULL;
     struct state_record record;
     struct state_stats stats;
-    uint64_t durable;
 
     (void)state_get(state, "key", 3, &record);
     (void)state_walk(state, NULL, 0, look, NULL);
     (void)state_get_stats(state, &stats);
     if (snapshot_open(&snapshot, state) == 0)
         snapshot_close(snapshot);
-    (void)state_checkpoint(state, &durable);
-    (void)state_write_back(state);
+    (void)state_flush(state);
 }
 
 int failing_close(struct state *state, int r, struct failure *failure) {

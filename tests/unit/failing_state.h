@@ -23,7 +23,7 @@ char *failing_make_state(size_t batches);
 int failing_open(struct state **ret, const char *directory, struct failure *failure);
 /* Opens, and fails the test when that fails. */
 struct state *failing_open_again(const char *directory);
-/* model_apply(), a batch at a time; and state_checkpoint(), both as a node does it. */
+/* model_apply(), a batch at a time; and state_flush(), both as a node does it. */
 int failing_apply(struct state *state, size_t count);
 int failing_checkpoint(struct state *state, uint64_t *ret_durable);
 /* Closes the state when r is 0. Otherwise the node ends without closing, and the failure says why.

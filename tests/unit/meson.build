@@ -28,7 +28,7 @@ test_state_fixture = static_library(
   dependencies: [cmocka, libdb],
   include_directories: includes,
 )
-foreach name : ['page_journal', 'state', 'state_damage', 'state_merge', 'state_shared']
+foreach name : ['state', 'state_damage', 'state_merge', 'state_model', 'state_shared']
   test(
     name,
     executable(
@@ -354,18 +354,6 @@ foreach name : ['node_storage', 'node_staging']
     suite: 'unit',
   )
 endforeach
-
-test(
-  'node_checkpoint',
-  executable(
-    'test_node_checkpoint',
-    ['test_node_checkpoint.c', '../../src/node/checkpoint.c'],
-    link_with: lib_base,
-    dependencies: [dep_proto, cmocka, libraft, libprotobuf_c, libdb, threads],
-    include_directories: includes,
-  ),
-  suite: 'unit',
-)
 
 # With a service, a loop and lanes of the test's own.
 test(

@@ -1,8 +1,6 @@
 #include "test_state_fixture.h"
 
-#include <db.h>
 #include <errno.h>
-#include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -112,7 +110,7 @@ static void an_abort_leaves_nothing(void **fixture) {
     assert_int_equal(state_begin(state), 0);
     put(state, "key-01", 6, "other", 5);
     put(state, "new", 3, "value", 5);
-    assert_int_equal(state_delete(state, "key-02", 6) >= 0, true);
+    assert_int_equal(state_delete(state, "key-02", 6, 51) >= 0, true);
     state_set_configuration(state, 51, "members", 7);
     state_abort(state);
     state_abort(state);
@@ -144,8 +142,8 @@ static void deleting_a_missing_key_says_so(void **fixture) {
 
     assert_int_equal(state_begin(state), 0);
     put(state, "a", 1, "", 0);
-    assert_int_equal(state_delete(state, "a", 1), 0);
-    assert_int_equal(state_delete(state, "a", 1), ERROR_NOT_FOUND);
+    assert_int_equal(state_delete(state, "a", 1, 51), 0);
+    assert_int_equal(state_delete(state, "a", 1, 51), ERROR_NOT_FOUND);
     assert_int_equal(state_commit(state, 1, 1), 0);
     assert_int_equal(state_get(state, "a", 1, &record), ERROR_NOT_FOUND);
     state_close(state);
@@ -286,7 +284,7 @@ static void the_hash_follows_content_and_index(void **fixture) {
         if (i == 2)
             put(state, "key", 3, "valuf", 5);
         if (i == 3)
-            assert_int_equal(state_delete(state, "key", 3), 0);
+            assert_int_equal(state_delete(state, "key", 3, 51), 0);
         assert_int_equal(state_commit(state, i == 5 ? 1 : i, 1), 0);
         assert_int_equal(state_hash(state, &hashes[i]), 0);
     }
@@ -317,58 +315,6 @@ static void a_cache_far_smaller_than_the_data_is_enough(void **fixture) {
         snprintf(key, sizeof key, "%08u", i * 1237 % KEYS);
         assert_value(state, key, 8, value, sizeof value);
     }
-    state_close(state);
-}
-
-struct beside {
-    struct state *state;
-    atomic_bool stop;
-    unsigned count;
-};
-
-static void *make_checkpoints(void *data) {
-    struct beside *beside = data;
-    uint64_t last = 0, durable;
-
-    while (!atomic_load(&beside->stop) || beside->count < 3) {
-        if (state_checkpoint(beside->state, &durable) != 0 || durable < last ||
-            durable % MODEL_BATCH != 0)
-            return NULL;
-        last = durable;
-        beside->count++;
-    }
-    return beside;
-}
-
-static void checkpoints_run_beside_transactions(void **fixture) {
-    struct beside beside = {.state = open_state(*fixture, 0)};
-    uint64_t durable, applied, term;
-    pthread_t thread;
-    void *result;
-
-    assert_int_equal(pthread_create(&thread, NULL, make_checkpoints, &beside), 0);
-    assert_int_equal(model_apply(beside.state, 300, 2000), 0);
-    atomic_store(&beside.stop, true);
-    assert_int_equal(pthread_join(thread, &result), 0);
-    assert_ptr_equal(result, &beside);
-    assert_int_equal(state_checkpoint(beside.state, &durable), 0);
-    state_applied(beside.state, &applied, &term);
-    assert_int_equal(durable, applied);
-    model_verify(beside.state, 2000);
-    state_close(beside.state);
-}
-
-static void checkpoints_remove_old_log_files(void **fixture) {
-    struct state *state = open_state(*fixture, 0);
-    _cleanup_free_ char *first = NULL;
-    uint64_t durable;
-
-    /* Three log files and more. */
-    assert_int_equal(model_apply(state, 300, 10000), 0);
-    first = find_file(*fixture, "state-1/log.0000000001");
-    assert_int_equal(access(first, F_OK), 0);
-    assert_int_equal(state_checkpoint(state, &durable), 0);
-    assert_int_equal(access(first, F_OK), -1);
     state_close(state);
 }
 
@@ -417,18 +363,17 @@ static int refuse_to_grow(const struct system_call *call) {
 
 static void a_state_that_finds_no_space_when_it_is_closed_loses_nothing(void **fixture) {
     struct state *state;
-    uint64_t durable;
 
     system_call_hook = refuse_to_grow;
     state = open_state(*fixture, 0);
     assert_int_equal(model_apply(state, 20, 500), 0);
-    assert_int_equal(state_checkpoint(state, &durable), 0);
+    assert_int_equal(state_flush(state), 0);
     assert_int_equal(model_apply(state, 3, 500), 0);
     atomic_store(&write_error, ENOSPC);
     state_close(state);
     atomic_store(&write_error, 0);
     state = open_state(*fixture, 0);
-    assert_true(model_verify(state, 500) >= durable);
+    assert_true(model_verify(state, 500) >= 20 * MODEL_BATCH);
     assert_int_equal(model_apply(state, 20, 500), 0);
     model_verify(state, 500);
     state_close(state);
@@ -456,25 +401,6 @@ static void a_batch_that_the_disk_refuses_is_no_lack_of_space(void **fixture) {
     system_call_hook = NULL;
 }
 
-/* In batches as large as those of a node. */
-static void a_cache_that_can_not_be_written_out_is_a_lack_of_space(void **fixture) {
-    enum { LARGE = 400 * 1000 };
-    struct state *state;
-    int r = 0;
-
-    system_call_hook = refuse;
-    state = open_state(*fixture, 0);
-    atomic_store(&write_error, ENOSPC);
-    for (int i = 0; r == 0 && i < 1000; i++)
-        r = model_apply(state, 1, LARGE);
-    assert_int_equal(r, -ENOSPC);
-    atomic_store(&write_error, 0);
-    assert_int_equal(model_apply(state, 1, LARGE), 0);
-    model_verify(state, LARGE);
-    state_close(state);
-    system_call_hook = NULL;
-}
-
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_new_state_is_empty, setup, teardown),
@@ -489,8 +415,6 @@ int main(void) {
         cmocka_unit_test_setup_teardown(the_hash_follows_content_and_index, setup, teardown),
         cmocka_unit_test_setup_teardown(a_cache_far_smaller_than_the_data_is_enough, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(checkpoints_run_beside_transactions, setup, teardown),
-        cmocka_unit_test_setup_teardown(checkpoints_remove_old_log_files, setup, teardown),
         cmocka_unit_test_setup_teardown(a_batch_that_finds_no_space_is_undone, setup, teardown),
         cmocka_unit_test_setup_teardown(a_quota_that_is_used_up_is_a_lack_of_space, setup,
                                         teardown),
@@ -498,8 +422,6 @@ int main(void) {
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(a_batch_that_the_disk_refuses_is_no_lack_of_space, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_cache_that_can_not_be_written_out_is_a_lack_of_space,
-                                        setup, teardown),
     };
 
     return cmocka_run_group_tests_name("state", tests, NULL, NULL);

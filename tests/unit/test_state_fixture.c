@@ -37,11 +37,24 @@ void write_text(const char *path, const char *text) {
 }
 
 struct state *open_state(const char *directory, size_t cache_size) {
-    struct state_options options = {.directory = directory, .cache_size = cache_size};
+    return open_state_with(
+        &(struct state_options){.directory = directory, .cache_size = cache_size});
+}
+
+void assert_state_is_sound(const char *directory) {
+    struct state_summary summary = {0};
+    struct failure failure = {0};
+
+    if (state_verify(directory, NULL, NULL, &summary, &failure) != 0)
+        fail_msg("%s", failure.message);
+    state_summary_deinit(&summary);
+}
+
+struct state *open_state_with(const struct state_options *options) {
     struct failure failure = {0};
     struct state *state = NULL;
 
-    if (state_open(&state, &options, &failure) != 0)
+    if (state_open(&state, options, &failure) != 0)
         fail_msg("%s", failure.message);
     return state;
 }
@@ -72,7 +85,7 @@ static int model_step(struct state *state, uint64_t index, size_t value_size) {
 
     snprintf(key, sizeof key, "key-%02u", model_key(index));
     if (model_deletes(index)) {
-        r = state_delete(state, key, strlen(key));
+        r = state_delete(state, key, strlen(key), index);
         return r < 0 ? r : 0;
     }
     r = state_get_header(state, key, strlen(key), &record);

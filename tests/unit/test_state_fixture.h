@@ -18,6 +18,9 @@ void write_text(const char *path, const char *text);
 
 /* Opens, and fails the test when that fails. */
 struct state *open_state(const char *directory, size_t cache_size);
+struct state *open_state_with(const struct state_options *options);
+/* Fails the test unless state_verify() accepts the closed state. */
+void assert_state_is_sound(const char *directory);
 
 enum { MODEL_KEYS = 50, MODEL_BATCH = 10 };
 

@@ -13,7 +13,7 @@ static void report_compaction(struct call *call) {
 
     if (!node->compacting(node->data, &done, &total))
         total = 0;
-    operation_report(call, "writing the state to the disk", done, total, "pages");
+    operation_report(call, "writing the state to the disk", done, total, "bytes");
 }
 
 static const struct stage stage_compacting = {.name = "compacting", .report = report_compaction};

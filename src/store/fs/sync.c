@@ -5,10 +5,9 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <pthread.h>
-#include <sched.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
@@ -41,47 +40,62 @@ static void sync_or_die(int (*sync_function)(int fd), int fd) {
             end_by_failed_sync();
 }
 
+static _Thread_local bool skips_library_syncs;
+
+void store_skip_library_syncs(bool skip) {
+    skips_library_syncs = skip;
+}
+
 static int library_sync(int fd) {
-    store_sync_data(fd);
+    if (!skips_library_syncs)
+        store_sync_data(fd);
     return 0;
 }
 
-static _Thread_local struct {
-    void (*work)(void *data);
-    void *data;
-} in_pause;
+int store_open(const char *path, int flags, mode_t mode) {
+    for (;;) {
+        int fd = open(path, flags | O_CLOEXEC, mode), error = errno;
 
-void store_set_pause(void (*work)(void *data), void *data) {
-    in_pause.work = work;
-    in_pause.data = data;
+        if (fd >= 0 || (error != EINTR && (error != ENOSPC || !ballast_give_for(path)))) {
+            errno = error;
+            return fd;
+        }
+    }
 }
 
-int store_work_in_pause(unsigned long seconds, unsigned long microseconds) {
-    if (seconds == 0 && microseconds > 0 && in_pause.work)
-        in_pause.work(in_pause.data);
-    return 0;
+static int library_open(const char *path, int flags, ...) {
+    va_list arguments;
+    mode_t mode;
+
+    va_start(arguments, flags);
+    mode = flags & O_CREAT ? (mode_t)va_arg(arguments, int) : 0;
+    va_end(arguments);
+    return store_open(path, flags, mode);
 }
 
-/* A checkpoint that meets a page which is being changed comes back to it a second later, and
- * everybody waits for it so long: a few milliseconds are enough. */
-static int yield_briefly(u_long seconds, u_long microseconds) {
-    enum { MAX_US = 5000 };
-    struct timespec time = {
-        .tv_nsec = 1000 * (seconds > 0 || microseconds > MAX_US ? MAX_US : (long)microseconds)};
+/* Takes space from the ballast, and otherwise retries as the library does without a hook. */
+static ssize_t library_write(int fd, const void *data, size_t size) {
+    int tries = 100;
 
-    store_work_in_pause(seconds, microseconds);
-    if (time.tv_nsec == 0)
-        sched_yield();
-    else
-        nanosleep(&time, NULL);
-    return 0;
+    for (size_t done = 0; done < size;) {
+        ssize_t n = write(fd, (const char *)data + done, size - done);
+
+        if (n >= 0)
+            done += (size_t)n;
+        else if (!store_finds_space(fd) &&
+                 ((errno != EINTR && errno != EAGAIN && errno != EBUSY && errno != EIO) ||
+                  --tries == 0))
+            return -1;
+    }
+    return (ssize_t)size;
 }
 
 /* Where the library finds no memory it may crash, or take a log that it can't read for one that
  * ends there. */
 static void set_hooks(void) {
     db_env_set_func_fsync(library_sync);
-    db_env_set_func_yield(yield_briefly);
+    db_env_set_func_open(library_open);
+    db_env_set_func_write(library_write);
     db_env_set_func_malloc(xmalloc);
     db_env_set_func_realloc(xrealloc);
 }
@@ -109,25 +123,13 @@ void store_sync_data(int fd) {
 
 /* The error of a page that could not be written is told once: the sync that follows would succeed.
  */
-static bool write_out_failed(int fd, off_t offset, off_t size) {
-    int flags = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
+void store_write_out(int fd, off_t offset) {
+    unsigned flags =
+        SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
 
-    return sync_file_range(fd, offset, size, (unsigned)flags) < 0 &&
-           (errno == EIO || errno == ENOSPC || errno == EDQUOT);
-}
-
-void store_write_out(int fd, off_t offset, off_t size) {
-    enum { PORTION = 128 * 1024 };
-    off_t end = offset + size;
-
-    if (size == 0) {
-        if (write_out_failed(fd, offset, 0))
-            end_by_failed_sync();
-        return;
-    }
-    for (; offset < end; offset += PORTION)
-        if (write_out_failed(fd, offset, end - offset < PORTION ? end - offset : PORTION))
-            end_by_failed_sync();
+    if (sync_file_range(fd, offset, 0, flags) < 0 &&
+        (errno == EIO || errno == ENOSPC || errno == EDQUOT))
+        end_by_failed_sync();
 }
 
 ssize_t store_read_at(int fd, void *data, size_t size, off_t offset) {
@@ -174,21 +176,13 @@ int store_write_if_free(int fd, const void *data, size_t size, off_t offset) {
     return write_at(fd, data, size, offset, false);
 }
 
-static int sync_path(const char *path, int flags) {
-    _cleanup_close_ int fd = open(path, O_RDONLY | O_CLOEXEC | flags);
+int store_sync_directory(const char *path) {
+    _cleanup_close_ int fd = open(path, O_RDONLY | O_CLOEXEC | O_DIRECTORY);
 
     if (fd < 0)
         return -errno;
     store_sync(fd);
     return 0;
-}
-
-int store_sync_file(const char *path) {
-    return sync_path(path, 0);
-}
-
-int store_sync_directory(const char *path) {
-    return sync_path(path, O_DIRECTORY);
 }
 
 static int write_all(int fd, const char *data, size_t size) {

@@ -11,9 +11,9 @@
 #include <sys/types.h>
 
 /*
- * Puts the hook behind Berkeley DB's fsync, and xmalloc() in the place of its malloc, once per
- * process; the stores call it before they open an environment. Who replaces the hooks (a simulator)
- * calls it first and sets its own afterwards.
+ * Hooks Berkeley DB's open, write and fsync, and puts xmalloc() in the place of its malloc, once
+ * per process; the stores call it before they open an environment. Who replaces the hooks (a
+ * simulator) calls it first and sets its own afterwards.
  */
 void store_sync_init(void);
 
@@ -24,24 +24,20 @@ void store_sync_init(void);
  */
 void store_set_sync_failed(void (*callback)(const char *reason));
 
-/* What this thread does when Berkeley DB pauses between two pages of a checkpoint, and holds
- * nothing that others wait for; NULL: nothing. */
-void store_set_pause(void (*work)(void *data), void *data);
-/* Does it, without the pause, if it is such a one: Berkeley DB's yield function where time is not
- * real. Returns 0. */
-int store_work_in_pause(unsigned long seconds, unsigned long microseconds);
+/* While set, Berkeley DB's syncs on this thread do nothing. For files that the caller syncs. */
+void store_skip_library_syncs(bool skip);
+
+/* open() with O_CLOEXEC that takes space from the ballast if it has to. */
+int store_open(const char *path, int flags, mode_t mode);
 
 /* Makes the file's content durable. Does not return when the sync fails (store_set_sync_failed). */
 void store_sync(int fd);
 /* The same without the file's times: what Berkeley DB would call for its own files. */
 void store_sync_data(int fd);
-/* Has the disk take a part of the file, a little at a time (size 0: all of it at once), and waits
- * for it. It is not durable by that; but the sync that makes it so takes no long time any more, in
- * which other files' syncs would have to wait. */
-void store_write_out(int fd, off_t offset, off_t size);
-/* Syncs a file by its path. -errno when it can't be opened. */
-int store_sync_file(const char *path);
-/* The same for the entries of a directory. -errno when it can't be opened. */
+/* Writes a file's dirty pages from `offset` on, and waits for them. That does not make them
+ * durable, but keeps the final sync short, which syncs of other files may have to wait for. */
+void store_write_out(int fd, off_t offset);
+/* Syncs the entries of a directory. -errno when it can't be opened. */
 int store_sync_directory(const char *path);
 
 /* Reads up to size bytes; less only at the end of the file. Negative errno. */

@@ -4,8 +4,8 @@
 
 #include "format/backup_read.h"
 #include "store/state/backup.h"
-#include "store/state/stage_internal.h"
-#include "store/state/state_internal.h"
+#include "store/state/stage.h"
+#include "store/state/current.h"
 
 struct restore {
     const char *directory;

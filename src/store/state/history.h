@@ -1,8 +1,87 @@
-/* history: what was changed lately, a part of the state that only this node has. On the state lane.
+/*
+ * history: the state at earlier revisions, and the changes between them.
+ *
+ * A version of a key is visible from its modify revision until its end: the revision that replaced
+ * or deleted it. One that ends in the revision that wrote it is never visible, and is not kept.
+ * Reads work on views too, and see the open transaction. On the state lane.
  */
 #pragma once
 
 #include "store/state/state.h"
+
+/* The end of a version that has not ended. */
+#define STATE_CURRENT UINT64_MAX
+
+/* ---- retention ---- */
+
+/* The oldest readable revision. Versions that end after it, and changes after it, are retained. */
+uint64_t state_floor(const struct state *state);
+/* Raises the floor, as part of the open transaction if there is one. Ignores a lower revision. */
+int state_set_floor(struct state *state, uint64_t revision);
+
+/* What an old version counts for. The key is stored a second time in its change. */
+uint64_t state_version_bytes(size_t key_size, size_t value_size);
+/* The sum over all retained old versions; the same on all members. Does no I/O. */
+uint64_t state_history_bytes(const struct state *state);
+/* The lowest floor, from the present one to the applied index, that leaves at most `bytes`. */
+int state_floor_for_bytes(struct state *state, uint64_t bytes, uint64_t *ret_floor);
+
+/* Keeps keys readable from this revision on after the floor has passed it; 0: no longer. It
+ * replaces the previous pin, cannot bring back a revision, and ends when the state is replaced.
+ * Unlike a view it holds no memory. */
+void state_pin(struct state *state, uint64_t revision);
+
+/* A state that was converted from an earlier format lacks some versions below this revision. The
+ * state only stores the number; callers must not present such a revision as complete. */
+uint64_t state_complete_from(const struct state *state);
+
+/* ---- keys ---- */
+
+/*
+ * The version visible at `revision` (0: the current one), valid until the next call. With
+ * `headers_only`, value is NULL and value_size is still the value's size. ERROR_NOT_FOUND;
+ * ERROR_COMPACTED: the revision is below the floor and below the pin.
+ */
+int state_get_at(struct state *state, struct bytes key, uint64_t revision, bool headers_only,
+                 struct state_record *ret);
+
+/* Bounds the work of scans, also over rows that they do not visit. */
+struct state_budget {
+    /* Reduced by 1 for each row examined and each 256 bytes read; a unit takes about 0.1 to 0.3
+     * microseconds. A scan makes progress even with 0. */
+    uint64_t work;
+    /* Set by each scan: whether it stopped for lack of work. To continue, pass `resume` as `from`
+     * (backwards: as `before`). The scan may point into this buffer; the caller frees it. */
+    bool exhausted;
+    struct buffer resume;
+    uint64_t resume_end; /* state_scan_versions(): the next `start_end` */
+};
+
+struct state_scan {
+    struct bytes from, before; /* from <= key < before, in both directions; empty: no bound */
+    uint64_t revision;         /* state_scan(): as for state_get_at() */
+    bool backwards;
+    bool headers_only;           /* as for state_get_at() */
+    struct state_budget *budget; /* NULL: no limit */
+
+    /* For state_scan_versions(): */
+    bool old_only; /* omit current versions */
+    /* If not 0, start within a key: at the first version of `from` with end >= start_end, or
+     * backwards at the last version of `before` itself with end <= start_end. */
+    uint64_t start_end;
+};
+
+/* Visits the keys of one revision, as state_walk() does. ERROR_COMPACTED as for state_get_at(). */
+int state_scan(struct state *state, const struct state_scan *scan, state_visit visit, void *data);
+
+/* Visits all retained versions, ordered by key and end. A version was deleted at `end` unless the
+ * next one has that modify revision. For one key, `before` is the key followed by a zero byte. */
+typedef bool (*state_visit_version)(void *data, struct bytes key, const struct state_record *record,
+                                    uint64_t end);
+int state_scan_versions(struct state *state, const struct state_scan *scan,
+                        state_visit_version visit, void *data);
+
+/* ---- changes ---- */
 
 /* A change: its revision, and how many others that revision has before it. */
 struct change_place {
@@ -10,21 +89,12 @@ struct change_place {
     uint32_t number;
 };
 
-/*
- * The history of changes, for watches. It belongs to the node: no snapshot, backup or hash has it.
- * A piece of it holds some changes, the last one of this place; what is in it is the caller's. In
- * the open transaction, which then ends the history with its last revision: what is applied without
- * that makes it begin anew at the next start.
- */
+/* Stores an opaque piece under the place of its last change, in the open transaction. Places are
+ * unique, and may be added in any order. A piece expires when the floor reaches its revision. */
 void state_add_changes(struct state *state, struct change_place last, const void *data,
                        size_t size);
-void state_end_changes(struct state *state, uint64_t last_revision);
-/* Nobody needs the changes below this revision any more. */
-void state_forget_changes(struct state *state, uint64_t first_revision);
-/* From this revision on all changes are known. */
-uint64_t state_first_changes(const struct state *state);
-/* Visits pieces from the one on that holds the first change at this place or behind it, until the
- * callback returns false. ERROR_COMPACTED: the history begins later. */
+/* Visits the pieces with last >= from in order, until the callback returns false. The callback may
+ * read the state. ERROR_COMPACTED: from.revision is not above the floor. */
 typedef bool (*state_visit_changes)(void *data, struct change_place last, const uint8_t *changes,
                                     size_t size);
 int state_walk_changes(struct state *state, struct change_place from, state_visit_changes visit,

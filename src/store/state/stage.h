@@ -53,13 +53,7 @@ int stage_finish(struct stage *stage, struct failure *failure);
 /* Removes the stage and its directory, unless it was switched to. Takes NULL; returns NULL. */
 struct stage *stage_discard(struct stage *stage);
 
-/*
- * Atomically makes a finished stage the current state: `current` is replaced, and the same object
- * serves the new content from here on; the old environment is removed. No transaction may be open;
- * snapshots that are open can only be closed afterwards (-ESTALE). Waits for a state_checkpoint()
- * on the other lane. The stage is to be discarded by the caller after success and failure.
- * -ENOSPC: nothing has changed and it may be tried again. Other errors, with a failure: the node
- * has to stop, without further calls but state_abandon(); at its next start it stands on the one
- * or the other.
- */
+/* loader_make_current() and loader_switch() for a finished stage. The caller discards the stage
+ * after success and failure. */
+int stage_make_current(struct stage *stage, bool *ret_done);
 int state_switch(struct state *state, struct stage *stage, struct failure *failure);

@@ -1,0 +1,41 @@
+/*
+ * cursor: merges tables, runs and history files into one sequence of rows. Of rows with the same
+ * key it returns the newest, tombstones included. Functions return 0, ERROR_NOT_FOUND at the end of
+ * the range, or -EIO.
+ */
+#pragma once
+
+#include "store/lsm/file/reader.h"
+#include "store/lsm/layout.h"
+#include "store/lsm/table.h"
+
+/* Set the first group of members and zero the rest. Then add sources, newest first, and seek. */
+struct lsm_cursor {
+    struct file_reader *reader;
+    struct row_key low, high; /* low <= key < high */
+    bool backwards;
+    bool reads_once; /* see struct file_cursor */
+
+    struct row row;    /* valid until the cursor moves; `fresh` is that of the oldest source */
+    bool from_table;   /* or from a file */
+    uint64_t examined; /* rows so far, including hidden ones */
+
+    struct lsm_source *sources;
+    size_t source_count;
+    struct lsm_source **heap; /* the sources that have a row, the next one first */
+    size_t heap_count;
+};
+
+void lsm_cursor_add_table(struct lsm_cursor *cursor, const struct table *table, uint32_t savepoint,
+                          bool with_old);
+void lsm_cursor_add_run(struct lsm_cursor *cursor, const struct sorted_run *run);
+void lsm_cursor_add_file(struct lsm_cursor *cursor, struct file_entry *entry);
+void lsm_cursor_deinit(struct lsm_cursor *cursor);
+
+/* To the first row at or after `key`; backwards, to the last one before it. */
+int lsm_cursor_seek(struct lsm_cursor *cursor, const struct row_key *key);
+int lsm_cursor_next(struct lsm_cursor *cursor);
+
+/* Going forwards: the file that starts at the cursor's row, if no other source has a row within
+ * it. Otherwise NULL. */
+struct file *lsm_cursor_whole_file(const struct lsm_cursor *cursor);

@@ -1,0 +1,79 @@
+/* block: a sorted sequence of keys with payloads. On disk each key omits the prefix that it shares
+ * with the previous one; in memory keys are whole, for binary search. */
+#pragma once
+
+#include "base/list.h"
+#include "base/varint.h"
+#include "store/lsm/file/row.h"
+
+/* Where a block is in a file's content, and how much memory its decoded form needs. */
+struct block_address {
+    uint64_t offset, size;
+    uint64_t count, key_bytes; /* both 0: raw bytes */
+};
+
+enum { BLOCK_ADDRESS_MAX = 4 * VARINT_SIZE_MAX };
+
+size_t block_address_encode(const struct block_address *address,
+                            uint8_t ret[static BLOCK_ADDRESS_MAX]);
+/* Consumes an address from `rest`. False: it is invalid. */
+bool block_address_decode(struct bytes *rest, struct block_address *ret);
+
+/* Zero-initialized is empty. */
+struct block_builder {
+    struct buffer data;
+    struct saved_key last;
+    uint64_t count, key_bytes;
+};
+
+/* Appends a key; the caller then appends a payload of that size to builder->data. */
+void block_builder_add(struct block_builder *builder, const struct row_key *key,
+                       size_t payload_size);
+/* Starts the next block, and keeps `last`. */
+void block_builder_reset(struct block_builder *builder);
+void block_builder_deinit(struct block_builder *builder);
+
+/* Belongs to one lane. */
+struct block {
+    unsigned references;
+    size_t memory;
+    uint64_t file_number;
+    struct block_address address;
+    struct block *next_in_bucket; /* the cache's */
+    struct list by_use;           /* the cache's */
+    uint8_t *data;                /* the bytes from the file, followed by the whole keys */
+    struct block_entry {
+        uint64_t number;
+        uint32_t key_at, payload_at, payload_size;
+        uint16_t key_size;
+        uint8_t space;
+    } entries[];
+};
+
+/* The caller fills block->data, and calls block_decode(), which returns false if it is invalid. */
+struct block *block_new(uint64_t file_number, const struct block_address *address);
+bool block_decode(struct block *block);
+
+static inline struct block *block_ref(struct block *block) {
+    block->references++;
+    return block;
+}
+
+/* Takes NULL; returns NULL. */
+struct block *block_unref(struct block *block);
+
+static inline struct row_key block_key(const struct block *block, size_t index) {
+    const struct block_entry *entry = &block->entries[index];
+
+    return (struct row_key){
+        entry->space, {block->data + entry->key_at, entry->key_size}, entry->number};
+}
+
+static inline struct bytes block_payload(const struct block *block, size_t index) {
+    const struct block_entry *entry = &block->entries[index];
+
+    return (struct bytes){block->data + entry->payload_at, entry->payload_size};
+}
+
+/* The index of the first entry at or after `key`, or the count. */
+size_t block_search(const struct block *block, const struct row_key *key);

@@ -1,0 +1,69 @@
+#include "store/lsm/file/cache.h"
+
+enum { BYTES_PER_BUCKET = 2048, LARGEST_SHARE = 8 };
+
+void block_cache_init(struct block_cache *cache, size_t memory_max) {
+    *cache = (struct block_cache){.bucket_count = 64, .memory_max = memory_max};
+    while (cache->bucket_count < memory_max / BYTES_PER_BUCKET)
+        cache->bucket_count *= 2;
+    cache->buckets = xcalloc(cache->bucket_count, sizeof(struct block *));
+    list_init(&cache->by_use);
+}
+
+static struct block **bucket_of(struct block_cache *cache, uint64_t file_number, uint64_t offset) {
+    uint64_t hash = ((file_number << 24) + offset) * 0x9e3779b97f4a7c15ULL >> 32;
+
+    return &cache->buckets[hash & (cache->bucket_count - 1)];
+}
+
+static void evict(struct block_cache *cache, struct block *block) {
+    struct block **link = bucket_of(cache, block->file_number, block->address.offset);
+
+    while (*link != block)
+        link = &(*link)->next_in_bucket;
+    *link = block->next_in_bucket;
+    list_remove(&block->by_use);
+    cache->memory -= block->memory;
+    block_unref(block);
+}
+
+static void shrink(struct block_cache *cache, size_t memory) {
+    while (cache->memory > memory)
+        evict(cache, container_of(cache->by_use.next, struct block, by_use));
+}
+
+void block_cache_clear(struct block_cache *cache) {
+    shrink(cache, 0);
+}
+
+void block_cache_deinit(struct block_cache *cache) {
+    block_cache_clear(cache);
+    free(TAKE(cache->buckets));
+}
+
+struct block *block_cache_find(struct block_cache *cache, uint64_t file_number, uint64_t offset) {
+    struct block *block = *bucket_of(cache, file_number, offset);
+
+    while (block && (block->file_number != file_number || block->address.offset != offset))
+        block = block->next_in_bucket;
+    if (!block) {
+        cache->misses++;
+        return NULL;
+    }
+    cache->hits++;
+    list_remove(&block->by_use);
+    list_append(&cache->by_use, &block->by_use);
+    return block_ref(block);
+}
+
+void block_cache_add(struct block_cache *cache, struct block *block) {
+    struct block **bucket = bucket_of(cache, block->file_number, block->address.offset);
+
+    if (block->memory > cache->memory_max / LARGEST_SHARE)
+        return;
+    shrink(cache, cache->memory_max - block->memory);
+    block->next_in_bucket = *bucket;
+    *bucket = block_ref(block);
+    list_append(&cache->by_use, &block->by_use);
+    cache->memory += block->memory;
+}

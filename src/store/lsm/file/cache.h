@@ -1,0 +1,22 @@
+/* cache: the most recently used blocks. Indexes and filters share it with data, so memory does not
+ * grow with the state. Belongs to one lane. */
+#pragma once
+
+#include "store/lsm/file/block.h"
+
+struct block_cache {
+    struct block **buckets;
+    size_t bucket_count; /* a power of two */
+    struct list by_use;  /* least recently used first */
+    size_t memory, memory_max;
+    uint64_t hits, misses;
+};
+
+void block_cache_init(struct block_cache *cache, size_t memory_max);
+void block_cache_deinit(struct block_cache *cache);
+void block_cache_clear(struct block_cache *cache);
+
+/* Returns a new reference, or NULL. */
+struct block *block_cache_find(struct block_cache *cache, uint64_t file_number, uint64_t offset);
+/* Takes its own reference, unless the block would displace too much. */
+void block_cache_add(struct block_cache *cache, struct block *block);

@@ -1,0 +1,389 @@
+#include "store/lsm/file/pages.h"
+
+#include <db.h>
+#include <endian.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/param.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/crc32c.h"
+#include "base/defect.h"
+#include "store/fs/sync.h"
+
+enum {
+    PAGE_OVERHEAD = 52, /* Berkeley DB's headers of a queue page with a checksum and of a record */
+    CHECKSUM_SIZE = 4,
+    POOL_SIZE = 1024 * 1024,
+    /* Pages go to the disk in batches: the pool always has clean pages to evict, and a sync of the
+     * raft log waits behind one batch at most. */
+    BATCH_PAGES = 64,
+};
+
+struct open_file {
+    uint64_t number, last_used;
+    DB *database;
+    size_t content_size;    /* of one record */
+    db_recno_t record;      /* the one read last; 0: none */
+    const uint8_t *content; /* of that record; owned by the handle */
+};
+
+struct pages {
+    char *directory;
+    struct file_error *error;
+    DB_ENV *environment; /* opened on demand */
+    struct open_file *open;
+    size_t open_count, open_max;
+    uint64_t clock;
+
+    struct page_output {
+        struct file *file;
+        int descriptor;
+        DB *database;
+        uint8_t *record;
+        size_t page_size, content_size, filled;
+        db_recno_t records;
+    } output;
+};
+
+static void describe(struct pages *pages, const struct file *file, const char *what,
+                     const char *reason) {
+    _cleanup_free_ char *path = file_path(file, pages->directory);
+
+    pthread_mutex_lock(&pages->error->lock);
+    snprintf(pages->error->message, sizeof pages->error->message, "%s %s: %s", path, what, reason);
+    pthread_mutex_unlock(&pages->error->lock);
+}
+
+int pages_damaged(struct pages *pages, const struct file *file, const char *reason) {
+    describe(pages, file, "is damaged", reason);
+    return -EIO;
+}
+
+/* `result` is Berkeley DB's: an errno, or a negative code of its own. */
+static int read_failed(struct pages *pages, const struct file *file, int result) {
+    if (result < 0 || result == EINVAL)
+        return pages_damaged(pages, file, "a page is invalid or has a wrong checksum");
+    describe(pages, file, "cannot be read", strerror(result));
+    return -EIO;
+}
+
+/* ENOMEM means that no page could be evicted; allocations never fail. */
+static int write_failed(struct pages *pages, int result) {
+    if (result == ENOSPC || result == EDQUOT || result == ENOMEM)
+        return -ENOSPC;
+    describe(pages, pages->output.file, "cannot be written", db_strerror(result));
+    return result > 0 ? -result : -EIO;
+}
+
+static void ignore_message(const DB_ENV *environment, const char *prefix, const char *message) {
+    (void)environment;
+    (void)prefix;
+    (void)message;
+}
+
+/* Berkeley DB panics at a wrong checksum. Immutable files need no recovery, so that is ignored. */
+static int open_environment(struct pages *pages) {
+    DB_ENV *environment;
+    int r = db_env_create(&environment, 0);
+
+    if (r != 0)
+        return r;
+    environment->set_errcall(environment, ignore_message);
+    r = environment->set_cachesize(environment, 0, POOL_SIZE, 1);
+    if (r == 0)
+        r = environment->set_flags(environment, DB_NOPANIC | DB_NOMMAP, 1);
+    if (r == 0)
+        r = environment->open(environment, pages->directory, DB_CREATE | DB_PRIVATE | DB_INIT_MPOOL,
+                              0600);
+    if (r == 0)
+        pages->environment = environment;
+    else
+        environment->close(environment, 0);
+    return r;
+}
+
+static void close_environment(struct pages *pages) {
+    DB_ENV *environment = TAKE(pages->environment);
+
+    pages_close(pages, NULL);
+    if (!environment)
+        return;
+    environment->set_flags(environment, DB_NOFLUSH, 1);
+    environment->close(environment, 0);
+}
+
+static int set_format(DB *database, size_t page_size) {
+    int r = database->set_pagesize(database, (uint32_t)page_size);
+
+    if (r == 0)
+        r = database->set_re_len(database, (uint32_t)page_size - PAGE_OVERHEAD);
+    return r != 0 ? r : database->set_flags(database, DB_CHKSUM);
+}
+
+/* Creates the database if a page size is given. */
+static int open_database(struct pages *pages, const struct file *file, size_t page_size, DB **ret) {
+    _cleanup_free_ char *path = file_path(file, pages->directory);
+    int r = pages->environment ? 0 : open_environment(pages);
+    DB *database;
+
+    if (r == 0)
+        r = db_create(&database, pages->environment, 0);
+    if (r != 0)
+        return r;
+    r = page_size > 0 ? set_format(database, page_size) : 0;
+    if (r == 0)
+        r = database->open(database, NULL, strrchr(path, '/') + 1, NULL, DB_QUEUE,
+                           page_size > 0 ? DB_CREATE | DB_TRUNCATE : DB_RDONLY, 0600);
+    if (r == 0)
+        *ret = database;
+    else
+        database->close(database, DB_NOSYNC);
+    return r;
+}
+
+struct pages *pages_new(const char *directory, size_t open_files_max, struct file_error *error) {
+    struct pages *pages = xcalloc(1, sizeof *pages);
+
+    store_sync_init();
+    pages->directory = xstrdup(directory);
+    pages->error = error;
+    pages->open = xcalloc(open_files_max, sizeof *pages->open);
+    pages->open_max = open_files_max;
+    return pages;
+}
+
+struct pages *pages_free(struct pages *pages) {
+    if (!pages)
+        return NULL;
+    check(!pages->output.file);
+    close_environment(pages);
+    free(pages->open);
+    free(pages->directory);
+    free(pages);
+    return NULL;
+}
+
+/* Berkeley DB's own checksum accepts a page from another place or file. */
+static uint32_t checksum_of(const struct file *file, db_recno_t record, struct bytes content) {
+    return htole32(crc32c(file->tag + record, content.data, content.size));
+}
+
+/* ---- reading ---- */
+
+static void close_file(struct pages *pages, struct open_file *open) {
+    open->database->close(open->database, DB_NOSYNC);
+    *open = pages->open[--pages->open_count];
+}
+
+void pages_close(struct pages *pages, const struct file *file) {
+    for (size_t i = pages->open_count; i-- > 0;)
+        if (!file || pages->open[i].number == file->number)
+            close_file(pages, &pages->open[i]);
+}
+
+int pages_check_size(struct pages *pages, const struct file *file) {
+    _cleanup_free_ char *path = file_path(file, pages->directory);
+    struct stat status;
+
+    if (stat(path, &status) < 0)
+        return read_failed(pages, file, errno);
+    if ((uint64_t)status.st_size != file->size)
+        return pages_damaged(pages, file, "its size differs from that in the manifest");
+    return 0;
+}
+
+static int find_or_open(struct pages *pages, const struct file *file, struct open_file **ret) {
+    struct open_file *oldest = pages->open;
+    uint32_t record_size = 0;
+    DB *database = NULL;
+    int r;
+
+    for (size_t i = 0; i < pages->open_count; i++) {
+        if (pages->open[i].number == file->number) {
+            *ret = &pages->open[i];
+            return 0;
+        }
+        if (pages->open[i].last_used < oldest->last_used)
+            oldest = &pages->open[i];
+    }
+    if (pages->open_count == pages->open_max)
+        close_file(pages, oldest);
+    r = open_database(pages, file, 0, &database);
+    if (r != 0)
+        return read_failed(pages, file, r);
+    if (database->get_re_len(database, &record_size) != 0 || record_size <= CHECKSUM_SIZE) {
+        database->close(database, DB_NOSYNC);
+        return read_failed(pages, file, EINVAL);
+    }
+    *ret = &pages->open[pages->open_count++];
+    **ret = (struct open_file){
+        .number = file->number, .database = database, .content_size = record_size - CHECKSUM_SIZE};
+    return 0;
+}
+
+static int read_record(struct pages *pages, const struct file *file, struct open_file *open,
+                       db_recno_t record) {
+    DBT key = {.data = &record, .size = sizeof record}, value = {0};
+    uint32_t checksum;
+    int r;
+
+    if (open->record == record && record != 0)
+        return 0;
+    open->record = 0;
+    r = open->database->get(open->database, NULL, &key, &value, 0);
+    if (r != 0)
+        return read_failed(pages, file, r);
+    open->content = value.data;
+    checksum = checksum_of(file, record, (struct bytes){open->content, open->content_size});
+    if (memcmp(open->content + open->content_size, &checksum, CHECKSUM_SIZE) != 0)
+        return pages_damaged(pages, file, "a page has a wrong checksum or belongs elsewhere");
+    open->record = record;
+    return 0;
+}
+
+int pages_read(struct pages *pages, const struct file *file, uint64_t offset, uint8_t *data,
+               size_t size) {
+    struct open_file *open = NULL;
+    int r = find_or_open(pages, file, &open);
+
+    if (r != 0)
+        return r;
+    open->last_used = ++pages->clock;
+    while (size > 0) {
+        size_t start = offset % open->content_size, part = MIN(size, open->content_size - start);
+
+        r = read_record(pages, file, open, (db_recno_t)(offset / open->content_size + 1));
+        if (r != 0)
+            return r;
+        memcpy(data, open->content + start, part);
+        data += part;
+        offset += part;
+        size -= part;
+    }
+    return 0;
+}
+
+/* ---- writing ---- */
+
+int pages_create(struct pages *pages, struct file *file, size_t page_size) {
+    _cleanup_free_ char *path = file_path(file, pages->directory);
+    struct page_output *output = &pages->output;
+    int r;
+
+    check(!output->file);
+    *output = (struct page_output){
+        .file = file,
+        .record = xmalloc(page_size),
+        .page_size = page_size,
+        .content_size = page_size - PAGE_OVERHEAD - CHECKSUM_SIZE,
+    };
+    output->descriptor = store_open(path, O_WRONLY | O_CREAT | O_TRUNC, 0600);
+    if (output->descriptor < 0)
+        return write_failed(pages, errno);
+    store_skip_library_syncs(true);
+    r = open_database(pages, file, page_size, &output->database);
+    store_skip_library_syncs(false);
+    return r == 0 ? 0 : write_failed(pages, r);
+}
+
+static int write_dirty_pages(struct pages *pages) {
+    DB_MPOOLFILE *pool = pages->output.database->get_mpf(pages->output.database);
+    int r;
+
+    store_skip_library_syncs(true);
+    r = pool->sync(pool);
+    store_skip_library_syncs(false);
+    return r == 0 ? 0 : write_failed(pages, r);
+}
+
+static int put_record(struct pages *pages) {
+    struct page_output *output = &pages->output;
+    db_recno_t record = ++output->records;
+    DBT key = {.data = &record, .size = sizeof record};
+    DBT value = {.data = output->record, .size = (uint32_t)output->content_size + CHECKSUM_SIZE};
+    uint32_t checksum;
+    int r;
+
+    memset(output->record + output->filled, 0, output->content_size - output->filled);
+    output->filled = 0;
+    checksum =
+        checksum_of(output->file, record, (struct bytes){output->record, output->content_size});
+    memcpy(output->record + output->content_size, &checksum, CHECKSUM_SIZE);
+    r = output->database->put(output->database, NULL, &key, &value, 0);
+    if (r != 0)
+        return write_failed(pages, r);
+    if (record % BATCH_PAGES != 0)
+        return 0;
+    r = write_dirty_pages(pages);
+    if (r == 0)
+        store_write_out(output->descriptor, (off_t)output->page_size);
+    return r;
+}
+
+int pages_append(struct pages *pages, struct bytes data) {
+    struct page_output *output = &pages->output;
+    int r = 0;
+
+    while (r == 0 && data.size > 0) {
+        size_t part = MIN(data.size, output->content_size - output->filled);
+
+        memcpy(output->record + output->filled, data.data, part);
+        output->filled += part;
+        data = (struct bytes){data.data + part, data.size - part};
+        if (output->filled == output->content_size)
+            r = put_record(pages);
+    }
+    return r;
+}
+
+static void close_output(struct page_output *output) {
+    store_skip_library_syncs(true);
+    if (output->database)
+        output->database->close(output->database, DB_NOSYNC);
+    store_skip_library_syncs(false);
+    if (output->descriptor >= 0)
+        close(output->descriptor);
+    free(output->record);
+    *output = (struct page_output){0};
+}
+
+/* The pool remembers that a closed file was written, and syncs it by name when it evicts the last
+ * page. That fails if the file has been removed since. A sync of the pool clears the mark. */
+static void forget_writes(struct pages *pages) {
+    store_skip_library_syncs(true);
+    if (pages->environment->memp_sync(pages->environment, NULL) != 0)
+        close_environment(pages);
+    store_skip_library_syncs(false);
+}
+
+int pages_finish(struct pages *pages) {
+    struct page_output *output = &pages->output;
+    int r = output->filled > 0 ? put_record(pages) : 0;
+
+    if (r == 0)
+        r = write_dirty_pages(pages);
+    if (r != 0)
+        return r;
+    if (!DEFECT(MANIFEST_BEFORE_FILES))
+        store_sync_data(output->descriptor);
+    output->file->size = ((uint64_t)output->records + 1) * output->page_size;
+    close_output(output);
+    forget_writes(pages);
+    return 0;
+}
+
+/* Only closing the environment drops the file's dirty pages. */
+void pages_discard(struct pages *pages) {
+    _cleanup_free_ char *path = NULL;
+
+    if (!pages->output.file)
+        return;
+    path = file_path(pages->output.file, pages->directory);
+    close_output(&pages->output);
+    close_environment(pages);
+    (void)unlink(path);
+}

@@ -1,0 +1,43 @@
+/*
+ * pages: stores the content of files in Berkeley DB. Each file is a queue database with one record
+ * per page, written once and without transactions. Unlike a B-tree, a queue fills every page
+ * whatever the size of the values, and finds a record without reading other pages.
+ *
+ * Each lane has its own `struct pages` with a private environment, so nothing is locked, and a
+ * reader never has to write a page. Functions return 0 or a negative errno; damage is -EIO.
+ */
+#pragma once
+
+#include <pthread.h>
+
+#include "store/lsm/file/file.h"
+
+/* The description of the last failure, shared by the lanes. */
+struct file_error {
+    pthread_mutex_t lock;
+    char message[256];
+};
+
+struct pages;
+
+struct pages *pages_new(const char *directory, size_t open_files_max, struct file_error *error);
+/* Takes NULL; returns NULL. */
+struct pages *pages_free(struct pages *pages);
+
+/* Records why a file is damaged, and returns -EIO. */
+int pages_damaged(struct pages *pages, const struct file *file, const char *reason);
+
+/* Checks that the file exists and has its size. */
+int pages_check_size(struct pages *pages, const struct file *file);
+int pages_read(struct pages *pages, const struct file *file, uint64_t offset, uint8_t *data,
+               size_t size);
+/* Closes the file if it is open for reading; NULL: all files. */
+void pages_close(struct pages *pages, const struct file *file);
+
+/* One file is written at a time, and ends with a successful pages_finish() or pages_discard(). */
+int pages_create(struct pages *pages, struct file *file, size_t page_size);
+int pages_append(struct pages *pages, struct bytes data);
+/* Makes the content durable, but not the name. Sets file->size. */
+int pages_finish(struct pages *pages);
+/* Removes the file being written, if there is one. */
+void pages_discard(struct pages *pages);

@@ -1,0 +1,117 @@
+#include "store/lsm/file/reader.h"
+
+#include <errno.h>
+#include <sys/param.h>
+
+#include "store/lsm/file/filter.h"
+
+enum { FILTER_BLOCK_LINES = 64 };
+
+/* Returns a new reference, or NULL if the file is damaged. */
+static struct block *get_block(struct file_reader *reader, const struct file *file,
+                               const struct block_address *address, bool caches) {
+    struct block *block = block_cache_find(&reader->cache, file->number, address->offset);
+    int r;
+
+    if (block)
+        return block;
+    block = block_new(file->number, address);
+    reader->bytes_read += address->size;
+    r = pages_read(reader->pages, file, address->offset, block->data, address->size);
+    if (r == 0 && !block_decode(block))
+        r = pages_damaged(reader->pages, file, "a block is invalid");
+    if (r != 0)
+        return block_unref(block);
+    if (caches)
+        block_cache_add(&reader->cache, block);
+    return block;
+}
+
+int file_may_have(struct file_reader *reader, const struct file *file, uint32_t hash) {
+    uint64_t line = filter_line(hash, file->filter_lines), first = line - line % FILTER_BLOCK_LINES;
+    struct block_address address = {
+        .offset = file->filter_offset + first * FILTER_LINE_SIZE,
+        .size = MIN(file->filter_lines - first, FILTER_BLOCK_LINES) * FILTER_LINE_SIZE,
+    };
+    struct block *block = get_block(reader, file, &address, true);
+    bool found;
+
+    if (!block)
+        return -EIO;
+    found = filter_may_have(block->data + (line - first) * FILTER_LINE_SIZE, hash);
+    block_unref(block);
+    return found ? 0 : ERROR_NOT_FOUND;
+}
+
+void file_cursor_deinit(struct file_cursor *cursor) {
+    for (size_t level = 0; level < FILE_LEVELS; level++)
+        cursor->blocks[level] = block_unref(cursor->blocks[level]);
+}
+
+/* Loads the block that the level above points to. */
+static int load_level(struct file_cursor *cursor, size_t level) {
+    struct block_address address = cursor->file->root;
+    struct block **block = &cursor->blocks[level];
+
+    if (level != LEVEL_ROOT) {
+        struct bytes entry = block_payload(cursor->blocks[level - 1], cursor->positions[level - 1]);
+
+        if (!block_address_decode(&entry, &address)) {
+            pages_damaged(cursor->reader->pages, cursor->file, "its index is invalid");
+            return -EIO;
+        }
+    }
+    if (*block && (*block)->address.offset == address.offset)
+        return 0;
+    block_unref(*block);
+    *block = get_block(cursor->reader, cursor->file, &address,
+                       level != LEVEL_DATA || !cursor->reads_once);
+    return *block ? 0 : -EIO;
+}
+
+static size_t last_position(const struct file_cursor *cursor, size_t level) {
+    return cursor->blocks[level]->address.count - 1;
+}
+
+int file_cursor_step(struct file_cursor *cursor, bool backwards) {
+    size_t level = LEVEL_DATA;
+
+    while (cursor->positions[level] == (backwards ? 0 : last_position(cursor, level)))
+        if (level-- == LEVEL_ROOT)
+            return ERROR_NOT_FOUND;
+    cursor->positions[level] += backwards ? -1 : 1;
+    while (++level < FILE_LEVELS) {
+        int r = load_level(cursor, level);
+
+        if (r != 0)
+            return r;
+        cursor->positions[level] = backwards ? last_position(cursor, level) : 0;
+    }
+    return 0;
+}
+
+int file_cursor_seek(struct file_cursor *cursor, const struct row_key *key, bool backwards) {
+    bool past_end = false;
+
+    for (size_t level = 0; level < FILE_LEVELS; level++) {
+        int r = load_level(cursor, level);
+        size_t position;
+
+        if (r != 0)
+            return r;
+        position = block_search(cursor->blocks[level], key);
+        past_end = position > last_position(cursor, level);
+        if (past_end && !backwards)
+            return ERROR_NOT_FOUND;
+        cursor->positions[level] = position - past_end;
+    }
+    return backwards && !past_end ? file_cursor_step(cursor, true) : 0;
+}
+
+int file_cursor_row(const struct file_cursor *cursor, struct row *ret) {
+    struct row_key key = file_cursor_key(cursor);
+
+    if (row_decode(&key, file_cursor_payload(cursor), ret))
+        return 0;
+    return pages_damaged(cursor->reader->pages, cursor->file, "a row is invalid");
+}

@@ -1,0 +1,44 @@
+/* reader: reads sorted files through a cache, on one lane. Functions return 0, ERROR_NOT_FOUND if
+ * there is no such entry, or -EIO. */
+#pragma once
+
+#include "base/error.h"
+#include "store/lsm/file/cache.h"
+#include "store/lsm/file/pages.h"
+
+struct file_reader {
+    struct pages *pages;
+    struct block_cache cache;
+    uint64_t bytes_read; /* past the cache */
+};
+
+/* Asks the filter. 0: the file may have a key with this row_key_hash(). */
+int file_may_have(struct file_reader *reader, const struct file *file, uint32_t hash);
+
+enum { LEVEL_ROOT, LEVEL_INDEX, LEVEL_DATA, FILE_LEVELS };
+
+/* Set the first three members and zero the rest. */
+struct file_cursor {
+    struct file_reader *reader;
+    const struct file *file;
+    bool reads_once; /* data blocks are not added to the cache */
+    struct block *blocks[FILE_LEVELS];
+    size_t positions[FILE_LEVELS];
+};
+
+/* Releases its blocks. It can seek again, also in another file. */
+void file_cursor_deinit(struct file_cursor *cursor);
+/* To the first entry at or after `key`; backwards, to the last one before it. */
+int file_cursor_seek(struct file_cursor *cursor, const struct row_key *key, bool backwards);
+int file_cursor_step(struct file_cursor *cursor, bool backwards);
+
+/* These point into blocks[LEVEL_DATA]. */
+static inline struct row_key file_cursor_key(const struct file_cursor *cursor) {
+    return block_key(cursor->blocks[LEVEL_DATA], cursor->positions[LEVEL_DATA]);
+}
+
+static inline struct bytes file_cursor_payload(const struct file_cursor *cursor) {
+    return block_payload(cursor->blocks[LEVEL_DATA], cursor->positions[LEVEL_DATA]);
+}
+
+int file_cursor_row(const struct file_cursor *cursor, struct row *ret);

@@ -1,0 +1,89 @@
+/* row: the unit of tables and files, its order, and its encoding. */
+#pragma once
+
+#include "base/memory.h"
+#include "format/state_record.h"
+
+/* The numbers are part of the disk format. */
+enum row_space {
+    SPACE_KEYS,    /* bytes: a user's key; number: the revision at which the version ended */
+    SPACE_SHARED,  /* bytes: the name of a shared record */
+    SPACE_CHANGES, /* bytes: a revision, big-endian; number: the place within it */
+    SPACE_SIZES,   /* number: a revision; see history_bytes_after() */
+    SPACE_VALUES,  /* number: the id of a large value */
+};
+
+/* The number of a key's current version, and of a shared record. */
+#define ROW_CURRENT UINT64_MAX
+
+/* Ordered by space, bytes and number. */
+struct row_key {
+    uint8_t space;
+    struct bytes bytes;
+    uint64_t number;
+};
+
+static inline int row_key_compare(const struct row_key *a, const struct row_key *b) {
+    int order = a->space != b->space ? a->space - b->space : bytes_compare(a->bytes, b->bytes);
+
+    return order != 0 ? order : (a->number > b->number) - (a->number < b->number);
+}
+
+/* Ignores the number, so that all versions of a key have one hash. Part of the disk format. */
+uint32_t row_key_hash(const struct row_key *key);
+
+/* A key that owns its bytes. Zero-initialized is the lowest key. */
+struct saved_key {
+    struct row_key key;
+    uint8_t *memory;
+    size_t capacity;
+};
+
+void saved_key_set(struct saved_key *saved, const struct row_key *key);
+/* Sets it to the lowest key above all that have the space and bytes of `key`. */
+void saved_key_set_after(struct saved_key *saved, const struct row_key *key);
+void saved_key_deinit(struct saved_key *saved);
+
+struct row {
+    struct row_key key;
+    struct state_record record; /* outside SPACE_KEYS, only the value is used */
+    uint64_t value_id;          /* not 0: the value is stored apart, and record.value may be NULL */
+    bool deleted;               /* a tombstone */
+    bool fresh;                 /* it hides no record of an older table or run */
+};
+
+enum { ROW_HEADER_MAX = 64 };
+
+/* A row's payload is this header, followed by row_inline_value(). Returns the header's size. */
+size_t row_encode_header(const struct row *row, uint8_t ret[static ROW_HEADER_MAX]);
+/* The row points into the key's bytes and the payload. False: the payload is invalid. */
+bool row_decode(const struct row_key *key, struct bytes payload, struct row *ret);
+
+static inline struct bytes row_inline_value(const struct row *row) {
+    return (struct bytes){row->record.value, row->value_id ? 0 : row->record.value_size};
+}
+
+/* A weight approximates bytes on disk, but does not depend on a row's neighbours. Sums of weights
+ * therefore give the exact share of garbage. */
+static inline uint64_t weight_of(size_t key_size, size_t value_size) {
+    return key_size + value_size + 16;
+}
+
+static inline uint64_t row_weight(const struct row *row) {
+    return weight_of(row->key.bytes.size, row_inline_value(row).size);
+}
+
+/* What an old version adds to the size of the history, with the change that ended it. */
+static inline uint64_t version_bytes(size_t key_size, size_t value_size) {
+    return 2 * key_size + value_size + 48;
+}
+
+/* One term of that size. */
+struct ended_version {
+    uint64_t end, bytes;
+};
+
+/* An old version or a piece of changes expires when the floor reaches this revision. */
+uint64_t row_end(const struct row_key *key);
+/* The key of a piece of changes, which points into *memory. */
+struct row_key row_key_of_changes(uint64_t revision, uint32_t number, uint64_t *memory);

@@ -1,0 +1,25 @@
+/* writer: writes one sorted file. Functions return 0 or a negative errno. */
+#pragma once
+
+#include "store/lsm/file/pages.h"
+
+struct file_writer {
+    struct pages *pages;
+    struct file *file; /* created on disk with the first row */
+    size_t page_size;
+    uint64_t offset; /* bytes of content written */
+    struct block_builder data, index, root;
+    struct buffer hashes; /* for the filter */
+};
+
+void file_writer_init(struct file_writer *writer, struct pages *pages, enum file_kind kind,
+                      uint64_t number, size_t page_size);
+/* Removes the file unless it was finished. Does nothing for a zero-initialized writer. */
+void file_writer_deinit(struct file_writer *writer);
+
+/* Keys must ascend. The payload is `header` followed by `value`. */
+int file_writer_add(struct file_writer *writer, const struct row_key *key, struct bytes header,
+                    struct bytes value);
+int file_writer_add_row(struct file_writer *writer, const struct row *row);
+/* Makes the content durable. The file must have a row. */
+int file_writer_finish(struct file_writer *writer);

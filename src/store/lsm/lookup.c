@@ -1,0 +1,152 @@
+#include "store/lsm/lookup.h"
+
+#include <errno.h>
+
+void found_row_deinit(struct found_row *found) {
+    found->block = block_unref(found->block);
+}
+
+/* The first row with the key's space and bytes, and at least its number. */
+static int find_in_file(struct file_reader *reader, const struct file *file,
+                        const struct row_key *key, uint32_t hash, struct found_row *found) {
+    struct file_cursor cursor = {.reader = reader, .file = file};
+    struct row row;
+    int r = file_may_have(reader, file, hash);
+
+    if (r != 0)
+        return r;
+    r = file_cursor_seek(&cursor, key, false);
+    if (r == 0)
+        row.key = file_cursor_key(&cursor);
+    if (r == 0 && (row.key.space != key->space || bytes_compare(row.key.bytes, key->bytes) != 0))
+        r = ERROR_NOT_FOUND;
+    if (r == 0)
+        r = file_cursor_row(&cursor, &row);
+    if (r == 0) {
+        found_row_deinit(found);
+        *found = (struct found_row){row, TAKE(cursor.blocks[LEVEL_DATA])};
+    }
+    file_cursor_deinit(&cursor);
+    return r;
+}
+
+static struct file_entry *covering(const struct file_list *files, const struct row_key *key) {
+    size_t index = file_list_search(files, key);
+
+    if (index == files->count || row_key_compare(key, &files->items[index].file->first.key) < 0)
+        return NULL;
+    return &files->items[index];
+}
+
+int lookup_current(struct file_reader *reader, const struct layout *layout,
+                   const struct row_key *key, uint32_t hash, struct found_row *found) {
+    int r = ERROR_NOT_FOUND;
+
+    for (size_t i = layout->run_count; r == ERROR_NOT_FOUND && i-- > 0;) {
+        const struct sorted_run *run = &layout->runs[i];
+        const struct file_entry *entry = covering(&run->files, key);
+
+        if (entry && row_key_compare(key, &run->start.key) >= 0)
+            r = find_in_file(reader, entry->file, key, hash, found);
+    }
+    return r;
+}
+
+/* A key's versions are in order across the files, so the first that ends later decides. */
+int lookup_old(struct file_reader *reader, const struct layout *layout, struct bytes key,
+               uint64_t revision, struct found_row *found) {
+    const struct row_key wanted = {SPACE_KEYS, key, revision + 1};
+    uint32_t hash = row_key_hash(&wanted);
+    int r = ERROR_NOT_FOUND;
+
+    for (size_t i = 0; r == ERROR_NOT_FOUND && i < layout->history.count; i++) {
+        const struct file *file = layout->history.items[i].file;
+
+        if (file->first_modify <= revision && revision < file->last_end)
+            r = find_in_file(reader, file, &wanted, hash, found);
+    }
+    return r == 0 && found->row.record.modify_revision > revision ? ERROR_NOT_FOUND : r;
+}
+
+struct file_entry *lookup_value_file(const struct layout *layout, uint64_t id) {
+    return covering(&layout->values, &(struct row_key){SPACE_VALUES, .number = id});
+}
+
+void value_encode_header(const struct row *row, struct buffer *ret) {
+    uint8_t numbers[2 * VARINT_SIZE_MAX];
+    uint8_t *end =
+        varint_put(varint_put(numbers, row->record.modify_revision), row->key.bytes.size);
+
+    ret->size = 0;
+    buffer_append(ret, numbers, (size_t)(end - numbers));
+    buffer_append(ret, row->key.bytes.data, row->key.bytes.size);
+}
+
+int value_decode(const struct file_cursor *cursor, struct row *ret) {
+    struct bytes rest = file_cursor_payload(cursor);
+    uint64_t size;
+
+    *ret = (struct row){.value_id = file_cursor_key(cursor).number};
+    if (!varint_take(&rest, &ret->record.modify_revision) || !varint_take(&rest, &size) ||
+        size > rest.size)
+        return pages_damaged(cursor->reader->pages, cursor->file, "a value is invalid");
+    ret->key = (struct row_key){SPACE_KEYS, {rest.data, size}, ROW_CURRENT};
+    ret->record.value = rest.data + size;
+    ret->record.value_size = rest.size - size;
+    return 0;
+}
+
+int lookup_value(struct file_cursor *cursor, const struct layout *layout, struct row *row) {
+    const struct file_entry *entry = lookup_value_file(layout, row->value_id);
+    struct row stored;
+    int r;
+
+    if (!entry)
+        return -EIO;
+    if (cursor->blocks[LEVEL_ROOT] &&
+        cursor->blocks[LEVEL_ROOT]->file_number != entry->file->number)
+        file_cursor_deinit(cursor);
+    cursor->file = entry->file;
+    r = file_cursor_seek(cursor, &(struct row_key){SPACE_VALUES, .number = row->value_id}, false);
+    if (r == 0)
+        r = value_decode(cursor, &stored);
+    if (r < 0)
+        return r;
+    if (r != 0 || stored.value_id != row->value_id ||
+        stored.record.value_size != row->record.value_size)
+        return pages_damaged(cursor->reader->pages, entry->file, "a value is missing");
+    row->record.value = stored.record.value;
+    return 0;
+}
+
+int history_bytes_after(struct file_reader *reader, const struct file *file, uint64_t revision,
+                        uint64_t *ret) {
+    _cleanup_(file_cursor_deinit) struct file_cursor cursor = {.reader = reader, .file = file};
+    struct bytes payload;
+    int r;
+
+    *ret = revision < file->first_end ? file->version_bytes : 0;
+    if (revision < file->first_end || revision >= file->last_end)
+        return 0;
+    r = file_cursor_seek(&cursor, &(struct row_key){SPACE_SIZES, .number = revision + 1}, false);
+    if (r != 0)
+        return r < 0 ? r : 0;
+    payload = file_cursor_payload(&cursor);
+    return varint_take(&payload, ret) ? 0 : pages_damaged(reader->pages, file, "a size is invalid");
+}
+
+int lookup_history_bytes(struct file_reader *reader, const struct layout *layout, uint64_t revision,
+                         uint64_t *ret) {
+    uint64_t sum = 0;
+
+    for (size_t i = 0; i < layout->history.count; i++) {
+        uint64_t bytes;
+        int r = history_bytes_after(reader, layout->history.items[i].file, revision, &bytes);
+
+        if (r != 0)
+            return r;
+        sum += bytes;
+    }
+    *ret = sum;
+    return 0;
+}

@@ -1,0 +1,38 @@
+/* lookup: finds single rows in a layout. Functions return 0, ERROR_NOT_FOUND or -EIO. */
+#pragma once
+
+#include "store/lsm/file/reader.h"
+#include "store/lsm/layout.h"
+
+/* A row with the block that it points into. Zero-initialize it; a lookup replaces its content. */
+struct found_row {
+    struct row row;
+    struct block *block;
+};
+
+void found_row_deinit(struct found_row *found);
+
+/* The newest row in the runs, which may be a tombstone. `hash` is the key's row_key_hash(). */
+int lookup_current(struct file_reader *reader, const struct layout *layout,
+                   const struct row_key *key, uint32_t hash, struct found_row *found);
+/* The old version that is visible at a revision. */
+int lookup_old(struct file_reader *reader, const struct layout *layout, struct bytes key,
+               uint64_t revision, struct found_row *found);
+
+/* The entry of the value file that covers an id; NULL: none does. */
+struct file_entry *lookup_value_file(const struct layout *layout, uint64_t id);
+/* Sets row->record.value, which is valid while the cursor stays where it is. */
+int lookup_value(struct file_cursor *cursor, const struct layout *layout, struct row *row);
+
+/* An entry of a value file names the key and modify revision of its version, by which garbage
+ * collection finds out whether it is still needed. */
+void value_encode_header(const struct row *row, struct buffer *ret);
+int value_decode(const struct file_cursor *cursor, struct row *ret);
+
+/* The sum of version_bytes() over the versions in a history file that end after a revision. The
+ * file has that sum for each end, in SPACE_SIZES. */
+int history_bytes_after(struct file_reader *reader, const struct file *file, uint64_t revision,
+                        uint64_t *ret);
+/* The same for all history files. */
+int lookup_history_bytes(struct file_reader *reader, const struct layout *layout, uint64_t revision,
+                         uint64_t *ret);

@@ -1,0 +1,12 @@
+/* manifest: a layout on disk. Replacing this file is the only way in which a state changes. */
+#pragma once
+
+#include "store/lsm/layout.h"
+
+#define MANIFEST_NAME "manifest"
+
+/* Makes the names in the directory durable, and then the new manifest. After an error (a negative
+ * errno) the old manifest is still in place. */
+int manifest_write(const char *directory, const struct layout *layout);
+/* -EBADMSG: it is damaged. */
+int manifest_read(const char *directory, struct layout **ret);

@@ -1,0 +1,157 @@
+/*
+ * Merging runs. The newest runs are merged when they fill a tier, and all runs when they hold too
+ * much garbage. A merge proceeds in key order, one output file per step, and drops each input file
+ * that it has passed. So it needs little space, survives a restart, and lets flushes and merges of
+ * newer runs go first.
+ */
+#include <sys/param.h>
+
+#include "base/defect.h"
+#include "store/lsm/cursor.h"
+#include "store/lsm/merge/merge.h"
+
+enum {
+    READ_FILES_MAX = 4,   /* worth of input in one step */
+    REUSED_FILES_MAX = 8, /* in one step */
+};
+
+static uint64_t run_weight(const struct sorted_run *run) {
+    struct file_totals totals = {0};
+
+    file_list_add_totals(&run->files, &totals);
+    return totals.weight;
+}
+
+/* The output of the newest merge in progress, or NULL. */
+static struct sorted_run *find_output(const struct layout *layout) {
+    for (size_t i = layout->run_count; i-- > 0;)
+        if (layout->runs[i].inputs > 0)
+            return &layout->runs[i];
+    return NULL;
+}
+
+/* How many of the newest runs to start merging; 0: none. */
+static size_t choose_inputs(const struct merge_step *step) {
+    const struct layout *layout = step->layout;
+    const struct sorted_run *output = find_output(layout);
+    size_t busy = output ? (size_t)(output - layout->runs) + 1 + output->inputs : 0, best = 0;
+    uint64_t total = 0, garbage;
+
+    for (size_t count = 1; count <= layout->run_count - busy; count++) {
+        uint64_t weight = run_weight(&layout->runs[layout->run_count - count]);
+
+        if (is_full_tier(count, weight, total))
+            best = count;
+        total += weight;
+    }
+    if (output || layout->run_count < 2)
+        return best;
+    garbage = total - layout->header.live_weight;
+    return step->merges_all || step_wants_to_collect(step, garbage, total) ? layout->run_count
+                                                                           : best;
+}
+
+/* Moves an input file to the output without copying it. */
+static int reuse_file(struct merge_step *step, struct lsm_cursor *cursor, struct file *file,
+                      struct file_list *output) {
+    _cleanup_(saved_key_deinit) struct saved_key next = {0};
+    int r = step_finish_file(step, output, output->count);
+
+    if (r != 0)
+        return r;
+    file_list_append(output, file);
+    step_begin_file(step, FILE_KEYS);
+    saved_key_set_after(&next, &file->last.key);
+    return lsm_cursor_seek(cursor, &next.key);
+}
+
+/* Stops at the first row of the next step. ERROR_NOT_FOUND: the merge is complete. */
+static int copy_rows(struct merge_step *step, struct lsm_cursor *cursor, struct file_list *output) {
+    int r = lsm_cursor_seek(cursor, &cursor->low);
+    uint64_t read_max = step->reader->bytes_read + READ_FILES_MAX * step->sizes.file;
+    uint64_t written = 0, reused = 0;
+
+    while (r == 0 && written < step->sizes.file && reused < REUSED_FILES_MAX &&
+           step->reader->bytes_read < read_max) {
+        struct file *file = lsm_cursor_whole_file(cursor);
+
+        if (file && file->weight >= step->sizes.file / 4) {
+            reused++;
+            r = reuse_file(step, cursor, file, output);
+            continue;
+        }
+        if (DEFECT(MERGE_DROPS_TOMBSTONES))
+            cursor->row.fresh = true;
+        written += row_weight(&cursor->row);
+        r = step_add_current(step, &cursor->row);
+        if (r == 0)
+            r = lsm_cursor_next(cursor);
+    }
+    return r;
+}
+
+static void consume_inputs(struct sorted_run *output, const struct row_key *next) {
+    for (struct sorted_run *run = output + 1; run <= output + output->inputs; run++) {
+        saved_key_set(&run->start, next);
+        for (size_t passed = file_list_search(&run->files, next); passed > 0; passed--)
+            file_list_remove(&run->files, 0);
+    }
+}
+
+static void complete(struct layout *layout, struct sorted_run *output) {
+    size_t index = (size_t)(output - layout->runs);
+
+    for (; output->inputs > 0; output->inputs--)
+        layout_remove_run(layout, index + 1);
+    if (output->files.count == 0)
+        layout_remove_run(layout, index);
+}
+
+static int continue_merge(struct merge_step *step, struct sorted_run *output) {
+    _cleanup_(lsm_cursor_deinit) struct lsm_cursor cursor = {
+        .reader = step->reader, .high.space = SPACE_CHANGES, .reads_once = true};
+    int r, copied;
+
+    for (size_t i = output->inputs; i > 0; i--)
+        lsm_cursor_add_run(&cursor, output + i);
+    step_begin_file(step, FILE_KEYS);
+    copied = copy_rows(step, &cursor, &output->files);
+    r = copied < 0 ? copied : step_finish_file(step, &output->files, output->files.count);
+    if (r != 0)
+        return r;
+    if (copied == ERROR_NOT_FOUND)
+        complete(step->layout, output);
+    else
+        consume_inputs(output, &cursor.row.key);
+    return 0;
+}
+
+/* Until a merge ends, the consumed part of one file of each input exists twice. */
+static uint64_t scratch_for(const struct merge_step *step, size_t inputs) {
+    const struct layout *layout = step->layout;
+    uint64_t total = 0, held = step->sizes.file;
+
+    for (size_t i = layout->run_count - inputs; i < layout->run_count; i++) {
+        uint64_t weight = run_weight(&layout->runs[i]);
+
+        total += weight;
+        held += MIN(weight, step->sizes.file) / 2;
+    }
+    return MIN(held, inputs == layout->run_count ? layout->header.live_weight : total);
+}
+
+int merge_keys(struct merge_step *step) {
+    struct layout *layout = step->layout;
+    size_t inputs = choose_inputs(step);
+    struct sorted_run *output = find_output(layout);
+
+    step->merges_all = false;
+    if (inputs > 0 && step_has_scratch(step, scratch_for(step, inputs))) {
+        output = layout_insert_run(layout, layout->run_count - inputs);
+        output->inputs = inputs;
+    } else if (!output ||
+               !step_has_scratch(step, MIN(step->sizes.file, layout->header.live_weight))) {
+        return 0;
+    }
+    return continue_merge(step, output);
+}

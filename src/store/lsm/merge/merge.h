@@ -1,0 +1,17 @@
+/* merge: the kinds of step. Each sets step->changed if it had something to do. */
+#pragma once
+
+#include "store/lsm/merge/step.h"
+#include "store/lsm/table.h"
+
+/* Writes a frozen table as a new run, a history file and a value file. */
+int flush_table(struct merge_step *step, const struct table *table);
+
+/* Each of these writes about one file, if a merge of its kind is due. */
+int merge_keys(struct merge_step *step);
+int merge_history(struct merge_step *step);
+int merge_values(struct merge_step *step);
+
+/* These remove files that hold nothing but garbage, which needs no space. */
+int drop_expired_history(struct merge_step *step);
+void drop_dead_values(struct merge_step *step);

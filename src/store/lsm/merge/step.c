@@ -1,0 +1,194 @@
+#include "store/lsm/merge/step.h"
+
+#include <sys/param.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "store/lsm/lookup.h"
+
+enum {
+    FILE_SIZE_DEFAULT = 8 * 1024 * 1024,
+    PAGE_SIZE_MIN = 512,
+    PAGE_SIZE_MAX = 8192,
+    TIER_WIDTH = 4,
+    /* A merged history file keeps at most this many files' worth of large values alive. */
+    HISTORY_SPAN = 8,
+};
+
+struct lsm_sizes lsm_sizes_for(size_t file_size) {
+    struct lsm_sizes sizes = {.file = file_size ?: FILE_SIZE_DEFAULT, .page = PAGE_SIZE_MAX};
+
+    while (sizes.page > PAGE_SIZE_MIN && sizes.page > sizes.file / 16)
+        sizes.page /= 2;
+    sizes.large_value = sizes.page / 16;
+    return sizes;
+}
+
+void step_unlink(const char *directory, struct file_list *files) {
+    for (size_t i = 0; i < files->count; i++) {
+        _cleanup_free_ char *path = file_path(files->items[i].file, directory);
+
+        (void)unlink(path);
+    }
+    file_list_deinit(files);
+}
+
+void step_end(struct merge_step *step, bool keep) {
+    file_writer_deinit(&step->writer);
+    buffer_deinit(&step->buffer);
+    pages_close(step->reader->pages, NULL);
+    block_cache_clear(&step->reader->cache);
+    if (!keep)
+        step_unlink(step->directory, &step->created);
+    file_list_deinit(&step->created);
+}
+
+/* ---- writing files ---- */
+
+void step_begin_file(struct merge_step *step, enum file_kind kind) {
+    check(!step->writer.file);
+    file_writer_init(&step->writer, step->reader->pages, kind, step->layout->next_file_number,
+                     step->sizes.page);
+    if (kind == FILE_HISTORY)
+        step->writer.file->first_end = step->writer.file->first_modify = UINT64_MAX;
+    step->buffer.size = 0;
+    step->changed = true;
+}
+
+/* This thread is the only writer, so the counter needs no locked instruction. */
+static void count_progress(struct merge_step *step, uint64_t weight) {
+    if (step->progress)
+        atomic_store_explicit(step->progress, *step->progress + weight, memory_order_relaxed);
+}
+
+int step_add_current(struct merge_step *step, const struct row *row) {
+    if (row->deleted && row->fresh)
+        return 0;
+    count_progress(step, row_weight(row));
+    return file_writer_add_row(&step->writer, row);
+}
+
+int step_add_history(struct merge_step *step, const struct row *row) {
+    struct ended_version ended = {row_end(&row->key),
+                                  version_bytes(row->key.bytes.size, row->record.value_size)};
+    struct file *file = step->writer.file;
+
+    file->first_end = MIN(file->first_end, ended.end);
+    file->last_end = MAX(file->last_end, ended.end);
+    if (row->key.space == SPACE_KEYS) {
+        file->first_modify = MIN(file->first_modify, row->record.modify_revision);
+        file->version_bytes += ended.bytes;
+        file->large_values += row->value_id != 0;
+        buffer_append(&step->buffer, &ended, sizeof ended);
+    }
+    count_progress(step, row_weight(row));
+    return file_writer_add_row(&step->writer, row);
+}
+
+int step_add_value(struct merge_step *step, const struct row *row) {
+    uint64_t weight = weight_of(row->key.bytes.size, row->record.value_size);
+
+    step->writer.file->weight += weight;
+    count_progress(step, weight);
+    value_encode_header(row, &step->buffer);
+    return file_writer_add(&step->writer, &(struct row_key){SPACE_VALUES, .number = row->value_id},
+                           buffer_bytes(&step->buffer),
+                           (struct bytes){row->record.value, row->record.value_size});
+}
+
+static int compare_ends(const void *a, const void *b) {
+    const struct ended_version *left = a, *right = b;
+
+    return (left->end > right->end) - (left->end < right->end);
+}
+
+/* For history_bytes_after(). */
+static int add_sizes(struct merge_step *step) {
+    struct ended_version *ended = (struct ended_version *)step->buffer.data;
+    size_t count = step->buffer.size / sizeof *ended;
+    uint64_t left = step->writer.file->version_bytes;
+    int r = 0;
+
+    if (count > 0)
+        qsort(ended, count, sizeof *ended, compare_ends);
+    for (size_t i = 0; r == 0 && i < count; left -= ended[i++].bytes) {
+        struct row_key key = {SPACE_SIZES, .number = ended[i].end};
+        uint8_t sum[VARINT_SIZE_MAX];
+        struct bytes payload = {sum, (size_t)(varint_put(sum, left) - sum)};
+
+        if (i == 0 || ended[i].end != ended[i - 1].end)
+            r = file_writer_add(&step->writer, &key, payload, (struct bytes){0});
+    }
+    return r;
+}
+
+int step_finish_file(struct merge_step *step, struct file_list *list, size_t index) {
+    struct file *file = step->writer.file;
+    int r = file->kind == FILE_HISTORY ? add_sizes(step) : 0;
+
+    if (r == 0 && file->rows > 0)
+        r = file_writer_finish(&step->writer);
+    if (r == 0 && file->rows > 0) {
+        step->layout->next_file_number++;
+        file_list_append(&step->created, file);
+        file_list_insert(list, index, file);
+    }
+    file_writer_deinit(&step->writer);
+    return r;
+}
+
+void step_release_value(struct merge_step *step, const struct row *row) {
+    struct file_entry *entry;
+
+    if (row->value_id == 0)
+        return;
+    entry = lookup_value_file(step->layout, row->value_id);
+    check(entry);
+    entry->dead += weight_of(row->key.bytes.size, row->record.value_size);
+    check(entry->dead <= entry->file->weight);
+}
+
+/* ---- thresholds ---- */
+
+bool step_wants_to_collect(const struct merge_step *step, uint64_t garbage, uint64_t total) {
+    switch (step->mode) {
+    case MERGE_BUSY:
+        return garbage > MAX(total / 4, 2 * step->sizes.file);
+    case MERGE_QUIET:
+        return garbage > MAX(total / 8, step->sizes.file / 64);
+    default:
+        return garbage > MAX(total / 32, step->sizes.file / 64);
+    }
+}
+
+bool step_has_scratch(struct merge_step *step, uint64_t weight) {
+    bool enough = weight + weight / 8 <= step->scratch;
+
+    step->lacks_scratch |= !enough;
+    return enough;
+}
+
+/* The oldest input at least triples, so a row is rewritten a logarithmic number of times. */
+bool is_full_tier(size_t count, uint64_t oldest, uint64_t others) {
+    return count >= TIER_WIDTH && 2 * oldest <= others;
+}
+
+size_t step_count_small_files(struct merge_step *step, const struct file_list *list) {
+    uint64_t weight = 0, span = 0, best_weight = 0;
+    size_t best = 0;
+
+    for (size_t count = 1; count <= list->count; count++) {
+        const struct file *file = list->items[list->count - count].file;
+
+        weight += file->weight;
+        span += file->version_bytes;
+        if (file->weight > step->sizes.file / 8 || weight > step->sizes.file ||
+            span > HISTORY_SPAN * step->sizes.file)
+            break;
+        if (is_full_tier(count, file->weight, weight - file->weight)) {
+            best = count;
+            best_weight = weight;
+        }
+    }
+    return step_has_scratch(step, best_weight) ? best : 0;
+}

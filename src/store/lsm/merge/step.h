@@ -1,0 +1,64 @@
+/*
+ * step: one bounded change of a layout: a flush, or a part of a merge. It writes new files and
+ * edits a private copy of the layout, so a failure leaves the state as it was. Functions return 0
+ * or a negative errno.
+ */
+#pragma once
+
+#include "store/lsm/file/reader.h"
+#include "store/lsm/file/writer.h"
+#include "store/lsm/layout.h"
+#include "store/lsm/merge/mode.h"
+
+/* The other sizes follow from that of files, so that tests reach all code with little data. */
+struct lsm_sizes {
+    size_t file, page;
+    size_t large_value; /* a value of this size is stored apart from its key */
+};
+
+/* 0: the default. */
+struct lsm_sizes lsm_sizes_for(size_t file_size);
+
+struct merge_step {
+    /* Set by the caller: */
+    const char *directory;
+    struct file_reader *reader;
+    struct lsm_sizes sizes;
+    struct layout *layout; /* the private copy */
+    uint64_t floor;        /* what ends at or before it is dropped */
+    enum merge_mode mode;
+    uint64_t scratch;           /* bytes of disk that a merge may use */
+    bool merges_all;            /* tombstones slow down scans; merge_keys() clears it */
+    _Atomic uint64_t *progress; /* grows by the weight of each row written; may be NULL */
+
+    bool changed;       /* the layout */
+    bool lacks_scratch; /* a merge is due, but was not started */
+    struct file_list created;
+    struct file_writer writer;
+    struct buffer buffer; /* belongs to the file being written */
+};
+
+/* Removes the created files from the disk, unless `keep` is set. Does not free the layout. */
+void step_end(struct merge_step *step, bool keep);
+/* Removes files from the disk and empties the list. The next start removes what this cannot. */
+void step_unlink(const char *directory, struct file_list *files);
+
+/* One file is written at a time. Each kind has its own function to add a row. */
+void step_begin_file(struct merge_step *step, enum file_kind kind);
+int step_add_current(struct merge_step *step, const struct row *row);
+int step_add_history(struct merge_step *step, const struct row *row);
+int step_add_value(struct merge_step *step, const struct row *row);
+/* Inserts the file into a list of the layout, unless it is empty. */
+int step_finish_file(struct merge_step *step, struct file_list *list, size_t index);
+
+/* Counts the large value of a row that is dropped, if it has one, as garbage. */
+void step_release_value(struct merge_step *step, const struct row *row);
+
+/* Whether `garbage` of `total` bytes is worth rewriting files for. */
+bool step_wants_to_collect(const struct merge_step *step, uint64_t garbage, uint64_t total);
+/* Whether there is space for a file of that weight. Sets lacks_scratch if not. */
+bool step_has_scratch(struct merge_step *step, uint64_t weight);
+/* Whether to merge `count` runs or files, given the weights of the oldest and of the others. */
+bool is_full_tier(size_t count, uint64_t oldest, uint64_t others);
+/* How many files at the end of a list are small enough to become one; 0: too few. */
+size_t step_count_small_files(struct merge_step *step, const struct file_list *list);

@@ -1,0 +1,129 @@
+/* Garbage collection of value files. Rows refer to a value by its id, not its place, so
+ * neighbouring files can be rewritten as one without touching any key. */
+#include "store/lsm/lookup.h"
+#include "store/lsm/merge/merge.h"
+
+enum { READ_FILES_MAX = 4, INPUTS_MAX = 64 }; /* in one step */
+
+static uint64_t live_weight(const struct file_entry *entry) {
+    return entry->file->weight - entry->dead;
+}
+
+static double dead_share(const struct file_entry *entry) {
+    return (double)entry->dead / (double)entry->file->weight;
+}
+
+void drop_dead_values(struct merge_step *step) {
+    struct file_list *values = &step->layout->values;
+
+    for (size_t i = values->count; i-- > 0;)
+        if (live_weight(&values->items[i]) == 0) {
+            file_list_remove(values, i);
+            step->changed = true;
+        }
+}
+
+/* ERROR_NOT_FOUND: no row refers to the value. */
+static int find_owner(struct merge_step *step, const struct row *value) {
+    _cleanup_(found_row_deinit) struct found_row found = {0};
+    int r =
+        lookup_current(step->reader, step->layout, &value->key, row_key_hash(&value->key), &found);
+
+    if (r < 0 || (r == 0 && found.row.value_id == value->value_id))
+        return r;
+    r = lookup_old(step->reader, step->layout, value->key.bytes, value->record.modify_revision,
+                   &found);
+    return r == 0 && found.row.value_id != value->value_id ? ERROR_NOT_FOUND : r;
+}
+
+static int copy_live_values(struct merge_step *step, const struct file_entry *entry) {
+    _cleanup_(file_cursor_deinit) struct file_cursor cursor = {step->reader, entry->file,
+                                                               .reads_once = true};
+    uint64_t expected = step->writer.file->weight + live_weight(entry);
+    int r = file_cursor_seek(&cursor, &entry->file->first.key, false);
+
+    while (r == 0) {
+        struct row value;
+
+        r = value_decode(&cursor, &value);
+        if (r == 0 && entry->dead > 0)
+            r = find_owner(step, &value);
+        if (r == 0)
+            r = step_add_value(step, &value);
+        if (r >= 0)
+            r = file_cursor_step(&cursor, false);
+    }
+    if (r < 0)
+        return r;
+    if (step->writer.file->weight != expected)
+        return pages_damaged(step->reader->pages, entry->file,
+                             "its values in use differ from the manifest");
+    return 0;
+}
+
+static int rewrite(struct merge_step *step, size_t first, size_t count) {
+    struct file_list *values = &step->layout->values;
+
+    step_begin_file(step, FILE_VALUES);
+    while (count-- > 0) {
+        int r = copy_live_values(step, &values->items[first]);
+
+        if (r != 0)
+            return r;
+        file_list_remove(values, first);
+    }
+    return step_finish_file(step, values, first);
+}
+
+struct selection {
+    size_t first, count;
+    uint64_t live, total;
+    double dead_share; /* of the file that it started with */
+};
+
+/* Adds a neighbour that is nearly as dead or not much larger, so that files do not dwindle. */
+static bool extend(const struct merge_step *step, struct selection *selection, size_t index) {
+    const struct file_entry *entry = &step->layout->values.items[index];
+    uint64_t live = selection->live + live_weight(entry);
+    uint64_t total = selection->total + entry->file->weight;
+    bool small = entry->file->weight <= step->sizes.file / 8 && live <= 4 * selection->live;
+
+    if (live > step->sizes.file || live > step->scratch / 2 ||
+        total > READ_FILES_MAX * step->sizes.file || selection->count == INPUTS_MAX ||
+        (!small && dead_share(entry) < 0.9 * selection->dead_share))
+        return false;
+    selection->live = live;
+    selection->total = total;
+    selection->count++;
+    return true;
+}
+
+static int collect(struct merge_step *step) {
+    const struct file_list *values = &step->layout->values;
+    const struct file_entry *best = values->items;
+    struct selection selection;
+
+    for (size_t i = 1; i < values->count; i++)
+        if (dead_share(&values->items[i]) > dead_share(best))
+            best = &values->items[i];
+    if (!step_has_scratch(step, live_weight(best)))
+        return 0;
+    selection = (struct selection){(size_t)(best - values->items), 1, live_weight(best),
+                                   best->file->weight, dead_share(best)};
+    for (size_t i = selection.first + 1; i < values->count && extend(step, &selection, i);)
+        i++;
+    while (selection.first > 0 && extend(step, &selection, selection.first - 1))
+        selection.first--;
+    return rewrite(step, selection.first, selection.count);
+}
+
+int merge_values(struct merge_step *step) {
+    const struct file_list *values = &step->layout->values;
+    struct file_totals totals = layout_totals(step->layout, FILE_VALUES);
+    size_t small;
+
+    if (step_wants_to_collect(step, totals.dead, totals.weight))
+        return collect(step);
+    small = step_count_small_files(step, values);
+    return small > 0 ? rewrite(step, values->count - small, small) : 0;
+}

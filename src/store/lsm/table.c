@@ -1,0 +1,420 @@
+#include "store/lsm/table.h"
+
+#include <sys/param.h>
+
+#include "base/arena.h"
+#include "base/check.h"
+
+enum {
+    LEVELS_MAX = 12,
+    SLOTS_MIN = 64,
+    /* A node that finds no free slot within this distance is only in the skip list. So keys that
+     * were chosen for their equal hashes cost little more than others. */
+    PROBES_MAX = 8,
+};
+
+struct version {
+    struct state_record record;
+    uint64_t value_id;
+    uint64_t since;    /* the end of the previous version; never decreases within a node */
+    uint32_t sequence; /* the savepoint before it was added */
+    bool deleted, inherited;
+};
+
+struct table_node {
+    struct version **versions; /* oldest first */
+    uint32_t count, capacity;
+    struct row_key key;
+    struct table_node *next[]; /* on each of its levels; the key's bytes follow */
+};
+
+struct slot {
+    struct table_node *node;
+    uint32_t hash;
+};
+
+struct version_place {
+    const struct table_node *node;
+    uint32_t index;
+};
+
+struct undo {
+    struct table_node *node;
+    size_t ended_size;
+};
+
+struct table {
+    unsigned references;
+    struct arena node_memory, version_memory; /* separate, so that a search touches few pages */
+    size_t keys, bytes;
+    struct table_node *head; /* before all nodes, on all levels */
+    uint64_t random;
+    struct slot *slots;
+    size_t slot_count; /* a power of two, at least twice the keys */
+    uint32_t sequence;
+    uint64_t first_value_id;
+    size_t large_value;
+    struct buffer own_values, inherited_values; /* struct version_place */
+    struct buffer ended;                        /* struct ended_version */
+    struct buffer undo_log;                     /* struct undo */
+};
+
+struct table *table_new(uint64_t first_value_id, size_t large_value) {
+    struct table *table = xcalloc(1, sizeof *table);
+
+    table->head = xcalloc(1, sizeof *table->head + LEVELS_MAX * sizeof(struct table_node *));
+    table->slot_count = SLOTS_MIN;
+    table->slots = xcalloc(SLOTS_MIN, sizeof *table->slots);
+    table->first_value_id = first_value_id;
+    table->large_value = large_value;
+    return table_ref(table);
+}
+
+struct table *table_ref(struct table *table) {
+    table->references++;
+    return table;
+}
+
+struct table *table_unref(struct table *table) {
+    if (!table || --table->references > 0)
+        return NULL;
+    arena_deinit(&table->node_memory);
+    arena_deinit(&table->version_memory);
+    buffer_deinit(&table->own_values);
+    buffer_deinit(&table->inherited_values);
+    buffer_deinit(&table->ended);
+    buffer_deinit(&table->undo_log);
+    free(table->slots);
+    free(table->head);
+    free(table);
+    return NULL;
+}
+
+size_t table_keys(const struct table *table) {
+    return table->keys;
+}
+
+size_t table_bytes(const struct table *table) {
+    return table->bytes + 2 * table->keys * sizeof *table->slots;
+}
+
+/* ---- finding nodes ---- */
+
+/* The last node before the key, or the head; optionally that of each level. */
+static struct table_node *descend(const struct table *table, const struct row_key *key,
+                                  struct table_node **ret_path) {
+    struct table_node *node = table->head, *after = NULL;
+
+    for (int level = LEVELS_MAX - 1; level >= 0; level--) {
+        while (node->next[level] != after && row_key_compare(&node->next[level]->key, key) < 0)
+            node = node->next[level];
+        after = node->next[level];
+        if (ret_path)
+            ret_path[level] = node;
+    }
+    return node;
+}
+
+/* The slot of the key, or the empty one that it would get. NULL: all are taken. */
+static struct slot *probe(const struct table *table, const struct row_key *key, uint32_t hash) {
+    for (size_t i = 0; i < PROBES_MAX; i++) {
+        struct slot *slot = &table->slots[(hash + i) & (table->slot_count - 1)];
+
+        if (!slot->node || (slot->hash == hash && row_key_compare(&slot->node->key, key) == 0))
+            return slot;
+    }
+    return NULL;
+}
+
+static void give_slot(struct table *table, struct table_node *node, uint32_t hash) {
+    struct slot *slot = probe(table, &node->key, hash);
+
+    if (slot)
+        *slot = (struct slot){node, hash};
+}
+
+static void grow_slots(struct table *table) {
+    free(table->slots);
+    table->slot_count *= 4;
+    table->slots = xcalloc(table->slot_count, sizeof *table->slots);
+    for (struct table_node *node = table->head->next[0]; node; node = node->next[0])
+        give_slot(table, node, row_key_hash(&node->key));
+}
+
+static struct table_node *find_node(const struct table *table, const struct row_key *key,
+                                    uint32_t hash) {
+    const struct slot *slot = probe(table, key, hash);
+    struct table_node *node;
+
+    if (slot)
+        return slot->node;
+    node = descend(table, key, NULL)->next[0];
+    return node && row_key_compare(&node->key, key) == 0 ? node : NULL;
+}
+
+/* ---- changes ---- */
+
+static void *take(struct table *table, struct arena *memory, size_t size) {
+    table->bytes += size;
+    return arena_take(memory, size);
+}
+
+/* Each level has a quarter of the nodes of the one below. */
+static size_t choose_levels(struct table *table) {
+    size_t levels = 1;
+
+    table->random = table->random * 6364136223846793005ULL + 1442695040888963407ULL;
+    for (uint64_t bits = table->random; levels < LEVELS_MAX && bits >> 62 == 0; bits <<= 2)
+        levels++;
+    return levels;
+}
+
+struct table_node *table_node_for(struct table *table, const struct row_key *key, uint32_t hash) {
+    struct table_node *path[LEVELS_MAX], *node = find_node(table, key, hash);
+    size_t levels;
+
+    if (node)
+        return node;
+    levels = choose_levels(table);
+    node = take(table, &table->node_memory,
+                sizeof *node + levels * sizeof(struct table_node *) + key->bytes.size);
+    *node = (struct table_node){.key = *key};
+    node->key.bytes.data = (const uint8_t *)&node->next[levels];
+    if (key->bytes.size > 0)
+        memcpy(&node->next[levels], key->bytes.data, key->bytes.size);
+    descend(table, key, path);
+    for (size_t level = 0; level < levels; level++) {
+        node->next[level] = path[level]->next[level];
+        path[level]->next[level] = node;
+    }
+    if (++table->keys > table->slot_count / 2)
+        grow_slots(table);
+    else
+        give_slot(table, node, hash);
+    return node;
+}
+
+static struct buffer *values_of(struct table *table, const struct version *version) {
+    return version->inherited ? &table->inherited_values : &table->own_values;
+}
+
+static void append(struct table *table, struct table_node *node, const struct version *from) {
+    bool copies = !(from->inherited && from->value_id);
+    size_t size = copies ? from->record.value_size : 0;
+    struct version *version = take(table, &table->version_memory, sizeof *version + size);
+    struct version_place place = {node, node->count};
+    struct undo undo = {node, table->ended.size};
+
+    *version = *from;
+    version->sequence = table->sequence++;
+    version->record.value = copies ? (const uint8_t *)(version + 1) : NULL;
+    if (size > 0)
+        memcpy(version + 1, from->record.value, size);
+    if (node->count == node->capacity) {
+        struct version **old = node->versions;
+
+        node->capacity = 2 * node->capacity + 2;
+        node->versions = take(table, &table->node_memory, node->capacity * sizeof(void *));
+        for (uint32_t i = 0; i < node->count; i++)
+            node->versions[i] = old[i];
+    }
+    node->versions[node->count++] = version;
+    if (version->value_id)
+        buffer_append(values_of(table, version), &place, sizeof place);
+    buffer_append(&table->undo_log, &undo, sizeof undo);
+}
+
+void table_inherit(struct table *table, struct table_node *node, const struct row *row) {
+    struct version version = {row->record, row->value_id, row->record.modify_revision,
+                              .inherited = true};
+
+    check(node->count == 0 && !row->deleted);
+    if (node->key.space != SPACE_KEYS)
+        version.record.value_size = 0; /* it has no history */
+    append(table, node, &version);
+}
+
+/* The row number of one of `count` versions, or 0 if it is not part of the history. */
+static uint64_t number_of(const struct table_node *node, uint32_t index, uint32_t count) {
+    const struct version *version = node->versions[index];
+    uint64_t end;
+
+    if (index + 1 == count)
+        return node->key.number;
+    end = node->versions[index + 1]->since;
+    return version->deleted || version->since == end ? 0 : end;
+}
+
+uint64_t table_add(struct table *table, struct table_node *node, const struct state_record *record,
+                   uint64_t revision) {
+    const struct version *previous = node->count > 0 ? node->versions[node->count - 1] : NULL;
+    struct version version = {.since = revision, .deleted = !record};
+    struct ended_version ended;
+
+    if (record)
+        version.record = *record;
+    if (previous)
+        version.since = MAX(revision, previous->since);
+    /* A value file repeats the key. */
+    if (node->key.space == SPACE_KEYS &&
+        version.record.value_size >= MAX(table->large_value, 2 * node->key.bytes.size))
+        version.value_id = table_next_value_id(table);
+    append(table, node, &version);
+    if (!previous)
+        return 0;
+    ended.end = number_of(node, node->count - 2, node->count);
+    ended.bytes = version_bytes(node->key.bytes.size, previous->record.value_size);
+    if (ended.end != 0)
+        buffer_append(&table->ended, &ended, sizeof ended);
+    return ended.end;
+}
+
+uint32_t table_savepoint(const struct table *table) {
+    return table->sequence;
+}
+
+void table_undo(struct table *table, uint32_t savepoint) {
+    for (; table->sequence > savepoint; table->sequence--) {
+        const struct version *version;
+        struct undo undo;
+
+        check(table->undo_log.size > 0);
+        table->undo_log.size -= sizeof undo;
+        memcpy(&undo, table->undo_log.data + table->undo_log.size, sizeof undo);
+        version = undo.node->versions[--undo.node->count];
+        if (version->value_id)
+            values_of(table, version)->size -= sizeof(struct version_place);
+        table->ended.size = undo.ended_size;
+    }
+}
+
+void table_keep(struct table *table) {
+    table->undo_log.size = 0;
+}
+
+/* ---- reading ---- */
+
+static void make_row(const struct table_node *node, uint32_t index, uint32_t count,
+                     struct row *ret) {
+    const struct version *version = node->versions[index];
+
+    *ret = (struct row){node->key, version->record, version->value_id, version->deleted,
+                        !node->versions[0]->inherited};
+    ret->key.number = number_of(node, index, count);
+}
+
+bool table_node_latest(const struct table_node *node, struct row *ret) {
+    if (node->count > 0)
+        make_row(node, node->count - 1, node->count, ret);
+    return node->count > 0;
+}
+
+/* Moves to a node's first or last version. */
+static void enter(struct table_cursor *cursor, const struct table_node *node, bool last) {
+    cursor->node = node;
+    cursor->count = node->count;
+    while (cursor->count > 0 && node->versions[cursor->count - 1]->sequence >= cursor->savepoint)
+        cursor->count--;
+    cursor->index = cursor->count > 0 && (last || !cursor->with_old) ? cursor->count - 1 : 0;
+}
+
+/* Moves on to the first version that ends at or after a revision. */
+static void skip_versions(struct table_cursor *cursor, uint64_t end) {
+    for (uint32_t high = cursor->count; cursor->index + 1 < high;) {
+        uint32_t middle = (cursor->index + high) / 2;
+
+        if (cursor->node->versions[middle]->since < end)
+            cursor->index = middle;
+        else
+            high = middle;
+    }
+}
+
+static bool is_at_row(const struct table_cursor *cursor) {
+    return cursor->count > 0 && (cursor->index + 1 == cursor->count ||
+                                 number_of(cursor->node, cursor->index, cursor->count) != 0);
+}
+
+bool table_cursor_step(struct table_cursor *cursor, bool backwards) {
+    do {
+        const struct table_node *node = cursor->node;
+
+        if (backwards ? cursor->with_old && cursor->index > 0 : cursor->index + 1 < cursor->count) {
+            cursor->index += backwards ? -1 : 1;
+            continue;
+        }
+        node = backwards ? descend(cursor->table, &node->key, NULL) : node->next[0];
+        if (!node || node == cursor->table->head)
+            return false;
+        enter(cursor, node, backwards);
+    } while (!is_at_row(cursor));
+    return true;
+}
+
+bool table_cursor_seek(struct table_cursor *cursor, const struct row_key *key, bool backwards) {
+    const struct table_node *before = descend(cursor->table, key, NULL), *node = before->next[0];
+
+    if (!node) {
+        enter(cursor, before, true);
+        return backwards && (is_at_row(cursor) || table_cursor_step(cursor, true));
+    }
+    enter(cursor, node, false);
+    if (node->key.space == key->space && bytes_compare(node->key.bytes, key->bytes) == 0)
+        skip_versions(cursor, key->number);
+    return (!backwards && is_at_row(cursor)) || table_cursor_step(cursor, backwards);
+}
+
+void table_cursor_row(const struct table_cursor *cursor, struct row *ret) {
+    make_row(cursor->node, cursor->index, cursor->count, ret);
+}
+
+bool table_get(const struct table *table, uint32_t savepoint, const struct row_key *key,
+               uint32_t hash, struct row *ret) {
+    struct table_cursor cursor = {table, savepoint, .with_old = key->number != ROW_CURRENT};
+    const struct table_node *node =
+        find_node(table, &(struct row_key){key->space, key->bytes, ROW_CURRENT}, hash);
+
+    if (node)
+        enter(&cursor, node, false);
+    if (cursor.count == 0)
+        return false;
+    skip_versions(&cursor, key->number);
+    while (!is_at_row(&cursor))
+        cursor.index++;
+    table_cursor_row(&cursor, ret);
+    return true;
+}
+
+uint64_t table_first_value_id(const struct table *table) {
+    return table->first_value_id;
+}
+
+uint64_t table_next_value_id(const struct table *table) {
+    return table->first_value_id + table->own_values.size / sizeof(struct version_place);
+}
+
+static bool row_at(const struct buffer *places, uint64_t index, struct row *ret) {
+    const struct version_place *place = (const struct version_place *)places->data;
+
+    if (index >= places->size / sizeof *place)
+        return false;
+    make_row(place[index].node, place[index].index, place[index].node->count, ret);
+    return true;
+}
+
+void table_large_value(const struct table *table, uint64_t id, struct row *ret) {
+    check(row_at(&table->own_values, id - table->first_value_id, ret));
+}
+
+bool table_inherited_value(const struct table *table, size_t index, struct row *ret) {
+    return row_at(&table->inherited_values, index, ret);
+}
+
+uint64_t table_history_bytes(const struct table *table, uint64_t floor) {
+    const struct ended_version *ended = (const struct ended_version *)table->ended.data;
+    uint64_t bytes = 0;
+
+    for (size_t i = 0; i < table->ended.size / sizeof *ended; i++)
+        bytes += ended[i].end > floor ? ended[i].bytes : 0;
+    return bytes;
+}

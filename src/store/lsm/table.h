@@ -1,0 +1,72 @@
+/*
+ * table: recent changes in memory. A skip list orders the keys, and a hash table finds one in fewer
+ * steps. Each key has all its versions, and nothing is overwritten, so a reader can ignore what was
+ * added after a savepoint. Only one lane changes a table; others may read it once it is frozen.
+ */
+#pragma once
+
+#include "store/lsm/file/row.h"
+
+struct table;
+struct table_node;
+
+/* As a savepoint for reading: everything. */
+#define TABLE_LATEST UINT32_MAX
+
+/* Values of keys get an id from `first_value_id` on if they have `large_value` bytes or more. */
+struct table *table_new(uint64_t first_value_id, size_t large_value);
+struct table *table_ref(struct table *table);
+/* Takes NULL; returns NULL. */
+struct table *table_unref(struct table *table);
+
+/* Both include what was undone. */
+size_t table_keys(const struct table *table);
+size_t table_bytes(const struct table *table);
+
+/* ---- changes ---- */
+
+/* Finds or adds the node of a key. A new one has no version. `hash` is its row_key_hash(). */
+struct table_node *table_node_for(struct table *table, const struct row_key *key, uint32_t hash);
+/* Gives a node without versions the current row of an older table or run. */
+void table_inherit(struct table *table, struct table_node *node, const struct row *row);
+/* Copies a version, or with record NULL adds a tombstone. Returns the revision at which the
+ * previous version of a user's key ends, or 0 if that adds nothing to the history. */
+uint64_t table_add(struct table *table, struct table_node *node, const struct state_record *record,
+                   uint64_t revision);
+
+/* Changes since a savepoint can be undone, until table_keep(). */
+uint32_t table_savepoint(const struct table *table);
+void table_undo(struct table *table, uint32_t savepoint);
+void table_keep(struct table *table);
+
+/* ---- reading; rows stay valid as long as the table ---- */
+
+/* The node's latest version, which may be a tombstone. False: it has none. */
+bool table_node_latest(const struct table_node *node, struct row *ret);
+/* The first row of that key or name with a number of at least key->number. */
+bool table_get(const struct table *table, uint32_t savepoint, const struct row_key *key,
+               uint32_t hash, struct row *ret);
+
+/* Set the first three members. */
+struct table_cursor {
+    const struct table *table;
+    uint32_t savepoint;
+    bool with_old; /* also visits old versions */
+    const struct table_node *node;
+    uint32_t index, count; /* of the node's versions */
+};
+
+/* As for a file_cursor. False: there is no such row. */
+bool table_cursor_seek(struct table_cursor *cursor, const struct row_key *key, bool backwards);
+bool table_cursor_step(struct table_cursor *cursor, bool backwards);
+void table_cursor_row(const struct table_cursor *cursor, struct row *ret);
+
+uint64_t table_first_value_id(const struct table *table);
+uint64_t table_next_value_id(const struct table *table);
+/* The version with that id, which is the table's. One that was never visible has number 0. */
+void table_large_value(const struct table *table, uint64_t id, struct row *ret);
+/* The same for the index-th inherited version that has an id. False: there are no more. */
+bool table_inherited_value(const struct table *table, size_t index, struct row *ret);
+
+/* The sum of version_bytes() over versions that table_add() ended after a revision. */
+uint64_t table_history_bytes(const struct table *table, uint64_t floor);

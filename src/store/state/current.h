@@ -1,0 +1,33 @@
+/* current: the file that names the directory of the state in use, and the directories beside it.
+ * Functions return a negative errno. */
+#pragma once
+
+#include "base/error.h"
+#include "store/lsm/layout.h"
+
+/* What an administrator does with a node whose state can't be used. */
+#define STATE_REJOIN                                                                          \
+    "To rejoin: stop this node; run `raftkvctl remove-server NAME` on another one; move the " \
+    "data directory away; start it; run `raftkvctl add-voter NAME ADDRESS`."
+
+/* The caller frees the name. -ENOENT: there is no `current`. Other errors as for state_open(). */
+int state_read_current(const char *directory, char **ret_name, struct failure *failure);
+int state_write_current(const char *directory, const char *name);
+
+/* Creates directory/state-N with an N above all that exist. The caller frees the name. */
+int state_make_next_directory(const char *directory, char **ret_name);
+/* Creates the empty directory of the first state, in place of what an interrupted start left.
+ * -EEXIST: there is a state that no such start has left. */
+int state_begin_first(const char *directory, const char *name);
+
+/* Removes a directory of files. */
+int state_remove_path(const char *path);
+/* Removes all states but the current one, and the marker of state_begin_first(). */
+int state_remove_leftovers(const char *directory, const char *current);
+/* Removes the sorted files that are not in a list from layout_files(). */
+int state_remove_unlisted(const char *path, const struct file_list *files);
+/* Logs that obsolete files could not be removed. */
+void state_say_left_over(const char *directory, int error);
+
+/* 1: it is empty; 0: it is not. */
+int state_is_empty_directory(const char *directory);

@@ -1,0 +1,133 @@
+/* Reading one key or shared record. */
+#include "store/state/state_internal.h"
+
+#include "base/defect.h"
+
+int state_check_revision(const struct state *state, uint64_t revision) {
+    if (state->layout && revision != 0 && revision < state_lower_to_pin(state, state->header.floor))
+        return ERROR_COMPACTED;
+    return state_check_open(state);
+}
+
+static bool find_in_table(const struct state *state, size_t table, const struct row_key *key,
+                          uint32_t hash, struct row *ret) {
+    if (!state->tables[table] || (table == STATE_FROZEN && DEFECT(FROZEN_TABLE_NOT_READ)))
+        return false;
+    return table_get(state->tables[table], state_visible_in(state, table), key, hash, ret);
+}
+
+static int find_in_runs(struct state *state, const struct row_key *key, uint32_t hash,
+                        struct found_row *found) {
+    int r;
+
+    if (state->last_lookup.valid && row_key_compare(key, &state->last_lookup.key.key) == 0) {
+        if (state->last_lookup.result == 0) {
+            found_row_deinit(found);
+            *found = (struct found_row){state->found.row, block_ref(state->found.block)};
+        }
+        return state->last_lookup.result;
+    }
+    r = lookup_current(&state->owner->reader, state->layout, key, hash, found);
+    if (r >= 0 && found == &state->found && state->in_transaction) {
+        state->last_lookup.valid = true;
+        state->last_lookup.result = r;
+        saved_key_set(&state->last_lookup.key, r == 0 ? &found->row.key : key);
+    }
+    return r;
+}
+
+int state_find_below(struct state *state, const struct row_key *key, uint32_t hash,
+                     struct found_row *found) {
+    int r = 0;
+
+    if (!find_in_table(state, STATE_FROZEN, key, hash, &found->row))
+        r = find_in_runs(state, key, hash, found);
+    return r == 0 && found->row.deleted ? ERROR_NOT_FOUND : r;
+}
+
+static int find_old(struct state *state, struct bytes key, uint32_t hash, uint64_t revision,
+                    struct found_row *found) {
+    const struct row_key wanted = {SPACE_KEYS, key, revision + 1};
+
+    state->last_lookup.valid = false;
+    for (size_t i = 0; i < STATE_TABLES; i++)
+        if (find_in_table(state, i, &wanted, hash, &found->row) &&
+            found->row.key.number != ROW_CURRENT && found->row.record.modify_revision <= revision)
+            return 0;
+    return lookup_old(&state->owner->reader, state->layout, key, revision, found);
+}
+
+int state_find(struct state *state, const struct row_key *key, uint64_t revision,
+               struct found_row *found) {
+    uint32_t hash = row_key_hash(key);
+    int r;
+
+    if (find_in_table(state, STATE_ACTIVE, key, hash, &found->row))
+        r = found->row.deleted ? ERROR_NOT_FOUND : 0;
+    else
+        r = state_find_below(state, key, hash, found);
+    if (r < 0 || revision == 0 || revision == STATE_CURRENT ||
+        (r == 0 && found->row.record.modify_revision <= revision))
+        return r;
+    return find_old(state, key->bytes, hash, revision, found);
+}
+
+int state_complete_row(struct state *state, struct file_cursor *cursor, bool headers_only,
+                       struct row *row) {
+    struct row owner;
+
+    if (headers_only)
+        row->record.value = NULL;
+    if (headers_only || row->record.value)
+        return 0;
+    if (row->value_id < state->layout->next_value_id)
+        return lookup_value(cursor, state->layout, row);
+    /* The active table has inherited this version from the frozen one. */
+    table_large_value(state->tables[STATE_FROZEN], row->value_id, &owner);
+    row->record.value = owner.record.value;
+    return 0;
+}
+
+static int get(struct state *state, const struct row_key *key, uint64_t revision, bool headers_only,
+               struct state_record *ret) {
+    int r = state_check_revision(state, revision);
+    struct row row;
+
+    state->last_lookup.valid = false;
+    if (r == 0)
+        r = state_find(state, key, revision, &state->found);
+    if (r != 0)
+        return r;
+    row = state->found.row;
+    r = state_complete_row(state, &state->value, headers_only, &row);
+    if (r == 0)
+        *ret = row.record;
+    return r;
+}
+
+int state_get_at(struct state *state, struct bytes key, uint64_t revision, bool headers_only,
+                 struct state_record *ret) {
+    return get(state, &(struct row_key){SPACE_KEYS, key, ROW_CURRENT}, revision, headers_only, ret);
+}
+
+int state_get(struct state *state, const void *key, size_t key_size, struct state_record *ret) {
+    return state_get_at(state, (struct bytes){key, key_size}, 0, false, ret);
+}
+
+int state_get_header(struct state *state, const void *key, size_t key_size,
+                     struct state_record *ret) {
+    int r = state_get_at(state, (struct bytes){key, key_size}, 0, true, ret);
+
+    if (r == 0)
+        ret->value_size = 0;
+    return r;
+}
+
+int state_get_shared(struct state *state, struct bytes name, struct bytes *ret) {
+    struct state_record record;
+    int r = get(state, &(struct row_key){SPACE_SHARED, name, ROW_CURRENT}, 0, false, &record);
+
+    if (r == 0)
+        *ret = (struct bytes){record.value, record.value_size};
+    return r;
+}

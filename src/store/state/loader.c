@@ -1,0 +1,203 @@
+/* Items gather in a table, which is flushed like that of a state. The manifest comes last. */
+#include "store/state/loader.h"
+
+#include "base/check.h"
+#include "base/defect.h"
+#include "store/fs/sync.h"
+#include "store/lsm/manifest.h"
+#include "store/state/current.h"
+#include "store/state/state_internal.h"
+
+enum { OPEN_FILES_MAX = 16, CACHE_SIZE = 64 * 1024, MERGE_STEPS_PER_FLUSH = 3 };
+
+struct loader {
+    char *directory, *name, *path;
+    struct lsm_sizes sizes;
+    struct file_error error;
+    struct file_reader reader;
+    struct layout *layout;
+    struct table *table;
+    bool finished;
+    bool current; /* `current` may name it */
+};
+
+int loader_open(struct loader **ret, const struct state_options *options) {
+    struct loader *loader;
+    char *name;
+    int r = state_make_next_directory(options->directory, &name);
+
+    if (r < 0)
+        return r;
+    loader = xcalloc(1, sizeof *loader);
+    loader->directory = xstrdup(options->directory);
+    loader->name = name;
+    loader->path = xasprintf("%s/%s", options->directory, name);
+    loader->sizes = lsm_sizes_for(options->file_size);
+    pthread_mutex_init(&loader->error.lock, NULL);
+    loader->reader.pages = pages_new(loader->path, OPEN_FILES_MAX, &loader->error);
+    block_cache_init(&loader->reader.cache, CACHE_SIZE);
+    loader->layout = layout_new();
+    loader->table = table_new(loader->layout->next_value_id, loader->sizes.large_value);
+    *ret = loader;
+    return 0;
+}
+
+struct loader *loader_free(struct loader *loader) {
+    if (!loader)
+        return NULL;
+    pages_free(loader->reader.pages);
+    block_cache_deinit(&loader->reader.cache);
+    pthread_mutex_destroy(&loader->error.lock);
+    layout_unref(loader->layout);
+    table_unref(loader->table);
+    if (!loader->current)
+        (void)state_remove_path(loader->path); /* or the next start does */
+    free(loader->directory);
+    free(loader->name);
+    free(loader->path);
+    free(loader);
+    return NULL;
+}
+
+const char *loader_path(const struct loader *loader) {
+    return loader->path;
+}
+
+static int take_step(struct loader *loader, bool flushes) {
+    struct merge_step step = {
+        .directory = loader->path,
+        .reader = &loader->reader,
+        .sizes = loader->sizes,
+        .layout = layout_copy(loader->layout),
+        .scratch = UINT64_MAX,
+    };
+    int r = flushes ? flush_table(&step, loader->table) : merge_keys(&step);
+    struct file_list dropped;
+
+    if (r == 0 && !step.changed)
+        r = merge_history(&step);
+    step_end(&step, true);
+    dropped = layout_dropped_files(loader->layout, step.layout);
+    step_unlink(loader->path, &dropped);
+    layout_unref(loader->layout);
+    loader->layout = step.layout;
+    return r;
+}
+
+static int flush(struct loader *loader) {
+    int r = take_step(loader, true);
+
+    table_unref(loader->table);
+    loader->table = table_new(loader->layout->next_value_id, loader->sizes.large_value);
+    for (size_t i = 0; r == 0 && i < MERGE_STEPS_PER_FLUSH; i++)
+        r = take_step(loader, false);
+    return r;
+}
+
+/* Each old version gets a node of its own, so the order of items does not matter. */
+static int add(struct loader *loader, const struct row_key *key,
+               const struct state_record *record) {
+    struct table_node *node = table_node_for(loader->table, key, row_key_hash(key));
+    struct row row;
+
+    check(!loader->finished);
+    if (table_node_latest(node, &row))
+        return -EEXIST;
+    table_add(loader->table, node, record, 0);
+    table_keep(loader->table);
+    if (key->number == ROW_CURRENT && table_node_latest(node, &row))
+        lsm_header_count(&loader->layout->header, &row, 1);
+    return table_bytes(loader->table) >= loader->sizes.file ? flush(loader) : 0;
+}
+
+int loader_add_version(struct loader *loader, struct bytes key, const struct state_record *record,
+                       uint64_t end) {
+    if (end <= record->modify_revision)
+        return 0;
+    return add(loader, &(struct row_key){SPACE_KEYS, key, end}, record);
+}
+
+int loader_add_shared(struct loader *loader, struct bytes name, struct bytes data) {
+    return add(loader, &(struct row_key){SPACE_SHARED, name, ROW_CURRENT},
+               &(struct state_record){.value = data.data, .value_size = data.size});
+}
+
+int loader_add_changes(struct loader *loader, struct change_place last, struct bytes changes) {
+    uint64_t memory;
+    struct row_key key = row_key_of_changes(last.revision, last.number, &memory);
+
+    return add(loader, &key,
+               &(struct state_record){.value = changes.data, .value_size = changes.size});
+}
+
+int loader_finish(struct loader *loader, const struct loader_summary *summary) {
+    int r = flush(loader);
+    struct lsm_header *header = &loader->layout->header;
+
+    header->applied_index = summary->applied_index;
+    header->applied_term = summary->applied_term;
+    header->installed_index = summary->installed_index;
+    header->configuration_index = summary->configuration_index;
+    header->protocol = summary->protocol;
+    header->floor = summary->floor;
+    header->complete_from = summary->complete_from;
+    copy_configuration(&loader->layout->configuration, summary->configuration);
+    if (r == 0)
+        r = lookup_history_bytes(&loader->reader, loader->layout, header->floor,
+                                 &header->history_bytes);
+    if (r == 0)
+        r = manifest_write(loader->path, loader->layout);
+    if (r == 0)
+        r = store_sync_directory(loader->directory);
+    loader->finished = r == 0;
+    return r;
+}
+
+/* An error can follow the rename. If `current` cannot even be read, it may name this state. */
+static bool may_be_current(const struct loader *loader) {
+    _cleanup_free_ char *name = NULL;
+    int r = state_read_current(loader->directory, &name, NULL);
+
+    return r == 0 ? strcmp(name, loader->name) == 0 : r != ERROR_UNSUPPORTED && r != -ENOENT;
+}
+
+int loader_make_current(struct loader *loader, bool *ret_done) {
+    int r;
+
+    check(loader->finished && !loader->current);
+    r = state_write_current(loader->directory, loader->name);
+    *ret_done = loader->current = r == 0 || may_be_current(loader);
+    return r;
+}
+
+static int replace(struct loader *loader, struct state *state, struct failure *failure) {
+    _cleanup_free_ char *old = xstrdup(state->path);
+    bool done;
+    int r;
+
+    if (DEFECT(SWITCH_NOT_ATOMIC))
+        (void)state_remove_path(old);
+    r = loader_make_current(loader, &done);
+    if (r != 0) {
+        failure_set(failure, r == -ENOSPC && !done ? ERROR_NO_SPACE : ERROR_INTERNAL,
+                    "Can't write %s/current: %s.", state->directory, strerror(-r));
+        return done ? -EIO : r;
+    }
+    state_unload(state);
+    if (state_load(state, loader->name, failure) != 0)
+        return -EIO;
+    r = state_remove_path(old);
+    if (r < 0 && r != -ENOENT)
+        state_say_left_over(old, r);
+    return 0;
+}
+
+int loader_switch(struct loader *loader, struct state *state, struct failure *failure) {
+    int r;
+
+    check(!state->in_transaction);
+    pthread_mutex_lock(&state->maintenance.lock);
+    r = replace(loader, state, failure);
+    pthread_mutex_unlock(&state->maintenance.lock);
+    return r;
+}

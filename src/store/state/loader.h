@@ -1,0 +1,51 @@
+/*
+ * loader: builds a state in a new directory beside the current one, in bounded memory. A crash
+ * leaves the one or the other complete; state_open() removes what `current` does not name.
+ *
+ * Functions run one at a time, on any lane, and return a negative errno. After an error in adding
+ * or finishing, the loader can only be freed.
+ */
+#pragma once
+
+#include "store/state/history.h"
+
+struct loader;
+
+/* options->directory must exist, and may hold a state of any format, open or not. */
+int loader_open(struct loader **ret, const struct state_options *options);
+/* Removes the new directory, unless `current` may name it. Takes NULL; returns NULL. */
+struct loader *loader_free(struct loader *loader);
+/* The new directory. Owned by the loader. */
+const char *loader_path(const struct loader *loader);
+
+/*
+ * These can be mixed in any order, but each item is added once, and the old versions of one key
+ * oldest first. Current versions (end STATE_CURRENT) in key order, followed by shared records in
+ * name order, need no merging.
+ */
+int loader_add_version(struct loader *loader, struct bytes key, const struct state_record *record,
+                       uint64_t end);
+int loader_add_shared(struct loader *loader, struct bytes name, struct bytes data);
+int loader_add_changes(struct loader *loader, struct change_place last, struct bytes changes);
+
+struct loader_summary {
+    uint64_t applied_index, applied_term;
+    uint64_t installed_index;
+    uint64_t configuration_index; /* 0: none */
+    struct bytes configuration;
+    uint32_t protocol;
+    uint64_t floor;         /* the applied index if no history was added */
+    uint64_t complete_from; /* see state_complete_from() */
+};
+/* Makes the new state durable. */
+int loader_finish(struct loader *loader, const struct loader_summary *summary);
+
+/* Names the finished state in `current`, while no state is open. Earlier releases refuse the
+ * directory from then on. On failure, *ret_done says whether it may have happened anyway. */
+int loader_make_current(struct loader *loader, bool *ret_done);
+/*
+ * The same for an open state, which then serves the new content; its old files are removed. On the
+ * state lane, between transactions. -ENOSPC: nothing has changed, and it can be retried. After
+ * other errors the node has to stop.
+ */
+int loader_switch(struct loader *loader, struct state *state, struct failure *failure);

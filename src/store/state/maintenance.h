@@ -1,0 +1,39 @@
+/*
+ * maintenance: flushes and merges, in steps that each write about one table or file. A step is
+ * prepared and finished on the state lane, between transactions. In between it runs on any other
+ * lane, and reads only what is immutable. There is one step at a time.
+ */
+#pragma once
+
+#include "store/lsm/merge/mode.h"
+#include "store/state/state.h"
+
+struct state_backlog {
+    uint64_t durable_index; /* the applied index of the files */
+    uint64_t weight;        /* of commits in the active table, see state_weight(); 0: none */
+    unsigned merge_steps;   /* to take between two flushes, for merges to keep up */
+};
+struct state_backlog state_get_backlog(const struct state *state);
+
+/* On any thread. Whether scans have spent more time on the table's tombstones than a flush takes.
+ */
+bool state_wants_flush(const struct state *state);
+/* On any thread. Whether a step that does not flush may have something to do. */
+bool state_wants_merge(const struct state *state);
+/* On any thread. About how many bytes the step has written. */
+uint64_t state_step_progress(const struct state *state);
+
+struct state_step_options {
+    bool flush; /* the frozen table, or else the active one; otherwise merge */
+    enum merge_mode mode;
+    uint64_t scratch; /* bytes of disk that a merge may use; a flush is not limited */
+};
+
+void state_prepare_step(struct state *state, const struct state_step_options *options);
+void state_run_step(struct state *state);
+/* A negative errno: the files are as before, nothing is lost, and the step can be repeated.
+ * ERROR_NO_SPACE: a merge is due, but needs more scratch space. */
+int state_finish_step(struct state *state);
+
+/* All three, on the calling thread. */
+int state_take_step(struct state *state, const struct state_step_options *options);

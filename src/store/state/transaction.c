@@ -1,0 +1,159 @@
+/* Changing the state, one transaction at a time. Nothing here writes to the disk. */
+#include "store/state/state_internal.h"
+
+#include "base/check.h"
+
+static struct state_savepoint savepoint(const struct state *state) {
+    return (struct state_savepoint){state->header, table_savepoint(state->tables[STATE_ACTIVE])};
+}
+
+static void undo(struct state *state, const struct state_savepoint *to) {
+    table_undo(state->tables[STATE_ACTIVE], to->table);
+    state->header = to->header;
+    state_forget(state);
+}
+
+int state_begin(struct state *state) {
+    int r = state_check_open(state);
+
+    check(state->owner == state && !state->in_transaction);
+    if (r == 0 && !state->merges_later)
+        r = state_maintain(state);
+    if (r != 0)
+        return r;
+    state->before_transaction = savepoint(state);
+    state->pending_configuration.size = 0;
+    state->in_transaction = true;
+    return 0;
+}
+
+/* Finds the key's node, and brings its current row into the table if it is not there yet. That row
+ * is about to become an old version. ERROR_NOT_FOUND: the node has no current row. */
+static int find_node(struct state *state, const struct row_key *key, struct table_node **ret,
+                     struct row *ret_row) {
+    _cleanup_(found_row_deinit) struct found_row found = {0};
+    uint32_t hash = row_key_hash(key);
+    int r;
+
+    *ret = table_node_for(state->tables[STATE_ACTIVE], key, hash);
+    if (table_node_latest(*ret, ret_row))
+        return ret_row->deleted ? ERROR_NOT_FOUND : 0;
+    r = state_find_below(state, key, hash, &found);
+    if (r != 0)
+        return r;
+    table_inherit(state->tables[STATE_ACTIVE], *ret, &found.row);
+    *ret_row = found.row; /* only its sizes stay valid */
+    return 0;
+}
+
+/* With record NULL, deletes. */
+static int write_row(struct state *state, enum row_space space, struct bytes key,
+                     const struct state_record *record, uint64_t revision) {
+    struct table_node *node;
+    struct row old = {0}, row;
+    int r;
+
+    check(state->in_transaction);
+    r = find_node(state, &(struct row_key){space, key, ROW_CURRENT}, &node, &old);
+    if (r < 0 || (r == ERROR_NOT_FOUND && !record))
+        return r;
+    if (r == 0)
+        lsm_header_count(&state->header, &old, -1);
+    if (table_add(state->tables[STATE_ACTIVE], node, record, revision) > state->header.floor)
+        state->header.history_bytes += version_bytes(key.size, old.record.value_size);
+    if (record && table_node_latest(node, &row))
+        lsm_header_count(&state->header, &row, 1);
+    return 0;
+}
+
+int state_put(struct state *state, const void *key, size_t key_size,
+              const struct state_record *record) {
+    return write_row(state, SPACE_KEYS, (struct bytes){key, key_size}, record,
+                     record->modify_revision);
+}
+
+int state_delete(struct state *state, const void *key, size_t key_size, uint64_t revision) {
+    return write_row(state, SPACE_KEYS, (struct bytes){key, key_size}, NULL, revision);
+}
+
+int state_put_shared(struct state *state, struct bytes name, struct bytes data) {
+    struct state_record record = {.value = data.data, .value_size = data.size};
+
+    check(name.size > 0 && name.size <= SHARED_NAME_MAX && data.size <= SHARED_DATA_MAX);
+    return write_row(state, SPACE_SHARED, name, &record, 0);
+}
+
+int state_delete_shared(struct state *state, struct bytes name) {
+    return write_row(state, SPACE_SHARED, name, NULL, 0);
+}
+
+void state_add_changes(struct state *state, struct change_place last, const void *data,
+                       size_t size) {
+    struct table *table = state->tables[STATE_ACTIVE];
+    uint64_t memory;
+    struct row_key key = row_key_of_changes(last.revision, last.number, &memory);
+
+    check(state->in_transaction);
+    table_add(table, table_node_for(table, &key, row_key_hash(&key)),
+              &(struct state_record){.value = data, .value_size = size}, 0);
+}
+
+void state_set_configuration(struct state *state, uint64_t index, const void *data, size_t size) {
+    check(state->in_transaction && !state->in_part && index > 0);
+    state->header.configuration_index = index;
+    state->pending_configuration.size = 0;
+    buffer_append(&state->pending_configuration, data, size);
+}
+
+void state_set_installed(struct state *state, uint64_t index) {
+    check(state->in_transaction);
+    state->header.installed_index = index;
+}
+
+/* Undoing a part does not lower it. */
+void state_set_protocol(struct state *state, uint32_t protocol) {
+    check(state->in_transaction);
+    if (protocol > state->header.protocol)
+        state->header.protocol = state->before_part.header.protocol = protocol;
+}
+
+void state_begin_part(struct state *state) {
+    check(state->in_transaction && !state->in_part);
+    state->in_part = true;
+    state->before_part = savepoint(state);
+}
+
+void state_end_part(struct state *state, bool keep) {
+    check(state->in_part);
+    state->in_part = false;
+    if (!keep)
+        undo(state, &state->before_part);
+}
+
+static void end_transaction(struct state *state) {
+    table_keep(state->tables[STATE_ACTIVE]);
+    state->in_transaction = state->in_part = state->last_lookup.valid = false;
+    state_measure_tables(state);
+}
+
+int state_commit(struct state *state, uint64_t applied_index, uint64_t applied_term) {
+    check(state->in_transaction);
+    if (state->pending_configuration.size > 0) {
+        buffer_deinit(&state->configuration);
+        state->configuration = state->pending_configuration;
+        state->pending_configuration = BUFFER_NULL;
+    }
+    state->header.applied_index = applied_index;
+    state->header.applied_term = applied_term;
+    state->protocol = (uint32_t)state->header.protocol;
+    state->has_commits = true;
+    end_transaction(state);
+    return 0;
+}
+
+void state_abort(struct state *state) {
+    if (!state->in_transaction)
+        return;
+    undo(state, &state->before_transaction);
+    end_transaction(state);
+}
