@@ -9,6 +9,7 @@ from cluster import RAFTKVCTL, run
 LOCAL = {"certificate", "check", "help"}  # they ask no node
 # test_operations.py and test_cli_watch.py have them, over each door, and test_locks.py those that work over TCP only.
 ELSEWHERE = {"accept", "reject", "watch", "lock", "elect"}
+ELSEWHERE |= {"metrics", "clients"}  # test_metrics.py
 
 
 class Door:

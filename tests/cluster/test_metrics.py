@@ -92,7 +92,7 @@ def test_with_tls_and_roles_metrics_are_public_and_clients_are_not(secured):
     assert "PermissionDenied" in ask(node, bob, "clients").stderr
 
 
-def test_scrapes_cause_no_disk_io_and_ignore_slow_clients(make_node):
+def test_scrapes_take_little_cpu_and_no_disk_io_and_ignore_slow_clients(make_node):
     node = make_node(bootstrap=True)
     port = listen(node)
     node.start()
@@ -109,6 +109,8 @@ def test_scrapes_cause_no_disk_io_and_ignore_slow_clients(make_node):
         for _ in range(200):
             stack.enter_context(socket.create_connection(("127.0.0.1", port))).sendall(b"GET /met")
         wait_until("the work of the start is over", scrapes_without_io)
+    cpu = [scrape(port)["process_cpu_seconds_total"] for _ in range(51)]
+    assert SANITIZED or (cpu[-1] - cpu[0]) / 50 < 0.005  # half a percent at one scrape a second
 
 
 @needs_preload
