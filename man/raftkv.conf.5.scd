@@ -160,6 +160,16 @@ one other member must remain at its known address.
 	The maximum total size of the entries that compaction retains. Takes a size from 1M to 64G. Default: _64M_.
 	Changes take effect on reload.
 
+*HistorySec*=
+	How long a revision can still be read and watched after a later write. Only the leader's setting applies, so use the same
+	value on all nodes. Takes a time span from 1s to 365d. Default: _15min_.
+	Changes take effect on reload.
+
+*HistoryBytes*=
+	The maximum total size of the old versions of keys. Beyond it, or when disk space is low, the oldest revisions are
+	discarded early. Only the leader's setting applies. Takes a size from 1K to 1024G. Default: _1G_.
+	Changes take effect on reload.
+
 *AutoPromote*=
 	The number of responsive voters to maintain, preferably odd; 0 disables the feature. If there are fewer, the leader
 	replaces a voter that has not responded for *AutoPromoteAfterSec*=. It first promotes an up-to-date non-voter, and then

@@ -18,6 +18,8 @@ static const struct request_kind kinds[REQUEST_BODY_LIMIT] = {
     [REQUEST(WATCH)] = {"watch", 2, RESPONSE(WATCH), 0},
     [REQUEST(UNWATCH)] = {"unwatch", 2, RESPONSE(UNWATCH), 0},
     [REQUEST(WATCH_PROGRESS)] = {"watch-progress", 5, RESPONSE(WATCH_PROGRESS), 0},
+    [REQUEST(HISTORY)] = {"history", 5, RESPONSE(HISTORY), REQUEST_LEADER},
+    [REQUEST(COMPACT)] = {"compact", 5, RESPONSE(COMPACT), REQUEST_WRITES | REQUEST_LEADER},
 
     /* A lease whose grant was never acknowledged simply expires. */
     [REQUEST(GRANT_LEASE)] = {"grant-lease", 2, RESPONSE(GRANT_LEASE),
@@ -114,6 +116,8 @@ bool request_needs_leader(const Raftkv__V1__Request *request) {
         return !request->list->stale;
     case REQUEST(TRANSACTION):
         return !request->transaction->stale;
+    case REQUEST(HISTORY):
+        return !request->history->stale;
     case REQUEST(MEMBERS):
         return !request->members->stale;
     default:
@@ -147,11 +151,15 @@ bool request_awaits(const Raftkv__V1__Request *request) {
            request->operation->action == RAFTKV__V1__OPERATION_ACTION__OPERATION_ACTION_AWAIT;
 }
 
-bool changes_fit(const Raftkv__V1__WatchResponse *watch) {
-    for (size_t i = 0; i < watch->n_events; i++)
-        if (!watch->events[i]->item)
+static bool events_fit(Raftkv__V1__Event *const *events, size_t count) {
+    for (size_t i = 0; i < count; i++)
+        if (!events[i]->item)
             return false;
     return true;
+}
+
+bool changes_fit(const Raftkv__V1__WatchResponse *watch) {
+    return events_fit(watch->events, watch->n_events);
 }
 
 bool response_fits(Raftkv__V1__Request__BodyCase request, bool awaits,
@@ -167,6 +175,8 @@ bool response_fits(Raftkv__V1__Request__BodyCase request, bool awaits,
         return response->status->self;
     case REQUEST(OPERATION):
         return response->operation->operation && (!awaits || response->operation->result);
+    case REQUEST(HISTORY):
+        return events_fit(response->history->events, response->history->n_events);
     case REQUEST(WATCH):
         return changes_fit(response->watch);
     default:

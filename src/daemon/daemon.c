@@ -406,6 +406,8 @@ static struct node_options node_options(const struct options *options) {
         .snapshot_bytes = options->snapshot_bytes,
         .trailing_entries = options->trailing_entries,
         .trailing_bytes = options->trailing_bytes,
+        .history_ms = options->history_ms,
+        .history_bytes = options->history_bytes,
         .reserve_bytes = options->reserve_bytes,
         .auto_promote_voters = (unsigned)options->auto_promote,
         .auto_promote_after = options->auto_promote_after,

@@ -92,6 +92,12 @@ const struct option_key option_keys[KEY_COUNT] = {
     [KEY_TRAILING_BYTES] = {"Raft", "TrailingBytes", OPTION_SIZE, AT(trailing_bytes), "64M",
                             1 * MIB, 65536 * MIB,
                             "Maximum size of the entries kept after compaction.", .reloads = true},
+    [KEY_HISTORY] = {"Raft", "HistorySec", OPTION_SPAN, AT(history_ms), "15min", 1000,
+                     365ULL * 24 * 3600 * 1000, "How long old revisions can be read and watched.",
+                     .reloads = true},
+    [KEY_HISTORY_BYTES] = {"Raft", "HistoryBytes", OPTION_SIZE, AT(history_bytes), "1G", 1024,
+                           1024ULL * 1024 * MIB, "Maximum size of the old versions of keys.",
+                           .reloads = true},
     [KEY_AUTO_PROMOTE] =
         {"Raft", "AutoPromote", OPTION_COUNT, AT(auto_promote), "0", 0, MEMBERS_MAX,
          "Desired number of responding voters; non-voters replace unresponsive ones. 0 disables.",

@@ -41,6 +41,8 @@ struct options {
     uint64_t snapshot_bytes;
     uint64_t trailing_entries;
     uint64_t trailing_bytes;
+    uint64_t history_ms;
+    uint64_t history_bytes;
     uint64_t auto_promote;       /* voters; 0: off */
     uint64_t auto_promote_after; /* ms */
     char
@@ -98,6 +100,8 @@ enum {
     KEY_SNAPSHOT_BYTES,
     KEY_TRAILING_ENTRIES,
     KEY_TRAILING_BYTES,
+    KEY_HISTORY,
+    KEY_HISTORY_BYTES,
     KEY_AUTO_PROMOTE,
     KEY_AUTO_PROMOTE_AFTER,
     KEY_TLS_CERTIFICATE,

@@ -8,6 +8,7 @@
 #include "kv/access_write.h"
 #include "kv/command.h"
 #include "kv/delete_range.h"
+#include "kv/history.h"
 #include "kv/lease.h"
 #include "kv/lease_checkpoint.h"
 #include "kv/members.h"
@@ -34,7 +35,8 @@ static int apply_body(const struct writer *writer, const Raftkv__V1__Command *co
     case RAFTKV__V1__COMMAND__BODY_DELETE:
         return write_delete(writer, bytes_of(command->delete_->key), &result->existed);
     case RAFTKV__V1__COMMAND__BODY_TRANSACTION:
-        return transaction_run(writer, command->transaction, &result->transaction);
+        return transaction_run(writer, command->transaction, &result->transaction)
+                   ?: delete_range_find(writer->state, result);
     case RAFTKV__V1__COMMAND__BODY_GRANT_LEASE:
         result->granted_ttl_ms = command->grant_lease->ttl_ms;
         result->granted_to = writer->user;
@@ -44,6 +46,8 @@ static int apply_body(const struct writer *writer, const Raftkv__V1__Command *co
         return end_lease(writer, command->end_lease, result);
     case RAFTKV__V1__COMMAND__BODY_LEASE_CHECKPOINT:
         return lease_checkpoint_apply(writer->state, command->lease_checkpoint);
+    case RAFTKV__V1__COMMAND__BODY_COMPACT:
+        return kv_apply_compact(writer->state, command->compact, result);
     case RAFTKV__V1__COMMAND__BODY_DELETE_RANGE:
         return delete_range_begin(writer, command, result);
     case RAFTKV__V1__COMMAND__BODY_CONTINUE_DELETE:
@@ -115,6 +119,8 @@ static uint32_t protocol_of(const Raftkv__V1__Command *command) {
         return command->protocol > 0 ? PROTOCOL_OF_NESTED_TRANSACTIONS : PROTOCOL_OF_TRANSACTIONS;
     case RAFTKV__V1__COMMAND__BODY_GRANT_LEASE:
         return command->grant_lease->lease ? PROTOCOL_OF_NESTED_TRANSACTIONS : PROTOCOL_OF_LEASES;
+    case RAFTKV__V1__COMMAND__BODY_COMPACT:
+        return PROTOCOL_OF_HISTORY;
     case RAFTKV__V1__COMMAND__BODY_SET_USER:
         return protocol_of_user(command->set_user);
     case RAFTKV__V1__COMMAND__BODY_EDIT_ACCESS:
@@ -213,6 +219,7 @@ static int apply_entries(struct state *state, struct recorder *recorder, uint64_
     do {
         writer.revision = first_index + done;
         r = apply_entry(&writer, &entries[done], &results[done]);
+        results[done].changed = recorder->last.revision == writer.revision;
         done++;
     } while (r >= 0 && done < count && state_weight(state) - weight + answered < weight_max);
     if (r >= 0)

@@ -2,7 +2,8 @@
  * The encoding of changes. One has, as variable-length numbers where nothing else is said: flags (1
  * byte); revision; number and operation where they are not 0; the size of the key; the key; and
  * where the key was there before: how far back it was created, its version, and how far back it was
- * changed last; and the lease, if there is one. Values are in the entries of the log only.
+ * changed last; and the lease, if there is one. The change of a range ends with the size of
+ * its end key, and that key.
  */
 #include "kv/changes.h"
 
@@ -17,32 +18,37 @@ enum {
     EXISTED = 2,
     NUMBERED = 4, /* it has a number */
     OPERATION = 8,
-    LEASE = 16,                           /* it has one */
-    REPLACES = 32,                        /* a deleted key, see struct kv_change */
-    PREVIOUS_BYTES_MAX = 8 * 1024 * 1024, /* of values kept with a batch, but for the last one */
+    LEASE = 16,    /* it has one */
+    REPLACES = 32, /* a deleted key, see struct kv_change */
+    RANGE = 64,
 };
 
-/* Where the previous value of a change is. */
-struct previous_place {
-    size_t at, from, size;
-};
+static uint8_t *put_key(uint8_t *to, struct bytes key) {
+    to = varint_put(to, key.size);
+    if (key.size > 0)
+        memcpy(to, key.data, key.size);
+    return to + key.size;
+}
+
+static bool take_key(struct bytes *from, struct bytes *ret) {
+    uint64_t size;
+
+    return varint_take(from, &size) && wire_take_bytes(from, size, ret);
+}
 
 void changes_encode(const struct kv_change *change, struct buffer *ret) {
-    uint8_t *start = buffer_reserve(ret, CHANGE_OVERHEAD + change->key.size), *to = start;
+    uint8_t *start =
+        buffer_reserve(ret, CHANGE_OVERHEAD + change->key.size + change->range_end.size);
+    uint8_t *to = start;
     bool existed = change->previous_revision > 0;
 
     *to++ = (uint8_t)((change->deleted ? DELETED : 0) | (existed ? EXISTED : 0) |
-                      (change->number ? NUMBERED : 0) | (change->operation ? OPERATION : 0) |
+                      (change->number ? NUMBERED : 0) | (change->is_range ? RANGE : 0) |
                       (change->lease ? LEASE : 0) | (change->replaces_deleted ? REPLACES : 0));
     to = varint_put(to, change->revision);
     if (change->number)
         to = varint_put(to, change->number);
-    if (change->operation)
-        to = varint_put(to, change->operation);
-    to = varint_put(to, change->key.size);
-    if (change->key.size > 0)
-        memcpy(to, change->key.data, change->key.size);
-    to += change->key.size;
+    to = put_key(to, change->key);
     if (existed) {
         to = varint_put(to, change->revision - change->create_revision);
         to = varint_put(to, change->version);
@@ -50,12 +56,14 @@ void changes_encode(const struct kv_change *change, struct buffer *ret) {
     }
     if (change->lease)
         to = varint_put(to, change->lease);
+    if (change->is_range)
+        to = put_key(to, change->range_end);
     ret->size += (size_t)(to - start);
 }
 
 bool kv_next_change(struct bytes *changes, struct kv_change *ret) {
     struct bytes rest = *changes;
-    uint64_t number = 0, operation = 0, key_size, created, changed;
+    uint64_t number = 0, operation = 0, created, changed;
     struct kv_change change = {0};
     uint8_t flags;
 
@@ -64,11 +72,11 @@ bool kv_next_change(struct bytes *changes, struct kv_change *ret) {
     flags = *rest.data++;
     rest.size--;
     change.deleted = flags & DELETED;
+    change.is_range = flags & RANGE;
     change.replaces_deleted = flags & REPLACES;
     if (!varint_take(&rest, &change.revision) ||
         ((flags & NUMBERED) && !varint_take(&rest, &number)) ||
-        ((flags & OPERATION) && !varint_take(&rest, &operation)) ||
-        !varint_take(&rest, &key_size) || !wire_take_bytes(&rest, key_size, &change.key))
+        ((flags & OPERATION) && !varint_take(&rest, &operation)) || !take_key(&rest, &change.key))
         return false;
     change.number = (uint32_t)number;
     change.operation = (uint32_t)operation;
@@ -83,60 +91,60 @@ bool kv_next_change(struct bytes *changes, struct kv_change *ret) {
     }
     if ((flags & LEASE) && !varint_take(&rest, &change.lease))
         return false;
+    if (change.is_range && !take_key(&rest, &change.range_end))
+        return false;
     *changes = rest;
     *ret = change;
     return true;
 }
 
-/* ---- previous values ---- */
+/* ---- lists of events ---- */
 
-void changes_keep_previous(struct kv_changes *changes, size_t at, struct bytes value) {
-    struct previous_place place = {at, changes->previous.size, value.size};
+struct bytes kv_changes_copy(struct kv_changes *changes, struct bytes bytes) {
+    if (bytes.size == 0)
+        return (struct bytes){0};
+    changes->bytes += bytes.size;
+    bytes.data = memcpy(arena_take(&changes->memory, bytes.size), bytes.data, bytes.size);
+    return bytes;
+}
 
-    if (changes->previous.size > PREVIOUS_BYTES_MAX)
+struct kv_event *kv_changes_add(struct kv_changes *changes, const struct kv_change *change) {
+    struct kv_event *event;
+
+    if (changes->count == changes->capacity) {
+        changes->capacity = changes->capacity ? 2 * changes->capacity : 16;
+        changes->events = xrealloc(changes->events, changes->capacity * sizeof *event);
+    }
+    changes->bytes += sizeof *event;
+    event = &changes->events[changes->count++];
+    *event = (struct kv_event){.change = *change};
+    event->change.key = kv_changes_copy(changes, change->key);
+    event->change.range_end = kv_changes_copy(changes, change->range_end);
+    if (!change->deleted)
+        event->missing |= KV_VALUE;
+    if (change->previous_revision > 0)
+        event->missing |= KV_PREVIOUS_LEASE | KV_PREVIOUS_VALUE;
+    return event;
+}
+
+void kv_event_set_value(struct kv_changes *changes, struct kv_event *event, struct bytes value) {
+    event->value = kv_changes_copy(changes, value);
+    event->missing &= ~KV_VALUE;
+}
+
+void kv_event_set_previous(struct kv_changes *changes, struct kv_event *event,
+                           const struct state_record *previous, bool with_value) {
+    event->previous_lease = previous->lease;
+    event->missing &= ~KV_PREVIOUS_LEASE;
+    if (!with_value)
         return;
-    buffer_append(&changes->previous, value.data, value.size);
-    buffer_append(&changes->previous_places, &place, sizeof place);
-}
-
-static const struct previous_place *places_of(const struct kv_changes *changes, size_t *ret_count) {
-    *ret_count = changes->previous_places.size / sizeof(struct previous_place);
-    return (const void *)changes->previous_places.data;
-}
-
-void changes_forget_previous(struct kv_changes *changes, size_t at) {
-    size_t count;
-    const struct previous_place *places = places_of(changes, &count);
-
-    for (; count > 0 && places[count - 1].at >= at; count--) {
-        changes->previous.size = places[count - 1].from;
-        changes->previous_places.size -= sizeof *places;
-    }
-}
-
-bool kv_previous_value(const struct kv_changes *changes, size_t at, struct bytes *ret) {
-    size_t low = 0, high;
-    const struct previous_place *places = places_of(changes, &high);
-
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-
-        if (places[middle].at == at) {
-            *ret =
-                (struct bytes){changes->previous.data + places[middle].from, places[middle].size};
-            return true;
-        }
-        if (places[middle].at < at)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return false;
+    event->previous =
+        kv_changes_copy(changes, (struct bytes){previous->value, previous->value_size});
+    event->missing &= ~KV_PREVIOUS_VALUE;
 }
 
 void kv_changes_deinit(struct kv_changes *changes) {
-    buffer_deinit(&changes->data);
-    buffer_deinit(&changes->previous);
-    buffer_deinit(&changes->previous_places);
+    free(changes->events);
+    arena_deinit(&changes->memory);
     *changes = (struct kv_changes){0};
 }

@@ -2,6 +2,7 @@
 #include "kv/command.h"
 
 #include "base/memory.h"
+#include "kv/history.h"
 #include "kv/kv.h"
 #include "proto/bytes.h"
 
@@ -165,5 +166,22 @@ void kv_encode_continue_delete(uint64_t revision, const struct kv_step *step, ui
     go_on.bytes = step->bytes;
     command.body_case = RAFTKV__V1__COMMAND__BODY_CONTINUE_DELETE;
     command.continue_delete = &go_on;
+    encode(&command, ret_data, ret_size);
+}
+
+void kv_encode_whole_ranges(uint8_t **data, size_t *size) {
+    Raftkv__V1__Command command = RAFTKV__V1__COMMAND__INIT;
+
+    command.whole_ranges = true;
+    *data = xrealloc(*data, *size + raftkv__v1__command__get_packed_size(&command));
+    *size += raftkv__v1__command__pack(&command, *data + *size);
+}
+
+void kv_encode_compact(const Raftkv__V1__CompactCommand *compact, uint8_t **ret_data,
+                       size_t *ret_size) {
+    Raftkv__V1__Command command = RAFTKV__V1__COMMAND__INIT;
+
+    command.body_case = RAFTKV__V1__COMMAND__BODY_COMPACT;
+    command.compact = without_const(compact);
     encode(&command, ret_data, ret_size);
 }

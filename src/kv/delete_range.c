@@ -1,15 +1,56 @@
 #include "kv/delete_range.h"
 
+#include "base/defect.h"
 #include "base/memory.h"
 #include "kv/deletes.h"
 #include "kv/keys.h"
 #include "kv/session.h"
 
+/* Ends the key at `revision` and takes it from its lease. */
+static int remove_key(struct state *state, struct lease_dropping *dropping, struct bytes key,
+                      const struct state_record *record, uint64_t revision) {
+    int r = record->lease
+                ? lease_drop_key(state, dropping, record->lease, key, key.size + record->value_size)
+                : 0;
+
+    return r != 0 ? r : keys_delete(state, key, record->modify_revision, revision);
+}
+
+/* The caller frees *memory. */
+static struct state_scan scan_of(const Raftkv__V1__KeyRange *keys, bool with_values,
+                                 uint8_t **memory) {
+    struct kv_range range = kv_range_of(keys);
+
+    return (struct state_scan){
+        .from = range_first(&range),
+        .before = range_end(&range, memory),
+        .headers_only = !with_values,
+    };
+}
+
+/* Records the keys that the delete has left as one change. */
+static void record_rest(const struct writer *writer, Raftkv__V1__StoredDelete *stored) {
+    _cleanup_free_ uint8_t *memory = NULL;
+    struct state_scan rest = scan_of(stored->range, false, &memory);
+    const struct kv_change change = {
+        .revision = writer->revision,
+        .deleted = true,
+        .is_range = true,
+        .key = rest.from,
+        .range_end = rest.before,
+    };
+
+    stored->whole_range = true;
+    state_set_protocol(writer->state, PROTOCOL_OF_HISTORY);
+    recorder_add(writer->recorder, &change, (struct bytes){0}, NULL);
+}
+
+/* ---- steps ---- */
+
 /* What one entry does of a delete. */
 struct step {
     const struct writer *writer;
     Raftkv__V1__StoredDelete *stored;
-    struct kv_range range;
     uint64_t keys, bytes; /* that it may still look at */
     bool keys_left;       /* from `at` on */
     bool at_later_put;    /* `at` was put after the delete, and stays */
@@ -24,8 +65,6 @@ static bool take(void *data, const uint8_t *key, size_t key_size,
     uint64_t bytes = key_size + record->value_size;
     struct step *step = data;
 
-    if (range_has_ended(&step->range, (struct bytes){key, key_size}))
-        return false;
     step->keys_left = step->keys == 0 || step->bytes == 0;
     step->at_later_put = !step->keys_left && record->modify_revision >= step->stored->revision;
     if (step->keys_left || step->at_later_put) {
@@ -39,27 +78,33 @@ static bool take(void *data, const uint8_t *key, size_t key_size,
     if (step->at_later_put)
         return false;
     step->stored->deleted++;
+    if (!step->stored->whole_range)
+        write_record_delete(step->writer, (struct bytes){key, key_size}, record, 0);
     step->result =
-        write_delete_one(step->writer, &step->dropping, (struct bytes){key, key_size}, record);
+        remove_key(step->writer->state, &step->dropping, (struct bytes){key, key_size}, record,
+                   DEFECT(RANGE_REMOVED_LATE) ? step->writer->revision : step->stored->revision);
     return step->result == 0;
 }
 
 /* Goes on behind each key that stays. */
 static int remove_keys(struct step *step) {
     struct state *state = step->writer->state;
-    struct bytes from = range_first(&step->range);
+    bool with_values =
+        !step->stored->whole_range && recorder_wants_previous(step->writer->recorder);
+    _cleanup_free_ uint8_t *memory = NULL;
+    struct state_scan scan = scan_of(step->stored->range, with_values, &memory);
     int r;
 
     do {
         step->at_later_put = false;
-        r = keys_walk_deleting_at(state, step->stored->revision, from.data, from.size, take, step);
+        r = keys_scan(state, &scan, step->stored->revision, take, step);
         if (r == 0)
             r = step->result;
         if (r != 0 || !step->at_later_put)
             break;
         r = deletes_pass(state, step->stored, (struct bytes){step->at.data, step->at.size});
         buffer_append(&step->at, "", 1);
-        from = (struct bytes){step->at.data, step->at.size};
+        scan.from = buffer_bytes(&step->at);
     } while (r == 0);
     return r;
 }
@@ -70,7 +115,6 @@ static int take_step(const struct writer *writer, Raftkv__V1__StoredDelete *stor
     struct step step = {
         .writer = writer,
         .stored = stored,
-        .range = kv_range_of(stored->range),
         .keys = keys > 0 ? keys : 1,
         .bytes = bytes > 0 ? bytes : 1,
     };
@@ -156,6 +200,8 @@ int delete_range_begin(const struct writer *writer, const Raftkv__V1__Command *c
     stored->number = command->number;
     r = take_step(writer, stored, delete->keys, delete->bytes, &keys_left);
     deleted = stored->deleted;
+    if (r == 0 && keys_left && command->whole_ranges)
+        record_rest(writer, stored);
     if (r == 0 && keys_left)
         r = deletes_add(writer->state, deletes, TAKE(stored));
     if (stored)
@@ -194,5 +240,96 @@ int delete_range_continue(const struct writer *writer,
     if (r == 0)
         r = keys_left ? deletes_write(writer->state, stored) : end(writer, deletes, stored);
     tell(deletes, command->revision, deleted, keys_left, result);
+    return r;
+}
+
+/* ---- in transactions ---- */
+
+struct removal {
+    const struct writer *writer;
+    struct allowance left;
+    Raftkv__V1__DeleteResponse *response;
+    struct lease_dropping dropping;
+    int exceeded;     /* a kv_limit, ... */
+    struct buffer at; /* ... and the first key beyond it */
+    int result;
+};
+
+static bool take_allowed(void *data, const uint8_t *key_data, size_t key_size,
+                         const struct state_record *record) {
+    const struct bytes key = {key_data, key_size};
+    uint64_t bytes = key.size + record->value_size;
+    struct removal *removal = data;
+    const struct writer *writer = removal->writer;
+
+    if (removal->left.keys == 0 || removal->left.bytes < bytes) {
+        removal->exceeded =
+            removal->left.keys == 0 ? KV_LIMIT_DELETED_KEYS : KV_LIMIT_DELETED_BYTES;
+        buffer_append(&removal->at, key.data, key.size);
+        return false;
+    }
+    removal->left.keys--;
+    removal->left.bytes -= bytes;
+    removal->response->deleted++;
+    write_record_delete(writer, key, record, 0);
+    removal->result = remove_key(writer->state, &removal->dropping, key, record, writer->revision);
+    return removal->result == 0;
+}
+
+static bool count_key(void *data, const uint8_t *key, size_t key_size,
+                      const struct state_record *record) {
+    Raftkv__V1__DeleteResponse *response = data;
+
+    (void)key, (void)key_size, (void)record;
+    response->at_least = response->deleted == COUNT_KEYS_MAX;
+    response->deleted += !response->at_least;
+    return !response->at_least;
+}
+
+/* A revision has at most one tombstone, and must not report a key twice. */
+static int leave_rest(const struct removal *removal, const Raftkv__V1__KeyRange *range,
+                      struct bytes end) {
+    const struct writer *writer = removal->writer;
+    const struct state_scan rest = {
+        .from = buffer_bytes(&removal->at), .before = end, .headers_only = true};
+    Raftkv__V1__StoredDelete *stored;
+    struct deletes *deletes;
+    bool overlaps;
+    int r = deletes_get(writer->state, &deletes);
+
+    if (r == 0)
+        r = recorder_has_changed(writer->recorder, writer->revision,
+                                 &(struct kv_range){.from = rest.from, .to = end}, &overlaps);
+    if (r != 0)
+        return r;
+    if (overlaps || deletes_of_revision(deletes, writer->revision))
+        return removal->exceeded;
+    if (deletes->count == RANGE_DELETES_MAX)
+        return ERROR_BUSY;
+    r = keys_scan(writer->state, &rest, UINT64_MAX, count_key, removal->response);
+    if (r != 0)
+        return r;
+    stored = new_stored(writer->revision, range);
+    deletes_advance(stored, rest.from);
+    record_rest(writer, stored);
+    return deletes_add(writer->state, deletes, stored);
+}
+
+int delete_range_in_transaction(const struct writer *writer, const Raftkv__V1__KeyRange *range,
+                                struct allowance *allowance, Raftkv__V1__DeleteResponse *response) {
+    struct removal removal = {.writer = writer, .left = *allowance, .response = response};
+    _cleanup_free_ uint8_t *memory = NULL;
+    struct state_scan scan = scan_of(range, recorder_wants_previous(writer->recorder), &memory);
+    int r = keys_scan(writer->state, &scan, UINT64_MAX, take_allowed, &removal);
+
+    if (r == 0)
+        r = removal.result;
+    if (r == 0)
+        r = lease_drop_end(writer->state, &removal.dropping);
+    if (r == 0 && removal.exceeded)
+        r = writer->extended ? leave_rest(&removal, range, scan.before) : removal.exceeded;
+    else
+        *allowance = removal.left;
+    buffer_deinit(&removal.at);
     return r;
 }

@@ -14,6 +14,18 @@ int delete_range_begin(const struct writer *writer, const Raftkv__V1__Command *c
 int delete_range_continue(const struct writer *writer,
                           const Raftkv__V1__ContinueDeleteCommand *command,
                           struct kv_result *result);
-/* The result is that of a session's write which has come again: adds how far the delete has come,
- * if it is one that has keys left. */
+/* If the result's revision has a delete with keys left, adds how far that has come. */
 int delete_range_find(struct state *state, struct kv_result *result);
+
+/* What a transaction may still remove immediately. */
+struct allowance {
+    uint64_t keys, bytes;
+};
+
+/*
+ * Deletes a range in a transaction, and sets `deleted` and `at_least`. With writer->extended, one
+ * range may exceed the allowance, and is left to later entries. Otherwise that returns a kv_limit,
+ * and the transaction has to be undone.
+ */
+int delete_range_in_transaction(const struct writer *writer, const Raftkv__V1__KeyRange *range,
+                                struct allowance *allowance, Raftkv__V1__DeleteResponse *response);

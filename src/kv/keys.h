@@ -6,34 +6,18 @@
  */
 #pragma once
 
-#include "store/state/state.h"
+#include "store/state/history.h"
 
 int keys_get(struct state *state, const void *key, size_t key_size, struct state_record *ret);
 int keys_get_header(struct state *state, const void *key, size_t key_size,
                     struct state_record *ret);
 
-int keys_walk(struct state *state, const void *from, size_t from_size, state_visit visit,
-              void *data);
-int keys_walk_headers(struct state *state, const void *from, size_t from_size, state_visit visit,
-                      void *data);
-int keys_walk_back(struct state *state, const void *before, size_t before_size, state_visit visit,
-                   void *data);
-int keys_walk_back_headers(struct state *state, const void *before, size_t before_size,
-                           state_visit visit, void *data);
-int keys_walk_deleting(struct state *state, const void *from, size_t from_size, state_visit visit,
-                       void *data);
-/* The same for the keys that were there before this revision, or were put since: only older range
- * deletes are looked at. */
-int keys_walk_deleting_at(struct state *state, uint64_t revision, const void *from,
-                          size_t from_size, state_visit visit, void *data);
+/* Scans the current revision, skipping the keys of range deletes before `deletes_before`. */
+int keys_scan(struct state *state, const struct state_scan *scan, uint64_t deletes_before,
+              state_visit visit, void *data);
 
-/* The record of a key that a range delete has deleted and not removed yet. ERROR_NOT_FOUND: there
- * is none. */
-int keys_get_deleted(struct state *state, const void *key, size_t key_size,
-                     struct state_record *ret);
-int keys_remove_deleted(struct state *state, const void *key, size_t key_size);
-
-/* Only for a key of which keys_get_deleted() has none. */
+/* A record that a range delete has left must be deleted first. */
 int keys_put(struct state *state, const void *key, size_t key_size,
              const struct state_record *record);
-int keys_delete(struct state *state, const void *key, size_t key_size);
+/* Ends the existing record, which has this modify revision, at `revision`. */
+int keys_delete(struct state *state, struct bytes key, uint64_t modify_revision, uint64_t revision);

@@ -12,6 +12,7 @@
 #include "base/error.h"
 #include "base/memory.h"
 #include "kv/access.h"
+#include "kv/changes.h"
 #include "kv/limit.h"
 #include "kv/range.h"
 #include "kv/scan.h"
@@ -53,56 +54,15 @@ struct kv_result {
      * how many keys it has removed so far; while keys are left it needs further entries. */
     uint64_t range_delete;
     bool keys_left;
+    bool changed;                       /* it added to the history */
+    bool compacted;                     /* it was a compaction, after which ... */
+    bool history_agreed;                /* ... StoredHistory.agreed had this value */
     uint64_t next_range_delete;         /* the one that needs an entry next; 0: none does */
     Raftkv__V1__StoredMembers *members; /* the new member records; NULL: unchanged */
     Raftkv__V1__TransactionResponse
         *transaction; /* NULL: it was none; kv_result_deinit() frees it */
 };
 void kv_result_deinit(struct kv_result *result);
-
-/* What was changed of one key. No key is changed twice with one revision. */
-struct kv_change {
-    bool deleted;
-    uint64_t revision;
-    uint32_t number;    /* of other changes that the revision has before it */
-    uint32_t operation; /* which one of a transaction put it, as kv_find_value() reads it */
-    struct bytes key;
-    uint64_t create_revision; /* of a delete: that and the version of what was deleted */
-    uint64_t version;
-    uint64_t previous_revision; /* 0: the key was not there before */
-    /* A put of a key that a range delete had deleted: the only change that tells of that. */
-    bool replaces_deleted;
-    /* Of a put, the lease that the key has now; of a delete, the one whose end deleted it. 0: none.
-     */
-    uint64_t lease;
-};
-
-enum { KV_CHANGES_MAX = 4 * 1024 * 1024 }; /* bytes, but for the last one */
-
-/* All changes of a batch, in their order. */
-struct kv_changes {
-    struct buffer data; /* for kv_next_change() */
-    bool too_many;      /* they are in the history only: kv_read_changes() */
-    /* Set by whoever has a batch applied: the values that keys had before are wanted too. */
-    bool with_previous;
-    struct buffer previous, previous_places; /* for kv_previous_value() */
-};
-void kv_changes_deinit(struct kv_changes *changes);
-/* The value that the key of a change had before, if it was kept; `at` is where the change begins in
- * the data. */
-bool kv_previous_value(const struct kv_changes *changes, size_t at, struct bytes *ret);
-
-/* Takes the first change off; its key points into the bytes. False: there is none, or they are not
- * what was written. */
-bool kv_next_change(struct bytes *changes, struct kv_change *ret);
-
-/*
- * Reads changes from this place on until they have that many bytes, and all of the last revision.
- * *ret_revision: that one, or the applied index when there are no more. ERROR_COMPACTED: the
- * history begins later, with *ret_revision.
- */
-int kv_read_changes(struct state *state, struct change_place from, size_t enough,
-                    struct buffer *ret_changes, uint64_t *ret_revision);
 
 /* The value that an entry put, by the change's number of the operation. It points into the entry;
  * false when there is none. */
@@ -257,6 +217,8 @@ void kv_encode_delete_range(const Raftkv__V1__KeyRange *range, const struct kv_s
                             uint8_t **ret_data, size_t *ret_size);
 void kv_encode_continue_delete(uint64_t revision, const struct kv_step *step, uint8_t **ret_data,
                                size_t *ret_size);
+/* Appends Command.whole_ranges to an encoded command. */
+void kv_encode_whole_ranges(uint8_t **data, size_t *size);
 /* The revision of the oldest delete of a range that has keys left to remove; 0: there is none. */
 int kv_next_range_delete(struct state *state, uint64_t *ret_revision);
 

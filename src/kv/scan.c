@@ -97,11 +97,14 @@ static bool visit_leaping(void *data, const uint8_t *key_data, size_t key_size,
 
 /* Skips deleted ranges without reading their keys, which is possible at the latest revision. */
 static int scan_leaping(struct walk *walk, struct bytes from, struct bytes before) {
-    struct state *state = walk->slice->state;
+    const struct state_scan scan = {
+        .from = from,
+        .before = before,
+        .backwards = walk->scan->reverse,
+        .headers_only = walk->scan->headers_only,
+    };
 
-    if (walk->scan->reverse)
-        return keys_walk_back(state, before.data, before.size, visit_leaping, walk);
-    return keys_walk(state, from.data, from.size, visit_leaping, walk);
+    return keys_scan(walk->slice->state, &scan, UINT64_MAX, visit_leaping, walk);
 }
 
 int kv_scan(struct kv_slice *slice, struct kv_scan *scan, state_visit visit, void *data) {

@@ -12,6 +12,7 @@ enum shared_kind {
     SHARED_CLOCK = 'T',   /* with the id 0: the lease clock at the last checkpoint (8) */
     SHARED_COUNT = 'C',   /* with the id 0: how many leases there are (8) */
     SHARED_DELETE = 'D',  /* with the revision of a delete of a range as the id: StoredDelete */
+    SHARED_HISTORY = 'H', /* with the id 0: StoredHistory */
     SHARED_KEY = 'K',     /* and a key that ends with the lease: bytes of it and its value (8) */
     SHARED_LEASE = 'L',   /* StoredLease */
     SHARED_MEMBERS = 'M', /* with the id 0: StoredMembers */

@@ -13,8 +13,7 @@ struct writer {
     struct recorder *recorder;
     size_t *answered; /* transactions add the bytes of their results; may be NULL */
     uint64_t revision;
-    uint32_t operation; /* as of struct kv_change */
-    uint64_t user;      /* as in Command: whose leases he may use */
+    uint64_t user; /* as in Command: whose leases he may use */
     /* The features and limits of protocol 5 apply. An older leader copies fields that it does not
      * know into the log, where all members must ignore them. */
     bool extended;
@@ -25,18 +24,8 @@ struct writer {
 int write_put(const struct writer *writer, struct bytes key, struct bytes value, uint64_t lease,
               bool *ret_existed);
 int write_delete(const struct writer *writer, struct bytes key, bool *ret_existed);
-/* Before a key of a range is removed: records that, and takes it from its lease, which the caller
- * ends with lease_drop_end(). The record's value may be the state's. */
-int write_delete_one(const struct writer *writer, struct lease_dropping *dropping, struct bytes key,
-                     const struct state_record *record);
+/* Adds the delete of a key to the history. */
+void write_record_delete(const struct writer *writer, struct bytes key,
+                         const struct state_record *old, uint64_t ended_lease);
 /* Ends a lease and deletes its keys. ERROR_NOT_FOUND: there is none. */
 int write_end_lease(const struct writer *writer, uint64_t lease, uint64_t *ret_deleted);
-/* What may still be deleted. */
-struct allowance {
-    uint64_t keys, bytes;
-};
-
-/* Takes what it deletes from the allowance. *ret_deleted: how many keys there were.
- * A kv_limit: more than is allowed; what was deleted of them has to be undone. */
-int write_delete_range(const struct writer *writer, const struct kv_range *range,
-                       struct allowance *allowance, uint64_t *ret_deleted);

@@ -72,7 +72,6 @@ static void drop_done(struct job *job) {
         return;
     }
     member_log_cut(node->member, compaction->first_index);
-    node->log_first = compaction->first_index;
     compaction->job = (struct job){.run = run_remove, .done = last_step_done};
     node->host->submit(node->host, LANE_BACKGROUND, &compaction->job);
 }

@@ -64,6 +64,7 @@ static void reset_done(struct job *job) {
     journal_with(LOG_NOTICE, event.fields, "The state at index %llu is installed.",
                  (unsigned long long)install->mark->index);
     compaction_begin(node, install->mark->index, 0, 0);
+    history_start(node);
     service_state_replaced(node->service, install->mark->index, TAKE(install->access));
     install->mark = NULL;
     retry_end(&install->retry);
@@ -88,6 +89,9 @@ static void run_switch(struct job *job) {
     if (node->install.result == 0 && kv_get_access(node->state, &node->install.access) != 0)
         node->install.result = failure_set(&node->install.failure, ERROR_INTERNAL,
                                            "The users and roles of the new state can't be read.");
+    if (node->install.result == 0 && history_load(node) != 0)
+        node->install.result = failure_set(&node->install.failure, ERROR_INTERNAL,
+                                           "Cannot read the history of the new state.");
 }
 
 static void switch_done(struct job *job) {

@@ -24,6 +24,7 @@ lib_node = static_library(
     'stop.c',
     'storage.c',
     'streams.c',
+    'timeline.c',
   ],
   dependencies: [dep_proto, libraft],
   include_directories: includes,

@@ -28,6 +28,7 @@ static void ask_to_wake(struct node *node) {
     uint64_t others[] = {
         service_next_deadline(node->service),
         storage_deadline(node),
+        node->history.deadline,
         node->merge.deadline,
         streams_deadline(node),
         backups_deadline(node),
@@ -90,6 +91,7 @@ void node_flush(struct node *node) {
     }
     update_peers(node);
     removal_note(node);
+    history_advance(node);
     storage_resume_apply(node);
     compaction_resume(node);
     merge_advance(node);
@@ -116,7 +118,8 @@ void node_tick(struct node *node) {
 bool node_is_busy(const struct node *node) {
     return member_busy(node->member) || node->compaction.under_way || streams_busy(node) ||
            backups_busy(node) || staging_busy(node) || node->install.under_way ||
-           space_busy(node) || node->measure.under_way || node->merge.under_way;
+           space_busy(node) || node->measure.under_way || node->merge.under_way ||
+           node->history.planning;
 }
 
 bool node_waits(const struct node *node) {
@@ -138,6 +141,7 @@ struct node *node_close(struct node *node) {
     node->install.stage = stage_discard(node->install.stage);
     node->install.access = kv_access_unref(node->install.access);
     log_mark_deinit(&node->compaction.mark);
+    kv_stored_history_free(&node->history.loaded.stored);
     storage_deinit(node);
     runs_deinit(node);
     node->state = state_close(node->state);

@@ -37,6 +37,8 @@ struct node_options {
     size_t entry_cache_size;      /* bytes of recent log entries in memory; 0: the default */
     size_t log_batch_bytes;       /* of entries in one record of the log; 0: the default */
     uint32_t log_file_size;       /* bytes of one file of the log; 0: the default */
+    uint64_t history_ms;          /* HistorySec=; 0: the default */
+    uint64_t history_bytes;       /* HistoryBytes=; 0: the default */
     unsigned auto_promote_voters; /* how many voters are to answer; 0: any number */
     uint64_t auto_promote_after;  /* ms of silence after which a voter is replaced */
     uint32_t read_slice_work;     /* as in struct kv_slice; 0: the default */
@@ -52,8 +54,8 @@ struct node_options {
 int node_open(struct node **ret, struct host *host, const struct node_options *options,
               struct failure *failure);
 
-/* Takes over what can change while a node runs: allow_join, and the snapshot_, trailing_, reserve_
- * and auto_promote_ options. */
+/* Takes over what can change while a node runs: allow_join, and the snapshot_, trailing_, history_,
+ * reserve_ and auto_promote_ options. */
 void node_set_limits(struct node *node, const struct node_options *options);
 
 /* Who this node is now. */

@@ -7,6 +7,7 @@
 #include "base/journal.h"
 #include "base/memory.h"
 #include "kv/kv.h"
+#include "node/history.h"
 #include "node/node.h"
 #include "node/retry.h"
 #include "raft/configuration.h"
@@ -326,11 +327,10 @@ struct node {
     size_t apply_count, apply_done, apply_part; /* all; applied; by the job under way */
     uint64_t apply_weight_max;                  /* of that part, see state_weight() */
     struct state_backlog apply_backlog;         /* after it */
-    uint64_t log_first; /* entries before it have been dropped from the log; 0: not known */
-    uint64_t apply_history_first; /* the same for the job under way */
     struct space_look apply_look;
     struct kv_changes apply_changes; /* of that part, for watches */
     bool apply_wants_changes;
+    struct kv_history apply_history; /* after that part */
     int apply_result;
     bool apply_held; /* while a merge is behind */
     /* In turn: the next batch may be under way while the last one's results are handed on. */
@@ -346,14 +346,15 @@ struct node {
     struct backup backups[BACKUP_PLACES]; /* backups.c */
     uint64_t staging_not_before;          /* host time; the disk was full */
     struct staging staging;               /* staging.c */
-    struct install install;               /* install.c */
-    struct space space;                   /* space.c */
-    struct measure measure;               /* measure.c */
-    struct announcement announcement;     /* announce.c */
-    struct answers answers;               /* answers.c */
-    struct removal removal;               /* removal.c */
-    struct copies copies;                 /* copies.c */
-    struct runs runs;                     /* runs.c */
+    struct node_history history;
+    struct install install;           /* install.c */
+    struct space space;               /* space.c */
+    struct measure measure;           /* measure.c */
+    struct announcement announcement; /* announce.c */
+    struct answers answers;           /* answers.c */
+    struct removal removal;           /* removal.c */
+    struct copies copies;             /* copies.c */
+    struct runs runs;                 /* runs.c */
     struct {
         uint64_t snapshot_entries, snapshot_bytes, trailing_entries, trailing_bytes;
         uint64_t table_bytes;
@@ -502,9 +503,6 @@ void status_compact(void *data);
 bool status_compacting(void *data, uint64_t *ret_done, uint64_t *ret_total);
 void status_state_failed(void *data, int error);
 void status_fill(void *data, Raftkv__V1__MemberStatus *status);
-
-/* history.c: as struct service_node says */
-void history_read_log(void *data, uint64_t first_index, size_t count, size_t max_bytes);
 
 /* measure.c: as struct service_node says */
 void measure_start(void *data);

@@ -255,6 +255,8 @@ void node_set_limits(struct node *node, const struct node_options *options) {
         options->trailing_entries ? options->trailing_entries : TRAILING_ENTRIES_DEFAULT;
     node->limits.trailing_bytes =
         options->trailing_bytes ? options->trailing_bytes : TRAILING_BYTES_DEFAULT;
+    node->history.max_age = options->history_ms ?: HISTORY_MS_DEFAULT;
+    node->history.max_bytes = options->history_bytes ?: HISTORY_BYTES_DEFAULT;
     node->space.reserve = reserve_of(options);
     space_set_ballast(node, ballast_of(options));
     member_set_replacement(node->member, options->auto_promote_voters, options->auto_promote_after);
@@ -272,8 +274,10 @@ enum { LEADER_GRACE_MS = 1000 }; /* a running leader reconnects well within this
 static int make_service(struct node *node, const struct node_options *options,
                         struct failure *failure) {
     struct kv_access *access;
-    int result = kv_get_access(node->state, &access);
+    int result = history_load(node);
 
+    if (result == 0)
+        result = kv_get_access(node->state, &access);
     if (result != 0)
         return name_failure(result, node, failure);
     node->service = service_new(&(struct service_options){
@@ -288,7 +292,7 @@ static int make_service(struct node *node, const struct node_options *options,
         .read_slice_work = options->read_slice_work,
         .delete_step_keys = options->delete_step_keys,
     });
-    service_set_log(node->service, history_read_log, node);
+    history_start(node);
     return 0;
 }
 

@@ -77,15 +77,13 @@ void storage_persist(void *data, const struct member_write *write) {
 static void run_apply(struct job *job) {
     struct node *node = container_of(job, struct node, apply_job);
 
-    /* What watches need of the past are the values too, and those are in the log only. */
-    if (node->apply_history_first > 0)
-        (void)state_set_floor(node->state, node->apply_history_first - 1);
     node->apply_result = kv_apply_some(
         node->state, node->apply_first + node->apply_done, node->apply_entries + node->apply_done,
         node->apply_count - node->apply_done, node->apply_weight_max,
         node->apply_results[node->apply_turn].items + node->apply_done, &node->apply_part,
         node->apply_wants_changes ? &node->apply_changes : NULL);
     node->apply_backlog = state_get_backlog(node->state);
+    node->apply_history = kv_get_history(node->state);
     if (node->apply_look.wanted)
         node->apply_look = space_look(node);
 }
@@ -99,6 +97,7 @@ static void tell_changes(struct node *node) {
         .changes = node->apply_wants_changes ? &node->apply_changes : NULL,
     };
 
+    history_applied(node, &batch, node->apply_history);
     service_applied(node->service, &batch);
     kv_changes_deinit(&node->apply_changes);
 }
@@ -162,10 +161,9 @@ static void submit_apply(struct node *node) {
         return;
     node->apply_look.wanted = space_wants_look(node);
     node->apply_weight_max = space_for_table(node) / 4;
-    node->apply_history_first = node->log_first;
     kv_changes_deinit(&node->apply_changes);
     node->apply_wants_changes =
-        node->service && service_wants_changes(node->service, &node->apply_changes.with_previous);
+        node->service && service_wants_changes(node->service, &node->apply_changes.wanted);
     node->host->submit(node->host, LANE_STATE, &node->apply_job);
 }
 

@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "kv/history.h"
 #include "raft/configuration.h"
-#include "store/state/history.h"
 
 static void close_state(struct state **state) {
     state_close(*state);
@@ -67,7 +67,7 @@ static int write_state(struct state *state, const struct directory *directory,
     state_set_configuration(state, index, data, size);
     raft_free(data);
     state_set_installed(state, index);
-    r = state_set_floor(state, index);
+    r = kv_restart_history(state, index);
     if (r == 0)
         r = state_commit(state, index, term);
     return r == 0 ? state_flush(state) : r;

@@ -15,7 +15,6 @@ lib_raft = static_library(
     'promotion.c',
     'propose.c',
     'removing.c',
-    'recent.c',
     'replacement.c',
     'send.c',
     'snapshot.c',

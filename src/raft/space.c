@@ -50,13 +50,21 @@ static size_t majority(const struct tally *tally) {
     return tally->voters / 2 + 1;
 }
 
+static uint64_t bytes_of_capacity(uint16_t capacity) {
+    return capacity == UINT16_MAX ? UINT64_MAX : (uint64_t)capacity * 1024 * 1024;
+}
+
+uint64_t member_room(const struct member *member) {
+    return member_is_leader(member) ? member->room : bytes_of_capacity(member->capacity);
+}
+
 static uint64_t room_of(struct member *member, const struct server *voter) {
     const struct sender *sender = send_find(member, voter->id);
     uint16_t capacity = member->capacity;
 
     if (voter->id != member->id)
         capacity = sender ? sender->capacity : 0;
-    return capacity == UINT16_MAX ? UINT64_MAX : (uint64_t)capacity * 1024 * 1024;
+    return bytes_of_capacity(capacity);
 }
 
 static size_t count_with_room(struct member *member, uint64_t bytes) {

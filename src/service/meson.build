@@ -41,6 +41,8 @@ lib_service = static_library(
     'core/validate.c',
     'core/write.c',
     'feature_list.c',
+    'history/agreement.c',
+    'history/execute_history.c',
     'keys/authorize_keys.c',
     'keys/continuation.c',
     'keys/execute_read.c',

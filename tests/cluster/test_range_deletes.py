@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from threading import Event, Thread
 from typing import Any
 
+import pytest
 from client import Refused
 from cluster import Cluster, Node
 from protocol import raftkv
@@ -101,8 +102,40 @@ def test_a_new_leader_goes_on_with_a_delete(make_cluster: Callable[..., Cluster]
         while len(watch.events) < count:
             watch.receive()
     assert sorted(event.item.key for event in watch.events) == [b"many/%07d" % i for i in range(count)]
+    with follower.client() as client:
+        last_step = watch.events[0].item.modify_revision + count // 100 - 1
+        wait_until("all keys are removed", lambda: client.status().self.applied_index >= last_step)
     leader.start()
     cluster.wait_until_all_are_equal()
+
+
+@pytest.mark.parametrize("in_transaction", [False, True])
+def test_watches_see_a_large_delete_at_one_revision(cluster: Cluster, in_transaction: bool) -> None:
+    node, count = cluster.nodes[1], 25000
+    keys = [b"whole/%07d" % i for i in range(count)]
+    delete = raftkv.TransactionOperation(delete=raftkv.DeleteRequest(range=below(b"whole/")))
+    inside = raftkv.TransactionOperation(delete=raftkv.DeleteRequest(key=keys[-1]))
+    watched: dict[str, Any] = {"ranges": [below(b"whole/")], "previous": True, "without_puts": True}
+    fill(node, b"whole/", count)
+    with (
+        node.client() as client,
+        Watch(node.client_port, **watched) as live,
+        Watch(node.client_port, keys=[keys[0], keys[-2]], without_puts=True) as few,
+    ):
+        if in_transaction:
+            with pytest.raises(Refused, match="TOO_LARGE"):
+                client.call("transaction", operations=[inside, delete])
+            answer = client.call("transaction", operations=[delete, inside]).results[0].delete
+        else:
+            answer = client.delete(b"", range=below(b"whole/"), timeout_ms=LONG)
+        assert (answer.deleted, answer.at_least, count_keys(client, b"whole/")) == (count, False, 0)
+        assert [event.item.key for event in few.until(answer.revision)] == [keys[0], keys[-2]]
+        events = live.until(answer.revision)
+        assert [event.item.key for event in events] == keys
+        assert {(e.item.modify_revision, e.previous.value) for e in events} == {(answer.revision, b"value")}
+        wait_until("the rest is removed", lambda: node.status().applied_index >= answer.revision + 150)
+    with Watch(cluster.nodes[2].client_port, **watched, from_revision=answer.revision) as late:
+        assert late.until(answer.revision) == events
 
 
 def write_for_a_while(node: Node, seed: int, enough: Event) -> None:

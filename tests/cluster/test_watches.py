@@ -259,13 +259,12 @@ def test_a_list_and_a_watch_make_an_exact_copy_while_others_write(cluster: Clust
 def test_a_watch_of_changes_that_are_no_longer_retained_says_to_list_again(
     make_cluster: Callable[..., Cluster],
 ) -> None:
-    cluster = make_cluster(1, settings=("[Raft]", "SnapshotEntries=20", "TrailingEntries=10"))
+    cluster = make_cluster(1, settings=("[Raft]", "HistoryBytes=1M"))
     (node,) = cluster.nodes
     with node.client() as client:
         first = client.put(b"retained", b"0").revision
-        while node.status().first_index <= first:
+        while node.status().compacted_revision <= first:
             client.put(b"retained", bytes(1 << 20))
-        client.put(b"retained", b"1")  # with the next write the state forgets what the log no longer has
         with pytest.raises(Ended, match=f"changes of revision {first} are no longer retained") as ended:
             Watch(node.client_port, keys=[b"retained"], from_revision=first)
         assert (ended.value.code, ended.value.resume_revision) == ("COMPACTED", 0)

@@ -12,6 +12,7 @@ class Ended(Refused):
     def __init__(self, error: Any) -> None:
         super().__init__(error)
         self.resume_revision = error.resume_revision
+        self.compacted_revision = error.compacted_revision
 
 
 class Watch:

@@ -506,7 +506,7 @@ node_world = static_library(
   dependencies: [dep_proto, libraft, cmocka],
   include_directories: includes,
 )
-foreach name : ['copies', 'doors', 'merge', 'removal', 'space', 'streams']
+foreach name : ['copies', 'doors', 'history', 'merge', 'removal', 'space', 'streams']
   test(
     'node-' + name,
     executable(

@@ -235,6 +235,33 @@ static void only_who_made_a_watch_starts_and_stops_it(void **state) {
     sd_bus_unref(other);
 }
 
+static void a_progress_request_is_answered_with_the_mark(void **state) {
+    Raftkv__V1__WatchProgressResponse mark = RAFTKV__V1__WATCH_PROGRESS_RESPONSE__INIT;
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+    struct fixture *f = *state;
+    _cleanup_message_ sd_bus_message *made = NULL, *reply = NULL;
+    const char *path = make_watch(f, &made);
+    uint64_t id, revision;
+    size_t asked = 2;
+
+    sd_bus_message_unref(start_watch(f, path, 41, NULL));
+    id = fake.last->id;
+    assert_true(sd_bus_call_method_async(f->client, NULL, DESTINATION, path, WATCH,
+                                         "RequestProgress", keep_reply, &reply, "t",
+                                         UINT64_C(50)) >= 0);
+    run_until(f, NULL, was_asked, &asked);
+    assert_int_equal(fake.last->watch_progress->watch, id);
+    assert_int_equal(fake.last->watch_progress->min_revision, 50);
+    mark.revision = 52;
+    response.id = fake.last->id;
+    response.body_case = RAFTKV__V1__RESPONSE__BODY_WATCH_PROGRESS;
+    response.watch_progress = &mark;
+    fake.watcher.send(fake.watcher.data, &response);
+    run_until(f, NULL, have_reply, &reply);
+    assert_true(sd_bus_message_read(reply, "t", &revision) > 0);
+    assert_int_equal(revision, 52);
+}
+
 static void watches_end_when_the_node_leaves_the_bus(void **state) {
     struct fixture *f = *state;
     _cleanup_message_ sd_bus_message *made = NULL, *started = NULL;
@@ -322,6 +349,7 @@ int main(void) {
         TEST(the_end_says_why_and_where_to_go_on),
         TEST(a_watch_that_can_not_begin_is_an_error_of_start),
         TEST(only_who_made_a_watch_starts_and_stops_it),
+        TEST(a_progress_request_is_answered_with_the_mark),
         TEST(watches_end_when_the_node_leaves_the_bus),
         TEST(watches_end_with_the_connection),
         TEST(who_does_not_read_gets_no_more_changes_until_it_has),

@@ -7,6 +7,8 @@
 
 #include "base/limits.h"
 #include "base/memory.h"
+#include "kv/events.h"
+#include "kv/history.h"
 #include "kv/kv.h"
 
 enum { KEYS = 40, STEPS = 300 };
@@ -168,73 +170,77 @@ static void whoever_follows_the_history_knows_every_key(void **data) {
 
 static void what_a_batch_has_changed_is_handed_on(void **data) {
     struct kv_fixture *fixture = *data;
-    struct kv_changes changes = {0};
-    struct kv_change change;
-    struct bytes bytes;
+    struct kv_changes changes = {.wanted = KV_PREVIOUS_VALUE};
 
     put(fixture, 7, NULL);
     put(fixture, 7, &changes);
-    bytes = (struct bytes){changes.data.data, changes.data.size};
-    assert_true(kv_next_change(&bytes, &change));
-    assert_int_equal(change.revision, 2);
-    assert_int_equal(change.previous_revision, 1);
-    assert_int_equal(change.version, 2);
-    assert_false(kv_next_change(&bytes, &change));
-    bytes.size = changes.data.size - 1;
-    bytes.data = changes.data.data;
-    assert_false(kv_next_change(&bytes, &change));
+    assert_int_equal(changes.count, 1);
+    assert_int_equal(changes.events[0].change.revision, 2);
+    assert_int_equal(changes.events[0].change.previous_revision, 1);
+    assert_int_equal(changes.events[0].change.version, 2);
+    assert_int_equal(changes.events[0].missing, KV_VALUE);
     kv_changes_deinit(&changes);
 }
 
-/* So does one that was restored, or has come from another node. */
-static void a_state_that_was_written_without_a_history_begins_one_at_its_end(void **data) {
+static void compact(struct kv_fixture *fixture, uint64_t revision, bool requested,
+                    enum error_code code) {
+    Raftkv__V1__CompactCommand command = RAFTKV__V1__COMPACT_COMMAND__INIT;
+    uint8_t *data;
+    size_t size;
+
+    command.revision = revision;
+    command.requested = requested;
+    kv_encode_compact(&command, &data, &size);
+    apply(fixture, data, size, code, NULL);
+}
+
+/* Returns -1 if they are compacted. */
+static int count_events(struct kv_fixture *fixture, uint64_t from) {
+    struct kv_interest all = {.parts = KV_VALUE};
+    struct kv_event_slice slice = {0};
+    int r = kv_read_events(fixture->state, (struct kv_position){.revision = from}, &all, 1, &slice);
+    int count = (int)slice.events.count;
+
+    kv_changes_deinit(&slice.events);
+    assert_true(r == 0 || r == ERROR_COMPACTED);
+    return r == 0 ? count : -1;
+}
+
+static void a_recovered_state_starts_a_new_history(void **data) {
     struct kv_fixture *fixture = *data;
-    struct buffer all = BUFFER_NULL;
 
     put(fixture, 1, NULL);
-    assert_true(state_first_changes(fixture->state) <= 1);
+    compact(fixture, 1, true, ERROR_OK);
+    assert_int_equal(kv_check_revision(fixture->state, 2, true), 0);
     assert_int_equal(state_begin(fixture->state), 0);
-    assert_int_equal(state_commit(fixture->state, fixture->next++, 1), 0);
-    restart(fixture);
-    assert_int_equal(state_first_changes(fixture->state), 3);
-    assert_int_equal(
-        state_walk_changes(fixture->state, (struct change_place){2, 0}, follow_piece, &all),
-        ERROR_COMPACTED);
+    assert_int_equal(kv_restart_history(fixture->state, 1000), 0);
+    assert_int_equal(state_commit(fixture->state, 1000, 1), 0);
+    fixture->next = 1001;
     put(fixture, 1, NULL);
     restart(fixture);
-    assert_int_equal(state_first_changes(fixture->state), 3);
-    assert_int_equal(
-        state_walk_changes(fixture->state, (struct change_place){3, 0}, follow_piece, &all), 0);
-    assert_true(all.size > 300 && all.size < 600);
-    buffer_deinit(&all);
+    assert_int_equal(kv_check_revision(fixture->state, 999, true), ERROR_COMPACTED);
+    assert_int_equal(kv_check_revision(fixture->state, 999, false), ERROR_COMPACTED);
+    assert_int_equal(count_events(fixture, 1000), -1);
+    assert_int_equal(count_events(fixture, 1001), 1);
 }
 
-static bool count_piece(void *data, struct change_place last, const uint8_t *changes, size_t size) {
-    size_t *count = data;
-
-    (void)last;
-    (void)changes;
-    (void)size;
-    ++*count;
-    return true;
-}
-
-static void what_is_forgotten_goes_with_later_writes(void **data) {
+static void only_commands_move_a_replicated_floor(void **data) {
     struct kv_fixture *fixture = *data;
-    size_t count = 0;
 
     while (fixture->next <= 100)
         put(fixture, 1, NULL);
-    state_forget_changes(fixture->state, 91);
-    state_forget_changes(fixture->state, 50);
-    assert_int_equal(state_first_changes(fixture->state), 91);
-    while (fixture->next <= 120)
-        put(fixture, 1, NULL);
+    compact(fixture, 101, true, ERROR_INVALID_ARGUMENT);
+    compact(fixture, 91, false, ERROR_OK);
+    compact(fixture, 50, true, ERROR_OK);
+    compact(fixture, 50, true, ERROR_COMPACTED);
+    assert_int_equal(kv_trim_history(fixture->state, 95), 0);
     restart(fixture);
-    assert_int_equal(state_first_changes(fixture->state), 91);
-    assert_int_equal(
-        state_walk_changes(fixture->state, (struct change_place){91, 0}, count_piece, &count), 0);
-    assert_int_equal(count, 30);
+    assert_int_equal(count_events(fixture, 90), -1);
+    assert_int_equal(count_events(fixture, 91), 10);
+    assert_int_equal(kv_check_revision(fixture->state, 90, false), 0);
+    compact(fixture, 91, true, ERROR_OK);
+    assert_int_equal(kv_check_revision(fixture->state, 90, false), ERROR_COMPACTED);
+    assert_int_equal(kv_check_revision(fixture->state, 91, false), 0);
 }
 
 int main(void) {
@@ -243,10 +249,9 @@ int main(void) {
                                         kv_teardown),
         cmocka_unit_test_setup_teardown(what_a_batch_has_changed_is_handed_on, kv_setup,
                                         kv_teardown),
-        cmocka_unit_test_setup_teardown(
-            a_state_that_was_written_without_a_history_begins_one_at_its_end, kv_setup,
-            kv_teardown),
-        cmocka_unit_test_setup_teardown(what_is_forgotten_goes_with_later_writes, kv_setup,
+        cmocka_unit_test_setup_teardown(a_recovered_state_starts_a_new_history, kv_setup,
+                                        kv_teardown),
+        cmocka_unit_test_setup_teardown(only_commands_move_a_replicated_floor, kv_setup,
                                         kv_teardown),
     };
 

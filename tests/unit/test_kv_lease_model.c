@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "kv/events.h"
 #include "kv/kv.h"
 #include "proto/bytes.h"
 #include "store/state/stage.h"
@@ -270,13 +271,12 @@ static void assert_same_answer(const struct answer *a, const struct answer *b) {
 /* Watches hear of what has changed, and of nothing else. */
 static void check_changes(struct world *world, const struct key *before, uint64_t ended_lease,
                           const struct kv_changes *changes) {
-    struct bytes rest = {changes->data.data, changes->data.size};
     unsigned expected = 0, found = 0;
-    struct kv_change change;
 
     for (unsigned i = 0; i < KEYS; i++)
         expected += before[i].modify_revision != world->keys[i].modify_revision;
-    for (; kv_next_change(&rest, &change); found++) {
+    for (; found < changes->count; found++) {
+        struct kv_change change = changes->events[found].change;
         unsigned at = (unsigned)(change.key.data[0] - 'a');
 
         assert_int_equal(change.revision, world->kv.next);
@@ -284,10 +284,9 @@ static void check_changes(struct world *world, const struct key *before, uint64_
         assert_int_equal(change.deleted, !world->keys[at].exists);
         assert_int_equal(change.previous_revision, before[at].modify_revision);
         assert_int_equal(change.lease, change.deleted ? ended_lease : world->keys[at].lease);
+        changes_encode(&change, &world->history);
     }
-    assert_int_equal(rest.size, 0);
     assert_int_equal(found, expected);
-    buffer_append(&world->history, changes->data.data, changes->data.size);
 }
 
 static void check_keys(struct world *world) {
@@ -448,12 +447,15 @@ static void world_free(struct world *world) {
 
 static void check_history(struct world *world) {
     _cleanup_(buffer_deinit) struct buffer history = BUFFER_NULL;
-    uint64_t revision;
+    struct kv_position from = {.revision = world->history_from};
+    struct kv_event_slice slice = {0};
+    struct kv_interest all = {0};
 
-    assert_int_equal(kv_read_changes(world->kv.state, (struct change_place){world->history_from, 0},
-                                     SIZE_MAX, &history, &revision),
-                     0);
-    assert_int_equal(revision, world->kv.next - 1);
+    assert_int_equal(kv_read_events(world->kv.state, from, &all, 1, &slice), 0);
+    assert_int_equal(slice.next.revision, world->kv.next);
+    for (size_t i = 0; i < slice.events.count; i++)
+        changes_encode(&slice.events.events[i].change, &history);
+    kv_changes_deinit(&slice.events);
     assert_int_equal(history.size, world->history.size);
     assert_memory_equal(history.data, world->history.data, history.size);
 }

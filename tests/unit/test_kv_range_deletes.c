@@ -7,7 +7,8 @@
 
 #include "base/limits.h"
 #include "base/memory.h"
-#include "kv/kv.h"
+#include "kv/events.h"
+#include "kv/history.h"
 #include "proto/bytes.h"
 
 enum { KEYS = 10, STEP = 3 };
@@ -99,21 +100,80 @@ static size_t count_keys_of(struct kv_fixture *fixture, uint64_t lease) {
 }
 
 static size_t count_deletes(const struct kv_fixture *fixture) {
-    struct bytes rest = {fixture->changes.data.data, fixture->changes.data.size};
-    struct kv_change change;
     size_t count = 0;
 
-    while (kv_next_change(&rest, &change))
-        count += change.deleted;
+    for (size_t i = 0; i < fixture->changes.count; i++)
+        count += fixture->changes.events[i].change.deleted;
     return count;
 }
 
 static struct kv_change first_change(const struct kv_fixture *fixture) {
-    struct bytes rest = {fixture->changes.data.data, fixture->changes.data.size};
-    struct kv_change change;
+    assert_true(fixture->changes.count > 0);
+    return fixture->changes.events[0].change;
+}
 
-    assert_true(kv_next_change(&rest, &change));
-    return change;
+static uint64_t delete_whole(struct kv_fixture *fixture) {
+    struct command command = delete_all();
+
+    kv_encode_whole_ranges(&command.data, &command.size);
+    return apply(fixture, command).revision;
+}
+
+/* The history has these deletes at the revision, and no later ones. */
+static void assert_deleted_at(struct kv_fixture *fixture, uint64_t revision, uint64_t lease) {
+    Raftkv__V1__HistoryRequest request = RAFTKV__V1__HISTORY_REQUEST__INIT;
+    struct kv_interest all = {.parts = KV_PREVIOUS_LEASE};
+    struct kv_versions versions = {0};
+    struct kv_event_slice slice = {0};
+
+    assert_int_equal(
+        kv_read_events(fixture->state, (struct kv_position){.revision = revision}, &all, 1, &slice),
+        0);
+    assert_true(slice.events.count >= KEYS);
+    for (size_t i = 0; i < slice.events.count; i++) {
+        const struct kv_event *event = &slice.events.events[i];
+
+        assert_int_equal(event->change.deleted, i < KEYS);
+        assert_int_equal(event->change.revision == revision, i < KEYS);
+        assert_int_equal(event->previous_lease, i < KEYS ? lease : 0);
+        assert_false(event->change.replaces_deleted);
+    }
+    kv_changes_deinit(&slice.events);
+    request.key = bytes_field_of("key9");
+    assert_int_equal(kv_read_versions(fixture->state, &request, &versions), 0);
+    assert_int_equal(versions.changes.count, 2);
+    assert_int_equal(versions.changes.events[0].change.revision, revision);
+    kv_changes_deinit(&versions.changes);
+}
+
+static void a_whole_range_has_one_revision_however_its_keys_are_removed(void **state) {
+    struct kv_fixture *fixture = *state;
+    uint64_t lease = new_lease(fixture), revision;
+
+    fill(fixture, lease);
+    revision = delete_whole(fixture);
+    assert_deleted_at(fixture, revision, lease);
+    put(fixture, 8, 0);
+    go_on(fixture);
+    assert_deleted_at(fixture, revision, lease);
+    end_lease(fixture, lease);
+    assert_int_equal(go_on_to_the_end(fixture).deleted, KEYS);
+    assert_deleted_at(fixture, revision, lease);
+}
+
+static void a_compaction_may_pass_a_delete_that_has_keys_left(void **state) {
+    Raftkv__V1__CompactCommand compact = RAFTKV__V1__COMPACT_COMMAND__INIT;
+    struct kv_fixture *fixture = *state;
+    struct command command;
+
+    fill(fixture, 0);
+    compact.revision = delete_whole(fixture) + 1;
+    kv_encode_compact(&compact, &command.data, &command.size);
+    assert_int_equal(apply(fixture, command).code, ERROR_OK);
+    put(fixture, 8, 0);
+    assert_int_equal(first_change(fixture).version, 1);
+    assert_int_equal(go_on_to_the_end(fixture).deleted, KEYS);
+    assert_int_equal(state_history_bytes(fixture->state), 0);
 }
 
 static void keys_leave_their_lease_when_they_are_removed(void **state) {
@@ -203,6 +263,8 @@ static void there_are_not_too_many_at_once(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
+        TEST(a_whole_range_has_one_revision_however_its_keys_are_removed),
+        TEST(a_compaction_may_pass_a_delete_that_has_keys_left),
         TEST(keys_leave_their_lease_when_they_are_removed),
         TEST(a_lease_that_ends_in_the_middle_has_none_of_the_deleted_keys),
         TEST(each_entry_tells_those_who_watch_what_it_removes),

@@ -64,8 +64,7 @@ static void take_event(struct copy *copy, const Raftkv__V1__Event *event) {
         expect(event->previous->modify_revision == known->modify_revision &&
                    event->previous->version == known->version,
                "a previous value is another one's");
-        expect(event->previous_lost || crc32c(0, event->previous->value.data,
-                                              event->previous->value.len) == known->value,
+        expect(crc32c(0, event->previous->value.data, event->previous->value.len) == known->value,
                "a previous value is wrong");
     }
     if (deleted) {
@@ -361,8 +360,6 @@ static void a_watch_that_skips_changes_when_it_becomes_live_is_found(void **stat
     assert_true(seed < 20);
 }
 
-/* Both need entries from the log, of which those for one do not stay while the other one gets its
- * own. */
 static void watches_that_are_far_apart_in_the_past_both_go_on(void **state) {
     enum { PUTS = 900, VALUE_SIZE = 3000 };
     char key[16];
@@ -382,7 +379,7 @@ static void watches_that_are_far_apart_in_the_past_both_go_on(void **state) {
         name_key(i % KEYS, key);
         world_put(1, key, VALUE_SIZE);
     }
-    /* It has no entries in memory then. */
+    /* The values are then read from files. */
     world_kill(1);
     world_boot(1);
     while (!world_leader())
@@ -396,10 +393,35 @@ static void watches_that_are_far_apart_in_the_past_both_go_on(void **state) {
     world_stop();
 }
 
+static void a_watch_continues_across_a_state_transfer(void **state) {
+    struct copy *copy = &copies[0];
+
+    (void)state;
+    defect_chosen = NO_DEFECT;
+    wrong = NULL;
+    events = 0;
+    world_start(NODES);
+    *copy = (struct copy){.node = 3, .first = 20, .end = KEYS, .takes = true, .previous = true};
+    watch(copy);
+    world_isolate(3, true);
+    for (unsigned i = 0; i < 10; i++)
+        world_put(1, "key-23", 3000);
+    world_leave_behind(3, 0, 20);
+    assert_true(world_run(world_agrees, 30000));
+    world_pass(1000);
+    assert_true(state_installed_index(world_node(3)->state) > 0);
+    assert_int_equal(events, 10);
+    assert_true(is_equal(copy));
+    assert_null(wrong);
+    copy->watcher = watcher_free(copy->watcher);
+    world_stop();
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_list_and_a_watch_behind_it_make_an_exact_copy),
         cmocka_unit_test(a_watch_that_skips_changes_when_it_becomes_live_is_found),
+        cmocka_unit_test(a_watch_continues_across_a_state_transfer),
         cmocka_unit_test(watches_that_are_far_apart_in_the_past_both_go_on),
     };
 

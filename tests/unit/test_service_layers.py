@@ -1,11 +1,11 @@
 #!/usr/bin/python3
-"""The core of the service uses no feature, and features share only authorization."""
+"""The core of the service uses no feature, and features share only authorization and the start of the history."""
 
 import re
 import sys
 from pathlib import Path
 
-SHARED = {"auth/rights.h", "auth/audit.h"}
+SHARED = {"auth/rights.h", "auth/audit.h", "history/history.h"}
 
 
 def is_allowed(folder, header):

@@ -243,6 +243,8 @@ static const struct {
     {"watch", "watch keys=a/x ranges.prefix=a/y"},
     {"unwatch", "unwatch"},
     {"watch-progress", "watch_progress"},
+    {"history", "history key=a/x"},
+    {"compact", "compact revision=1"},
     {"grant-lease", "grant_lease ttl_ms=1000"},
     {"renew-leases", "renew_leases leases=1"},
     {"revoke-lease", "revoke_lease lease=1"},

@@ -9,7 +9,8 @@
 #include "kv/members.h"
 #include "metrics/statistics.h"
 #include "proto/bytes.h"
-#include "raft/recent.h"
+#include "kv/events.h"
+#include "kv/history.h"
 
 struct world world;
 
@@ -275,16 +276,26 @@ static struct kv_item make_item(const void *key, size_t key_size) {
     return item;
 }
 
-const struct log_entry *member_find_entry(const struct member *member, uint64_t index) {
-    (void)member, (void)index;
-    return NULL;
+int kv_read_events(struct state *state, struct kv_position from, struct kv_interest *interests,
+                   size_t count, struct kv_event_slice *result) {
+    (void)state, (void)from, (void)interests, (void)count;
+    result->next.revision = world.view.applied_index + 1;
+    return 0;
 }
 
-int kv_read_changes(struct state *state, struct change_place from, size_t enough,
-                    struct buffer *ret_changes, uint64_t *ret_revision) {
-    (void)state, (void)from, (void)enough, (void)ret_changes;
-    *ret_revision = world.view.applied_index;
+int kv_read_versions(struct state *state, const Raftkv__V1__HistoryRequest *request,
+                     struct kv_versions *versions) {
+    (void)state, (void)request, (void)versions;
     return 0;
+}
+
+void kv_encode_compact(const Raftkv__V1__CompactCommand *compact, uint8_t **ret_data,
+                       size_t *ret_size) {
+    *ret_data = pack(&compact->base, 0, ret_size);
+}
+
+void kv_encode_whole_ranges(uint8_t **data, size_t *size) {
+    (void)data, (void)size;
 }
 
 struct kv_slice kv_slice_latest(struct state *state) {

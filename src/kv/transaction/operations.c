@@ -241,7 +241,7 @@ static int delete_range(struct run *run, const Raftkv__V1__DeleteRequest *reques
     int r = request->previous ? take_range(run, &range, response) : 0;
 
     if (r == 0)
-        r = write_delete_range(&run->writer, &range, &run->allowance, &response->deleted);
+        r = delete_range_in_transaction(&run->writer, request->range, &run->allowance, response);
     return r;
 }
 

@@ -1,6 +1,7 @@
 /* One slice of a transaction; a transaction in the log has only one. Private to this folder. */
 #pragma once
 
+#include "kv/delete_range.h"
 #include "kv/kv.h"
 #include "kv/write.h"
 

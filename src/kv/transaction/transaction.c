@@ -73,7 +73,6 @@ static int execute(struct run *run, const Raftkv__V1__TransactionRequest *reques
         const Raftkv__V1__TransactionOperation *operation = branch.operations[i];
         Raftkv__V1__TransactionResult *result = response->results[i];
 
-        run->writer.operation = (response->succeeded ? 0 : OPERATIONS_OF_TRANSACTION_MAX) + i;
         if (operation_is_nested(operation))
             r = execute(run, operation->transaction, result->transaction);
         else if (result->body_case == RAFTKV__V1__TRANSACTION_RESULT__BODY__NOT_SET)

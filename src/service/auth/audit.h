@@ -18,5 +18,5 @@ void audit_refusal(struct service *service, const struct asker *asker, const cha
                    enum error_code code);
 /* The call has changed this user or role. */
 void audit_access(const struct call *call, const char *subject);
-/* The call begins a change of this member. Its end may come under another leader. */
-void audit_membership(const struct call *call, const char *subject);
+/* The call begins a change of this member, or has compacted the history to this revision. */
+void audit_change(const struct call *call, const char *subject);

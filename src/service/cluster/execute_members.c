@@ -170,7 +170,7 @@ void execute_change(struct call *call) {
     struct change_run *run = xcalloc(1, sizeof *run);
 
     describe(call->service, call->request, &run->change);
-    audit_membership(call, run->change.name);
+    audit_change(call, run->change.name);
     run->change.deadline = call->deadline.time;
     run->change.done = changed;
     run->call = call;

@@ -249,7 +249,7 @@ static void answer_updated(struct call *call, const struct kv_result *result) {
         return;
     }
     if (!call->asker.machine)
-        audit_membership(call, "");
+        audit_change(call, "");
     body.revision = result->revision;
     response.body_case = RAFTKV__V1__RESPONSE__BODY_UPDATE_MEMBERS;
     response.update_members = &body;

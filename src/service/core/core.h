@@ -20,6 +20,7 @@ struct service {
     struct state *state;
     struct kv_access *access;           /* users and roles, as of what was applied here last */
     Raftkv__V1__StoredMembers *members; /* the same for kv/members.h; may be NULL */
+    uint64_t compacted_revision;
     struct known_roles roles;
     struct quotas quotas;
     const struct identity *identity;
@@ -74,6 +75,7 @@ struct service {
     struct auth *auth;
     struct cluster *cluster;
     struct inspect *inspect;
+    struct history_agreement *history_agreement;
     struct leases *leases;
     struct monitor *monitor;
     struct range_deletes *range_deletes;

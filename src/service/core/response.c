@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "base/check.h"
+#include "proto/bytes.h"
 #include "service/core/core.h"
 
 /* Every number of base/error.h is the schema's. */
@@ -51,6 +52,8 @@ Raftkv__V1__Error response_error(struct service *service, const struct failure *
     error.reason = failure->reason;
     error.message = borrow(failure->message);
     error.outcome_unknown = failure->outcome_unknown;
+    if (failure->code == ERROR_COMPACTED)
+        error.compacted_revision = service->compacted_revision;
     error.in_no_cluster = failure->code == ERROR_NO_LEADER && service_is_outside(service);
     member_get_view(service->member, &view);
     leader =
@@ -111,4 +114,41 @@ Raftkv__V1__State response_state(enum member_state state) {
         return RAFTKV__V1__STATE__STATE_LEADER;
     }
     return RAFTKV__V1__STATE__STATE_UNKNOWN;
+}
+
+Raftkv__V1__Event *response_event(const struct kv_event *event, unsigned parts,
+                                  struct response_event *memory) {
+    const struct kv_change *change = &event->change;
+    Raftkv__V1__KeyValue *item = &memory->item, *previous = &memory->previous;
+    Raftkv__V1__Event *message = &memory->event;
+
+    raftkv__v1__event__init(message);
+    raftkv__v1__key_value__init(item);
+    message->item = item;
+    item->key = bytes_field(change->key.data, change->key.size);
+    item->modify_revision = change->revision;
+    if (change->deleted) {
+        message->kind = RAFTKV__V1__EVENT_KIND__EVENT_KIND_DELETE;
+        message->ended_lease = change->lease;
+    } else {
+        item->create_revision = change->create_revision;
+        item->version = change->version;
+        item->lease = change->lease;
+    }
+    if (parts & KV_VALUE)
+        item->value = bytes_field(event->value.data, event->value.size);
+    if (!(parts & KV_PREVIOUS_LEASE) || change->previous_revision == 0)
+        return message;
+    raftkv__v1__key_value__init(previous);
+    message->previous = previous;
+    previous->key = item->key;
+    previous->create_revision = change->create_revision;
+    previous->modify_revision = change->previous_revision;
+    previous->version = change->deleted ? change->version : change->version - 1;
+    previous->lease = event->previous_lease;
+    if (parts & KV_PREVIOUS_VALUE) {
+        previous->value = bytes_field(event->previous.data, event->previous.size);
+        message->previous_lost = event->previous_lost;
+    }
+    return message;
 }

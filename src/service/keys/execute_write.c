@@ -5,6 +5,7 @@
 #include "service/core/core.h"
 #include "service/core/read.h"
 #include "service/core/write.h"
+#include "service/history/history.h"
 #include "service/keys/keys.h"
 #include "service/keys/range_deletes.h"
 #include "service/keys/validate_keys.h"
@@ -141,6 +142,8 @@ static void execute_transaction(struct call *call) {
     struct revision_span span = {0};
 
     transaction_any(transaction, extend_span, &span);
+    if (call->writes && span.oldest > 0 && !history_is_common(call, span.oldest))
+        return;
     if (call->writes)
         transaction_propose(call);
     else if (!read_needs_catching_up(call, span.newest))

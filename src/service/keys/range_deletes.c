@@ -18,6 +18,8 @@ void range_delete_propose(struct call *call) {
         return;
     kv_encode_delete_range(call->request->delete_->range, &call->service->range_deletes->step,
                            &data, &size);
+    if (members_all_speak(call->service, PROTOCOL_OF_HISTORY))
+        kv_encode_whole_ranges(&data, &size);
     write_propose(call, data, size);
 }
 

@@ -62,8 +62,10 @@ static struct watch *new_watch(struct watcher *watcher, const Raftkv__V1__Reques
 
     watch->watcher = watcher;
     watch->id = request->id;
-    watch->keys_only = wanted->keys_only;
-    watch->previous = wanted->previous;
+    if (!wanted->keys_only && !wanted->without_puts)
+        watch->parts |= KV_VALUE;
+    if (wanted->previous)
+        watch->parts |= KV_PREVIOUS_LEASE | (wanted->keys_only ? 0 : KV_PREVIOUS_VALUE);
     watch->without_puts = wanted->without_puts;
     watch->without_deletes = wanted->without_deletes;
     watch->bytes = bytes;

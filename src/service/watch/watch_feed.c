@@ -3,12 +3,10 @@
  * gets its answers. What one does not take is not kept: it falls behind, and reads it from the
  * history later.
  */
-#include <string.h>
-
-#include "base/check.h"
 #include "base/defect.h"
 #include "base/memory.h"
 #include "service/core/core.h"
+#include "service/core/response.h"
 #include "service/watch/watches.h"
 
 enum {
@@ -23,14 +21,13 @@ enum {
 };
 
 struct watch_match {
-    uint32_t at; /* of the change, in the feed's bytes */
+    uint32_t at; /* index of the event */
     uint32_t next;
 };
 
 struct watch_answer {
-    size_t count, bytes;
-    Raftkv__V1__Event events[ANSWER_EVENTS_MAX], *pointers[ANSWER_EVENTS_MAX];
-    Raftkv__V1__KeyValue items[ANSWER_EVENTS_MAX], previous[ANSWER_EVENTS_MAX];
+    struct response_event events[ANSWER_EVENTS_MAX];
+    Raftkv__V1__Event *pointers[ANSWER_EVENTS_MAX];
 };
 
 /* ---- matching ---- */
@@ -38,23 +35,18 @@ struct watch_answer {
 struct matching {
     struct service *service;
     const struct watch_feed *feed;
-    struct kv_change change;
     uint32_t at, count, capacity;
     size_t skips, bytes;
     bool is_last;               /* change of the feed */
     struct watch *first, *last; /* that matched something */
 };
 
-static struct change_place place_of(const struct kv_change *change) {
-    return (struct change_place){change->revision, change->number};
-}
-
-/* One that is behind may only take changes that begin where it is, so that it misses none. */
+/* A slice of the history has only the events of the watches that it was read for. */
 static bool wants(const struct watch *watch, const struct watch_feed *feed) {
-    if (feed->live)
-        return watch->stage == WATCH_LIVE;
-    return watch->stage == WATCH_BEHIND && !place_is_before(watch->next, feed->from) &&
-           watch->next.revision <= feed->last_revision;
+    if (feed->slice == 0)
+        return watch->stage == WATCH_LIVE && watch->next.revision < feed->end.revision;
+    return watch->stage == WATCH_BEHIND && watch->slice == feed->slice &&
+           kv_is_before(watch->next, feed->end);
 }
 
 /* When there is no room for another match, the watch goes on from there later. */
@@ -77,9 +69,9 @@ static bool make_room(struct matching *matching, struct watcher *watcher) {
 }
 
 /* It takes nothing more of this feed, from this change on. */
-static void stop(struct matching *matching, struct watch *watch, struct change_place place) {
+static void stop(struct matching *matching, struct watch *watch, struct kv_position next) {
     watch->stopped_in = matching->service->watches->feeds;
-    watch->next = place;
+    watch_set_next(watch, next);
 }
 
 static bool has_stopped(const struct matching *matching, const struct watch *watch) {
@@ -89,7 +81,9 @@ static bool has_stopped(const struct matching *matching, const struct watch *wat
 /* Returns whether the watch may want later changes of the feed. */
 static bool match(struct matching *matching, struct watch *watch) {
     struct watches *watches = matching->service->watches;
-    bool known = place_is_before(place_of(&matching->change), watch->next);
+    const struct kv_event *event = &matching->feed->changes->events[matching->at];
+    bool known = kv_is_before(kv_position_of(event), watch->next);
+    bool needs_history = event->change.is_range || (event->missing & watch->parts);
 
     if (has_stopped(matching, watch) || !wants(watch, matching->feed))
         return false;
@@ -100,8 +94,8 @@ static bool match(struct matching *matching, struct watch *watch) {
         matching->last = watch;
         watch->next_matched = NULL;
     }
-    if (known || !make_room(matching, watch->watcher)) {
-        stop(matching, watch, known ? watch->next : place_of(&matching->change));
+    if (known || needs_history || !make_room(matching, watch->watcher)) {
+        stop(matching, watch, known ? watch->next : kv_position_of(event));
         return false;
     }
     watches->matches[matching->count++] = (struct watch_match){.at = matching->at};
@@ -121,208 +115,117 @@ static bool visit(void *data, struct watched_range *range) {
            matching->is_last;
 }
 
-static void match_all(struct matching *matching) {
-    const struct watch_feed *feed = matching->feed;
-    struct watch_index *indexes = matching->service->watches->indexes;
-    const struct kv_change *change = &matching->change;
-    struct bytes rest = feed->changes;
+static void match_in(struct matching *matching, enum watch_filter filter,
+                     const struct kv_change *change) {
+    struct watch_index *index = &matching->service->watches->indexes[filter];
 
-    while (rest.size > 0) {
-        matching->at = (uint32_t)(feed->changes.size - rest.size);
-        check(kv_next_change(&rest, &matching->change));
-        matching->is_last = rest.size == 0;
-        watch_index_find(&indexes[WATCH_ALL], change->key, visit, matching);
+    if (change->is_range)
+        watch_index_find_range(index, change->key, change->range_end, visit, matching);
+    else
+        watch_index_find(index, change->key, visit, matching);
+}
+
+static void match_all(struct matching *matching) {
+    const struct kv_changes *changes = matching->feed->changes;
+
+    for (; matching->at < changes->count; matching->at++) {
+        const struct kv_change *change = &changes->events[matching->at].change;
+
+        matching->is_last = matching->at + 1 == changes->count;
+        match_in(matching, WATCH_ALL, change);
         if (!change->deleted)
-            watch_index_find(&indexes[WATCH_PUTS], change->key, visit, matching);
+            match_in(matching, WATCH_PUTS, change);
         if (change->deleted || (change->replaces_deleted && !DEFECT(DELETE_HIDDEN_BY_PUT)))
-            watch_index_find(&indexes[WATCH_DELETES], change->key, visit, matching);
+            match_in(matching, WATCH_DELETES, change);
     }
     for (size_t i = 0; i < WATCH_FILTERS; i++)
-        watch_index_reveal(&indexes[i]);
+        watch_index_reveal(&matching->service->watches->indexes[i]);
 }
 
-static struct kv_change change_at(const struct watch_feed *feed, uint32_t at) {
-    struct bytes rest = {feed->changes.data + at, feed->changes.size - at};
-    struct kv_change change;
-
-    check(kv_next_change(&rest, &change));
-    return change;
+static const struct kv_event *event_of(const struct matching *matching, uint32_t match) {
+    return &matching->feed->changes->events[matching->service->watches->matches[match - 1].at];
 }
 
-/* ---- events ---- */
-
-static ProtobufCBinaryData borrow(struct bytes bytes) {
-    return (ProtobufCBinaryData){bytes.size, (uint8_t *)(uintptr_t)bytes.data};
-}
-
-static int find_entry(const struct matching *matching, const struct kv_change *change,
-                      bool previous, struct bytes *ret) {
-    uint64_t index = previous ? change->previous_revision : change->revision;
-    const struct watch_feed *feed = matching->feed;
-
-    if (feed->entries && index >= feed->first_index &&
-        index < feed->first_index + feed->entry_count) {
-        const struct log_entry *entry = &feed->entries[index - feed->first_index];
-
-        *ret = (struct bytes){entry->data, entry->size};
-        return 0;
-    }
-    return watch_history_entry(matching->service, place_of(change), index, previous, ret);
-}
-
-static int add_value(const struct matching *matching, const struct kv_change *change,
-                     Raftkv__V1__KeyValue *item) {
-    struct bytes entry, value;
-    int r = find_entry(matching, change, false, &entry);
-
-    if (r != 0)
-        return r;
-    check(kv_find_value(entry, change->operation, &value));
-    item->value = borrow(value);
-    return 0;
-}
-
-/* What the key was before; without its value when that is not wanted, or not retained. */
-static int add_previous(const struct matching *matching, const struct watch *watch,
-                        const struct kv_change *change, Raftkv__V1__KeyValue *item,
-                        bool *ret_lost) {
-    struct bytes entry, value;
-    int r;
-
-    item->key = borrow(change->key);
-    item->create_revision = change->create_revision;
-    item->modify_revision = change->previous_revision;
-    item->version = change->deleted ? change->version : change->version - 1;
-    if (watch->keys_only)
-        return 0;
-    if (matching->feed->batch && kv_previous_value(matching->feed->batch, matching->at, &value)) {
-        item->value = borrow(value);
-        return 0;
-    }
-    r = find_entry(matching, change, true, &entry);
-    if (r < 0)
-        return r;
-    *ret_lost = r != 0 || !kv_find_value_of_key(entry, change->key, &value);
-    if (!*ret_lost)
-        item->value = borrow(value);
-    return 0;
-}
-
-/* Makes the event behind those that the answer has. */
-static int make_event(const struct matching *matching, const struct watch *watch,
-                      const struct kv_change *change, struct watch_answer *answer) {
-    Raftkv__V1__Event *event = &answer->events[answer->count];
-    Raftkv__V1__KeyValue *item = &answer->items[answer->count];
-    Raftkv__V1__KeyValue *previous = &answer->previous[answer->count];
-    bool lost = false;
-    int r = 0;
-
-    raftkv__v1__event__init(event);
-    raftkv__v1__key_value__init(item);
-    raftkv__v1__key_value__init(previous);
-    answer->pointers[answer->count] = event;
-    event->item = item;
-    item->key = borrow(change->key);
-    item->modify_revision = change->revision;
-    if (change->deleted || watch->without_puts) {
-        event->kind = RAFTKV__V1__EVENT_KIND__EVENT_KIND_DELETE;
-        event->ended_lease = change->deleted ? change->lease : 0;
-    } else {
-        item->create_revision = change->create_revision;
-        item->version = change->version;
-        item->lease = change->lease;
-        if (!watch->keys_only)
-            r = add_value(matching, change, item);
-    }
-    if (r != 0 || !watch->previous || change->previous_revision == 0)
-        return r;
-    event->previous = previous;
-    r = add_previous(matching, watch, change, previous, &lost);
-    event->previous_lost = lost;
-    return r;
-}
-
-/* False: there is no room for it; it is the first one of the next answer. */
-static bool keep_event(struct watch_answer *answer) {
-    const Raftkv__V1__KeyValue *item = &answer->items[answer->count];
-    const Raftkv__V1__KeyValue *previous = &answer->previous[answer->count];
-    size_t bytes =
-        EVENT_OVERHEAD + item->key.len + item->value.len + previous->key.len + previous->value.len;
-
-    if (answer->count > 0 && answer->bytes + bytes > WATCH_ANSWER_BYTES)
-        return false;
-    answer->bytes += bytes;
-    answer->count++;
-    return true;
+static uint32_t next_match(const struct matching *matching, uint32_t match) {
+    return matching->service->watches->matches[match - 1].next;
 }
 
 /* ---- answers ---- */
 
-/* `next`: the first change that does not come with this answer; NULL: there is none. */
-static void send_answer(const struct matching *matching, struct watch *watch,
-                        const struct change_place *next) {
-    struct watch_answer *answer = matching->service->watches->answer;
-    Raftkv__V1__WatchResponse response = RAFTKV__V1__WATCH_RESPONSE__INIT;
-
-    if (answer->count == 0)
-        return;
-    response.n_events = answer->count;
-    response.events = answer->pointers;
-    response.revision = next ? next->revision - 1 : matching->feed->last_revision;
-    response.more = next && next->revision == answer->items[answer->count - 1].modify_revision;
-    watch_send(watch, &response);
+static size_t size_of(const struct watch *watch, const struct kv_event *event) {
+    return EVENT_OVERHEAD + event->change.key.size +
+           (watch->parts & KV_VALUE ? event->value.size : 0) +
+           (watch->parts & KV_PREVIOUS_LEASE ? event->change.key.size : 0) +
+           (watch->parts & KV_PREVIOUS_VALUE ? event->previous.size : 0);
 }
 
-/* Sends one answer with the changes from a match on. Returns the match from which to go on, or 0.
- */
-static uint32_t answer_from(struct matching *matching, struct watch *watch, uint32_t at,
-                            int *ret_result) {
-    struct watches *watches = matching->service->watches;
-    struct watch_answer *answer = watches->answer;
-    struct change_place next;
-    struct kv_change change;
-    int r = 0;
+/* Returns the first match that does not belong in the response that starts at `first`, or 0. A
+ * revision is split only if it does not fit by itself. */
+static uint32_t find_end(const struct matching *matching, const struct watch *watch,
+                         uint32_t first) {
+    uint32_t revision_start = first;
+    size_t count = 0, bytes = 0;
 
-    answer->count = answer->bytes = 0;
-    while (at) {
-        matching->at = watches->matches[at - 1].at;
-        change = change_at(matching->feed, matching->at);
-        if (answer->count == ANSWER_EVENTS_MAX)
-            break;
-        r = make_event(matching, watch, &change, answer);
-        if (r != 0 || !keep_event(answer))
-            break;
-        at = watches->matches[at - 1].next;
+    for (uint32_t at = first; at; at = next_match(matching, at), count++) {
+        const struct kv_event *event = event_of(matching, at);
+
+        if (event->change.revision != event_of(matching, revision_start)->change.revision)
+            revision_start = at;
+        bytes += size_of(watch, event);
+        if (count == ANSWER_EVENTS_MAX || (count > 0 && bytes > WATCH_ANSWER_BYTES))
+            return revision_start == first ? at : revision_start;
     }
-    matching->bytes += answer->bytes;
-    next = at ? place_of(&change) : watch->next;
-    send_answer(matching, watch, at || has_stopped(matching, watch) ? &next : NULL);
-    if (r != 0)
-        stop(matching, watch, next);
-    *ret_result = r;
-    return at;
+    return 0;
+}
+
+static Raftkv__V1__Event *make_event(const struct watch *watch, const struct kv_event *event,
+                                     struct response_event *memory) {
+    struct kv_event deleted;
+
+    if (!watch->without_puts || event->change.deleted)
+        return response_event(event, watch->parts, memory);
+    /* The put stands for a delete: see kv_change.replaces_deleted. */
+    deleted = *event;
+    deleted.change.deleted = true;
+    deleted.change.lease = 0;
+    return response_event(&deleted, watch->parts, memory);
+}
+
+/* Sends one response with the events from a match on. Returns the next match, or 0. */
+static uint32_t answer_from(struct matching *matching, struct watch *watch, uint32_t at) {
+    struct watch_answer *answer = matching->service->watches->answer;
+    Raftkv__V1__WatchResponse response = RAFTKV__V1__WATCH_RESPONSE__INIT;
+    uint32_t end = find_end(matching, watch, at);
+    uint64_t next =
+        has_stopped(matching, watch) ? watch->next.revision : matching->feed->end.revision;
+
+    if (end)
+        next = event_of(matching, end)->change.revision;
+    for (; at != end; at = next_match(matching, at)) {
+        const struct kv_event *event = event_of(matching, at);
+        size_t i = response.n_events++;
+
+        answer->pointers[i] = make_event(watch, event, &answer->events[i]);
+        matching->bytes += size_of(watch, event);
+        response.more = event->change.revision == next;
+    }
+    response.events = answer->pointers;
+    response.revision = next - 1;
+    watch_send(watch, &response);
+    return end;
 }
 
 static void answer_watch(struct matching *matching, struct watch *watch) {
-    struct watches *watches = matching->service->watches;
+    const struct watcher_options *options = &watch->watcher->options;
     uint32_t at = watch->first_match;
-    int r = 0;
 
     watch->first_match = watch->last_match = 0;
-    while (at && r == 0) {
-        if (matching->bytes >= FEED_BYTES_MAX ||
-            !watch->watcher->options.takes(watch->watcher->options.data)) {
-            struct kv_change change = change_at(matching->feed, watches->matches[at - 1].at);
-
-            stop(matching, watch, place_of(&change));
-            break;
-        }
-        at = answer_from(matching, watch, at, &r);
-    }
-    if (r == ERROR_COMPACTED)
-        watch_end_compacted(watch);
-    else if (has_stopped(matching, watch))
-        watch_fall_behind(watch, watch->next);
+    while (at && matching->bytes < FEED_BYTES_MAX && options->takes(options->data))
+        at = answer_from(matching, watch, at);
+    if (at)
+        stop(matching, watch, kv_position_of(event_of(matching, at)));
+    if (has_stopped(matching, watch))
+        watch_settle(watch);
 }
 
 void watch_feed_give(struct service *service, const struct watch_feed *feed) {

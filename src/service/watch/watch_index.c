@@ -98,18 +98,30 @@ void watch_index_remove(struct watch_index *index, struct watched_range *range) 
     index->root = remove_from(index->root, range);
 }
 
+struct search {
+    struct bytes first;
+    const struct bytes *end; /* NULL: only `first` */
+    watch_index_visit visit;
+    void *data;
+};
+
+static bool reaches(const struct search *search, struct bytes key) {
+    if (!search->end)
+        return bytes_compare(key, search->first) <= 0;
+    return search->end->size == 0 || bytes_compare(key, *search->end) < 0;
+}
+
 /* Returns whether a range was hidden. */
-static bool find(struct watched_range *tree, struct bytes key, watch_index_visit visit,
-                 void *data) {
+static bool find(struct watched_range *tree, const struct search *search) {
     bool changed;
 
-    if (!tree || !tree->highest || !ends_behind(tree->highest, key))
+    if (!tree || !tree->highest || !ends_behind(tree->highest, search->first))
         return false;
-    changed = find(tree->left, key, visit, data);
-    if (bytes_compare(tree->first, key) <= 0) {
-        if (!tree->hidden && ends_behind(tree, key) && !visit(data, tree))
+    changed = find(tree->left, search);
+    if (reaches(search, tree->first)) {
+        if (!tree->hidden && ends_behind(tree, search->first) && !search->visit(search->data, tree))
             tree->hidden = changed = true;
-        changed |= find(tree->right, key, visit, data);
+        changed |= find(tree->right, search);
     }
     if (changed) {
         tree->has_hidden = true;
@@ -120,7 +132,12 @@ static bool find(struct watched_range *tree, struct bytes key, watch_index_visit
 
 void watch_index_find(struct watch_index *index, struct bytes key, watch_index_visit visit,
                       void *data) {
-    find(index->root, key, visit, data);
+    find(index->root, &(struct search){key, NULL, visit, data});
+}
+
+void watch_index_find_range(struct watch_index *index, struct bytes first, struct bytes end,
+                            watch_index_visit visit, void *data) {
+    find(index->root, &(struct search){first, &end, visit, data});
 }
 
 static void reveal(struct watched_range *tree) {

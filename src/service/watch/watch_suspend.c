@@ -7,7 +7,7 @@ void watch_suspend(struct watch *watch) {
     struct host *host = watch->watcher->service->host;
 
     if (watch->stage == WATCH_LIVE)
-        watch->next = (struct change_place){watch_resume_revision(watch), 0};
+        watch_set_next(watch, (struct kv_position){.revision = watch_resume_revision(watch)});
     watch->suspended_until = host->now(host) + ROLES_WAIT_MS;
     watch_move_to(watch, WATCH_SUSPENDED);
 }

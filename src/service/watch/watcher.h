@@ -53,14 +53,5 @@ struct watcher *watcher_free(struct watcher *watcher);
 
 /* ---- for the node room (src/node) ---- */
 
-/* Reads entries from the log, at most `count` and about max_bytes, but at least one;
- * service_log_read() tells the end, after this has returned. One at a time. */
-typedef void (*service_read_log)(void *data, uint64_t first_index, size_t count, size_t max_bytes);
-void service_set_log(struct service *service, service_read_log read, void *data);
-
-/* Whether service_applied() has a use for the changes, and for the values that were there before.
- */
-bool service_wants_changes(const struct service *service, bool *ret_with_previous);
-/* What a service_read_log has begun has ended. The entries, one allocation, are the service's now;
- * without any the log no longer has the first one. */
-void service_log_read(struct service *service, struct log_entry *entries, size_t count);
+/* Whether service_applied() has a use for the changes, and for which enum kv_event_part. */
+bool service_wants_changes(const struct service *service, unsigned *ret_parts);

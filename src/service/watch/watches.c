@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/defect.h"
 #include "base/memory.h"
+#include "base/without_const.h"
 #include "metrics/statistics.h"
 #include "service/auth/rights.h"
 #include "service/core/clients.h"
@@ -28,6 +29,7 @@ void watch_send(struct watch *watch, Raftkv__V1__WatchResponse *watched) {
     response.watch = watched;
     service->watches->events += watched->n_events;
     watch->sent = watched->revision;
+    watch->more = watched->more;
     watched->no_leader = watch->no_leader = service->watches->no_leader;
     watch->sent_at = service->host->now(service->host);
     watch->watcher->options.send(watch->watcher->options.data, &response);
@@ -94,16 +96,17 @@ void watch_move_to(struct watch *watch, enum watch_stage stage) {
     list_append(lists[stage], &watch->link);
 }
 
-void watch_fall_behind(struct watch *watch, struct change_place next) {
+void watch_set_next(struct watch *watch, struct kv_position next) {
+    next.key.data = next.key.size > 0 ? xmemdup(next.key.data, next.key.size) : NULL;
+    free(without_const(watch->next.key.data));
     watch->next = next;
-    watch_move_to(watch, takes_more(watch) ? WATCH_BEHIND : WATCH_HELD);
 }
 
 void watch_settle(struct watch *watch) {
     struct watches *watches = watch->watcher->service->watches;
 
     if (watch->next.revision <= watches->newest) {
-        watch_fall_behind(watch, watch->next);
+        watch_move_to(watch, takes_more(watch) ? WATCH_BEHIND : WATCH_HELD);
         return;
     }
     watch_move_to(watch, WATCH_LIVE);
@@ -173,7 +176,8 @@ void watch_add(struct watch *watch) {
     if (watcher->options.client)
         watcher->options.client->watches++;
     watches->count++;
-    watches->with_previous += watch->previous && !watch->keys_only;
+    watches->with_values += !!(watch->parts & KV_VALUE);
+    watches->with_previous += !!(watch->parts & KV_PREVIOUS_VALUE);
     watches->bytes += watch->bytes;
 }
 
@@ -182,6 +186,7 @@ void watch_remove(struct watch *watch) {
     struct watches *watches = watcher->service->watches;
 
     watch_move_to(watch, WATCH_ENDED);
+    watch_set_next(watch, (struct kv_position){0});
     list_remove(&watch->of_watcher);
     tdelete(watch, &watcher->by_id, compare_ids);
     watcher->count--;
@@ -191,7 +196,8 @@ void watch_remove(struct watch *watch) {
         watches->no_leader = false;
         watches->no_leader_at = 0;
     }
-    watches->with_previous -= watch->previous && !watch->keys_only;
+    watches->with_values -= !!(watch->parts & KV_VALUE);
+    watches->with_previous -= !!(watch->parts & KV_PREVIOUS_VALUE);
     watches->bytes -= watch->bytes;
     quota_release(&watcher->service->quotas, &watch->charge);
     watch->watcher = NULL;
@@ -515,8 +521,9 @@ uint64_t watches_deadline(const struct service *service) {
 
 /* ---- what the node says ---- */
 
-bool service_wants_changes(const struct service *service, bool *ret_with_previous) {
-    *ret_with_previous = service->watches->with_previous > 0;
+bool service_wants_changes(const struct service *service, unsigned *ret_parts) {
+    *ret_parts = (service->watches->with_values > 0 ? KV_VALUE : 0) |
+                 (service->watches->with_previous > 0 ? KV_PREVIOUS_VALUE : 0);
     return service->watches->count > 0;
 }
 
@@ -530,7 +537,7 @@ static void leave_behind(struct service *service, uint64_t first_index) {
         struct watch *watch = container_of(element, struct watch, link);
 
         if (watch->next.revision < first_index)
-            watch->next = (struct change_place){first_index, 0};
+            watch_set_next(watch, (struct kv_position){.revision = first_index});
         watch_settle(watch);
     }
 }
@@ -538,36 +545,25 @@ static void leave_behind(struct service *service, uint64_t first_index) {
 void watches_applied(struct service *service, const struct service_batch *batch) {
     struct watches *watches = service->watches;
     uint64_t last_index = batch->first_index + batch->count - 1;
-    struct watch_feed feed = {
-        .from = {batch->first_index, 0},
-        .last_revision = last_index,
-        .live = true,
-        .first_index = batch->first_index,
-        .entries = batch->entries,
-        .entry_count = batch->count,
-    };
+    const struct watch_feed feed = {.changes = batch->changes, .end.revision = last_index + 1};
 
     watches->newest = last_index;
     if (watches->count == 0)
         return;
-    if (!batch->changes || batch->changes->too_many) {
+    if (!batch->changes || batch->changes->too_many)
         leave_behind(service, batch->first_index);
-    } else if (batch->changes->data.size > 0) {
-        feed.batch = batch->changes;
-        feed.changes = (struct bytes){batch->changes->data.data, batch->changes->data.size};
+    else if (batch->changes->count > 0)
         watch_feed_give(service, &feed);
-    }
     settle_early(service);
     watch_history_advance(service);
 }
 
+/* The new state has the history of the revisions that this node has skipped. */
 void watches_state_replaced(struct service *service, uint64_t index) {
-    struct failure failure;
+    uint64_t first_skipped = service->watches->newest + 1;
 
-    failure_set(&failure, ERROR_UNAVAILABLE,
-                "Member %s caught up from a snapshot and lacks the changes before it; resume the "
-                "watch on another member, or list the keys again.",
-                service->identity->name);
-    end_all(service, &failure);
     service->watches->newest = index;
+    leave_behind(service, first_skipped);
+    settle_early(service);
+    watch_history_advance(service);
 }

@@ -24,10 +24,6 @@
 #include "service/watch/watch_index.h"
 #include "service/watch/watcher.h"
 
-static inline bool place_is_before(struct change_place a, struct change_place b) {
-    return a.revision < b.revision || (a.revision == b.revision && a.number < b.number);
-}
-
 enum watch_stage {
     WATCH_EARLY,
     WATCH_LIVE,
@@ -55,13 +51,16 @@ struct watch {
     struct list of_watcher;
     /* The first change that it was not sent. Of a live one only the lowest that it wants: it was
      * sent all that was applied. */
-    struct change_place next;
-    uint64_t sent;       /* the revision that it was told last: it has everything up to it */
-    uint64_t sent_at;    /* host time */
-    uint64_t expires_at; /* WATCH_EARLY: host time */
-    bool begun;          /* it had its first answer */
-    bool no_leader;      /* as of its last answer */
-    bool keys_only, previous, without_puts, without_deletes;
+    struct kv_position next; /* owns its key: see watch_set_next() */
+    uint64_t sent;           /* the revision that it was told last: it has everything up to it */
+    uint64_t sent_at;        /* host time */
+    uint64_t expires_at;     /* WATCH_EARLY: host time */
+    bool begun;              /* it had its first answer */
+    bool no_leader;          /* as of its last answer */
+    bool more;               /* its last response left a revision incomplete */
+    bool without_puts, without_deletes;
+    unsigned parts;           /* enum kv_event_part */
+    uint64_t slice;           /* the last slice of the history that was read for it */
     uint64_t suspended_until; /* WATCH_SUSPENDED: host time at which it fails */
 
     /* While changes are given out (watch_feed.c): */
@@ -88,24 +87,11 @@ struct watcher {
     size_t matches; /* ... and how often */
 };
 
-/* Entries that were read from the log again. */
-struct loaded_entries {
-    uint64_t first_index;
-    size_t count; /* 0 with an index: the log no longer has it */
-    struct log_entry *entries;
-};
-
-/* Changes to be given out. */
+/* Events to be delivered: all that its watches want before `end`. */
 struct watch_feed {
-    struct bytes changes;
-    struct change_place from; /* they begin here ... */
-    uint64_t last_revision;   /* ... and are all up to this revision */
-    bool live;                /* for live watches, else for those that are behind */
-    /* Of the batch; others are looked for. */
-    const struct kv_changes *batch;
-    uint64_t first_index;
-    const struct log_entry *entries;
-    size_t entry_count;
+    const struct kv_changes *changes;
+    struct kv_position end;
+    uint64_t slice; /* of the history; 0: a batch, for live watches */
 };
 
 struct history_job;
@@ -120,8 +106,8 @@ struct watches {
     struct list live;                      /* who was sent nothing for longest first */
     uint64_t newest; /* the revision up to which all was given to live watches */
     size_t count, bytes;
-    size_t with_previous; /* watches that want previous values */
-    uint64_t events;      /* sent so far */
+    size_t with_values, with_previous; /* watches that want values, and previous ones */
+    uint64_t events;                   /* sent so far */
 
     uint64_t leader_check_at; /* host time */
     uint64_t no_leader_at;    /* host time at which to set the flag; 0: there is a leader */
@@ -135,21 +121,10 @@ struct watches {
     struct watch_match *matches;
     struct watch_answer *answer;
     uint64_t feeds;
-    /* The entry that was missing for the first change that could not be sent. Who is farthest
-     * behind so gets on: entries for others would take the place of those that it has waited for.
-     */
-    struct {
-        struct change_place of;
-        uint64_t index; /* 0: none was */
-        bool previous;  /* for the value that the key had before */
-    } missing;
 
     /* watch_history.c */
-    service_read_log read_log;
-    void *log_data;
-    struct history_job *history_job; /* under way; NULL: none */
-    struct loaded_entries loaded[2]; /* for values, and for previous ones */
-    struct loaded_entries *loading;  /* one of them; NULL: none */
+    struct history_job *history_job; /* in flight; NULL: none */
+    uint64_t slices;
 };
 
 /* watches.c */
@@ -182,8 +157,8 @@ void watch_move_to(struct watch *watch, enum watch_stage stage);
 void watch_send(struct watch *watch, Raftkv__V1__WatchResponse *response);
 /* Reports that it has been sent everything up to a revision. */
 void watch_send_progress(struct watch *watch, uint64_t revision);
-/* What it was not sent begins here. It goes on when its watcher takes more, or at once. */
-void watch_fall_behind(struct watch *watch, struct change_place next);
+/* Copies the key. */
+void watch_set_next(struct watch *watch, struct kv_position next);
 /* Puts it where `next` belongs. */
 void watch_settle(struct watch *watch);
 /* The same for a new or resumed watch, which may be early. */
@@ -200,10 +175,6 @@ void watch_feed_give(struct service *service, const struct watch_feed *feed);
 /* Goes on with those that are behind, unless that is under way. */
 void watch_history_advance(struct service *service);
 void watch_history_deinit(struct service *service);
-/* The entry of this index. -EAGAIN: it would have to be read from the log. ERROR_COMPACTED: that
- * has it no longer. `previous`: for a previous value. */
-int watch_history_entry(struct service *service, struct change_place of, uint64_t index,
-                        bool previous, struct bytes *ret);
 
 /* ---- watch_suspend.c ---- */
 

@@ -1,0 +1,29 @@
+/*
+ * timeline: when this node applied the retained changes. Revisions have no timestamps, because the
+ * clocks of members need not agree. All ages are lower bounds.
+ */
+#pragma once
+
+#include <stddef.h>
+#include <stdint.h>
+
+enum { TIMELINE_MARKS_MAX = 2048 };
+
+struct timeline_mark {
+    uint64_t revision; /* it and all before it were applied ... */
+    int64_t time;      /* ... by this host time, which may precede the start of the clock */
+};
+
+/* Oldest first. Zero-initialized is empty. */
+struct timeline {
+    struct timeline_mark marks[TIMELINE_MARKS_MAX];
+    size_t count;
+    int64_t opened; /* when the last mark was added */
+};
+
+/* Changes within `resolution` milliseconds share a mark. */
+void timeline_add(struct timeline *timeline, struct timeline_mark mark, uint64_t resolution);
+/* Drops the marks up to a revision. */
+void timeline_forget(struct timeline *timeline, uint64_t revision);
+/* The last revision known to have been applied by this time; 0: none. */
+uint64_t timeline_revision_at(const struct timeline *timeline, int64_t time);

@@ -1,0 +1,187 @@
+/*
+ * Until the first compaction command, each member bounds its history by itself, so histories may
+ * start at different revisions. A command that reads the past needs a start that all members share.
+ * The leader finds it when the first such command is requested:
+ *
+ * 1. It proposes an empty compaction. A member that has applied one no longer trims by itself.
+ * 2. It collects the status of all members, until each has applied that entry.
+ * 3. It proposes the highest of their compacted revisions as the common revision.
+ */
+#include <inttypes.h>
+#include <sys/param.h>
+
+#include "kv/history.h"
+#include "service/core/core.h"
+#include "service/core/protocol.h"
+#include "service/core/route.h"
+#include "service/history/history.h"
+
+struct agreement_proposal {
+    struct proposal proposal;
+    struct service *service; /* NULL once it is gone */
+};
+
+struct history_agreement {
+    bool agreed;
+    uint64_t compaction; /* the index of the first compaction applied in this run; 0: none */
+    struct list calls;
+    struct agreement_proposal *proposed; /* in flight; NULL: none */
+    bool collecting;
+    uint64_t next_at; /* host time of the next step */
+};
+
+static const struct stage stage_agreeing = {
+    .name = "waiting for the members to agree on the history",
+    .nothing_begun = true,
+};
+
+static void proposal_done(struct proposal *proposal, const struct failure *failure,
+                          const void *result) {
+    struct agreement_proposal *proposed =
+        container_of(proposal, struct agreement_proposal, proposal);
+
+    (void)failure, (void)result; /* the next step repeats it if necessary */
+    if (proposed->service)
+        proposed->service->history_agreement->proposed = NULL;
+    free(proposed);
+}
+
+static void propose(struct service *service, uint64_t common_revision) {
+    Raftkv__V1__CompactCommand command = RAFTKV__V1__COMPACT_COMMAND__INIT;
+    struct agreement_proposal *proposed = xcalloc(1, sizeof *proposed);
+
+    command.common_revision = common_revision;
+    proposed->service = service;
+    proposed->proposal = (struct proposal){.type = ENTRY_COMMAND, .done = proposal_done};
+    kv_encode_compact(&command, &proposed->proposal.data, &proposed->proposal.size);
+    service->history_agreement->proposed = proposed;
+    member_propose(service->member, &proposed->proposal);
+}
+
+static void fail_calls(struct history_agreement *agreement, const char *member) {
+    struct list *element;
+
+    while ((element = list_pop(&agreement->calls)))
+        call_fail_with(
+            container_of(element, struct call, link), ERROR_UNAVAILABLE,
+            "A transaction with writes cannot read revisions before %" PRIu64
+            " until member %s has reported how far back its history reaches. Nothing happened.",
+            agreement->compaction - 1, member);
+}
+
+static void collected(void *data, const Raftkv__V1__Response *response) {
+    struct service *service = data;
+    struct history_agreement *agreement = service->history_agreement;
+    uint64_t common = 0;
+
+    agreement->collecting = false;
+    if (response->error)
+        return;
+    for (size_t i = 0; i < response->status->n_members; i++) {
+        const Raftkv__V1__MemberStatus *member = response->status->members[i];
+
+        if (!member->answers)
+            fail_calls(agreement, member->name);
+        if (!member->answers || member->applied_index < agreement->compaction)
+            return;
+        common = MAX(common, member->compacted_revision);
+    }
+    propose(service, common);
+}
+
+static void collect(struct service *service) {
+    const struct service_caller caller = {
+        .door = "history",
+        .asker.machine = true,
+        .reply = collected,
+        .data = service,
+    };
+    Raftkv__V1__Request *request = xmalloc(sizeof *request);
+
+    raftkv__v1__request__init(request);
+    request->body_case = RAFTKV__V1__REQUEST__BODY_STATUS;
+    request->status = xmalloc(sizeof *request->status);
+    raftkv__v1__status_request__init(request->status);
+    request->status->cluster = true;
+    service->history_agreement->collecting = true;
+    service_handle_for(service, request, &caller);
+}
+
+bool history_is_common(struct call *call, uint64_t revision) {
+    struct history_agreement *agreement = call->service->history_agreement;
+
+    if (agreement->agreed || (agreement->compaction > 0 && revision >= agreement->compaction - 1))
+        return true;
+    if (!members_speak(call, PROTOCOL_OF_HISTORY,
+                       "reads at a revision in transactions with writes"))
+        return false;
+    call->stage = &stage_agreeing;
+    list_append(&agreement->calls, &call->link);
+    return false;
+}
+
+static uint64_t deadline(const struct service *service) {
+    const struct history_agreement *agreement = service->history_agreement;
+
+    if (list_empty(&agreement->calls) || agreement->proposed || agreement->collecting)
+        return UINT64_MAX;
+    return agreement->next_at;
+}
+
+/* Routing releases the calls that need not wait, and those of a node that has stepped down. */
+static void tick(struct service *service) {
+    struct history_agreement *agreement = service->history_agreement;
+    uint64_t now = service->host->now(service->host);
+    struct list calls, *element;
+
+    if (now < deadline(service))
+        return;
+    agreement->next_at = now + RETRY_MS;
+    list_init(&calls);
+    list_move(&calls, &agreement->calls);
+    while ((element = list_pop(&calls))) {
+        struct call *call = container_of(element, struct call, link);
+
+        call->stage = &stage_routing;
+        route_call(call);
+    }
+    if (list_empty(&agreement->calls))
+        return;
+    if (agreement->compaction == 0)
+        propose(service, 0);
+    else
+        collect(service);
+}
+
+static void applied(struct service *service, const struct service_batch *batch) {
+    struct history_agreement *agreement = service->history_agreement;
+
+    for (size_t i = 0; i < batch->count && !agreement->agreed; i++) {
+        if (batch->results[i].compacted && agreement->compaction == 0)
+            agreement->compaction = batch->first_index + i;
+        agreement->agreed = batch->results[i].history_agreed;
+    }
+}
+
+static void init(struct service *service, const struct service_options *options) {
+    (void)options;
+    service->history_agreement = xcalloc(1, sizeof *service->history_agreement);
+    list_init(&service->history_agreement->calls);
+}
+
+static void deinit(struct service *service) {
+    if (service->history_agreement->proposed)
+        service->history_agreement->proposed->service = NULL;
+    free(TAKE(service->history_agreement));
+}
+
+static const struct request_handler *const handlers[] = {history_handlers, NULL};
+
+const struct feature history_feature = {
+    .handlers = handlers,
+    .init = init,
+    .deinit = deinit,
+    .deadline = deadline,
+    .tick = tick,
+    .applied = applied,
+};

@@ -1,0 +1,165 @@
+/* The requests history and compact. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "kv/events.h"
+#include "kv/history.h"
+#include "proto/reason.h"
+#include "service/auth/audit.h"
+#include "service/auth/rights.h"
+#include "service/core/core.h"
+#include "service/core/protocol.h"
+#include "service/core/read.h"
+#include "service/core/response.h"
+#include "service/core/validate.h"
+#include "service/core/write.h"
+#include "service/history/history.h"
+
+void service_set_compacted_revision(struct service *service, uint64_t revision) {
+    service->compacted_revision = revision;
+}
+
+/* ---- history ---- */
+
+static int validate_history(const Raftkv__V1__Request *request, struct failure *failure) {
+    if (request->history->limit > LIST_ITEMS_MAX)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The limit is %" PRIu32 "; a page holds at most %d versions.",
+                           request->history->limit, LIST_ITEMS_MAX);
+    return validate_key(&request->history->key, failure);
+}
+
+static void keys_of_history(struct look *look, const Raftkv__V1__Request *request) {
+    look_at_key(look, KV_READ, request->history->key);
+}
+
+static void execute_history(struct call *call) {
+    read_start(call, call->request->history->stale, 0);
+}
+
+static int run_history(struct read *read, size_t *bytes) {
+    struct kv_versions *versions = read->data;
+    int r = kv_read_versions(read->state, read->call->request->history, versions);
+
+    *bytes += versions->changes.bytes;
+    return r;
+}
+
+static void answer_history(struct read *read) {
+    const struct kv_versions *versions = read->data;
+    size_t count = versions->changes.count;
+    _cleanup_free_ struct response_event *memory = xmalloc(count * sizeof *memory);
+    _cleanup_free_ Raftkv__V1__Event **events = xmalloc(count * sizeof *events);
+    Raftkv__V1__HistoryResponse body = RAFTKV__V1__HISTORY_RESPONSE__INIT;
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+
+    if (read->result != 0) {
+        call_fail_with(read->call, ERROR_COMPACTED,
+                       "Revision %" PRIu64 " has been compacted; the history starts at %" PRIu64
+                       ".",
+                       read->call->request->history->revision, versions->compacted_revision);
+        return;
+    }
+    for (size_t i = 0; i < count; i++)
+        events[i] = response_event(&versions->changes.events[i], KV_VALUE, &memory[i]);
+    body.events = events;
+    body.n_events = count;
+    body.next = versions->next;
+    body.revision = versions->revision;
+    body.compacted_revision = versions->compacted_revision;
+    response.body_case = RAFTKV__V1__RESPONSE__BODY_HISTORY;
+    response.history = &body;
+    call_answer(read->call, &response);
+}
+
+static void release_history(struct read *read) {
+    struct kv_versions *versions = read->data;
+
+    kv_changes_deinit(&versions->changes);
+}
+
+static const struct reader history_reader = {
+    .size = sizeof(struct kv_versions),
+    .run = run_history,
+    .answer = answer_history,
+    .release = release_history,
+};
+
+/* ---- compact ---- */
+
+static int validate_compact(const Raftkv__V1__Request *request, struct failure *failure) {
+    if (request->compact->revision == 0)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The revision to compact to must be at least 1.");
+    return 0;
+}
+
+static void fail_future(struct call *call, uint64_t current) {
+    struct failure failure;
+
+    failure_set_reason(&failure, ERROR_INVALID_ARGUMENT, REASON(FUTURE_REVISION),
+                       "Cannot compact to revision %" PRIu64
+                       ": the cluster is only at revision %" PRIu64 ".",
+                       call->request->compact->revision, current);
+    call_fail(call, &failure);
+}
+
+static void execute_compact(struct call *call) {
+    Raftkv__V1__CompactCommand command = RAFTKV__V1__COMPACT_COMMAND__INIT;
+    uint8_t *data;
+    size_t size;
+
+    if (!members_speak(call, PROTOCOL_OF_HISTORY, "compactions of the history"))
+        return;
+    command.revision = call->request->compact->revision;
+    command.requested = true;
+    kv_encode_compact(&command, &data, &size);
+    write_propose(call, data, size);
+}
+
+static void answer_compacted(struct call *call, const struct kv_result *result) {
+    Raftkv__V1__CompactResponse body = RAFTKV__V1__COMPACT_RESPONSE__INIT;
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+    char subject[24];
+
+    snprintf(subject, sizeof subject, "%" PRIu64, call->request->compact->revision);
+    audit_change(call, subject);
+    body.revision = result->revision;
+    body.compacted_revision = call->service->compacted_revision;
+    response.body_case = RAFTKV__V1__RESPONSE__BODY_COMPACT;
+    response.compact = &body;
+    call_answer(call, &response);
+}
+
+static void compact_applied(struct call *call, const struct kv_result *result) {
+    if (result->code == ERROR_OK)
+        answer_compacted(call, result);
+    else if (result->code == ERROR_INVALID_ARGUMENT)
+        fail_future(call, result->revision - 1);
+    else if (result->code == ERROR_COMPACTED)
+        call_fail_with(call, ERROR_COMPACTED,
+                       "The history has already been compacted to revision %" PRIu64 ".",
+                       call->service->compacted_revision);
+    else
+        write_fail(call, result);
+}
+
+const struct request_handler history_handlers[] = {
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_HISTORY,
+        .validate = validate_history,
+        .needs = NEEDS_KEYS,
+        .keys = keys_of_history,
+        .execute = execute_history,
+        .reads_state = true,
+        .reader = &history_reader,
+    },
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_COMPACT,
+        .validate = validate_compact,
+        .needs = NEEDS_ADMINISTRATOR,
+        .execute = execute_compact,
+        .applied = compact_applied,
+    },
+    {0},
+};

@@ -1,0 +1,22 @@
+/*
+ * service/history: the requests that show a key's versions and compact the history. It does not
+ * decide how much is retained; node/history.c does. May use the core and auth.
+ */
+#pragma once
+
+#include "service/core/feature.h"
+
+extern const struct feature history_feature;
+
+/*
+ * On the leader, before it proposes a command that reads `revision`. False: the members first have
+ * to agree on where their histories start. The call is then routed again later, or fails.
+ */
+bool history_is_common(struct call *call, uint64_t revision);
+
+/* For the node: the revision that Compacted errors report. */
+void service_set_compacted_revision(struct service *service, uint64_t revision);
+
+/* ---- private to this folder ---- */
+
+extern const struct request_handler history_handlers[];
