@@ -473,6 +473,8 @@ void machine_start(struct machine *machine) {
         .snapshot_chunk_bytes = machine->snapshot_chunk_bytes,
         .auto_promote_voters = machine->auto_promote_voters,
         .auto_promote_after = machine->auto_promote_after,
+        .history_ms = machine->history_ms,
+        .history_bytes = machine->history_bytes,
         .delete_step_keys = machine->delete_step_keys,
     };
     struct disk_faults *faults = disk_faults(machine->disk);

@@ -57,8 +57,9 @@ struct machine {
     size_t state_table_size;
     unsigned auto_promote_voters; /* 0: silent voters are not replaced */
     uint64_t auto_promote_after;  /* ms */
-    uint32_t delete_step_keys;    /* 0: the default */
-    uint64_t shown; /* highest revision that a stale read of its own state has shown */
+    uint64_t history_ms, history_bytes;
+    uint32_t delete_step_keys; /* 0: the default */
+    uint64_t shown;            /* highest revision that a stale read of its own state has shown */
     uint64_t crashes, starts, moves;
 
     /* network.c */

@@ -14,6 +14,7 @@ sim_rooms = files(
   'machine.c',
   'model.c',
   'model_deletes.c',
+  'model_history.c',
   'model_leases.c',
   'network.c',
   'old_disks.c',
@@ -28,11 +29,13 @@ sim_rooms = files(
   'world.c',
 )
 lib_sim = static_library('sim', sim_rooms, dependencies: [dep_proto, node_dependencies], include_directories: includes)
+sim_link_args = '-Wl,--wrap=kv_encode_whole_ranges' # see model_deletes.c
 sim_sources = files('defects.c', 'main.c', 'seed.c')
 raftkv_sim = executable(
   'raftkv-sim',
   sim_sources,
   link_whole: lib_sim,
+  link_args: sim_link_args,
   link_with: [node_rooms, lib_peer],
   dependencies: [dep_proto, node_dependencies],
   include_directories: includes,
@@ -49,6 +52,7 @@ foreach name : [
   'collect',
   'compaction',
   'copies',
+  'delete_range',
   'doors',
   'entries',
   'execute_leases',
@@ -77,6 +81,7 @@ foreach name : [
   'transaction',
   'watch_feed',
   'watch_history',
+  'watch_progress',
   'watches',
   'write',
 ]
@@ -87,6 +92,7 @@ raftkv_sim_defects = executable(
   [sim_sources, defect_sources],
   c_args: ['-DRAFTKV_DEFECTS'],
   link_whole: lib_sim,
+  link_args: sim_link_args,
   link_with: [node_rooms, lib_peer],
   dependencies: [dep_proto, node_dependencies],
   include_directories: includes,
@@ -147,6 +153,8 @@ foreach defect, how : {
   'renewal-without-round': ['150', '--faults=pause,block'],
   'renewal-keeps-saved-expiry': ['100'],
   'answers-not-in-snapshots': ['60', '--faults=lag'],
+  'range-removed-late': ['200'],
+  'progress-while-behind': ['60'],
   'delete-hidden-by-put': ['200'],
   'allowed-by-older-roles': ['100'],
   'old-roles-trusted': ['600'],
@@ -177,6 +185,7 @@ if cmocka.found()
     ['test_failover.c', 'defects/failover.c'],
     c_args: ['-DRAFTKV_DEFECTS'],
     link_whole: lib_sim,
+    link_args: sim_link_args,
     link_with: [node_rooms, lib_peer],
     dependencies: [cmocka, dep_proto, node_dependencies],
     include_directories: includes,
@@ -202,6 +211,7 @@ if cmocka.found()
       'test_wipe',
       'test_wipe.c',
       link_whole: lib_sim,
+      link_args: sim_link_args,
       link_with: [node_rooms, lib_peer],
       dependencies: [cmocka, dep_proto, node_dependencies],
       include_directories: includes,

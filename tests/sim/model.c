@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "model_deletes.h"
+#include "model_history.h"
 #include "model_leases.h"
 #include "rights.h"
 #include "world.h"
@@ -232,22 +233,13 @@ static void delete_keys(uint64_t index, uint64_t keys) {
     changes->removed = changes->deleted;
 }
 
-static void delete_range(uint64_t index, const Raftkv__V1__DeleteRangeCommand *delete) {
+static void delete_range(uint64_t index, const Raftkv__V1__DeleteRangeCommand *delete, bool whole) {
     struct changes *changes = &model.entries[index].changes;
     uint64_t keys = model_keys_in(delete->range->prefix, delete->range->from, delete->range->to);
 
     delete_keys(index, keys);
-    changes->removed = model_deletes_begin(index, keys, changes->deleted,
+    changes->removed = model_deletes_begin(index, keys, changes->deleted, whole,
                                            (struct removal_limits){delete->keys, delete->bytes});
-}
-
-static uint64_t keys_put(Raftkv__V1__TransactionOperation *const *operations, size_t count) {
-    uint64_t keys = 0;
-
-    for (size_t i = 0; i < count; i++)
-        if (operations[i]->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT)
-            keys |= (uint64_t)1 << model_key_of(&operations[i]->put->key);
-    return keys;
 }
 
 static bool leases_live(Raftkv__V1__TransactionOperation *const *operations, size_t count) {
@@ -265,9 +257,6 @@ static void run_transaction(uint64_t index, const Raftkv__V1__TransactionRequest
 
     if (!leases_live(holds ? transaction->operations : transaction->otherwise, count))
         return;
-    model.entries[index].changes.put_in_both =
-        keys_put(transaction->operations, transaction->n_operations) &
-        keys_put(transaction->otherwise, transaction->n_otherwise);
     for (size_t i = 0; i < count; i++) {
         const Raftkv__V1__TransactionOperation *operation =
             (holds ? transaction->operations : transaction->otherwise)[i];
@@ -290,9 +279,8 @@ static void end_lease(uint64_t index, uint64_t lease) {
             keys |= (uint64_t)1 << key;
     delete_keys(index, keys);
     for (unsigned key = 0; key < MODEL_KEYS_MAX; key++)
-        if (left >> key & 1)
-            model_deletes_remove(key);
-    model.entries[index].changes.removed |= left;
+        if (left >> key & 1 && model_deletes_remove(key))
+            model.entries[index].changes.removed |= (uint64_t)1 << key;
     model_leases_end(lease, index);
     model.entries[index].changes.ended_lease = lease;
 }
@@ -321,7 +309,7 @@ static void run_command(uint64_t index, const Raftkv__V1__Command *command) {
         delete_keys(index, (uint64_t)1 << model_key_of(&command->delete_->key));
         break;
     case RAFTKV__V1__COMMAND__BODY_DELETE_RANGE:
-        delete_range(index, command->delete_range);
+        delete_range(index, command->delete_range, command->whole_ranges);
         break;
     default:
         run_transaction(index, command->transaction);
@@ -351,6 +339,8 @@ void model_apply(uint64_t index, const struct log_entry *entry) {
         continue_delete(index, command->continue_delete);
     else if (command->body_case == RAFTKV__V1__COMMAND__BODY_LEASE_CHECKPOINT)
         model_leases_checkpoint(command->lease_checkpoint);
+    else if (command->body_case == RAFTKV__V1__COMMAND__BODY_COMPACT)
+        model_history_compact(index, command->compact);
     else if (rights_apply(index, command))
         run_command(index, command);
     raftkv__v1__command__free_unpacked(command, NULL);

@@ -53,7 +53,6 @@ struct changes {
     uint64_t put, deleted;
     uint64_t removed;     /* watches are sent their deletes now; deleted by it or before */
     uint64_t put_removed; /* of those put: watches are sent no delete before the put */
-    uint64_t put_in_both; /* by either list of a transaction, whichever it was */
     uint64_t ended_lease; /* 0: none */
 };
 struct changes model_changes(uint64_t revision);

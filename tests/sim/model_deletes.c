@@ -15,6 +15,7 @@ static struct {
     struct range_delete under_way[RANGE_DELETES_MAX];
     size_t count;
     uint64_t deleted_by[MODEL_KEYS_MAX]; /* revisions; 0: the key is not left by a delete */
+    uint64_t reported;                   /* keys whose last range delete had whole_ranges */
 } deletes;
 
 /* What the nodes have of a key, whether or not it can be read. */
@@ -54,7 +55,7 @@ static uint64_t remove_some(struct range_delete *delete, struct removal_limits l
     return removed;
 }
 
-uint64_t model_deletes_begin(uint64_t revision, uint64_t range, uint64_t deleted,
+uint64_t model_deletes_begin(uint64_t revision, uint64_t range, uint64_t deleted, bool whole,
                              struct removal_limits limits) {
     struct range_delete *delete = &deletes.under_way[deletes.count];
 
@@ -64,7 +65,8 @@ uint64_t model_deletes_begin(uint64_t revision, uint64_t range, uint64_t deleted
     for (unsigned key = 0; key < MODEL_KEYS_MAX; key++)
         if (deleted >> key & 1)
             deletes.deleted_by[key] = revision;
-    return remove_some(delete, limits);
+    deletes.reported = whole ? deletes.reported | deleted : deletes.reported & ~deleted;
+    return remove_some(delete, limits) | (whole ? deleted : 0);
 }
 
 uint64_t model_deletes_continue(uint64_t revision, struct removal_limits limits) {
@@ -78,7 +80,7 @@ bool model_deletes_remove(unsigned key) {
     bool left = deletes.deleted_by[key] > 0;
 
     deletes.deleted_by[key] = 0;
-    return left;
+    return left && !(deletes.reported >> key & 1);
 }
 
 uint64_t model_deletes_of_lease(uint64_t lease) {
@@ -88,4 +90,13 @@ uint64_t model_deletes_of_lease(uint64_t lease) {
         if (deletes.deleted_by[key] > 0 && stored(key)->lease == lease)
             keys |= (uint64_t)1 << key;
     return keys;
+}
+
+void __real_kv_encode_whole_ranges(uint8_t **data, size_t *size);
+void __wrap_kv_encode_whole_ranges(uint8_t **data, size_t *size);
+
+/* Half of the commands are those of a cluster that is being upgraded. */
+void __wrap_kv_encode_whole_ranges(uint8_t **data, size_t *size) {
+    if (chance_one_in(2))
+        __real_kv_encode_whole_ranges(data, size);
 }

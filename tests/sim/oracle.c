@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "bounds.h"
+#include "model_history.h"
 #include "node/node_internal.h"
 #include "raft/member_internal.h"
 #include "sessions.h"
@@ -523,6 +524,7 @@ static void look_at_state(struct machine *machine) {
     must(term == model_term(index),
          "the state of %s at index %" PRIu64 " says term %" PRIu64 ", not %" PRIu64, machine->name,
          index, term, model_term(index));
+    model_history_check_floor(machine);
     state_configuration(machine->node->state, &configuration_index, &data, &size);
     must(configuration_index == configuration_index_at(index),
          "the state of %s at index %" PRIu64 " says configuration %" PRIu64 ", not %" PRIu64,
@@ -570,6 +572,7 @@ static void look_at_install(struct machine *machine) {
     record("%s installs %" PRIu64, machine->name, index);
     oracle.figures.installs++;
     look_at_state(machine);
+    model_history_check_versions(machine);
 }
 
 void oracle_ran(struct machine *machine, struct job *job) {
@@ -622,6 +625,7 @@ void oracle_started(struct machine *machine) {
     check_log_below_state(machine, member, applied);
     if (applied > 0)
         look_at_state(machine);
+    model_history_check_versions(machine);
     record("%s has entries up to %" PRIu64 ", applied %" PRIu64, machine->name,
            member->entries.last_index, applied);
 }

@@ -117,6 +117,8 @@ static void begin(void) {
     uint64_t silence = chance_latency(300, 5000);            /* ms */
     bool compacts = !chance_one_in(3) || faults_want_cuts(); /* followers are behind the log */
     uint32_t step = chance_one_in(3) ? (uint32_t)chance_between(1, 3) : 0; /* of range deletes */
+    uint64_t history_ms = chance_one_in(2) ? chance_between(2000, 30000) : 0;
+    uint64_t history_bytes = chance_one_in(2) ? chance_latency(4096, 1024 * 1024) : 0;
     bool joins = chance_one_in(3);
     enum join_policy allow_join = joins ? (enum join_policy)chance_below(JOIN_VOTER + 1) : JOIN_ASK;
 
@@ -146,6 +148,8 @@ static void begin(void) {
         machines[i].auto_promote_voters = voters;
         machines[i].auto_promote_after = silence;
         machines[i].delete_step_keys = step;
+        machines[i].history_ms = history_ms;
+        machines[i].history_bytes = history_bytes;
         machines[i].joins = joins;
         machines[i].allow_join = allow_join;
     }

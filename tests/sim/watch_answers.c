@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "model.h"
+#include "node/node_internal.h"
 
 static uint64_t id_of(const struct watched *watched) {
     return watched->request->id;
@@ -60,26 +61,19 @@ bool watch_answers_complete(const struct watched *watched) {
 /* ---- events ---- */
 
 static bool is_retained(const struct machine *machine, uint64_t revision) {
-    struct member_view view;
-
-    member_get_view(node_member(machine->node), &view);
-    return revision >= view.first_index;
-}
-
-/* The log has the values, but does not tell which list of a transaction was carried out. */
-static bool has_value(const struct machine *machine, unsigned key, uint64_t revision) {
-    return is_retained(machine, revision) && !(model_changes(revision).put_in_both >> key & 1);
+    return revision > state_floor(machine->node->state);
 }
 
 static void check_item(const struct watched *watched, const Raftkv__V1__KeyValue *item,
-                       uint64_t revision, bool with_value) {
+                       uint64_t revision, bool lost) {
     unsigned key = model_key_of(&item->key);
     const struct version *version = model_at(key, revision);
-    size_t size = with_value ? version->value.len : 0;
+    size_t size = lost || watched->request->watch->keys_only ? 0 : version->value.len;
 
     must(item->modify_revision == version->revision &&
              item->create_revision == version->create_revision &&
              item->version == version->version && item->value.len == size &&
+             (lost || item->lease == version->lease) &&
              (size == 0 || memcmp(item->value.data, version->value.data, size) == 0),
          "watch #%" PRIu64 " was sent another k%02u than that of revision %" PRIu64, id_of(watched),
          key, revision);
@@ -91,15 +85,19 @@ static void check_previous(const struct watched *watched, const struct machine *
     unsigned key = model_key_of(&event->item->key);
     uint64_t before = model_at(key, event->item->modify_revision)->revision - 1;
     const struct version *version = model_at(key, before);
+    /* A range delete without whole_ranges reports keys late, when their versions may be gone. */
+    bool may_be_lost =
+        before + 1 < event->item->modify_revision && !is_retained(machine, before + 1);
 
     must((event->previous != NULL) == (watch->previous && version->exists),
          "watch #%" PRIu64 " was sent k%02u %s what it was before revision %" PRIu64,
          id_of(watched), key, event->previous ? "with" : "without", before + 1);
-    must(!event->previous_lost || !has_value(machine, key, version->revision),
+    must(!event->previous_lost || may_be_lost,
          "%s has the previous value of k%02u, but watch #%" PRIu64 " was not sent it",
          machine->name, key, id_of(watched));
     if (event->previous)
-        check_item(watched, event->previous, before, !watch->keys_only && !event->previous_lost);
+        check_item(watched, event->previous, before,
+                   watch->keys_only ? may_be_lost : event->previous_lost);
 }
 
 static void check_event(struct watched *watched, const struct machine *machine,
@@ -124,7 +122,7 @@ static void check_event(struct watched *watched, const struct machine *machine,
          "watch #%" PRIu64 " is told that revision %" PRIu64 " ended lease %" PRIu64,
          id_of(watched), revision, event->ended_lease);
     if (!deletes)
-        check_item(watched, item, revision, !watched->request->watch->keys_only);
+        check_item(watched, item, revision, false);
     must(!deletes || (item->create_revision == 0 && item->version == 0 && item->value.len == 0),
          "watch #%" PRIu64 " is told what k%02u is, which was deleted", id_of(watched),
          model_key_of(&item->key));
@@ -154,7 +152,7 @@ void watch_answers_check(struct watched *watched, const struct machine *machine,
     }
     for (size_t i = 0; i < answer->n_events; i++)
         check_event(watched, machine, answer->events[i]);
-    must(answer->more == (answer->n_events > 0 && missing(watched) != 0),
+    must(answer->more == (answer->n_events > 0 && answer->revision < watched->next),
          "watch #%" PRIu64 " is told that revision %" PRIu64 " has %s", id_of(watched),
          watched->next, answer->more ? "further changes" : "no further ones");
     come_to(watched, answer->revision + 1);
@@ -185,6 +183,9 @@ void watch_answers_check_error(struct watched *watched, const struct machine *ma
         must(!is_retained(machine, watched->next),
              "%s has the changes from revision %" PRIu64 " on, but ends watch #%" PRIu64,
              machine->name, watched->next, id_of(watched));
+        must(error->compacted_revision > watched->next,
+             "%s reports the compacted revision %" PRIu64, machine->name,
+             error->compacted_revision);
         watched->next = 0;
         break;
     case RAFTKV__V1__ERROR_CODE__ERROR_CODE_UNAVAILABLE:

@@ -3,12 +3,19 @@
 #include <inttypes.h>
 
 #include "clients.h"
+#include "model_history.h"
 #include "node/node.h"
 #include "oracle.h"
 #include "service/watch/watcher.h"
 #include "watch_answers.h"
 
-enum { READERS_MAX = 4, WATCHES_OF_READER_MAX = 4, UNWATCH_ID = 1, LEADER_CHECK_MS = 20 };
+enum {
+    READERS_MAX = 4,
+    WATCHES_OF_READER_MAX = 4,
+    UNWATCH_ID = 1,
+    PROGRESS_ID = 2,
+    LEADER_CHECK_MS = 20
+};
 
 struct reader {
     struct happening happening;
@@ -18,6 +25,8 @@ struct reader {
     struct watched watches[WATCHES_OF_READER_MAX];
     size_t count;
     struct watched *unwatching;
+    uint64_t
+        progress_wanted; /* the least that the requested mark must reach; 0: none is requested */
 };
 
 static struct {
@@ -28,7 +37,7 @@ static struct {
     struct happening leader_check;
     bool stopping;
     struct watchers_figures figures;
-} world_watchers = {.last_id = UNWATCH_ID};
+} world_watchers = {.last_id = PROGRESS_ID};
 
 #define all world_watchers
 
@@ -57,10 +66,28 @@ static void take_changes(struct reader *reader, struct watched *watched,
         reader->machine->shown = answer->revision;
 }
 
+static void take_progress(struct reader *reader, const Raftkv__V1__Response *response) {
+    uint64_t wanted = reader->progress_wanted;
+
+    must(wanted > 0, "%s sends a progress mark that was not requested", reader->machine->name);
+    reader->progress_wanted = 0;
+    if (response->error)
+        return;
+    must(response->watch_progress->revision >= wanted, "%s sends a progress mark before %" PRIu64,
+         reader->machine->name, wanted);
+    for (size_t i = 0; i < reader->count; i++)
+        if (reader->watches[i].under_way)
+            watch_answers_check_resume(&reader->watches[i], response->watch_progress->revision + 1);
+}
+
 static void take_answer(void *data, const Raftkv__V1__Response *response) {
     struct reader *reader = data;
     struct watched *watched;
 
+    if (response->id == PROGRESS_ID) {
+        take_progress(reader, response);
+        return;
+    }
     if (response->id == UNWATCH_ID) {
         must(!response->error, "%s does not end a watch", reader->machine->name);
         watch_answers_check_resume(reader->unwatching, response->unwatch->revision + 1);
@@ -140,6 +167,7 @@ static void connect_to(struct reader *reader, struct machine *machine) {
 /* What has come stays true, and the next connection goes on behind it. */
 static void disconnect(struct reader *reader) {
     reader->connection = watcher_free(reader->connection);
+    reader->progress_wanted = 0;
     for (size_t i = 0; i < reader->count; i++)
         reader->watches[i].under_way = false;
 }
@@ -158,6 +186,38 @@ static void unwatch(struct reader *reader, struct watched *watched) {
     reader->unwatching = watched;
     watched->under_way = false;
     watcher_handle(reader->connection, requests_copy(&request));
+}
+
+static void request_progress(struct reader *reader) {
+    Raftkv__V1__WatchProgressRequest progress = RAFTKV__V1__WATCH_PROGRESS_REQUEST__INIT;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+
+    reader->progress_wanted = progress.min_revision = chance_one_in(2) ? model_last() + 1 : 1;
+    request.id = PROGRESS_ID;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_WATCH_PROGRESS;
+    request.watch_progress = &progress;
+    watcher_handle(reader->connection, requests_copy(&request));
+}
+
+static void take_compacted(void *data, const Raftkv__V1__Response *response) {
+    (void)data;
+    must(response->error || response->compact->compacted_revision >=
+                                model_history_compacted(response->compact->revision),
+         "a compaction reports a revision that it has discarded");
+}
+
+static void compact(struct reader *reader) {
+    const struct service_caller caller = {
+        .door = "TCP", .asker.machine = true, .reply = take_compacted};
+    Raftkv__V1__CompactRequest body = RAFTKV__V1__COMPACT_REQUEST__INIT;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+
+    body.revision = chance_between(1, model_last() + 2);
+    request.timeout_ms = 1000;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_COMPACT;
+    request.compact = &body;
+    record("%s is asked to compact to %" PRIu64, reader->machine->name, body.revision);
+    service_handle_for(node_service(reader->machine->node), requests_copy(&request), &caller);
 }
 
 /* A removed node is sent nothing any more. */
@@ -183,6 +243,10 @@ static void act(struct reader *reader) {
         read_on(reader);
     if (die > 1)
         begin_ended(reader);
+    if (reader->progress_wanted == 0 && chance_one_in(3))
+        request_progress(reader);
+    if (!all.stopping && chance_one_in(40))
+        compact(reader);
 }
 
 static void step(struct happening *happening) {

@@ -1,0 +1,12 @@
+/* model_history: how far back each node's history must reach, and what it must contain. */
+#pragma once
+
+#include "machine.h"
+
+void model_history_compact(uint64_t index, const Raftkv__V1__CompactCommand *command);
+/* The compacted revision according to the log up to this index. */
+uint64_t model_history_compacted(uint64_t index);
+/* Checks the floor of the node's state. */
+void model_history_check_floor(const struct machine *machine);
+/* Compares all versions in the node's state with the model. */
+void model_history_check_versions(const struct machine *machine);
