@@ -362,7 +362,7 @@
         @results: as for DeleteWithOptions, and at_least (b): "deleted" is a lower bound, because counting did not
             finish within 20 s
 
-        Deletes a range of keys atomically. If there are more than 100 keys, watches receive the events in batches.
+        Deletes a range of keys atomically. Watches receive all its events with one revision.
 
         Errors: org.raftkv1.Error.TooLarge if "previous" would exceed 6 MiB or 10,000 keys. Nothing is changed.
     -->
@@ -443,6 +443,42 @@
     <method name="Watch">
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="watch" type="o" direction="out"/>
+    </method>
+
+    <!--
+        GetHistory:
+        @key: the key (s or ay)
+        @options: revision (t): omit later versions; limit (u): the maximum number of versions, up to 10000, where 0
+            means 1000; keys_only (b): omit the values; stale (b): read the node's local data
+        @results: events (aa{sv}): puts and deletes, as in the Changed signal of org.raftkv1.Watch; next (t): the
+            "revision" option for the next page, or 0 after the last page; revision (t): the revision of the data;
+            compacted_revision (t): where the history starts
+
+        Returns the retained versions of a key, newest first. A page also ends after 1 MiB.
+
+        Errors: org.raftkv1.Error.Compacted if the requested revision is no longer retained.
+    -->
+    <method name="GetHistory">
+      <arg name="key" type="v" direction="in"/>
+      <arg name="options" type="a{sv}" direction="in"/>
+      <arg name="results" type="a{sv}" direction="out"/>
+    </method>
+
+    <!--
+        Compact:
+        @revision: the oldest revision to keep
+        @options: only the common options
+        @results: revision (t): the revision of the compaction; compacted_revision (t): where the history now starts
+
+        Discards the history before a revision, on all members.
+
+        Errors: org.raftkv1.Error.InvalidArgument (the revision is in the future), Compacted (an earlier call named this
+        revision or a later one).
+    -->
+    <method name="Compact">
+      <arg name="revision" type="t" direction="in"/>
+      <arg name="options" type="a{sv}" direction="in"/>
+      <arg name="results" type="a{sv}" direction="out"/>
     </method>
 
     <!--

@@ -357,6 +357,27 @@
     </property>
 
     <!--
+        CompactedRevision: the oldest revision that can be read and watched from. Changes are not signalled.
+    -->
+    <property name="CompactedRevision" type="t" access="read">
+      <annotation name="org.freedesktop.DBus.Property.EmitsChangedSignal" value="false"/>
+    </property>
+
+    <!--
+        HistoryMilliseconds: the age of the oldest retained change. Changes are not signalled.
+    -->
+    <property name="HistoryMilliseconds" type="t" access="read">
+      <annotation name="org.freedesktop.DBus.Property.EmitsChangedSignal" value="false"/>
+    </property>
+
+    <!--
+        HistoryBytes: the size of the history. Changes are not signalled.
+    -->
+    <property name="HistoryBytes" type="t" access="read">
+      <annotation name="org.freedesktop.DBus.Property.EmitsChangedSignal" value="false"/>
+    </property>
+
+    <!--
         SnapshotCount: the number of log compactions since the node started. Changes are not signalled.
     -->
     <property name="SnapshotCount" type="t" access="read">

@@ -65,7 +65,7 @@
         Changed:
         @events: the changes, in revision order
         @revision: all changes up to this revision have been sent
-        @more: whether the next signal has more events with the same revision as the last event
+        @more: whether the revision of the last event is incomplete; the next signal continues or completes it
 
         Delivers each change exactly once. A signal without events only reports progress.
 
@@ -75,7 +75,7 @@
         for an explicit delete.
 
         If previous items were requested and the key existed, the event also has previous (an item). previous_lost (b)
-        is true if the previous value is no longer retained.
+        is true if an earlier release did not retain the previous value.
     -->
     <signal name="Changed">
       <arg name="events" type="aa{sv}"/>
@@ -96,8 +96,7 @@
 
     <!--
         Ended:
-        @error: the error name, such as org.raftkv1.Error.Compacted, or Unavailable if the node is stopping or has
-            installed a snapshot
+        @error: the error name, such as org.raftkv1.Error.Compacted, or Unavailable if the node is stopping
         @message: a description of the error
         @resume_revision: the from_revision with which a new watch continues without gaps or duplicates; 0 if the keys
             must be listed again

@@ -121,6 +121,14 @@ if (raftkv_mirror_wait(rooms, -1) == 0)
 
 While the node has no leader, changes may be delayed. *raftkv_answer_no_leader*() and *raftkv_mirror_no_leader*() report this.
 
+*raftkv_pending_request_progress*() makes a watch report at once up to which revision it is complete. With a node of an earlier
+release, that can take 5 seconds.
+
+# HISTORY
+
+*raftkv_history*() lists the retained puts and deletes of a key as events, newest first, in pages like a list. *raftkv_compact*()
+discards the history before a revision. *raftkv_answer_compacted_revision*() tells where the history starts.
+
 # SESSIONS
 
 A session is a lease that the client renews automatically. Keys attached to it are deleted when the program frees the session, or

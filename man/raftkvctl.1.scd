@@ -164,13 +164,40 @@ unless it is a number.
 	*--skip*=_NUMBER_
 		Skip this many keys at the start of the input, to resume an import.
 
+*history* _KEY_
+	Lists the retained puts and deletes of the key, newest first. The JSON output has _events_ (as for *watch*), _revision_,
+	_compacted\_revision_, _more_ and, if there are more, _next_: the value for *--revision*=.
+
+	```
+	raftkvctl history greeting --limit=10
+	```
+
+	*--limit*=_NUMBER_
+		Show at most this many versions.
+
+	*--revision*=_REVISION_
+		Omit the versions after this revision.
+
+	*--keys-only*
+		Omit the values.
+
+	*--stale*
+		Read the node's local data, which may be out of date.
+
+*compact* _REVISION_
+	Discards the history before _REVISION_ on all members. That revision can still be read and watched from. Fails with Compacted
+	if an earlier *compact* named this revision or a later one. See also *HistorySec*= in *raftkv.conf*(5).
+
+	```
+	raftkvctl compact 2
+	```
+
 *watch* [_KEY_...] [-- _COMMAND_...]
 	Watches the given keys, and one range selected by *--prefix*=, *--from*= and *--to*=. Prints one line per change, with
 	tab-separated fields: the revision, *put* or *delete*, the key, the value and, with *--previous*, the previous value.
 
 	In JSON, each line is an object with _event_, _revision_ and _key_. A put also has _value_, _create_revision_, _version_ and, if
-	the key has one, _lease_. A delete caused by an expired or revoked lease has _ended\_lease_. *--previous* adds _previous_, unless
-	that value is no longer retained.
+	the key has one, _lease_. A delete caused by an expired or revoked lease has _ended\_lease_. *--previous* adds _previous_.
 
 	If the node fails, stops responding or is cut off from the cluster, the watch resumes at the next endpoint without losing or
 	repeating a change. With *--bus*=, it resumes when the node is back. If no endpoint responds within *--timeout*=, the command
@@ -346,6 +373,9 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 *status*
 	Shows each member's role, state, term and revision, how many log entries it lags behind, and whether it responds. A second
 	table shows snapshot transfers in progress.
+
+	On a terminal, or once the history has been compacted, a line shows its first revision, age and size. In JSON, these are
+	_compacted\_revision_, _history\_milliseconds_ and _history\_bytes_.
 
 	A missing leader or majority is reported on standard error, but the exit status is still 0. Over TCP, *status* also warns about
 	members that other machines can reach without TLS; in JSON they have _"unprotected": true_.

@@ -93,17 +93,15 @@ static void fill_transaction(struct raftkv_answer *answer,
     }
 }
 
-static void fill_watch(struct raftkv_answer *answer, const Raftkv__V1__WatchResponse *watch) {
-    struct raftkv_item *items = xcalloc(2 * watch->n_events, sizeof *items);
+static void fill_events(struct raftkv_answer *answer, Raftkv__V1__Event *const *events,
+                        size_t count) {
+    struct raftkv_item *items = xcalloc(2 * count, sizeof *items);
 
-    answer->revision = watch->revision;
-    answer->has_more = watch->more;
-    answer->no_leader = watch->no_leader;
     answer->items = items; /* of the events, and not of the answer */
-    answer->events = xcalloc(watch->n_events, sizeof *answer->events);
-    answer->events_count = watch->n_events;
-    for (size_t i = 0; i < watch->n_events; i++) {
-        const Raftkv__V1__Event *event = watch->events[i];
+    answer->events = xcalloc(count, sizeof *answer->events);
+    answer->events_count = count;
+    for (size_t i = 0; i < count; i++) {
+        const Raftkv__V1__Event *event = events[i];
 
         items[2 * i] = item_of(event->item);
         if (event->previous)
@@ -116,6 +114,20 @@ static void fill_watch(struct raftkv_answer *answer, const Raftkv__V1__WatchResp
             .ended_lease = event->ended_lease,
         };
     }
+}
+
+static void fill_watch(struct raftkv_answer *answer, const Raftkv__V1__WatchResponse *watch) {
+    answer->revision = watch->revision;
+    answer->has_more = watch->more;
+    answer->no_leader = watch->no_leader;
+    fill_events(answer, watch->events, watch->n_events);
+}
+
+static void fill_history(struct raftkv_answer *answer, const Raftkv__V1__HistoryResponse *history) {
+    answer->revision = history->revision;
+    if (history->next > 0)
+        answer->continuation = raftkv_bytes(&history->next, sizeof history->next);
+    fill_events(answer, history->events, history->n_events);
 }
 
 /* ---- leases and members ---- */
@@ -199,6 +211,12 @@ static void fill(struct raftkv_answer *answer, const Raftkv__V1__Response *respo
         break;
     case RAFTKV__V1__RESPONSE__BODY_WATCH:
         fill_watch(answer, response->watch);
+        break;
+    case RAFTKV__V1__RESPONSE__BODY_HISTORY:
+        fill_history(answer, response->history);
+        break;
+    case RAFTKV__V1__RESPONSE__BODY_COMPACT:
+        answer->revision = response->compact->revision;
         break;
     case RAFTKV__V1__RESPONSE__BODY_GRANT_LEASE:
         answer->revision = response->grant_lease->lease;
@@ -287,6 +305,23 @@ const struct raftkv_failure *raftkv_answer_failure(const struct raftkv_answer *a
 
 uint64_t raftkv_answer_revision(const struct raftkv_answer *answer) {
     return answer->revision;
+}
+
+uint64_t raftkv_answer_compacted_revision(const struct raftkv_answer *answer) {
+    const Raftkv__V1__Response *response = answer->response;
+
+    if (!response || response->error)
+        return 0;
+    switch (response->body_case) {
+    case RAFTKV__V1__RESPONSE__BODY_HISTORY:
+        return response->history->compacted_revision;
+    case RAFTKV__V1__RESPONSE__BODY_COMPACT:
+        return response->compact->compacted_revision;
+    case RAFTKV__V1__RESPONSE__BODY_STATUS:
+        return response->status->self->compacted_revision;
+    default:
+        return 0;
+    }
 }
 
 int raftkv_answer_has_more(const struct raftkv_answer *answer) {

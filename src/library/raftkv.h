@@ -185,6 +185,11 @@ struct raftkv_request *raftkv_transaction(void) RAFTKV_USE_RESULT;
 struct raftkv_request *raftkv_watch(struct raftkv_range range) RAFTKV_USE_RESULT;
 /* A watch of nothing yet. */
 struct raftkv_request *raftkv_watch_keys(void) RAFTKV_USE_RESULT;
+/* The retained puts and deletes of a key, newest first: raftkv_answer_event(). Paged like a list;
+ * takes RAFTKV_STALE and RAFTKV_KEYS_ONLY. */
+struct raftkv_request *raftkv_history(struct raftkv_bytes key) RAFTKV_USE_RESULT;
+/* Discards the history before a revision, on all members. */
+struct raftkv_request *raftkv_compact(uint64_t revision) RAFTKV_USE_RESULT;
 /* A lease lives as long as somebody renews it in time, and keys that were put with it are deleted
  * when it ends. From 1000 ms to 285 years. A session (see below) renews its own. */
 struct raftkv_request *raftkv_grant_lease(uint64_t ttl_ms) RAFTKV_USE_RESULT;
@@ -358,8 +363,11 @@ const struct raftkv_failure *raftkv_answer_failure(const struct raftkv_answer *a
 /* Of the write, or of the state that was read. Of a watch, also of its failure: everything up to it
  * has come; 0: nothing is known. */
 uint64_t raftkv_answer_revision(const struct raftkv_answer *answer);
-/* Of a watch: there are further events of the last event's revision. Of the delete of a range: it
- * had more keys than were counted in time. Of an encoded request: this is not its last answer. */
+/* Of history, compact and status: the oldest revision that can be read and watched from. */
+uint64_t raftkv_answer_compacted_revision(const struct raftkv_answer *answer);
+/* Of a watch: there may be further events of the last event's revision. Of the delete of a range:
+ * it had more keys than were counted in time. Of an encoded request: this is not its last answer.
+ */
 int raftkv_answer_has_more(const struct raftkv_answer *answer);
 /* Of a watch: its node has no leader, so changes may be delayed. The watch stays open, and gets an
  * answer whenever this flag changes. */

@@ -14,6 +14,8 @@ struct raftkv_request {
         Raftkv__V1__ListRequest list;
         Raftkv__V1__TransactionRequest transaction;
         Raftkv__V1__WatchRequest watch;
+        Raftkv__V1__HistoryRequest history;
+        Raftkv__V1__CompactRequest compact;
         Raftkv__V1__GrantLeaseRequest grant_lease;
         Raftkv__V1__RenewLeasesRequest renew_leases;
         Raftkv__V1__RevokeLeaseRequest revoke_lease;

@@ -148,6 +148,20 @@ struct raftkv_request *raftkv_watch(struct raftkv_range range) {
     return request;
 }
 
+struct raftkv_request *raftkv_history(struct raftkv_bytes key) {
+    struct raftkv_request *request = make(BODY(HISTORY), &raftkv__v1__history_request__descriptor);
+
+    request->body.history.key = request_copy(request, key);
+    return request;
+}
+
+struct raftkv_request *raftkv_compact(uint64_t revision) {
+    struct raftkv_request *request = make(BODY(COMPACT), &raftkv__v1__compact_request__descriptor);
+
+    request->body.compact.revision = revision;
+    return request;
+}
+
 struct raftkv_request *raftkv_grant_lease(uint64_t ttl_ms) {
     struct raftkv_request *request =
         make(BODY(GRANT_LEASE), &raftkv__v1__grant_lease_request__descriptor);
@@ -221,6 +235,8 @@ static unsigned take_flags(struct raftkv_request *request, unsigned flags) {
         {BODY(WATCH), RAFTKV_KEYS_ONLY, &request->body.watch.keys_only},
         {BODY(WATCH), RAFTKV_WITHOUT_PUTS, &request->body.watch.without_puts},
         {BODY(WATCH), RAFTKV_WITHOUT_DELETES, &request->body.watch.without_deletes},
+        {BODY(HISTORY), RAFTKV_STALE, &request->body.history.stale},
+        {BODY(HISTORY), RAFTKV_KEYS_ONLY, &request->body.history.keys_only},
         {BODY(STATUS), RAFTKV_CLUSTER, &request->body.status.cluster},
     };
 
@@ -278,6 +294,8 @@ void raftkv_request_set_limit(struct raftkv_request *request, uint32_t items) {
         request->body.list.limit = items;
     else if (request->message.body_case == BODY(LEASES))
         request->body.leases.limit = items;
+    else if (request->message.body_case == BODY(HISTORY))
+        request->body.history.limit = items;
     else
         request_refuse_setter(request, "set_limit", "a list");
 }
@@ -290,6 +308,8 @@ void raftkv_request_set_continuation(struct raftkv_request *request,
         request->body.list.continuation = request_copy(request, continuation);
     else if (request->message.body_case == BODY(LEASES) && continuation.size == sizeof *lease)
         memcpy(lease, continuation.data, sizeof *lease);
+    else if (request->message.body_case == BODY(HISTORY) && continuation.size == sizeof(uint64_t))
+        memcpy(&request->body.history.revision, continuation.data, continuation.size);
     else
         request_refuse_setter(request, "set_continuation",
                               "the kind of list that returned the continuation");

@@ -460,6 +460,50 @@ static void run_locks(char **words) {
     puts("ok");
 }
 
+/* ---- history ---- */
+
+static void count_answer(void *data, const struct raftkv_answer *answer) {
+    must(!raftkv_answer_failure(answer) && !raftkv_answer_event(answer, 0));
+    ++*(int *)data;
+}
+
+/* Nothing is written meanwhile, so the node would send no mark by itself. */
+static void wait_for_marks(uint64_t revision) {
+    int answers = 0;
+    struct raftkv_pending *watch =
+        raftkv_call_async(client, raftkv_watch(raftkv_prefix("quiet/")), count_answer, &answers);
+
+    for (int expected = 2; expected <= 3; expected++) {
+        must(raftkv_pending_request_progress(watch, revision) == 0);
+        while (answers < expected)
+            must(raftkv_client_wait(client, -1) == 0);
+    }
+    raftkv_pending_cancel(watch);
+}
+
+/* Prints the values of a key, one a page, and compacts them away. */
+static void run_history(char **words) {
+    struct raftkv_answer *page = NULL, *compacted = NULL;
+
+    do {
+        struct raftkv_request *request = raftkv_history(raftkv_text(words[0]));
+        struct raftkv_bytes value;
+
+        raftkv_request_set_limit(request, 1);
+        if (page)
+            raftkv_request_set_continuation(request, raftkv_answer_continuation(page));
+        page = raftkv_answer_free(page);
+        must(raftkv_call(client, request, &page) == 0);
+        value = raftkv_answer_event(page, 0)->item->value;
+        printf("%.*s\n", (int)value.size, (const char *)value.data);
+    } while (raftkv_answer_continuation(page).size > 0);
+    must(raftkv_call(client, raftkv_compact(raftkv_answer_revision(page)), &compacted) == 0);
+    must(raftkv_answer_compacted_revision(compacted) == raftkv_answer_revision(page));
+    wait_for_marks(raftkv_answer_revision(compacted));
+    raftkv_answer_free(page);
+    raftkv_answer_free(compacted);
+}
+
 /* ---- requests that the program encodes ---- */
 
 static void print_encoded(void *data, const struct raftkv_answer *answer) {
@@ -507,7 +551,7 @@ int main(int argc, char **argv) {
         {"follow", 0, run_follow},   {"many", 1, run_many},       {"watch", 1, run_watch},
         {"mirror", 2, run_mirror},   {"count", 2, run_count},     {"leases", 0, run_leases},
         {"locks", 0, run_locks},     {"encoded", 1, run_encoded}, {"everything", 0, run_everything},
-        {"threads", 1, run_threads}, {"tls", 3, run_tls},
+        {"threads", 1, run_threads}, {"tls", 3, run_tls},         {"history", 1, run_history},
     };
 
     must(argc > 2 && raftkv_client_new(&client, argv[1]) == 0);

@@ -36,6 +36,14 @@ def test_requests_that_are_waited_for(cluster: Cluster) -> None:
         assert use(node.client_address, "calls") == ["ok"]
 
 
+def test_history_compaction_and_progress_marks(cluster: Cluster) -> None:
+    node = cluster.leader()
+    for value in (b"1", b"2", b"3"):
+        cluster.put(node, b"versioned", value)
+    assert use(node.client_address, "history", "versioned") == ["3", "2", "1"]
+    assert use(node.client_address, "history", "versioned") == ["3"]
+
+
 def test_many_requests_at_a_time(cluster: Cluster) -> None:
     assert use(addresses(cluster.nodes), "many", "20000") == ["answered 20000, failed 0"]
 

@@ -70,6 +70,15 @@ const struct command commands[] = {
          OPTION_BIT(OPTION_FROM_REVISION) | OPTION_BIT(OPTION_PREVIOUS) |
          OPTION_BIT(OPTION_KEYS_ONLY),
      0, INT_MAX, run_watch},
+    {"history", "KEY", "Show the versions of a key",
+     "Lists the puts and deletes of the key that the history still has, newest first.",
+     OPTION_BIT(OPTION_LIMIT) | OPTION_BIT(OPTION_REVISION) | OPTION_BIT(OPTION_KEYS_ONLY) |
+         OPTION_BIT(OPTION_STALE),
+     1, 1, run_history},
+    {"compact", "REVISION", "Discard the history before a revision",
+     "Discards old versions on all members. REVISION itself can still be read and watched from. "
+     "Nodes also compact automatically, according to HistorySec= and HistoryBytes=.",
+     0, 1, 1, run_compact},
     {"lease", "ACTION [SECONDS|ID]", "Manage leases",
      "A lease expires unless it is renewed within its time to live. Keys attached to it are "
      "deleted when it expires or is revoked.\n\n"

@@ -31,6 +31,10 @@ int run_import(struct session *session, const struct arguments *arguments);
 /* watch.c */
 int run_watch(struct session *session, const struct arguments *arguments);
 
+/* history.c */
+int run_history(struct session *session, const struct arguments *arguments);
+int run_compact(struct session *session, const struct arguments *arguments);
+
 /* lease.c */
 int run_lease(struct session *session, const struct arguments *arguments);
 

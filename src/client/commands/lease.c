@@ -1,5 +1,4 @@
 /* lease: grants, renews, ends and shows leases. */
-#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -119,16 +118,6 @@ static int refuse(struct session *session, const char *wrong) {
     return EXIT_STATUS_USAGE;
 }
 
-/* 0: it is none. */
-static uint64_t read_id(const char *text) {
-    char *end;
-    uint64_t id;
-
-    errno = 0;
-    id = strtoull(text, &end, 10);
-    return *text >= '0' && *text <= '9' && !*end && !errno ? id : 0;
-}
-
 int run_lease(struct session *session, const struct arguments *arguments) {
     const char *argument = arguments->positional_count > 1 ? arguments->positional[1] : NULL;
     const struct action *action = actions;
@@ -144,7 +133,7 @@ int run_lease(struct session *session, const struct arguments *arguments) {
         return EXIT_STATUS_USAGE;
     }
     if (argument)
-        number = action->run == grant ? time_parse(argument) : read_id(argument);
+        number = action->run == grant ? time_parse(argument) : number_parse(argument);
     if (argument && number == 0)
         return refuse(session,
                       action->run == grant

@@ -19,7 +19,7 @@ __raftkvctl_listed() {
 }
 
 _raftkvctl() {
-    local commands='accept add-nonvoter add-voter await backup barrier cancel certificate check clients delete demote-voter elect get health help import lease list lock members metrics operations put reject remove-server role snapshot stats status transfer-leadership txn user verify-leader watch whoami'
+    local commands='accept add-nonvoter add-voter await backup barrier cancel certificate check clients compact delete demote-voter elect get health help history import lease list lock members metrics operations put reject remove-server role snapshot stats status transfer-leadership txn user verify-leader watch whoami'
     local global='--endpoints= --bus= --node= --output= --timeout= --user= --password-file= --help --version'
     local -A own=(
         [accept]='--nonvoter --expected-index='
@@ -33,6 +33,7 @@ _raftkvctl() {
         [elect]='--value= --ttl= --nonblock --show --follow'
         [get]='--raw --stale --min-revision= --revision= --consistent --prefix= --from= --to= --reverse --limit= --keys-only --count'
         [health]='--strict'
+        [history]='--limit= --revision= --keys-only --stale'
         [import]='--skip='
         [list]='--stale --min-revision= --revision= --consistent --from= --to= --reverse --limit= --keys-only --count'
         [lock]='--ttl= --nonblock'

@@ -127,13 +127,19 @@ const struct command *command_find(const struct command *commands, const char *n
     return NULL;
 }
 
-static int parse_number(const char *option, const char *text, uint64_t *ret) {
+uint64_t number_parse(const char *text) {
     char *end;
-    unsigned long long number;
+    uint64_t number;
 
     errno = 0;
     number = strtoull(text, &end, 10);
-    if (text[0] < '0' || text[0] > '9' || *end || errno || number == 0)
+    return *text >= '0' && *text <= '9' && !*end && !errno ? number : 0;
+}
+
+static int parse_number(const char *option, const char *text, uint64_t *ret) {
+    uint64_t number = number_parse(text);
+
+    if (number == 0)
         return wrong("--%s must be a positive integer, not \"%s\".", option, text);
     *ret = number;
     return 0;

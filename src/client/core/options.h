@@ -132,6 +132,8 @@ const char *option_name(enum option_id id);
 /* Reads a time as --timeout= takes it, seconds or numbers with units. Returns milliseconds, or 0
  * when the text is neither. */
 uint64_t time_parse(const char *text);
+/* Returns 0 unless the text is a positive decimal integer. */
+uint64_t number_parse(const char *text);
 
 /* The help of one command, or with NULL that of raftkvctl. */
 void help_print(FILE *file, const struct command *commands, const struct command *command);

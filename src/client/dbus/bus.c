@@ -129,6 +129,32 @@ static int show_operation(struct transport *base, const Raftkv__V1__Request *req
     return transport_call(base, &show, ret, failure);
 }
 
+/* Returns 0 if the node is too old to have the property. */
+static uint64_t read_property(struct bus_transport *t, const char *name) {
+    uint64_t number = 0;
+
+    (void)sd_bus_set_method_call_timeout(t->bus, transport_left(t->deadline) * 1000 + 1);
+    (void)sd_bus_get_property_trivial(t->bus, t->destination, BUS_PATH, "org.raftkv1.Node", name,
+                                      NULL, 't', &number);
+    return number;
+}
+
+/* The signature of GetStatus is fixed, so the history is known only for the node itself. */
+static void add_history(struct bus_transport *t, const Raftkv__V1__StatusResponse *status) {
+    Raftkv__V1__MemberStatus *self = status->self;
+
+    self->compacted_revision = read_property(t, "CompactedRevision");
+    self->history_milliseconds = read_property(t, "HistoryMilliseconds");
+    self->history_bytes = read_property(t, "HistoryBytes");
+    for (size_t i = 0; i < status->n_members; i++) {
+        if (strcmp(status->members[i]->name, self->name) != 0)
+            continue;
+        status->members[i]->compacted_revision = self->compacted_revision;
+        status->members[i]->history_milliseconds = self->history_milliseconds;
+        status->members[i]->history_bytes = self->history_bytes;
+    }
+}
+
 static int bus_call(struct transport *base, Raftkv__V1__Request *request,
                     Raftkv__V1__Response **ret, struct failure *failure) {
     struct bus_transport *t = container_of(base, struct bus_transport, base);
@@ -165,6 +191,8 @@ static int bus_call(struct transport *base, Raftkv__V1__Request *request,
         failure->outcome_unknown = !request_may_repeat(request);
         return failure->code;
     }
+    if (request->body_case == RAFTKV__V1__REQUEST__BODY_STATUS)
+        add_history(t, (*ret)->status);
     return 0;
 }
 

@@ -85,3 +85,24 @@ void json_print(const struct output *output, struct json_object *object) {
     json_print_part(output, object);
     fputc('\n', output->file);
 }
+
+struct json_object *json_event(const Raftkv__V1__Event *event, bool keys_only) {
+    const Raftkv__V1__KeyValue *item = event->item;
+    bool is_put = event->kind == RAFTKV__V1__EVENT_KIND__EVENT_KIND_PUT;
+    struct json_object *object = json_object_new_object();
+
+    json_add_string(object, "event", is_put ? "put" : "delete");
+    json_add_number(object, "revision", item->modify_revision);
+    json_add_bytes(object, "key", "key_base64", &item->key);
+    if (is_put && !keys_only)
+        json_add_bytes(object, "value", "value_base64", &item->value);
+    if (is_put) {
+        json_add_number(object, "create_revision", item->create_revision);
+        json_add_number(object, "version", item->version);
+    }
+    if (is_put && item->lease > 0)
+        json_add_number(object, "lease", item->lease);
+    if (event->ended_lease > 0)
+        json_add_number(object, "ended_lease", event->ended_lease);
+    return object;
+}

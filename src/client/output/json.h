@@ -16,6 +16,7 @@ void json_add_id(struct json_object *object, const char *name, uint64_t id);
 void json_add_bytes(struct json_object *object, const char *name, const char *base64_name,
                     const ProtobufCBinaryData *bytes);
 struct json_object *json_item(const Raftkv__V1__KeyValue *item, bool with_value);
+struct json_object *json_event(const Raftkv__V1__Event *event, bool keys_only);
 
 /* Print and free the object: a document on a line of its own, or what is to stand in one. */
 void json_print(const struct output *output, struct json_object *object);

@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "base/without_const.h"
 #include "client/output/json.h"
+#include "client/output/output_history.h"
 #include "client/output/text.h"
 
 struct output output_standard(bool json) {
@@ -124,6 +125,11 @@ static struct json_object *json_member_status(const Raftkv__V1__MemberStatus *me
         json_object_object_add(object, "alarms", json_alarms(member));
     if (member->unprotected)
         json_add_boolean(object, "unprotected", true);
+    if (member->compacted_revision > 0) {
+        json_add_number(object, "compacted_revision", member->compacted_revision);
+        json_add_number(object, "history_milliseconds", member->history_milliseconds);
+        json_add_number(object, "history_bytes", member->history_bytes);
+    }
     add_snapshots(object, member);
     return object;
 }
@@ -210,6 +216,7 @@ void output_status(const struct output *output, const Raftkv__V1__StatusResponse
         add_status_row(table, members[i]);
     table_print(table, output->file, output->color);
     table_free(table);
+    output_history_reach(output, response->self);
     output_progress(output, members, count);
     /* Over D-Bus no more than its name is known here. */
     if (response->self->peer_address[0] && response->self->cluster_id == 0 &&

@@ -254,20 +254,7 @@ void output_event(const struct output *output, const Raftkv__V1__Event *event, b
         fputc('\n', output->file);
         return;
     }
-    object = json_object_new_object();
-    json_add_string(object, "event", kind);
-    json_add_number(object, "revision", item->modify_revision);
-    json_add_bytes(object, "key", "key_base64", &item->key);
-    if (is_put && !keys_only)
-        json_add_bytes(object, "value", "value_base64", &item->value);
-    if (is_put) {
-        json_add_number(object, "create_revision", item->create_revision);
-        json_add_number(object, "version", item->version);
-    }
-    if (is_put && item->lease > 0)
-        json_add_number(object, "lease", item->lease);
-    if (event->ended_lease > 0)
-        json_add_number(object, "ended_lease", event->ended_lease);
+    object = json_event(event, keys_only);
     if (previous)
         json_object_object_add(object, "previous",
                                event->previous ? json_item(event->previous, !event->previous_lost)

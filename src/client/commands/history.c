@@ -1,0 +1,54 @@
+/* history, which reads the versions of a key page by page, and compact. */
+#include "base/limits.h"
+#include "base/memory.h"
+#include "client/commands/commands.h"
+#include "client/output/output_history.h"
+
+int run_history(struct session *session, const struct arguments *arguments) {
+    Raftkv__V1__HistoryRequest body = RAFTKV__V1__HISTORY_REQUEST__INIT;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    struct output_list list = {.output = &session->output, .keys_only = arguments->keys_only};
+    uint64_t left = arguments->limit ?: UINT64_MAX;
+    int status;
+
+    body.key = bytes_of(arguments->positional[0]);
+    body.keys_only = arguments->keys_only;
+    body.revision = arguments->revision;
+    body.stale = arguments->stale;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_HISTORY;
+    request.history = &body;
+    do {
+        _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
+        const Raftkv__V1__HistoryResponse *page;
+
+        body.limit = left < LIST_ITEMS_DEFAULT ? (uint32_t)left : LIST_ITEMS_DEFAULT;
+        status = session_call(session, &request, &response);
+        if (status != 0)
+            break;
+        page = response->history;
+        left = page->next > 0 && page->n_events < left ? left - page->n_events : 0;
+        body.revision = page->next;
+        output_history_page(&list, page, left == 0);
+    } while (left > 0);
+    table_free(list.table);
+    return status;
+}
+
+int run_compact(struct session *session, const struct arguments *arguments) {
+    Raftkv__V1__CompactRequest body = RAFTKV__V1__COMPACT_REQUEST__INIT;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
+    int status;
+
+    body.revision = number_parse(arguments->positional[0]);
+    if (body.revision == 0) {
+        fputs("raftkvctl: REVISION must be a positive integer.\n", session->errors);
+        return EXIT_STATUS_USAGE;
+    }
+    request.body_case = RAFTKV__V1__REQUEST__BODY_COMPACT;
+    request.compact = &body;
+    status = session_call(session, &request, &response);
+    if (status == 0)
+        output_compact(&session->output, response->compact);
+    return status;
+}

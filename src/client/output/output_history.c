@@ -1,0 +1,87 @@
+#include "client/output/output_history.h"
+
+#include <inttypes.h>
+
+#include "client/output/json.h"
+#include "client/output/text.h"
+
+static void print_json(struct output_list *list, const Raftkv__V1__HistoryResponse *page,
+                       bool is_last) {
+    FILE *file = list->output->file;
+
+    if (!list->started)
+        fputs("{ \"events\": [", file);
+    for (size_t i = 0; i < page->n_events; i++) {
+        fputs(list->started ? ", " : " ", file);
+        list->started = true;
+        json_print_part(list->output, json_event(page->events[i], list->keys_only));
+    }
+    if (!is_last)
+        return;
+    fprintf(file, " ], \"revision\": %" PRIu64 ", \"compacted_revision\": %" PRIu64, page->revision,
+            page->compacted_revision);
+    if (page->next > 0)
+        fprintf(file, ", \"more\": true, \"next\": %" PRIu64 " }\n", page->next);
+    else
+        fputs(", \"more\": false }\n", file);
+}
+
+static void add_row(struct output_list *list, const Raftkv__V1__Event *event) {
+    const Raftkv__V1__KeyValue *item = event->item;
+    bool is_put = event->kind == RAFTKV__V1__EVENT_KIND__EVENT_KIND_PUT;
+
+    table_add_format(list->table, "%" PRIu64, item->modify_revision);
+    table_add_format(list->table, "%s", is_put ? "put" : "delete");
+    if (is_put)
+        table_add_format(list->table, "%" PRIu64, item->version);
+    else
+        table_add(list->table, text_cell(""));
+    if (!list->keys_only)
+        table_add(list->table,
+                  is_put ? text_escape(item->value.data, item->value.len) : text_cell(""));
+}
+
+void output_history_page(struct output_list *list, const Raftkv__V1__HistoryResponse *page,
+                         bool is_last) {
+    static const char *const with_values[] = {"REVISION", "EVENT", "VERSION", "VALUE", NULL};
+    static const char *const without_values[] = {"REVISION", "EVENT", "VERSION", NULL};
+
+    if (list->output->json) {
+        print_json(list, page, is_last);
+        return;
+    }
+    if (!list->table)
+        list->table = table_new(list->keys_only ? without_values : with_values);
+    for (size_t i = 0; i < page->n_events; i++)
+        add_row(list, page->events[i]);
+    table_print(list->table, list->output->file, list->output->color);
+    if (is_last && page->next > 0 && list->output->terminal)
+        fprintf(list->output->file, "There are more: --revision=%" PRIu64 "\n", page->next);
+}
+
+void output_compact(const struct output *output, const Raftkv__V1__CompactResponse *response) {
+    struct json_object *object;
+
+    if (!output->json) {
+        fprintf(output->file, "compacted to revision %" PRIu64 "\n", response->compacted_revision);
+        return;
+    }
+    object = json_object_new_object();
+    json_add_number(object, "revision", response->revision);
+    json_add_number(object, "compacted_revision", response->compacted_revision);
+    json_print(output, object);
+}
+
+void output_history_reach(const struct output *output, const Raftkv__V1__MemberStatus *member) {
+    uint64_t seconds = member->history_milliseconds / 1000;
+
+    /* An older node reports 0. In a pipe, a complete history is not mentioned. */
+    if (member->compacted_revision <= (output->terminal ? 0 : 1))
+        return;
+    fprintf(output->file, "\nHistory: from revision %" PRIu64 ", ", member->compacted_revision);
+    if (seconds >= 3600)
+        fprintf(output->file, "%" PRIu64 "h ", seconds / 3600);
+    if (seconds >= 60)
+        fprintf(output->file, "%" PRIu64 "min ", seconds / 60 % 60);
+    fprintf(output->file, "%" PRIu64 "s, %" PRIu64 " bytes\n", seconds % 60, member->history_bytes);
+}

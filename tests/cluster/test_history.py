@@ -1,0 +1,105 @@
+"""The history: versions of a key, compaction, and that all members have the same."""
+
+import json
+
+import pytest
+from client import Refused
+from cluster import RAFTKVCTL, run
+from waiting import wait_until
+from watching import Ended, Watch, described
+
+
+@pytest.fixture(params=["tcp", "bus"])
+def ctl(request, cluster):
+    node = cluster.nodes[1]
+    where = [f"--endpoints={node.client_address}"]
+    if request.param == "bus":
+        where = [f"--bus={cluster.bus.address}", f"--node={node.name}"]
+    return lambda *words: run(RAFTKVCTL, *where, *map(str, words))
+
+
+def test_the_commands_show_and_cut_the_history(cluster, ctl):
+    with cluster.nodes[0].client() as client:
+        client.call("compact", revision=client.delete(b"shown").revision)
+        first = client.put(b"shown", b"a").revision
+        deleted = client.delete(b"shown").revision
+        last = client.put(b"shown", b"\xff").revision
+    assert [line.split() for line in ctl("history", "shown").stdout.splitlines()[1:]] == [
+        [str(last), "put", "1", "\\xff"],
+        [str(deleted), "delete", "-", "-"],
+        [str(first), "put", "1", "a"],
+    ]
+    page = json.loads(ctl("history", "shown", "--limit=2", "--output=json").stdout)
+    assert [event["event"] for event in page["events"]] == ["put", "delete"] and page["next"] == first
+    assert json.loads(ctl("history", "never", "--output=json").stdout)["events"] == []
+
+    assert ctl("compact", last).stdout == f"compacted to revision {last}\n"
+    assert len(ctl("history", "shown").stdout.splitlines()) == 2
+    assert f"History: from revision {last}," in ctl("status").stdout
+    assert f"compact {last}." in cluster.leader().said()
+    assert [ctl("compact", revision).returncode for revision in (last, 1 << 60, 0, "x")] == [21, 11, 2, 2]
+
+
+def test_pages_of_versions_are_bounded_and_complete(cluster):
+    with cluster.nodes[0].client() as client:
+        expected = [(client.put(b"paged", b"old").revision, b"paged", b"old")]
+        client.put(b"paged\0", b"another key")
+        client.call("compact", revision=client.put(b"page", b"another key").revision)
+        for number in range(6):
+            value = bytes([number]) * 400000
+            expected.insert(0, (client.put(b"paged", value).revision, b"paged", value))
+            if number % 2:
+                expected.insert(0, (client.delete(b"paged").revision, b"paged", None))
+        for limit in (0, 1, 2):
+            pages = [client.call("history", key=b"paged", limit=limit)]
+            while pages[-1].next:
+                pages.append(client.call("history", key=b"paged", limit=limit, revision=pages[-1].next))
+            assert len(pages) > 1
+            assert described([event for page in pages for event in page.events]) == expected
+        with pytest.raises(Refused, match="COMPACTED"):
+            client.call("history", key=b"paged", revision=1)
+        with pytest.raises(Refused, match="at most 10000"):
+            client.call("history", key=b"paged", limit=10001)
+
+
+def test_the_compacted_revision_can_be_watched_with_its_previous_value(cluster):
+    with cluster.nodes[0].client() as client:
+        lease = client.call("grant_lease", ttl_ms=600000).lease
+        client.put(b"edge", b"before", lease=lease)
+        revision = client.put(b"edge", b"after").revision
+        client.call("compact", revision=revision)
+    cluster.wait_until_all_are_equal()
+    for node in cluster.nodes:
+        with Watch(node.client_port, keys=[b"edge"], from_revision=revision, previous=True) as watch:
+            (event,) = watch.until(revision)
+        assert (event.item.value, event.previous.value, event.previous.lease) == (b"after", b"before", lease)
+        with node.client() as client, pytest.raises(Ended) as ended:
+            Watch(client, keys=[b"edge"], from_revision=revision - 1)
+        assert (ended.value.code, ended.value.compacted_revision) == ("COMPACTED", revision)
+
+
+def test_automatic_compaction_disturbs_neither_a_quiet_watch_nor_a_compacting_client(make_cluster):
+    (node,) = make_cluster(1, settings=("[Raft]", "HistorySec=1s")).nodes
+    with node.client() as client, Watch(node.client_port, keys=[b"quiet"]) as watch:
+        first = client.put(b"busy", b"1").revision
+        last = client.put(b"busy", b"2").revision
+        wait_until("the history is compacted", lambda: node.status().compacted_revision > last)
+        assert client.call("compact", revision=first).compacted_revision == last + 1
+        assert len(watch.until(client.put(b"quiet", b"").revision)) == 1
+
+
+def test_the_history_comes_with_a_snapshot_and_survives_a_crash(make_cluster):
+    cluster = make_cluster(1, settings=("[Raft]", "TrailingEntries=1"))
+    with cluster.nodes[0].client() as client:
+        expected = [(client.put(b"key", b"%d" % i).revision, b"key", b"%d" % i) for i in range(50)]
+        client.call("snapshot")
+    joiner = cluster.make_node()
+    joiner.start()
+    cluster.add(joiner)
+    with Watch(joiner.client_port, keys=[b"key"], from_revision=1) as watch:
+        assert described(watch.until(expected[-1][0])) == expected
+    assert "is installed" in joiner.said()
+    joiner.kill()
+    joiner.start()
+    with Watch(joiner.client_port, keys=[b"key"], from_revision=1) as watch:
+        assert described(watch.until(expected[-1][0])) == expected
