@@ -51,21 +51,14 @@ static ProtobufCMessage *make_piece(struct arena *arena, struct transfer *transf
     return &range->base;
 }
 
-static void start_sending(struct etcd_call *call) {
-    struct transfer *transfer = call->data;
-
-    transfer->measuring = false;
-    transfer->items = 0;
-    rpc_begin_pieces(call->rpc, transfer->size);
-    read_page(call);
-}
-
 static void take_page(struct etcd_call *call, const Raftkv__V1__ListResponse *page) {
     ARENA_ON_STACK(arena, 1024);
     struct transfer *transfer = call->data;
     const ProtobufCMessage *piece = make_piece(&arena, transfer, page);
     bool last = is_last(transfer, page);
 
+    if (!transfer->measuring && transfer->continuation.size == 0)
+        rpc_begin_pieces(call->rpc, transfer->size);
     if (transfer->measuring)
         transfer->size += protobuf_c_message_get_packed_size(piece);
     else
@@ -80,7 +73,9 @@ static void take_page(struct etcd_call *call, const Raftkv__V1__ListResponse *pa
         buffer_append(&transfer->continuation, page->continuation.data, page->continuation.len);
         read_page(call);
     } else if (transfer->measuring) {
-        start_sending(call);
+        transfer->measuring = false;
+        transfer->items = 0;
+        read_page(call);
     } else {
         etcd_finish(call);
     }
@@ -127,11 +122,8 @@ void etcd_send_large_range(struct etcd_call *call, const struct etcd_large_range
 
     transfer->range = *range;
     transfer->header = *etcd_header(call, range->header_revision);
-    transfer->measuring = true;
+    transfer->measuring = !rpc_is_json(call->rpc);
     call->data = transfer;
     call->release = release;
-    if (rpc_is_json(call->rpc))
-        start_sending(call);
-    else
-        read_page(call);
+    read_page(call);
 }

@@ -99,6 +99,9 @@ Raftkv__V1__DeleteRequest *etcd_native_delete(struct arena *arena,
 
 /* ---- transactions ---- */
 
+/* Leaves room for one item from each other operation. */
+enum { LISTED_ITEMS = LIST_ITEMS_MAX - TRANSACTION_PARTS_MAX };
+
 #define RELATION(name) RAFTKV__V1__RELATION__RELATION_##name
 #define TARGET(name, operand, native)  \
     [ETCD__COMPARE__COMPARE_TARGET__## \
@@ -152,10 +155,10 @@ static Raftkv__V1__Compare *native_compare(struct arena *arena, const Etcd__Comp
 }
 
 static Raftkv__V1__TransactionRequest *native_level(struct arena *arena,
-                                                    const Etcd__TxnRequest *txn, size_t page_bytes);
+                                                    const Etcd__TxnRequest *txn, size_t shares);
 
 static Raftkv__V1__TransactionOperation *
-native_operation(struct arena *arena, const Etcd__RequestOp *operation, size_t page_bytes) {
+native_operation(struct arena *arena, const Etcd__RequestOp *operation, size_t shares) {
     Raftkv__V1__TransactionOperation *native = NATIVE_NEW(arena, transaction_operation);
 
     if (operation->request_case == ETCD__REQUEST_OP__REQUEST_REQUEST_PUT) {
@@ -166,14 +169,15 @@ native_operation(struct arena *arena, const Etcd__RequestOp *operation, size_t p
         native->delete_ = etcd_native_delete(arena, operation->request_delete_range);
     } else if (operation->request_case == ETCD__REQUEST_OP__REQUEST_REQUEST_TXN) {
         native->body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_TRANSACTION;
-        native->transaction = native_level(arena, operation->request_txn, page_bytes);
+        native->transaction = native_level(arena, operation->request_txn, shares);
     } else if (etcd_range_is_get(operation->request_range)) {
         native->body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_GET;
         native->get = etcd_native_get(arena, operation->request_range);
     } else {
         native->body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_LIST;
         native->list = etcd_native_list(arena, operation->request_range);
-        native->list->max_bytes = MAX(page_bytes, 1);
+        native->list->max_bytes = MAX(LIST_BYTES_MAX / shares, 1);
+        native->list->limit = MIN(native->list->limit, MAX(LISTED_ITEMS / shares, 1));
     }
     return native;
 }
@@ -184,22 +188,23 @@ static bool may_list(const Etcd__RequestOp *operation) {
             operation->request_range->range_end.len > 0);
 }
 
-/* The first pages of a branch's lists share `page_bytes`, so that they fit into one response. */
+/* The first pages of all lists must fit into one response. This branch has 1/`shares` of it. */
 static Raftkv__V1__TransactionOperation **native_branch(struct arena *arena,
                                                         Etcd__RequestOp *const *operations,
-                                                        size_t count, size_t page_bytes) {
+                                                        size_t count, size_t shares) {
     Raftkv__V1__TransactionOperation **native = etcd_pointers(arena, count);
     size_t lists = 0;
 
     for (size_t i = 0; i < count; i++)
         lists += may_list(operations[i]);
     for (size_t i = 0; i < count; i++)
-        native[i] = native_operation(arena, operations[i], page_bytes / MAX(lists, 1));
+        native[i] =
+            native_operation(arena, operations[i], MIN(shares * MAX(lists, 1), LIST_BYTES_MAX));
     return native;
 }
 
-static Raftkv__V1__TransactionRequest *
-native_level(struct arena *arena, const Etcd__TxnRequest *txn, size_t page_bytes) {
+static Raftkv__V1__TransactionRequest *native_level(struct arena *arena,
+                                                    const Etcd__TxnRequest *txn, size_t shares) {
     Raftkv__V1__TransactionRequest *native = NATIVE_NEW(arena, transaction_request);
 
     native->n_compares = txn->n_compare;
@@ -207,12 +212,12 @@ native_level(struct arena *arena, const Etcd__TxnRequest *txn, size_t page_bytes
     for (size_t i = 0; i < txn->n_compare; i++)
         native->compares[i] = native_compare(arena, txn->compare[i]);
     native->n_operations = txn->n_success;
-    native->operations = native_branch(arena, txn->success, txn->n_success, page_bytes);
+    native->operations = native_branch(arena, txn->success, txn->n_success, shares);
     native->n_otherwise = txn->n_failure;
-    native->otherwise = native_branch(arena, txn->failure, txn->n_failure, page_bytes);
+    native->otherwise = native_branch(arena, txn->failure, txn->n_failure, shares);
     return native;
 }
 
 Raftkv__V1__TransactionRequest *etcd_native_txn(struct arena *arena, const Etcd__TxnRequest *txn) {
-    return native_level(arena, txn, LIST_BYTES_MAX);
+    return native_level(arena, txn, 1);
 }
