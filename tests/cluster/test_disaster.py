@@ -484,9 +484,8 @@ def test_a_node_ends_when_it_reads_a_damaged_page(make_cluster):
     cluster.wait_until_all_are_equal()
     damaged = cluster.followers()[0]
     damaged.stop()
-    keys = damaged.data / "state/state-1/keys"
-    for at in range(4 * 8192 + 100, keys.stat().st_size, 8192):
-        flip(keys, at)
+    keys = max(damaged.data.glob("state/state-1/*.keys"), key=lambda path: path.stat().st_size)
+    flip(keys, 8192 + 100)
     damaged.start()
     with pytest.raises((EOFError, ConnectionError)):
         damaged.contents(b"kept/")
@@ -507,11 +506,12 @@ def test_verification_finds_a_flipped_byte_wherever_it_is(make_node):
     assert "300 keys" in said and "is sound" in said and "this node is a voter" in said
     log = next((node.data / "log").glob("log.*"))
     written = len(log.read_bytes().rstrip(b"\0"))
-    keys = node.data / "state/state-1/keys"
-    meta = node.data / "state/state-1/meta"
+    manifest = node.data / "state/state-1/manifest"
+    files = list(node.data.glob("state/state-1/0*"))
+    assert files
     places = [(log, at) for at in (60, 500, written // 2, written - 20)]
-    places += [(keys, at) for at in range(100, keys.stat().st_size, 8192)]
-    places += [(meta, 100), (meta, 8192 + 4000), (node.data / "log/floor", 9), (node.data / "state/current", 4)]
+    places += [(path, at) for path in files for at in range(100, path.stat().st_size, 8192)]
+    places += [(manifest, 20), (node.data / "log/floor", 9), (node.data / "state/current", 4)]
     places += [(node.data / "identity", at) for at in (3, 40)]
     for path, at in places:
         flip(path, at)

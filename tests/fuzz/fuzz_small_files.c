@@ -11,7 +11,7 @@
 #include "fuzz.h"
 #include "store/fs/directory.h"
 #include "store/log/log_files.h"
-#include "store/state/state_internal.h"
+#include "store/state/current.h"
 #include "store/fs/sync.h"
 
 enum { NEW_MEMBER = 99 };

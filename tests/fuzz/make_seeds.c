@@ -441,7 +441,7 @@ static void small_files(void) {
     write_text("small_files", 0x80,
                "format=1\nname=node\nmember=1\ncluster=0\nincarnation=18446744073709551614\n"
                "bootstrapping=1\n");
-    write_text("small_files", 0x81, "format=1\ndirectory=state-1\n");
+    write_text("small_files", 0x81, "format=5\ndirectory=state-1\n");
     write_text("small_files", 0x82, "member=4711\nfirst=2\nfile=3\nsequence=99\n");
     write_text("small_files", 0x02,
                "member=4711\nfirst=2\nfile=3\nsequence=99\nchecksum=00000000\n");

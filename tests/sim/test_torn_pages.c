@@ -1,12 +1,10 @@
 /*
  * A state on a simulated disk, whose power fails at each of its writes and syncs in turn: what was
  * not synced is lost, kept, or torn sector by sector. It comes back at the end of a batch, with all
- * that a checkpoint had said is durable. So it does when the write is one of those by which a
- * pause of a checkpoint empties the page journal.
+ * that was flushed, also in the middle of a merge.
  */
 #include "../unit/test_state_fixture.h"
 
-#include <db.h>
 #include <dlfcn.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,32 +12,22 @@
 #include "base/memory.h"
 #include "disk.h"
 #include "store/fs/checksum.h"
-#include "store/fs/sync.h"
+#include "store/state/history.h"
+#include "store/state/maintenance.h"
 #include "world.h"
 
 #define DIRECTORY DISK_PREFIX "1/state"
 
-enum { VALUE_SIZE = 6000, CACHE_SIZE = 160 * 1024, JOURNAL_PAGES = 12, WORKLOADS = 5 };
+enum { VALUE_SIZE = 200, CACHE_SIZE = 160 * 1024, WORKLOADS = 2 };
 
-static struct disk *pausing; /* the disk under test */
-static unsigned crashes_in_writes_back;
-
-/* Between two pages of a checkpoint. */
-static int in_pause(u_long seconds, u_long microseconds) {
-    bool crashed = disk_crashed(pausing);
-
-    store_work_in_pause(seconds, microseconds);
-    if (disk_crashed(pausing) && !crashed)
-        crashes_in_writes_back++;
-    return 0;
-}
+static unsigned crashes_in_merges;
 
 static struct state *open_simulated(void) {
     struct state_options options = {
         .directory = DIRECTORY,
         .cache_size = CACHE_SIZE,
-        .log_file_size = 64 * 1024,
-        .journal_pages = JOURNAL_PAGES,
+        .file_size = 512,
+        .merges_later = true,
     };
     struct failure failure = {0};
     struct state *state = NULL;
@@ -51,13 +39,20 @@ static struct state *open_simulated(void) {
 
 /* What has been said is durable before the disk crashed. */
 static uint64_t work(struct disk *disk, struct state *state) {
-    uint64_t durable = 0, index;
+    const struct state_step_options merge = {.mode = MERGE_TIGHT, .scratch = UINT64_MAX};
+    uint64_t durable = 0, index, term;
 
-    for (int i = 0; i < 4 && !disk_crashed(disk); i++) {
-        assert_int_equal(model_apply(state, chance_between(1, 8), VALUE_SIZE), 0);
-        assert_int_equal(state_checkpoint(state, &index), 0);
-        if (!disk_crashed(disk))
-            durable = index;
+    for (int i = 0; i < 3 && !disk_crashed(disk); i++) {
+        assert_int_equal(model_apply(state, chance_between(1, 4), VALUE_SIZE), 0);
+        state_applied(state, &index, &term);
+        assert_int_equal(state_set_floor(state, index - MODEL_BATCH), 0);
+        assert_int_equal(state_flush(state), 0);
+        if (disk_crashed(disk))
+            break;
+        durable = index;
+        while (state_wants_merge(state))
+            assert_int_equal(state_take_step(state, &merge), 0);
+        crashes_in_merges += disk_crashed(disk);
     }
     return durable;
 }
@@ -70,7 +65,7 @@ static bool crash_at(uint64_t operation, uint64_t seed) {
     bool crashed;
 
     world_init(seed, false);
-    disk = pausing = disk_new(1);
+    disk = disk_new(1);
     /* A state that has been used already; then the workload with the crash, on top of it. */
     state = open_simulated();
     work(disk, state);
@@ -103,6 +98,7 @@ static bool crash_at(uint64_t operation, uint64_t seed) {
     state = open_simulated();
     assert_int_equal(model_verify(state, VALUE_SIZE), index + 2 * MODEL_BATCH);
     state_close(state);
+    assert_state_is_sound(DIRECTORY);
     disk_free(disk);
     return crashed;
 }
@@ -112,12 +108,11 @@ static void a_state_survives_a_power_failure_at_each_write(void **fixture) {
 
     (void)fixture;
     for (uint64_t seed = 1; seed <= WORKLOADS; seed++)
-        for (uint64_t operation = 1 + seed % 3; crash_at(operation, seed); operation += 3)
+        for (uint64_t operation = 1; crash_at(operation, seed); operation++)
             crashes++;
-    print_message("%u power failures, %u while a pause of a checkpoint empties the page journal\n",
-                  crashes, crashes_in_writes_back);
+    print_message("%u power failures, %u during merges\n", crashes, crashes_in_merges);
     assert_true(crashes > 500);
-    assert_true(crashes_in_writes_back > 50);
+    assert_true(crashes_in_merges > 50);
 }
 
 /* Otherwise nobody would see it: nodes in tests only read what they have written. */
@@ -143,7 +138,5 @@ int main(void) {
         cmocka_unit_test(a_state_survives_a_power_failure_at_each_write),
     };
 
-    store_sync_init();
-    db_env_set_func_yield(in_pause);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

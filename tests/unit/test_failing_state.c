@@ -1,5 +1,5 @@
-/* The state, from an empty directory: applied to over several files of its own log, read, marked by
- * checkpoints, closed and opened again, while each call fails once. */
+/* The state, from an empty directory: applied to, flushed, merged, read, closed and opened again,
+ * while each call fails once. */
 #include "failing_run.h"
 
 #include <errno.h>
@@ -7,6 +7,8 @@
 #include <stdio.h>
 
 #include "failing_state.h"
+#include "store/state/history.h"
+#include "store/state/maintenance.h"
 
 struct acknowledged {
     uint64_t durable;
@@ -22,11 +24,24 @@ static int read_some(struct state *state) {
     return r == 0 ? state_hash(state, &hash) : r;
 }
 
+static int collect_garbage(struct state *state, uint64_t floor) {
+    const struct state_step_options options = {.mode = MERGE_TIGHT, .scratch = UINT64_MAX};
+    int r = state_set_floor(state, floor);
+
+    if (r == 0)
+        r = FAILING_WITH_SPACE(state_flush(state));
+    while (r == 0 && state_wants_merge(state))
+        r = FAILING_WITH_SPACE(state_take_step(state, &options));
+    return r;
+}
+
 static int use(struct state *state, struct acknowledged *acknowledged) {
     int r = failing_apply(state, 2);
 
     if (r == 0)
         r = failing_checkpoint(state, &acknowledged->durable);
+    if (r == 0)
+        r = collect_garbage(state, acknowledged->durable - 5);
     if (r == 0)
         r = FAILING_WITH_SPACE(read_some(state));
     if (r == 0)

@@ -53,6 +53,7 @@ static ssize_t limited_write(int fd, const void *data, size_t size) {
 static int failing_setup(void **state) {
     space = -1;
     file = 0;
+    store_sync_init();
     db_env_set_func_write(limited_write);
     return test_log_setup(state);
 }

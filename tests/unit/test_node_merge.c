@@ -1,4 +1,4 @@
-/* When a node merges what it has applied, and what waits for that. */
+/* When a node flushes what it has applied, and what waits for that. */
 #include "node_world.h"
 
 enum { VALUE_SIZE = 1000, PUTS_MAX = 20000 };
@@ -20,8 +20,8 @@ static struct state_backlog backlog(void) {
     return state_get_backlog(world_node(1)->state);
 }
 
-static bool all_is_merged(void) {
-    return backlog().merged_index == world_applied(1);
+static bool all_is_flushed(void) {
+    return backlog().durable_index == world_applied(1);
 }
 
 static bool is_answered(void) {
@@ -32,42 +32,42 @@ static bool serves(void) {
     return world_leader() == 1;
 }
 
-static void writes_are_merged_when_they_pause(void **state) {
+static void writes_are_flushed_when_they_pause(void **state) {
     (void)state;
     world_fill(0, 3, VALUE_SIZE);
-    assert_false(world_run(all_is_merged, 500));
-    assert_true(world_run(all_is_merged, 1000));
+    assert_false(world_run(all_is_flushed, 500));
+    assert_true(world_run(all_is_flushed, 1000));
 }
 
-static void writes_that_never_pause_are_merged_too(void **state) {
-    uint64_t before = backlog().merged_index;
+static void writes_that_never_pause_are_flushed_too(void **state) {
+    uint64_t before = backlog().durable_index;
     unsigned half_seconds = 0;
 
     (void)state;
-    for (; backlog().merged_index == before && half_seconds < 100; half_seconds++) {
+    for (; backlog().durable_index == before && half_seconds < 100; half_seconds++) {
         world_fill(0, 1, 1);
         world_pass(500);
     }
     assert_in_range(half_seconds, 50, 62);
 }
 
-static void a_compaction_merges_at_once(void **state) {
+static void a_compaction_flushes_at_once(void **state) {
     uint64_t begun;
 
     (void)state;
     world_fill(0, 3, VALUE_SIZE);
     begun = world.now;
     assert_int_equal(world_compact(1), ERROR_OK);
-    assert_true(all_is_merged());
+    assert_true(all_is_flushed());
     assert_true(world.now - begun < 500);
 }
 
-static void what_was_not_merged_comes_back_from_the_log(void **state) {
+static void what_was_not_flushed_comes_back_from_the_log(void **state) {
     struct state_record record;
 
     (void)state;
     assert_int_equal(world_put(1, "key", VALUE_SIZE), ERROR_OK);
-    assert_false(all_is_merged());
+    assert_false(all_is_flushed());
     world_kill(1);
     world_boot(1);
     assert_true(world_run(serves, 5000));
@@ -79,18 +79,18 @@ static void writes_wait_and_memory_is_bounded_while_the_disk_takes_no_pages(void
     unsigned puts = 0;
 
     (void)state;
-    world_node(1)->limits.checkpoint_bytes = 1024 * 1024;
-    world.nodes[1].lanes[LANE_BACKGROUND].held = true;
+    world.nodes[1].lanes[LANE_MERGE].held = true;
     do {
         char key[32];
 
         snprintf(key, sizeof key, "key-%u", puts);
         world_begin_put(1, key, VALUE_SIZE);
         assert_true(++puts < PUTS_MAX);
-        assert_true(backlog().weight < space_for_table(world_node(1)) * 3 / 2);
+        assert_true(backlog().weight <
+                    space_for_table(world_node(1)) * 3 / 2 + UINT64_C(2) * VALUE_SIZE);
     } while (world_run(is_answered, 2000));
     assert_true(world_node(1)->apply_held);
-    world.nodes[1].lanes[LANE_BACKGROUND].held = false;
+    world.nodes[1].lanes[LANE_MERGE].held = false;
     assert_true(world_run(is_answered, 2000));
     assert_int_equal(world_answer(), ERROR_OK);
 }
@@ -99,10 +99,10 @@ static void writes_wait_and_memory_is_bounded_while_the_disk_takes_no_pages(void
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        TEST(writes_are_merged_when_they_pause),
-        TEST(writes_that_never_pause_are_merged_too),
-        TEST(a_compaction_merges_at_once),
-        TEST(what_was_not_merged_comes_back_from_the_log),
+        TEST(writes_are_flushed_when_they_pause),
+        TEST(writes_that_never_pause_are_flushed_too),
+        TEST(a_compaction_flushes_at_once),
+        TEST(what_was_not_flushed_comes_back_from_the_log),
         TEST(writes_wait_and_memory_is_bounded_while_the_disk_takes_no_pages),
     };
 

@@ -16,14 +16,8 @@
 
 enum { VALUE_SIZE = 1000 };
 
-/* LeakSanitizer asks for this: Berkeley DB keeps the memory of an environment that has panicked. */
-const char *__lsan_default_suppressions(void);
-const char *__lsan_default_suppressions(void) {
-    return "leak:libdb-5.3";
-}
-
 static int setup(void **fixture) {
-    *fixture = make_directory();
+    *fixture = make_directory_in_memory();
     return 0;
 }
 
@@ -45,6 +39,13 @@ static void assert_refused(const char *directory, enum error_code code, const ch
     assert_non_null(strstr(failure.message, "add-voter"));
 }
 
+static int flush(struct state *state, uint64_t *ret_durable) {
+    uint64_t term;
+
+    state_applied(state, ret_durable, &term);
+    return state_flush(state);
+}
+
 /* Runs in a process of its own that ends without closing anything. */
 static void apply_and_die(const char *directory, size_t before, size_t after) {
     struct state_options options = {.directory = directory};
@@ -58,7 +59,7 @@ static void apply_and_die(const char *directory, size_t before, size_t after) {
     if (child == 0) {
         bool failed = state_open(&state, &options, &failure) != 0 ||
                       model_apply(state, before, VALUE_SIZE) != 0 ||
-                      (before > 0 && state_checkpoint(state, &durable) != 0) ||
+                      (before > 0 && flush(state, &durable) != 0) ||
                       model_apply(state, after, VALUE_SIZE) != 0;
 
         _exit(failed ? 1 : 0);
@@ -96,13 +97,13 @@ static void apply_until_killed(const char *directory, int pipe) {
 
     if (state_open(&state, &options, &failure) != 0)
         _exit(1);
-    while (model_apply(state, 3, VALUE_SIZE) == 0 && state_checkpoint(state, &durable) == 0)
+    while (model_apply(state, 3, VALUE_SIZE) == 0 && flush(state, &durable) == 0)
         if (write(pipe, &durable, sizeof durable) != sizeof durable)
             _exit(1);
     _exit(1);
 }
 
-static void what_a_checkpoint_says_survives_a_kill(void **fixture) {
+static void what_was_flushed_survives_a_kill(void **fixture) {
     for (size_t i = 0; i < 8; i++) {
         uint64_t durable = 0, index;
         struct state *state;
@@ -131,219 +132,160 @@ static void what_a_checkpoint_says_survives_a_kill(void **fixture) {
     }
 }
 
-/* A state with a checkpoint at 500 and some hundred KiB of log behind it. */
-static void make_crashed(const char *directory) {
-    struct state *state;
+static const char *const files[] = {"state-1/*.keys", "state-1/*.history", "state-1/*.values",
+                                    "state-1/manifest"};
 
-    apply_and_die(directory, 50, 150);
-    /* Far more than its log's buffer: batches behind the checkpoint are on disk. */
-    state = open_state(directory, 0);
-    assert_true(model_verify(state, VALUE_SIZE) > 1000);
-    state_abandon(state);
-}
+enum { SORTED_FILES = 3, ALL_FILES = 4, PAGE = 512, PAGE_TYPE_AT = 25 };
 
-static long flushed_offset(const char *directory) {
-    _cleanup_free_ char *path = xasprintf("%s/state-1/flushed", directory);
-    FILE *file = fopen(path, "re");
-    long log_file, offset;
+static void make_small_files(const char *directory) {
+    struct state *state = open_state_with(
+        &(struct state_options){.directory = directory, .file_size = 1024, .merges_later = true});
 
-    assert_non_null(file);
-    assert_int_equal(fscanf(file, "log-file=%ld\nlog-offset=%ld", &log_file, &offset), 2);
-    assert_int_equal(log_file, 1);
-    fclose(file);
-    return offset;
-}
-
-/* Damages the log at `offset` in each of some ways. */
-static void tear(const char *path, unsigned how, long offset, long size) {
-    static const uint8_t zeros[4096];
-    uint8_t garbage[512];
-
-    memset(garbage, 0xa5, sizeof garbage);
-    if (how == 0)
-        assert_int_equal(truncate(path, offset), 0);
-    if (how == 1)
-        overwrite(path, offset, garbage, sizeof garbage);
-    if (how == 2)
-        overwrite(path, offset, zeros,
-                  offset + (long)sizeof zeros > size ? (size_t)(size - offset) : sizeof zeros);
-    if (how == 3)
-        overwrite(path, offset, "x", 1);
-}
-
-static void a_torn_tail_takes_whole_batches(void **fixture) {
-    enum { PLACES = 4, WAYS = 4 };
-    _cleanup_free_ char *origin = xasprintf("%s/origin", (char *)*fixture);
-    _cleanup_free_ char *copied_log = NULL;
-    uint64_t index, whole, shortest = UINT64_MAX;
-    struct state *state;
-    struct stat status;
-    long first, last;
-
-    apply_and_die(origin, 50, 150);
-    first = flushed_offset(origin);
-    copied_log = xasprintf("%s/state-1/log.0000000001", origin);
-    assert_int_equal(stat(copied_log, &status), 0);
-    last = status.st_size - 600;
-    assert_true(first + 500000 < last);
-
-    for (unsigned i = 0; i < PLACES * WAYS; i++) {
-        _cleanup_free_ char *copy = xasprintf("%s/%u", (char *)*fixture, i);
-        _cleanup_free_ char *log = xasprintf("%s/state-1/log.0000000001", copy);
-
-        copy_directory(origin, copy);
-        tear(log, i % WAYS, first + (last - first) * (long)(i / WAYS) / PLACES + (long)i * 37,
-             status.st_size);
-        state = open_state(copy, 0);
-        index = model_verify(state, VALUE_SIZE);
-        assert_true(index >= 500);
-        shortest = index < shortest ? index : shortest;
-        state_close(state);
-        /* New records of the same sizes, again cut short: nothing stale comes back behind them. */
-        for (unsigned n = 1; n < 3; n++) {
-            apply_and_die(copy, 0, n);
-            apply_and_die(copy, n, 40 * n);
-            state = open_state(copy, 0);
-            whole = model_verify(state, VALUE_SIZE);
-            assert_true(whole >= index + n * 10);
-            assert_true(whole <= index + n * (10 + 10 + 400));
-            index = whole;
-            state_close(state);
-        }
-    }
-    assert_true(shortest < 600);
-}
-
-/* The bytes after the log's end, where recovery stopped. */
-static void nothing_is_left_behind_the_end_of_the_log(void **fixture) {
-    _cleanup_free_ char *log = xasprintf("%s/state-1/log.0000000001", (char *)*fixture);
-    uint8_t garbage[512], *data;
-    struct state *state;
-    struct stat status;
-    FILE *file;
-    long end;
-
-    make_crashed(*fixture);
-    end = flushed_offset(*fixture);
-    memset(garbage, 0xa5, sizeof garbage);
-    overwrite(log, end + 300, garbage, sizeof garbage);
-    assert_int_equal(stat(log, &status), 0);
-    assert_true(status.st_size > end + 500000);
-
-    state = open_state(*fixture, 0);
-    data = xmalloc((size_t)status.st_size);
-    file = fopen(log, "re");
-    assert_non_null(file);
-    assert_int_equal(fread(data, 1, (size_t)status.st_size, file), status.st_size);
-    fclose(file);
-    /* Recovery itself appends a little. */
-    for (long i = end + 8192; i < status.st_size; i++)
-        assert_int_equal(data[i], 0);
-    free(data);
+    assert_int_equal(model_apply(state, 10, 40), 0);
     state_close(state);
 }
 
-static void a_log_that_lost_what_was_flushed_is_refused(void **fixture) {
-    _cleanup_free_ char *log = xasprintf("%s/state-1/log.0000000001", (char *)*fixture);
-    struct stat before, after;
-    long end;
+static void assert_damage_is_named(const char *directory, const char *path) {
+    struct state_summary summary;
+    struct failure failure = {0};
 
-    make_crashed(*fixture);
-    end = flushed_offset(*fixture);
-    overwrite(log, end - 200, "\xa5\xa5\xa5\xa5\xa5\xa5\xa5\xa5\xa5\xa5", 10);
-    assert_int_equal(stat(log, &before), 0);
-    assert_refused(*fixture, ERROR_INTERNAL, "log.0000000001 is damaged");
-    assert_refused(*fixture, ERROR_INTERNAL, "log.0000000001 is damaged");
-    assert_int_equal(stat(log, &after), 0);
-    assert_int_equal(after.st_size, before.st_size);
-    assert_int_equal(after.st_mtim.tv_nsec, before.st_mtim.tv_nsec);
-    assert_int_equal(unlink(log), 0);
-    assert_refused(*fixture, ERROR_INTERNAL, "is damaged");
-    assert_int_equal(access(log, F_OK), -1);
+    assert_int_equal(state_verify(directory, NULL, NULL, &summary, &failure), ERROR_INTERNAL);
+    if (!strstr(failure.message, path))
+        fail_msg("'%s' is not in '%s'", path, failure.message);
 }
 
-static void a_torn_header_of_the_next_log_file_is_no_damage(void **fixture) {
-    _cleanup_free_ char *next = xasprintf("%s/state-1/log.0000000002", (char *)*fixture);
-    struct state *state;
-    uint64_t index;
+/* Berkeley DB skips its checksum for some types of page. The content has its own. */
+static void assert_no_wrong_data(const char *directory) {
+    struct state *state = open_state(directory, 0);
+    uint64_t hash;
 
-    make_crashed(*fixture);
-    for (int i = 0; i < 2; i++) {
-        write_text(next, i == 0 ? "" : "\1\1\1");
-        state = open_state(*fixture, 0);
-        index = model_verify(state, VALUE_SIZE);
-        assert_true(index > 1000);
-        assert_int_equal(model_apply(state, 600, VALUE_SIZE), 0);
-        state_close(state);
-        state = open_state(*fixture, 0);
-        assert_int_equal(model_verify(state, VALUE_SIZE), index + 6000);
-        state_close(state);
-        remove(next);
-        if (i == 0) {
-            char *again = make_directory();
+    if (state_hash(state, &hash) != -EIO)
+        model_verify(state, 40);
+    state_close(state);
+}
 
-            remove_directory(*fixture);
-            *fixture = again;
-            free(TAKE(next));
-            next = xasprintf("%s/state-1/log.0000000002", again);
-            make_crashed(again);
+static size_t read_file(const char *path, uint8_t *data, size_t capacity) {
+    FILE *file = fopen(path, "re");
+    size_t size;
+
+    assert_non_null(file);
+    size = fread(data, 1, capacity, file);
+    assert_int_equal(fclose(file), 0);
+    assert_true(size < capacity);
+    return size;
+}
+
+static void a_flipped_bit_is_found_in_every_file(void **fixture) {
+    make_small_files(*fixture);
+    for (size_t i = 0; i < ALL_FILES; i++) {
+        _cleanup_free_ char *path = find_file(*fixture, files[i]);
+        uint8_t data[32 * PAGE];
+        long size = (long)read_file(path, data, sizeof data);
+
+        /* Every byte of the headers of the first two pages, and a sample of the rest. */
+        for (long at = 0; at < size; at += i == 0 && at / PAGE < 2 && at % PAGE < 100 ? 1 : 61) {
+            overwrite(path, at, &(uint8_t){data[at] ^ 1 << at % 8}, 1);
+            if (i < SORTED_FILES && at % PAGE == PAGE_TYPE_AT)
+                assert_no_wrong_data(*fixture);
+            else
+                assert_damage_is_named(*fixture, path);
+            overwrite(path, at, &data[at], 1);
         }
     }
+    assert_state_is_sound(*fixture);
+}
+
+static void a_zeroed_or_misplaced_page_is_found(void **fixture) {
+    make_small_files(*fixture);
+    for (size_t i = 0; i < SORTED_FILES; i++) {
+        _cleanup_free_ char *path = find_file(*fixture, files[i]);
+        uint8_t data[32 * PAGE], zeros[PAGE] = {0};
+        long size = (long)read_file(path, data, sizeof data);
+
+        for (long at = 0; at < size; at += PAGE) {
+            overwrite(path, at, zeros, PAGE);
+            assert_damage_is_named(*fixture, path);
+            overwrite(path, at, data + (at + PAGE) % size, PAGE);
+            assert_damage_is_named(*fixture, path);
+            overwrite(path, at, data + at, PAGE);
+        }
+    }
+}
+
+static void a_missing_or_truncated_file_prevents_a_start(void **fixture) {
+    make_small_files(*fixture);
+    for (size_t i = 0; i < ALL_FILES; i++) {
+        _cleanup_free_ char *path = find_file(*fixture, files[i]);
+        uint8_t data[32 * PAGE];
+        size_t size = read_file(path, data, sizeof data);
+
+        assert_int_equal(unlink(path), 0);
+        assert_refused(*fixture, ERROR_INTERNAL, path);
+        write_text(path, "");
+        overwrite(path, 0, data, size - 1);
+        assert_refused(*fixture, ERROR_INTERNAL, path);
+        overwrite(path, 0, data, size);
+    }
+    assert_state_is_sound(*fixture);
+}
+
+static void a_file_of_another_state_is_found(void **fixture) {
+    _cleanup_free_ char *other = xasprintf("%s/other", (char *)*fixture);
+    _cleanup_free_ char *own = NULL, *foreign = NULL;
+
+    make_small_files(*fixture);
+    make_small_files(other);
+    own = find_file(*fixture, files[0]);
+    foreign = find_file(other, files[0]);
+    assert_int_equal(rename(foreign, own), 0);
+    assert_damage_is_named(*fixture, own);
+}
+
+static void an_earlier_format_is_reported_and_left_alone(void **fixture) {
+    struct state *state = NULL;
+
+    make_small_files(*fixture);
+    assert_int_equal(store_replace_file(*fixture, "current", "format=1\ndirectory=state-2\n"), 0);
+    assert_int_equal(state_open(&state, &(struct state_options){.directory = *fixture}, NULL),
+                     ERROR_UNSUPPORTED);
+    free(find_file(*fixture, files[0]));
 }
 
 static void a_damaged_page_is_an_error_and_no_crash(void **fixture) {
-    _cleanup_free_ char *keys = xasprintf("%s/state-1/keys", (char *)*fixture);
-    struct state_record record;
-    struct state *state = open_state(*fixture, 0);
+    _cleanup_free_ char *keys = NULL;
+    struct state *state;
     char message[256] = "";
-    uint64_t hash, durable;
-    struct stat status;
+    uint64_t hash;
 
-    assert_int_equal(model_apply(state, 100, VALUE_SIZE), 0);
-    state_close(state);
-    assert_int_equal(stat(keys, &status), 0);
-    assert_true(status.st_size > 4 * 8192);
-    for (long page = 1; page < status.st_size / 8192; page++)
-        overwrite(keys, page * 8192 + 4000, "damage", 6);
-
+    make_small_files(*fixture);
+    keys = find_file(*fixture, files[0]);
+    overwrite(keys, PAGE + 100, "damage", 6);
     state = open_state(*fixture, 0);
-    assert_int_equal(state_get(state, "key-07", 6, &record), -EIO);
+    assert_int_equal(state_hash(state, &hash), -EIO);
     state_last_message(state, message, sizeof message);
     assert_non_null(strstr(message, "checksum"));
-    assert_int_equal(state_hash(state, &hash), -EIO);
-    assert_int_equal(state_begin(state), 0);
-    assert_int_equal(state_commit(state, 1000, 1), -EIO);
-    assert_int_equal(state_checkpoint(state, &durable), -EIO);
+    assert_non_null(strstr(message, keys));
+    assert_int_equal(model_apply(state, 10, 40), -EIO);
     assert_null(state_close(state));
 }
 
-static void a_damaged_first_page_is_refused(void **fixture) {
-    _cleanup_free_ char *keys = xasprintf("%s/state-1/keys", (char *)*fixture);
-    struct state *state = open_state(*fixture, 0);
-
-    assert_int_equal(model_apply(state, 100, VALUE_SIZE), 0);
-    state_close(state);
-    overwrite(keys, 100, "damage", 6);
-    assert_refused(*fixture, ERROR_INTERNAL, "state-1");
-}
-
 static void a_damaged_current_is_refused(void **fixture) {
-    static const char *const torn[] = {"", "x", "format=1\n", "format=1\ndirectory=state-1\n",
-                                       "format=1\ndirectory=state-1\nchecksum=00000000\n"};
+    static const char *const torn[] = {"", "x", "format=5\n", "format=5\ndirectory=state-1\n",
+                                       "format=5\ndirectory=state-1\nchecksum=00000000\n"};
     static const char *const whole[] = {
         "",
         "format=\ndirectory=state-1\n",
         "format=x\ndirectory=state-1\n",
         "directory=state-1\n",
-        "format=1\n",
-        "format=1\ndirectory=\n",
-        "format=1\ndirectory=state-\n",
-        "format=1\ndirectory=state-0\n",
-        "format=1\ndirectory=state-01\n",
-        "format=1\ndirectory=state-1x\n",
-        "format=1\ndirectory=../state-1\n",
-        "format=1\ndirectory=state-1/../state-1\n",
-        "format=1\ndirectory=state-1111111111111111111111\n",
+        "format=5\n",
+        "format=5\ndirectory=\n",
+        "format=5\ndirectory=state-\n",
+        "format=5\ndirectory=state-0\n",
+        "format=5\ndirectory=state-01\n",
+        "format=5\ndirectory=state-1x\n",
+        "format=5\ndirectory=../state-1\n",
+        "format=5\ndirectory=state-1/../state-1\n",
+        "format=5\ndirectory=state-1111111111111111111111\n",
     };
     _cleanup_free_ char *current = xasprintf("%s/current", (char *)*fixture);
     struct state *state = open_state(*fixture, 0);
@@ -358,14 +300,14 @@ static void a_damaged_current_is_refused(void **fixture) {
         assert_int_equal(store_replace_file(*fixture, "current", whole[i]), 0);
         assert_refused(*fixture, ERROR_INTERNAL, "current is damaged");
     }
-    assert_int_equal(store_replace_file(*fixture, "current", "format=1\ndirectory=state-2\n"), 0);
+    assert_int_equal(store_replace_file(*fixture, "current", "format=5\ndirectory=state-2\n"), 0);
     assert_refused(*fixture, ERROR_INTERNAL, "state-2");
-    assert_int_equal(store_replace_file(*fixture, "current", "format=2\nanything\n"), 0);
-    assert_refused(*fixture, ERROR_INVALID_ARGUMENT, "format 2");
+    assert_int_equal(store_replace_file(*fixture, "current", "format=6\nanything\n"), 0);
+    assert_refused(*fixture, ERROR_INVALID_ARGUMENT, "format 6");
     assert_int_equal(unlink(current), 0);
     assert_refused(*fixture, ERROR_INTERNAL, "current is missing");
 
-    assert_int_equal(store_replace_file(*fixture, "current", "format=1\ndirectory=state-1\n"), 0);
+    assert_int_equal(store_replace_file(*fixture, "current", "format=5\ndirectory=state-1\n"), 0);
     state = open_state(*fixture, 0);
     assert_int_equal(model_verify(state, 10), 10);
     state_close(state);
@@ -402,23 +344,7 @@ static void an_emptied_directory_is_not_taken_for_a_new_state(void **fixture) {
     remove_directory(xstrdup(environment));
     assert_refused(*fixture, ERROR_INTERNAL, "state-1");
     assert_int_equal(mkdir(environment, 0700), 0);
-    assert_refused(*fixture, ERROR_INTERNAL, "format record is missing");
-}
-
-static void a_damaged_flushed_is_refused(void **fixture) {
-    static const char *const texts[] = {"", "log-file=1\n", "log-file=x\nlog-offset=5\n",
-                                        "log-file=1\nlog-offset=4294967296\n"};
-    _cleanup_free_ char *environment = xasprintf("%s/state-1", (char *)*fixture);
-    _cleanup_free_ char *flushed = xasprintf("%s/flushed", environment);
-    struct state *state = open_state(*fixture, 0);
-
-    state_close(state);
-    overwrite(flushed, 3, "x", 1);
-    assert_refused(*fixture, ERROR_INTERNAL, "flushed is damaged");
-    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
-        assert_int_equal(store_replace_file(environment, "flushed", texts[i]), 0);
-        assert_refused(*fixture, ERROR_INTERNAL, "flushed is damaged");
-    }
+    assert_refused(*fixture, ERROR_INTERNAL, "manifest cannot be read");
 }
 
 static void an_abandoned_state_comes_back_at_the_end_of_a_batch(void **fixture) {
@@ -427,7 +353,7 @@ static void an_abandoned_state_comes_back_at_the_end_of_a_batch(void **fixture) 
     uint64_t durable;
 
     assert_int_equal(model_apply(state, 5, 100), 0);
-    assert_int_equal(state_checkpoint(state, &durable), 0);
+    assert_int_equal(flush(state, &durable), 0);
     assert_int_equal(model_apply(state, 5, 100), 0);
     assert_int_equal(state_begin(state), 0);
     assert_int_equal(state_put(state, "new", 3, &record), 0);
@@ -437,56 +363,26 @@ static void an_abandoned_state_comes_back_at_the_end_of_a_batch(void **fixture) 
     state_close(state);
 }
 
-/* As an older raftkvd left it, or with a journal of which one half is gone. */
-static void a_state_without_a_page_journal_gets_one(void **fixture) {
-    static const char *const missing[][2] = {
-        {"pages-1", "pages-2"}, {"pages-1", "pages-1"}, {"pages-2", "pages-2"}};
-
-    for (size_t i = 0; i < 3; i++) {
-        struct state *state;
-        uint64_t index;
-
-        apply_and_die(*fixture, 30, 20);
-        state = open_state(*fixture, 0);
-        index = model_verify(state, VALUE_SIZE);
-        state_close(state);
-        for (size_t k = 0; k < 2; k++) {
-            _cleanup_free_ char *path = xasprintf("%s/state-1/%s", (char *)*fixture, missing[i][k]);
-
-            unlink(path);
-        }
-        state = open_state(*fixture, 0);
-        assert_int_equal(model_verify(state, VALUE_SIZE), index);
-        assert_int_equal(model_apply(state, 30, VALUE_SIZE), 0);
-        state_close(state);
-        state = open_state(*fixture, 0);
-        assert_int_equal(model_verify(state, VALUE_SIZE), index + 300);
-        state_close(state);
-    }
-}
-
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(after_a_crash_the_state_stands_at_the_end_of_a_batch, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(what_a_checkpoint_says_survives_a_kill, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_torn_tail_takes_whole_batches, setup, teardown),
-        cmocka_unit_test_setup_teardown(nothing_is_left_behind_the_end_of_the_log, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_log_that_lost_what_was_flushed_is_refused, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(a_torn_header_of_the_next_log_file_is_no_damage, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(what_was_flushed_survives_a_kill, setup, teardown),
         cmocka_unit_test_setup_teardown(a_damaged_page_is_an_error_and_no_crash, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_damaged_first_page_is_refused, setup, teardown),
         cmocka_unit_test_setup_teardown(a_damaged_current_is_refused, setup, teardown),
         cmocka_unit_test_setup_teardown(a_first_start_that_was_cut_short_is_taken_up, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(an_emptied_directory_is_not_taken_for_a_new_state, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_damaged_flushed_is_refused, setup, teardown),
         cmocka_unit_test_setup_teardown(an_abandoned_state_comes_back_at_the_end_of_a_batch, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_state_without_a_page_journal_gets_one, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_flipped_bit_is_found_in_every_file, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_zeroed_or_misplaced_page_is_found, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_missing_or_truncated_file_prevents_a_start, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_file_of_another_state_is_found, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_earlier_format_is_reported_and_left_alone, setup,
+                                        teardown),
     };
 
     return cmocka_run_group_tests_name("state_damage", tests, NULL, NULL);

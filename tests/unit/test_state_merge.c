@@ -1,328 +1,375 @@
-/* A state whose changes wait in tables: it reads the same wherever a merge is, and a crash leaves
- * whole merges. */
-#include <endian.h>
-#include <errno.h>
-#include <stdio.h>
-
-#include "base/crc32c.h"
-#include "store/state/table.h"
-#include "system_calls.h"
+/* What flushes and merges cost, and that they return space. Files have 1/64 of their usual size. */
 #include "test_state_fixture.h"
 
-enum { KEYS = 60, KEY_SIZE = 3, VALUE_MAX = 9000, SMALL_CACHE = 1024 * 1024 };
+#include <endian.h>
+#include <errno.h>
+#include <glob.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <sys/param.h>
+#include <sys/stat.h>
 
-struct fixture {
+#include "base/crc32c.h"
+#include "store/state/history.h"
+#include "store/state/maintenance.h"
+#include "system_calls.h"
+
+#define FILE_SIZE (UINT64_C(128) * 1024)
+#define DELETE SIZE_MAX
+
+enum { KEY_SIZE = 12, SHUFFLE = 7919 };
+
+static struct {
     char *directory;
+    struct state_options options;
     struct state *state;
-};
+    uint64_t revision;
+    unsigned calls, calls_with_space;
+} test;
 
-static void open_fixture(struct fixture *f) {
-    struct state_options options = {
-        .directory = f->directory, .cache_size = SMALL_CACHE, .merges_later = true};
-    struct failure failure;
-
-    assert_int_equal(state_open(&f->state, &options, &failure), 0);
-}
-
-static int setup(void **data) {
-    struct fixture *f = xcalloc(1, sizeof *f);
-
-    f->directory = make_directory_in_memory();
-    open_fixture(f);
-    *data = f;
+static int setup(void **fixture) {
+    (void)fixture;
+    memset(&test, 0, sizeof test);
+    test.directory = make_directory_in_memory();
+    test.options = (struct state_options){test.directory, 2 * FILE_SIZE, FILE_SIZE, true};
+    test.state = open_state_with(&test.options);
     return 0;
 }
 
-static int teardown(void **data) {
-    struct fixture *f = *data;
-
+static int teardown(void **fixture) {
+    (void)fixture;
     system_call_hook = NULL;
-    state_close(f->state);
-    remove_directory(f->directory);
-    free(f);
+    state_close(test.state);
+    assert_state_is_sound(test.directory);
+    remove_directory(test.directory);
     return 0;
 }
 
-static void finish_merge(struct state *state) {
-    do
-        assert_int_equal(state_merge_step(state, 10), 0);
-    while (state_get_backlog(state).rows > 0);
+static struct state_stats stats(void) {
+    struct state_stats found;
+
+    assert_int_equal(state_get_stats(test.state, &found), 0);
+    return found;
 }
 
-/* The index that a start finds when the process is killed now. */
-static uint64_t index_after_kill(const struct fixture *f, size_t value_size) {
-    char *copy = make_directory_in_memory();
-    struct state *state;
-    uint64_t index;
+static uint64_t disk_bytes(void) {
+    _cleanup_free_ char *pattern = xasprintf("%s/state-1/0*", test.directory);
+    uint64_t bytes = 0;
+    glob_t names = {0};
+    struct stat status;
 
-    copy_directory(f->directory, copy);
-    state = open_state(copy, 0);
-    index = model_verify(state, value_size);
-    state_close(state);
-    remove_directory(copy);
-    return index;
+    (void)glob(pattern, 0, NULL, &names);
+    for (size_t i = 0; i < names.gl_pathc && stat(names.gl_pathv[i], &status) == 0; i++)
+        bytes += (uint64_t)status.st_size;
+    globfree(&names);
+    return bytes;
 }
 
-/* ---- against a model ---- */
-
-/* A value follows from its stamp; 0: there is no such key. */
-struct stamps {
-    unsigned of[KEYS];
-};
-
-static unsigned draw(unsigned limit) {
-    static unsigned seed = 1;
-
-    return (unsigned)rand_r(&seed) % limit;
+static int step(bool flush, enum merge_mode mode) {
+    return state_take_step(test.state, &(struct state_step_options){flush, mode, UINT64_MAX});
 }
 
-static const char *name_of(int key) {
-    static char name[16];
+/* Flushes, and merges until nothing is due. Returns the most that was on the disk. */
+static uint64_t settle(enum merge_mode mode) {
+    uint64_t most = 0;
 
-    snprintf(name, sizeof name, "k%02d", key);
-    return name;
+    assert_int_equal(state_flush(test.state), 0);
+    do {
+        assert_int_equal(step(false, mode), 0);
+        if (mode == MERGE_TIGHT)
+            most = MAX(most, disk_bytes());
+    } while (state_wants_merge(test.state));
+    return most;
 }
 
-static struct state_record record_of(unsigned stamp) {
-    static uint8_t value[VALUE_MAX];
-    size_t size = stamp % (stamp % 7 == 0 ? VALUE_MAX : 40);
+static void write_key(unsigned number, size_t size) {
+    static const uint8_t value[FILE_SIZE];
+    struct state_record record = {1, ++test.revision, 1, 0, value, size};
+    char key[KEY_SIZE + 1];
 
-    memset(value, (int)stamp, size);
-    return (struct state_record){.modify_revision = stamp, .value = value, .value_size = size};
+    snprintf(key, sizeof key, "k/%010u", number);
+    assert_int_equal(state_begin(test.state), 0);
+    assert_int_equal(size == DELETE ? state_delete(test.state, key, KEY_SIZE, test.revision)
+                                    : state_put(test.state, key, KEY_SIZE, &record),
+                     0);
+    assert_int_equal(state_commit(test.state, test.revision, 1), 0);
+    if (state_weight(test.state) >= test.options.file_size)
+        settle(MERGE_BUSY);
 }
 
-static void assert_record(const struct state_record *record, unsigned stamp) {
-    struct state_record expected = record_of(stamp);
-
-    assert_int_equal(record->modify_revision, stamp);
-    assert_int_equal(record->value_size, expected.value_size);
-    assert_memory_equal(record->value, expected.value, expected.value_size);
+static void load(unsigned count, unsigned stride, size_t size) {
+    for (unsigned i = 0; i < count; i++)
+        write_key(i * stride % count, size);
+    settle(MERGE_BUSY);
 }
 
-struct walk {
-    struct stamps *stamps;
-    int at, direction, left;
-    bool deletes;
-};
-
-static bool expects_more(struct walk *walk) {
-    while (walk->at >= 0 && walk->at < KEYS && walk->stamps->of[walk->at] == 0)
-        walk->at += walk->direction;
-    return walk->at >= 0 && walk->at < KEYS;
+static void forget_history(void) {
+    assert_int_equal(state_set_floor(test.state, test.revision), 0);
 }
 
-static bool visit(void *data, const uint8_t *key, size_t key_size,
-                  const struct state_record *record) {
-    struct walk *walk = data;
-
-    assert_true(expects_more(walk));
-    assert_int_equal(key_size, KEY_SIZE);
-    assert_memory_equal(key, name_of(walk->at), KEY_SIZE);
-    assert_record(record, walk->stamps->of[walk->at]);
-    if (walk->left-- == 0)
-        return false;
-    if (walk->deletes)
-        walk->stamps->of[walk->at] = 0;
-    walk->at += walk->direction;
+static bool count_key(void *count, const uint8_t *key, size_t size,
+                      const struct state_record *record) {
+    (void)key;
+    (void)size;
+    (void)record;
+    ++*(unsigned *)count;
     return true;
 }
 
-static void compare(struct state *state, struct stamps *stamps) {
-    int key = (int)draw(KEYS);
-    size_t from_size = draw(4) == 0 ? 0 : KEY_SIZE;
-    struct walk up = {stamps, from_size ? key : 0, 1, KEYS, false};
-    struct walk down = {stamps, (from_size ? key : KEYS) - 1, -1, KEYS, false};
-    struct state_record record;
+static unsigned count_keys(struct state *state, struct state_scan scan) {
+    unsigned count = 0;
 
-    assert_int_equal(state_get(state, name_of(key), KEY_SIZE, &record),
-                     stamps->of[key] ? 0 : ERROR_NOT_FOUND);
-    if (stamps->of[key])
-        assert_record(&record, stamps->of[key]);
-    assert_int_equal(state_walk(state, name_of(key), from_size, visit, &up), 0);
-    assert_false(expects_more(&up));
-    assert_int_equal(state_walk_back(state, name_of(key), from_size, visit, &down), 0);
-    assert_false(expects_more(&down));
+    assert_int_equal(state_scan(state, &scan, count_key, &count), 0);
+    return count;
 }
 
-static void change(struct state *state, struct stamps *stamps, int key) {
-    struct walk walk = {stamps, key, 1, 3, true};
-    struct state_record record;
-
-    switch (draw(8)) {
-    case 0:
-        assert_int_equal(state_walk_deleting(state, name_of(key), KEY_SIZE, visit, &walk), 0);
-        break;
-    case 1:
-        assert_int_equal(state_delete(state, name_of(key), KEY_SIZE),
-                         stamps->of[key] ? 0 : ERROR_NOT_FOUND);
-        stamps->of[key] = 0;
-        break;
-    default:
-        stamps->of[key] = 1 + draw(1000000);
-        record = record_of(stamps->of[key]);
-        assert_int_equal(state_put(state, name_of(key), KEY_SIZE, &record), 0);
-    }
+static void random_keys_are_rewritten_only_a_few_times(void **fixture) {
+    (void)fixture;
+    load(16000, SHUFFLE, 256);
+    assert_in_range(stats().merged_bytes, 1, 3 * stats().flushed_bytes);
+    assert_in_range(stats().runs, 1, 10);
 }
 
-/* Of few keys, so that one changes several times. */
-static void transact(struct state *state, struct stamps *stamps, uint64_t index) {
-    struct stamps before = *stamps;
-    unsigned first = draw(KEYS - 2);
-
-    assert_int_equal(state_begin(state), 0);
-    for (unsigned parts = draw(4); parts > 0; parts--) {
-        struct stamps before_part = *stamps;
-        bool keep = draw(3) > 0;
-
-        state_begin_part(state);
-        for (unsigned changes = draw(4); changes > 0; changes--)
-            change(state, stamps, (int)(first + draw(3)));
-        state_end_part(state, keep);
-        if (!keep)
-            *stamps = before_part;
-        compare(state, stamps);
-    }
-    if (draw(5) > 0) {
-        assert_int_equal(state_commit(state, index, 1), 0);
-        return;
-    }
-    state_abort(state);
-    *stamps = before;
+static void keys_in_order_are_not_rewritten(void **fixture) {
+    (void)fixture;
+    load(8000, 1, 256);
+    assert_true(stats().merged_bytes < FILE_SIZE);
+    assert_in_range(stats().runs, 1, 10);
 }
 
-static void reads_follow_a_model_wherever_a_merge_is(void **data) {
-    struct fixture *f = *data;
-    struct stamps stamps = {0};
-    unsigned within_merges = 0;
+static int count_value_calls(const struct system_call *call) {
+    test.calls += system_call_is_below(call, ".values");
+    return SYSTEM_CALL_IS_MADE;
+}
 
-    for (uint64_t index = 1; index <= 3000; index++) {
-        transact(f->state, &stamps, index);
-        if (draw(3) == 0)
-            assert_int_equal(state_merge_step(f->state, 1 + draw(5)), 0);
-        within_merges += state_get_backlog(f->state).rows > 0;
-        if (index % 500 == 0) {
-            assert_int_equal(state_merge_all(f->state), 0);
-            state_close(f->state);
-            open_fixture(f);
+static void counting_deleting_and_merging_keys_do_not_touch_large_values(void **fixture) {
+    uint64_t written;
+
+    (void)fixture;
+    load(40, SHUFFLE, FILE_SIZE);
+    written = stats().flushed_bytes;
+    system_call_hook = count_value_calls;
+    assert_int_equal(count_keys(test.state, (struct state_scan){.headers_only = true}), 40);
+    load(40, 1, DELETE);
+    settle(MERGE_QUIET);
+    assert_int_equal(test.calls, 0);
+    assert_true(stats().flushed_bytes - written <= FILE_SIZE / 4);
+    assert_int_equal(count_keys(test.state, (struct state_scan){.revision = 40}), 40);
+    assert_true(test.calls > 0);
+}
+
+static void delete_scattered(unsigned count, size_t size) {
+    load(count, SHUFFLE, size);
+    for (unsigned i = 0; i < count; i += 5)
+        write_key(i, DELETE);
+    forget_history();
+    assert_int_equal(state_flush(test.state), 0);
+}
+
+static void check_space_returns(unsigned count, size_t size) {
+    struct state_step_options no_scratch = {.mode = MERGE_TIGHT};
+    uint64_t before;
+    int r;
+
+    delete_scattered(count, size);
+    do
+        r = state_take_step(test.state, &no_scratch);
+    while (state_wants_merge(test.state));
+    assert_int_equal(r, ERROR_NO_SPACE);
+    before = disk_bytes();
+    assert_true(settle(MERGE_TIGHT) <= before + 4 * FILE_SIZE);
+    assert_true(disk_bytes() < before * 9 / 10);
+    assert_true(disk_bytes() < stats().live_bytes * 13 / 10);
+    assert_int_equal(disk_bytes(), stats().bytes);
+}
+
+static void scattered_deletes_of_large_values_return_space_with_little_scratch(void **fixture) {
+    (void)fixture;
+    check_space_returns(2000, 2100);
+}
+
+static void scattered_deletes_of_small_values_return_space_with_little_scratch(void **fixture) {
+    (void)fixture;
+    check_space_returns(10000, 400);
+}
+
+static void a_view_and_a_pin_keep_their_files_until_they_end(void **fixture) {
+    struct state *view;
+
+    (void)fixture;
+    load(300, SHUFFLE, 2100);
+    view = state_view_open(test.state);
+    state_pin(test.state, 300);
+    load(300, 1, DELETE);
+    forget_history();
+    settle(MERGE_TIGHT);
+    assert_int_equal(count_keys(test.state, (struct state_scan){.revision = 300}), 300);
+    state_pin(test.state, 0);
+    assert_true(state_wants_merge(test.state));
+    settle(MERGE_TIGHT);
+    assert_int_equal(stats().bytes, 0);
+    assert_int_equal(count_keys(view, (struct state_scan){0}), 300);
+    state_view_close(view);
+    assert_true(state_wants_merge(test.state));
+    settle(MERGE_TIGHT);
+    assert_int_equal(disk_bytes(), 0);
+}
+
+static uint64_t work_of_scan(uint64_t revision) {
+    struct state_budget budget = {.work = UINT64_MAX};
+
+    count_keys(test.state, (struct state_scan){.revision = revision, .budget = &budget});
+    return UINT64_MAX - budget.work;
+}
+
+static void scans_do_not_pay_for_other_versions_or_keys_that_are_gone(void **fixture) {
+    (void)fixture;
+    for (unsigned i = 0; i < 5000; i++)
+        write_key(0, 1);
+    assert_true(work_of_scan(2500) < 200);
+    for (unsigned i = 1; i < 2000; i++) {
+        write_key(i, 1);
+        write_key(i, DELETE);
+    }
+    settle(MERGE_BUSY);
+    assert_true(work_of_scan(0) < 50);
+}
+
+static void tombstones_that_slow_down_scans_are_merged_away(void **fixture) {
+    (void)fixture;
+    load(400, 1, 1);
+    for (unsigned i = 0; i < 400; i++)
+        write_key(i, DELETE);
+    for (int i = 0; !state_wants_flush(test.state); i++)
+        assert_true(work_of_scan(0) >= 400 && i < 200);
+    settle(MERGE_BUSY);
+    for (int i = 0; !state_wants_merge(test.state); i++)
+        assert_true(work_of_scan(0) >= 400 && i < 200);
+    settle(MERGE_BUSY);
+    assert_true(work_of_scan(0) < 10);
+}
+
+static void small_flushes_do_not_pile_up_files(void **fixture) {
+    (void)fixture;
+    for (unsigned i = 0; i < 150; i++) {
+        write_key(i % 50, 600);
+        settle(MERGE_QUIET);
+    }
+    assert_true(stats().files < 25);
+}
+
+static size_t count_descriptors(void) {
+    glob_t names;
+    size_t count;
+
+    assert_int_equal(glob("/proc/self/fd/*", 0, NULL, &names), 0);
+    count = names.gl_pathc;
+    globfree(&names);
+    return count;
+}
+
+static void open_files_are_limited(void **fixture) {
+    size_t before = count_descriptors();
+
+    (void)fixture;
+    state_close(test.state);
+    test.options.file_size = 1024;
+    test.state = open_state_with(&test.options);
+    load(320, 1, 1024);
+    assert_true(stats().files > STATE_OPEN_FILES_MAX);
+    assert_int_equal(count_keys(test.state, (struct state_scan){0}), 320);
+    assert_true(count_descriptors() <= before + STATE_OPEN_FILES_MAX);
+}
+
+static int run_out_of_space(const struct system_call *call) {
+    return system_call_needs_space(call) && !system_call_syncs(call) &&
+                   strcmp(call->name, "sync_file_range") != 0 &&
+                   test.calls++ >= test.calls_with_space
+               ? ENOSPC
+               : SYSTEM_CALL_IS_MADE;
+}
+
+static void each_step_can_run_out_of_space_at_each_call(void **fixture) {
+    unsigned failures = 0;
+    bool flush = true;
+
+    (void)fixture;
+    delete_scattered(150, 2100);
+    for (unsigned i = 0; i < 150; i += 7)
+        write_key(i, 2100);
+    system_call_hook = run_out_of_space;
+    for (; flush || state_wants_merge(test.state); flush = false)
+        for (test.calls_with_space = 0;; test.calls_with_space++, failures++) {
+            int r;
+
+            test.calls = 0;
+            r = step(flush, MERGE_TIGHT);
+            if (r == 0)
+                break;
+            assert_int_equal(r, -ENOSPC);
+            assert_int_equal(disk_bytes(), stats().bytes);
+            assert_int_equal(count_keys(test.state, (struct state_scan){0}), 125);
         }
-        compare(f->state, &stamps);
+    assert_true(failures > 50);
+}
+
+static void *run_step(void *state) {
+    state_run_step(state);
+    return NULL;
+}
+
+static void steps_run_beside_transactions_and_reads(void **fixture) {
+    (void)fixture;
+    for (int i = 0; i < 60; i++) {
+        pthread_t thread;
+
+        state_prepare_step(test.state,
+                           &(struct state_step_options){i % 3 == 0, MERGE_TIGHT, UINT64_MAX});
+        assert_int_equal(pthread_create(&thread, NULL, run_step, test.state), 0);
+        assert_int_equal(model_apply(test.state, 1, 600), 0);
+        assert_int_equal(state_set_floor(test.state, model_verify(test.state, 600) / 2), 0);
+        assert_int_equal(pthread_join(thread, NULL), 0);
+        assert_int_equal(state_finish_step(test.state), 0);
     }
-    assert_in_range(within_merges, 1000, 2900);
-}
-
-/* ---- merges ---- */
-
-static void a_checkpoint_within_a_merge_keeps_the_merge_before(void **data) {
-    struct fixture *f = *data;
-    uint64_t durable;
-
-    assert_int_equal(model_apply(f->state, 10, 100), 0);
-    finish_merge(f->state);
-    assert_int_equal(model_apply(f->state, 10, 100), 0);
-    assert_int_equal(state_merge_step(f->state, 20), 0);
-    assert_int_equal(model_apply(f->state, 10, 100), 0);
-    assert_int_equal(state_checkpoint(f->state, &durable), 0);
-    assert_int_equal(durable, 10 * MODEL_BATCH);
-    assert_int_equal(index_after_kill(f, 100), durable);
-    finish_merge(f->state);
-    assert_int_equal(state_checkpoint(f->state, &durable), 0);
-    assert_int_equal(durable, 20 * MODEL_BATCH);
-    assert_int_equal(index_after_kill(f, 100), durable);
-}
-
-static int fill_the_log(const struct system_call *call) {
-    return system_call_writes(call) && system_call_is_below(call, "/log.") ? ENOSPC
-                                                                           : SYSTEM_CALL_IS_MADE;
-}
-
-static void a_merge_that_finds_no_space_goes_on_later(void **data) {
-    struct fixture *f = *data;
-    uint64_t durable;
-    int r = 0;
-
-    assert_int_equal(model_apply(f->state, 10, VALUE_MAX), 0);
-    system_call_hook = fill_the_log;
-    for (int i = 0; r == 0 && i < MODEL_KEYS; i++)
-        r = state_merge_step(f->state, 1);
-    assert_int_equal(r, -ENOSPC);
-    assert_true(state_get_backlog(f->state).rows_done > 0);
-    system_call_hook = NULL;
-    assert_int_equal(model_verify(f->state, VALUE_MAX), 10 * MODEL_BATCH);
-    finish_merge(f->state);
-    assert_int_equal(state_checkpoint(f->state, &durable), 0);
-    assert_int_equal(index_after_kill(f, VALUE_MAX), 10 * MODEL_BATCH);
-}
-
-static void put_all(struct state *state, unsigned stamp) {
-    struct state_record record = record_of(stamp);
-
-    assert_int_equal(state_begin(state), 0);
-    for (int key = 0; key < KEYS; key++)
-        assert_int_equal(state_put(state, name_of(key), KEY_SIZE, &record), 0);
-    assert_int_equal(state_commit(state, 1, 1), 0);
-}
-
-static void keys_that_are_put_again_weigh_no_more(void **data) {
-    struct fixture *f = *data;
-    uint64_t weight;
-
-    put_all(f->state, 30);
-    weight = state_weight(f->state);
-    put_all(f->state, 110);
-    assert_int_equal(state_weight(f->state), weight);
-}
-
-static void deleted_keys_weigh_as_their_values_and_slow_walks_down(void **data) {
-    struct fixture *f = *data;
-    struct stamps none = {0};
-
-    put_all(f->state, 7000);
-    finish_merge(f->state);
-    assert_int_equal(state_begin(f->state), 0);
-    for (int key = 0; key < KEYS; key++)
-        assert_int_equal(state_delete(f->state, name_of(key), KEY_SIZE), 0);
-    assert_int_equal(state_commit(f->state, 2, 1), 0);
-    assert_true(state_get_backlog(f->state).weight / KEYS >= 7000);
-    assert_false(state_get_backlog(f->state).slows_walks);
-    for (int i = 0; i < 100; i++)
-        compare(f->state, &none);
-    assert_true(state_get_backlog(f->state).slows_walks);
-    assert_int_equal(state_merge_step(f->state, KEYS), 0);
-    assert_in_range(state_get_backlog(f->state).rows_done, 1,
-                    KEYS * 2 / 3); /* a step ends by their bytes */
 }
 
 /* Bytes that end with their own checksum all have the same one. */
-static void keys_with_equal_hashes_are_all_found(void **data) {
-    struct table *table = table_new();
-    uint32_t words[2];
-    struct table_key key = {.bytes = {(const uint8_t *)words, sizeof words}};
+static void keys_with_equal_hashes_are_all_found(void **fixture) {
+    (void)fixture;
+    for (uint32_t i = 0; i < 600; i++) {
+        uint32_t key[2] = {i % 200};
+        struct state_record record = {1, i + 1, 1, 0, (const uint8_t *)key, sizeof key}, old;
 
-    (void)data;
-    for (uint32_t i = 0; i < 400; i++) {
-        words[0] = i % 200;
-        words[1] = htole32(crc32c(0, words, sizeof *words));
-        assert_int_equal(crc32c(0, words, sizeof words), 0x48674bc7);
-        if (i < 200)
-            assert_null(table_find(table, key));
-        else
-            assert_memory_equal(table_find(table, key)->value, words, sizeof words);
-        table_put(table, key, key.bytes);
+        key[1] = htole32(crc32c(0, key, sizeof *key));
+        assert_int_equal(crc32c(0, key, sizeof key), 0x48674bc7);
+        if (i == 400)
+            settle(MERGE_BUSY);
+        assert_int_equal(state_get(test.state, key, sizeof key, &old),
+                         i < 200 ? ERROR_NOT_FOUND : 0);
+        assert_true(i < 200 || memcmp(old.value, key, sizeof key) == 0);
+        assert_int_equal(state_begin(test.state), 0);
+        assert_int_equal(state_put(test.state, key, sizeof key, &record), 0);
+        assert_int_equal(state_commit(test.state, i + 1, 1), 0);
     }
-    assert_int_equal(table_rows(table), 200);
-    table_free(table);
 }
 
-#define MERGE_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        MERGE_TEST(reads_follow_a_model_wherever_a_merge_is),
-        MERGE_TEST(a_checkpoint_within_a_merge_keeps_the_merge_before),
-        MERGE_TEST(a_merge_that_finds_no_space_goes_on_later),
-        MERGE_TEST(keys_that_are_put_again_weigh_no_more),
-        MERGE_TEST(deleted_keys_weigh_as_their_values_and_slow_walks_down),
-        cmocka_unit_test(keys_with_equal_hashes_are_all_found),
+        TEST(random_keys_are_rewritten_only_a_few_times),
+        TEST(keys_in_order_are_not_rewritten),
+        TEST(counting_deleting_and_merging_keys_do_not_touch_large_values),
+        TEST(scattered_deletes_of_large_values_return_space_with_little_scratch),
+        TEST(scattered_deletes_of_small_values_return_space_with_little_scratch),
+        TEST(a_view_and_a_pin_keep_their_files_until_they_end),
+        TEST(scans_do_not_pay_for_other_versions_or_keys_that_are_gone),
+        TEST(tombstones_that_slow_down_scans_are_merged_away),
+        TEST(small_flushes_do_not_pile_up_files),
+        TEST(open_files_are_limited),
+        TEST(each_step_can_run_out_of_space_at_each_call),
+        TEST(steps_run_beside_transactions_and_reads),
+        TEST(keys_with_equal_hashes_are_all_found),
     };
 
     return cmocka_run_group_tests_name("state_merge", tests, NULL, NULL);

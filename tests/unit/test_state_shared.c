@@ -1,7 +1,6 @@
 /* What the state keeps beside values: leases of keys, and records of the state machine. */
 #include "test_state_fixture.h"
 
-#include <endian.h>
 #include <errno.h>
 #include <stdbool.h>
 #include <string.h>
@@ -9,7 +8,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "store/state/history.h"
-#include "store/state/state_cursor.h"
+#include "store/state/history.h"
 
 static int setup(void **fixture) {
     *fixture = make_directory();
@@ -135,16 +134,14 @@ static void shared_records_and_the_history_leave_each_other_alone(void **fixture
     assert_int_equal(state_begin(state), 0);
     assert_int_equal(state_put_shared(state, text("a"), text("a")), 0);
     state_add_changes(state, (struct change_place){1, 0}, "change", 6);
-    state_end_changes(state, 1);
     assert_int_equal(state_commit(state, 1, 1), 0);
     assert_walk(state, "", 9, "a ");
     assert_int_equal(
         state_walk_changes(state, (struct change_place){1, 0}, count_changes, &changes), 0);
     assert_int_equal(changes, 1);
 
-    state_forget_changes(state, 2);
+    assert_int_equal(state_set_floor(state, 1), 0);
     assert_int_equal(state_begin(state), 0);
-    state_end_changes(state, 2);
     assert_int_equal(state_commit(state, 2, 1), 0);
     assert_walk(state, "", 9, "a ");
     state_close(state);
@@ -204,60 +201,6 @@ static void records_keep_their_lease(void **fixture) {
     state_close(state);
 }
 
-/* Create revision 1, modify revision 2, version 3, the lease in the second one, and the value. */
-static const uint8_t without_lease[] = {
-    1, 0, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0, 0, 0, 0, 0, 'v',
-};
-static const uint8_t with_lease[] = {
-    1, 0, 0, 0, 0, 0, 0,    0, 2, 0, 0, 0, 0, 0, 0, 0,   3,
-    0, 0, 0, 0, 0, 0, 0x80, 1, 0, 0, 0, 0, 0, 0, 0, 'v',
-};
-
-static void assert_on_disk(uint64_t lease, const uint8_t *data, size_t size) {
-    struct state_record record = {1, 2, 3, lease, (const uint8_t *)"v", 1}, decoded;
-    struct buffer encoded = BUFFER_NULL;
-
-    state_encode_record(&record, &encoded);
-    assert_bytes((struct bytes){encoded.data, encoded.size}, (struct bytes){data, size});
-    assert_int_equal(state_decode_record(buffer_bytes(&encoded), &decoded), 0);
-    assert_int_equal(decoded.version, 3);
-    assert_int_equal(decoded.lease, lease);
-    assert_int_equal(decoded.value_size, 1);
-    encoded.size = size - 2;
-    assert_int_equal(state_decode_record(buffer_bytes(&encoded), &decoded), -EIO);
-    buffer_deinit(&encoded);
-}
-
-static void a_record_without_a_lease_is_on_disk_as_before_there_were_any(void **fixture) {
-    (void)fixture;
-    assert_on_disk(0, without_lease, sizeof without_lease);
-    assert_on_disk(1, with_lease, sizeof with_lease);
-}
-
-static void assert_format(struct state *state, uint64_t expected) {
-    _cleanup_(buffer_deinit) struct buffer found = BUFFER_NULL;
-    uint64_t format = htole64(expected);
-
-    assert_int_equal(
-        state_read(state, STATE_TREE_META, text(STATE_META_FORMAT), UINT32_MAX, &found), 0);
-    assert_bytes((struct bytes){found.data, found.size}, (struct bytes){(uint8_t *)&format, 8});
-}
-
-/* It refuses each format but 1. */
-static void the_first_release_opens_a_state_until_it_has_what_that_does_not_know(void **fixture) {
-    struct state *state = open_state(*fixture, 0);
-
-    assert_format(state, 1);
-    assert_int_equal(state_begin(state), 0);
-    state_set_protocol(state, PROTOCOL_OF_LEASES);
-    assert_int_equal(state_commit(state, 1, 1), 0);
-    assert_format(state, 2);
-    state_close(state);
-    state = open_state(*fixture, 0);
-    assert_format(state, 2);
-    state_close(state);
-}
-
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(shared_records_come_back, setup, teardown),
@@ -267,9 +210,6 @@ int main(void) {
         cmocka_unit_test_setup_teardown(shared_records_and_the_history_leave_each_other_alone,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(records_keep_their_lease, setup, teardown),
-        cmocka_unit_test_setup_teardown(
-            the_first_release_opens_a_state_until_it_has_what_that_does_not_know, setup, teardown),
-        cmocka_unit_test(a_record_without_a_lease_is_on_disk_as_before_there_were_any),
     };
 
     return cmocka_run_group_tests_name("state_shared", tests, NULL, NULL);

@@ -106,14 +106,22 @@ static int open_environment(struct pages *pages) {
     return r;
 }
 
-static void close_environment(struct pages *pages) {
+static void close_file(struct pages *pages, struct open_file *open) {
+    open->database->close(open->database, DB_NOSYNC);
+    *open = pages->open[--pages->open_count];
+}
+
+void pages_close_all(struct pages *pages) {
     DB_ENV *environment = TAKE(pages->environment);
 
-    pages_close(pages, NULL);
+    while (pages->open_count > 0)
+        close_file(pages, pages->open);
     if (!environment)
         return;
     environment->set_flags(environment, DB_NOFLUSH, 1);
+    store_skip_library_syncs(true);
     environment->close(environment, 0);
+    store_skip_library_syncs(false);
 }
 
 static int set_format(DB *database, size_t page_size) {
@@ -160,7 +168,7 @@ struct pages *pages_free(struct pages *pages) {
     if (!pages)
         return NULL;
     check(!pages->output.file);
-    close_environment(pages);
+    pages_close_all(pages);
     free(pages->open);
     free(pages->directory);
     free(pages);
@@ -174,14 +182,9 @@ static uint32_t checksum_of(const struct file *file, db_recno_t record, struct b
 
 /* ---- reading ---- */
 
-static void close_file(struct pages *pages, struct open_file *open) {
-    open->database->close(open->database, DB_NOSYNC);
-    *open = pages->open[--pages->open_count];
-}
-
 void pages_close(struct pages *pages, const struct file *file) {
     for (size_t i = pages->open_count; i-- > 0;)
-        if (!file || pages->open[i].number == file->number)
+        if (pages->open[i].number == file->number)
             close_file(pages, &pages->open[i]);
 }
 
@@ -351,15 +354,6 @@ static void close_output(struct page_output *output) {
     *output = (struct page_output){0};
 }
 
-/* The pool remembers that a closed file was written, and syncs it by name when it evicts the last
- * page. That fails if the file has been removed since. A sync of the pool clears the mark. */
-static void forget_writes(struct pages *pages) {
-    store_skip_library_syncs(true);
-    if (pages->environment->memp_sync(pages->environment, NULL) != 0)
-        close_environment(pages);
-    store_skip_library_syncs(false);
-}
-
 int pages_finish(struct pages *pages) {
     struct page_output *output = &pages->output;
     int r = output->filled > 0 ? put_record(pages) : 0;
@@ -372,7 +366,6 @@ int pages_finish(struct pages *pages) {
         store_sync_data(output->descriptor);
     output->file->size = ((uint64_t)output->records + 1) * output->page_size;
     close_output(output);
-    forget_writes(pages);
     return 0;
 }
 
@@ -384,6 +377,6 @@ void pages_discard(struct pages *pages) {
         return;
     path = file_path(pages->output.file, pages->directory);
     close_output(&pages->output);
-    close_environment(pages);
+    pages_close_all(pages);
     (void)unlink(path);
 }

@@ -31,8 +31,11 @@ int pages_damaged(struct pages *pages, const struct file *file, const char *reas
 int pages_check_size(struct pages *pages, const struct file *file);
 int pages_read(struct pages *pages, const struct file *file, uint64_t offset, uint8_t *data,
                size_t size);
-/* Closes the file if it is open for reading; NULL: all files. */
+/* Closes the file if it is open for reading. */
 void pages_close(struct pages *pages, const struct file *file);
+/* Also closes the environment, until the next use. Required between writing a file and removing
+ * it, because Berkeley DB reopens a written file by name when it evicts its last page. */
+void pages_close_all(struct pages *pages);
 
 /* One file is written at a time, and ends with a successful pages_finish() or pages_discard(). */
 int pages_create(struct pages *pages, struct file *file, size_t page_size);

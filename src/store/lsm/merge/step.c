@@ -36,7 +36,7 @@ void step_unlink(const char *directory, struct file_list *files) {
 void step_end(struct merge_step *step, bool keep) {
     file_writer_deinit(&step->writer);
     buffer_deinit(&step->buffer);
-    pages_close(step->reader->pages, NULL);
+    pages_close_all(step->reader->pages);
     block_cache_clear(&step->reader->cache);
     if (!keep)
         step_unlink(step->directory, &step->created);
