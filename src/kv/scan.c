@@ -3,6 +3,8 @@
 #include <sys/param.h>
 
 #include "base/limits.h"
+#include "kv/deletes.h"
+#include "kv/history.h"
 #include "kv/keys.h"
 
 enum { BYTES_PER_WORK = 256, LOOKUP_WORK = 16 };
@@ -16,25 +18,30 @@ struct kv_slice kv_slice_latest(struct state *state) {
 }
 
 int kv_slice_rewind(struct kv_slice *slice, uint64_t revision, bool logged) {
+    int r;
+
     if (revision > slice->revision - logged)
         return KV_FUTURE_REVISION;
-    return revision == slice->revision ? 0 : ERROR_COMPACTED;
+    if (revision == slice->revision)
+        return 0;
+    r = kv_check_revision(slice->state, revision, logged);
+    if (r != 0)
+        return r;
+    slice->revision = revision;
+    slice->latest = false;
+    return 0;
 }
 
-/* The state has no old versions, so a read that is interrupted by a write starts again. */
 void kv_pin(struct state *state, uint64_t revision) {
-    (void)state, (void)revision;
+    state_pin(state, revision);
 }
 
 uint64_t kv_generation(const struct state *state) {
-    uint64_t index, term;
-
-    state_applied(state, &index, &term);
-    return index;
+    return state_installed_index(state);
 }
 
 static void spend(struct kv_slice *slice, uint64_t work) {
-    (void)slice, (void)work;
+    slice->work -= MIN(slice->work, work);
 }
 
 static int count_key(struct kv_slice *slice, size_t bytes) {
@@ -48,11 +55,26 @@ static int count_key(struct kv_slice *slice, size_t bytes) {
 
 int kv_lookup(struct kv_slice *slice, struct bytes key, bool headers_only,
               struct state_record *ret) {
-    int r = keys_get(slice->state, key.data, key.size, ret);
-    size_t bytes = key.size + (r != 0 || headers_only ? 0 : ret->value_size);
+    struct state_record record;
+    struct deletes *deletes;
+    size_t bytes;
+    int r = deletes_get(slice->state, &deletes);
 
-    spend(slice, LOOKUP_WORK + bytes / BYTES_PER_WORK);
-    return r != 0 ? r : count_key(slice, bytes);
+    spend(slice, LOOKUP_WORK);
+    /* Revision 0 is the empty state here, but the latest one to the store. */
+    if (r == 0 && slice->revision == 0)
+        return ERROR_NOT_FOUND;
+    if (r == 0)
+        r = state_get_at(slice->state, key, slice->latest ? 0 : slice->revision, headers_only,
+                         &record);
+    if (r != 0)
+        return r;
+    if (deletes_find(deletes, key, record.modify_revision, slice->revision + 1))
+        return ERROR_NOT_FOUND;
+    bytes = key.size + (headers_only ? 0 : record.value_size);
+    spend(slice, bytes / BYTES_PER_WORK);
+    *ret = record;
+    return count_key(slice, bytes);
 }
 
 void kv_scan_skip(struct kv_scan *scan, struct bytes key) {
@@ -64,65 +86,62 @@ void kv_scan_skip(struct kv_scan *scan, struct bytes key) {
 
 struct walk {
     struct kv_slice *slice;
-    struct kv_scan *scan;
+    bool headers_only;
+    struct deletes *deletes; /* whose keys are to be hidden; NULL: keys_scan() skips them */
     state_visit visit;
     void *data;
     int result;
 };
 
-static size_t bytes_read(const struct walk *walk, size_t key_size,
-                         const struct state_record *record) {
-    return key_size + (walk->scan->headers_only ? 0 : record->value_size);
-}
-
-static bool deliver(struct walk *walk, struct bytes key, const struct state_record *record) {
-    walk->result = count_key(walk->slice, bytes_read(walk, key.size, record));
-    return walk->result == 0 && walk->visit(walk->data, key.data, key.size, record);
-}
-
-static bool visit_leaping(void *data, const uint8_t *key_data, size_t key_size,
+static bool visit_visible(void *data, const uint8_t *key, size_t key_size,
                           const struct state_record *record) {
-    const struct bytes key = {key_data, key_size};
     struct walk *walk = data;
 
-    if (!range_holds(&walk->scan->range, key) || !deliver(walk, key, record))
-        return false;
-    spend(walk->slice, 1 + bytes_read(walk, key_size, record) / BYTES_PER_WORK);
-    if (walk->slice->work > 0)
+    if (walk->deletes && deletes_find(walk->deletes, (struct bytes){key, key_size},
+                                      record->modify_revision, walk->slice->revision + 1))
         return true;
-    kv_scan_skip(walk->scan, key);
-    walk->result = KV_AGAIN;
-    return false;
+    walk->result = count_key(walk->slice, key_size + (walk->headers_only ? 0 : record->value_size));
+    return walk->result == 0 && walk->visit(walk->data, key, key_size, record);
 }
 
-/* Skips deleted ranges without reading their keys, which is possible at the latest revision. */
-static int scan_leaping(struct walk *walk, struct bytes from, struct bytes before) {
-    const struct state_scan scan = {
-        .from = from,
-        .before = before,
-        .backwards = walk->scan->reverse,
-        .headers_only = walk->scan->headers_only,
-    };
+/* Only at the latest revision can a deleted range be skipped without reading its keys. */
+static int scan_state(struct walk *walk, struct state_scan *scan) {
+    struct state *state = walk->slice->state;
+    int r;
 
-    return keys_scan(walk->slice->state, &scan, UINT64_MAX, visit_leaping, walk);
+    if (walk->slice->latest)
+        return keys_scan(state, scan, UINT64_MAX, visit_visible, walk);
+    scan->revision = walk->slice->revision;
+    r = deletes_get(state, &walk->deletes);
+    return r != 0 ? r : state_scan(state, scan, visit_visible, walk);
 }
 
 int kv_scan(struct kv_slice *slice, struct kv_scan *scan, state_visit visit, void *data) {
-    struct walk walk = {.slice = slice, .scan = scan, .visit = visit, .data = data};
-    _cleanup_(buffer_deinit) struct buffer position = scan->resume;
+    struct walk walk = {slice, scan->headers_only, .visit = visit, .data = data};
+    struct state_budget budget = {.work = slice->work};
+    struct bytes resume = buffer_bytes(&scan->resume);
     _cleanup_free_ uint8_t *memory = NULL;
-    struct bytes from = range_first(&scan->range), before = range_end(&scan->range, &memory);
-    struct bytes resume = buffer_bytes(&position);
+    struct state_scan rest = {
+        .from = range_first(&scan->range),
+        .before = range_end(&scan->range, &memory),
+        .backwards = scan->reverse,
+        .headers_only = scan->headers_only,
+        .budget = &budget,
+    };
     int r;
 
-    scan->resume = BUFFER_NULL;
-    if (!scan->reverse && bytes_compare(resume, from) > 0)
-        from = resume;
-    if (scan->reverse && resume.size > 0 && (before.size == 0 || bytes_compare(resume, before) < 0))
-        before = resume;
-    if (before.size > 0 && bytes_compare(from, before) >= 0)
+    if (!scan->reverse && bytes_compare(resume, rest.from) > 0)
+        rest.from = resume;
+    if (scan->reverse && resume.size > 0 &&
+        (rest.before.size == 0 || bytes_compare(resume, rest.before) < 0))
+        rest.before = resume;
+    if (slice->revision == 0 ||
+        (rest.before.size > 0 && bytes_compare(rest.from, rest.before) >= 0))
         return 0;
+    r = scan_state(&walk, &rest) ?: walk.result;
+    slice->work = budget.work;
     spend(slice, LOOKUP_WORK);
-    r = scan_leaping(&walk, from, before);
-    return r != 0 ? r : walk.result;
+    buffer_deinit(&scan->resume);
+    scan->resume = budget.resume;
+    return r == 0 && budget.exhausted ? KV_AGAIN : r;
 }

@@ -129,6 +129,9 @@ static void check_lists(void) {
 
     must(raftkv_call(client, raftkv_delete(raftkv_text("calls/b")), &answer) == 0);
     must(raftkv_answer_existed(answer) && raftkv_answer_count(answer) == 1);
+    request = raftkv_get(raftkv_text("calls/b"));
+    raftkv_request_set_revision(request, raftkv_answer_revision(answer) - 1);
+    must(raftkv_call(client, request, NULL) == 0);
     raftkv_answer_free(answer);
     must(raftkv_call(client, raftkv_delete_range(raftkv_prefix("calls/")), &answer) == 0);
     must(raftkv_answer_count(answer) == 1);

@@ -115,6 +115,17 @@ def test_a_stale_get_waits_for_a_revision(ctl):
         assert done(ctl("get", "--stale", f"--min-revision={revision}", "awaited")) == f"{number}\n"
 
 
+def test_get_list_and_txn_read_an_earlier_revision(ctl):
+    at = "--revision=%d" % parsed(ctl("-o", "json", "put", "past/key", "old"))["revision"]
+    done(ctl("delete", "--prefix=past/"))
+    assert done(ctl("get", "past/key", at)) == "old\n"
+    assert done(ctl("list", "past/", "--keys-only", "--stale", at)) == "past/key\n"
+    assert done(ctl("txn", input=f"get past/key {at}\nlist past/ --count {at}\n")) == "old\n1\n"
+    assert done(ctl("txn", input=f"put past/key new\nget past/key {at}\n")).endswith("\nold\n")
+    future = ctl("get", "past/key", "--stale", f"--revision={2**60}")
+    assert future.returncode == 11 and "is in the future" in future.stderr
+
+
 # Transactions
 
 

@@ -1,9 +1,12 @@
-"""Sorts, totals, nested transactions and chosen lease IDs, through a follower."""
+"""Sorts, totals, revisions, nested transactions and chosen lease IDs, through a follower."""
 
+import json
 import random
+import subprocess
 
 import pytest
 from client import Refused
+from cluster import RAFTKVCTL
 from waiting import wait_until
 
 
@@ -140,3 +143,30 @@ def test_a_lease_with_a_chosen_id_lists_all_its_keys(client):
     assert client.call("revoke_lease", lease=lease).deleted == len(keys)
     client.call("grant_lease", ttl_ms=1000, lease=lease)
     wait_until("the reused ID has expired", lambda: refusal(client, "leases", lease=lease))
+
+
+def test_pages_show_one_revision_only_on_request(client):
+    write_all(client, [put(b"paged/%04d" % number, bytes(1000)) for number in range(3000)])
+    first = client.list(b"paged/", limit=1)
+    rest = {"continuation": first.continuation, "limit": 10_000, "max_bytes": 4 << 20}
+    deleted = client.call("delete", range={"prefix": b"paged/1"}).revision
+    old = client.list(b"paged/", revision=first.revision, **rest)
+    assert len(old.items) == 2999 and old.revision == first.revision and old.current_revision >= deleted
+    client.call("compact", revision=deleted)
+    assert len(client.list(b"paged/", revision=deleted, **rest).items) == 1999
+    assert len(client.list(b"paged/", **rest).items) == 1999
+    for revision, error in [(deleted - 1, "COMPACTED"), (2**60, "INVALID_ARGUMENT")]:
+        read = {"prefix": b"paged/", "revision": revision}
+        assert refusal(client, "list", **read)[0] == error
+        assert refusal(client, "transaction", operations=[{"list": read}])[0] == error
+        assert refusal(client, "transaction", operations=[put(b"undone"), {"list": read}])[0] == error
+    assert refusal(client, "get", key=b"undone") == ("NOT_FOUND", "KEY_NOT_FOUND")
+
+
+def test_a_consistent_list_ignores_writes_between_its_pages(cluster, client):
+    write_all(client, [put(b"export/%04d" % number, b"x" * 500) for number in range(2500)])
+    command = [RAFTKVCTL, f"--endpoints={cluster.leader().client_address}", "list", "export/", "--consistent"]
+    with subprocess.Popen([*command, "--output=json"], stdout=subprocess.PIPE) as process:
+        start = process.stdout.read(1)  # the first page does not fit into the pipe
+        client.delete(b"export/2499")
+        assert len(json.loads(start + process.stdout.read())["items"]) == 2500
