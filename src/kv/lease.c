@@ -115,8 +115,8 @@ int lease_remove(struct state *state, uint64_t lease, struct bytes key_names) {
     struct bytes name = shared_name(SHARED_LEASE, lease, (struct bytes){0}, &memory);
     int r = state_delete_shared(state, name);
 
-    while (r == 0 && shared_next_name(&key_names, &name))
-        r = state_delete_shared(state, name);
+    if (r == 0)
+        r = shared_delete(state, key_names);
     if (r == 0)
         r = shared_find(state, SHARED_ANSWER, lease, &answers);
     if (r == 0)
