@@ -280,3 +280,26 @@ def test_abidiff_finds_only_additions_to_the_library(directory):
     command += ["--headers-dir1", directory, "--headers-dir2", directory]
     result = run(*command, *(build / "src/library/libraftkv.so" for build in (released, BUILD)))
     assert result.returncode == 0, result.stdout + result.stderr
+
+
+def test_a_mixed_cluster_bounds_its_history_and_reports_the_same_events(released_cluster):
+    cluster = released_cluster(LATEST, size=2)
+    old, new = cluster.nodes
+    new.settings = (*new.settings, "[Raft]", "HistoryBytes=1M")
+    new.write_configuration()
+    restart_as(new, RAFTKVD)
+    cluster.change("transfer_leadership", name=new.name)
+    everything, events = raftkv.KeyRange(), []
+    with new.client() as client:
+        first = [client.put(b"%03d" % i, b"value").revision for i in range(250)][0]
+        client.delete(b"", range=everything)
+        last = client.put(b"large", b"").revision
+        for node in cluster.nodes:
+            with Watch(node.client_port, ranges=[everything], from_revision=first, previous=True) as watch:
+                events.append(watch.until(last))
+        assert events[0] == events[1] and len(events[0]) == 501
+        with pytest.raises(Refused, match="UNAVAILABLE"):
+            client.call("compact", revision=first)
+        last = [client.put(b"large", bytes(1 << 19)).revision for _ in range(4)][-1]
+        wait_until("the new node trims its history", lambda: new.status().history_bytes <= 1 << 20)
+        assert new.status().compacted_revision > first and new.status().last_index == last

@@ -156,7 +156,7 @@ static void a_whole_range_has_one_revision_however_its_keys_are_removed(void **s
     put(fixture, 8, 0);
     go_on(fixture);
     assert_deleted_at(fixture, revision, lease);
-    end_lease(fixture, lease);
+    assert_int_equal(end_lease(fixture, lease).code, ERROR_OK);
     assert_int_equal(go_on_to_the_end(fixture).deleted, KEYS);
     assert_deleted_at(fixture, revision, lease);
 }

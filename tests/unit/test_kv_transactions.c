@@ -11,6 +11,7 @@
 
 #include "base/limits.h"
 #include "base/memory.h"
+#include "kv/delete_range.h"
 #include "kv/kv.h"
 #include "kv/write.h"
 
@@ -534,7 +535,8 @@ static void a_range_is_deleted_only_up_to_a_size(void **state) {
     struct kv_range range = {.from = {(const uint8_t *)"b", 1}, .to = {(const uint8_t *)"bb", 2}};
     struct allowance allowance = {0}, less;
     struct state_stats stats;
-    uint64_t deleted = 0;
+    Raftkv__V1__KeyRange keys = {.from = bytes_field_of("b"), .to = bytes_field_of("bb")};
+    Raftkv__V1__DeleteResponse refused = {0}, first = {0}, second = {0};
     bool existed;
 
     assert_int_equal(state_begin(world->kv.state), 0);
@@ -549,17 +551,17 @@ static void a_range_is_deleted_only_up_to_a_size(void **state) {
         less = (struct allowance){allowance.keys - (i == 0), allowance.bytes - (i == 1)};
         state_begin_part(world->kv.state);
         recorder_begin_part(&recorder);
-        assert_int_equal(write_delete_range(&writer, &range, &less, &deleted),
+        assert_int_equal(delete_range_in_transaction(&writer, &keys, &less, &refused),
                          i == 0 ? KV_LIMIT_DELETED_KEYS : KV_LIMIT_DELETED_BYTES);
         state_end_part(world->kv.state, false);
         recorder_end_part(&recorder, false);
     }
     less = allowance;
-    assert_int_equal(write_delete_range(&writer, &range, &less, &deleted), 0);
-    assert_int_equal(deleted, allowance.keys);
+    assert_int_equal(delete_range_in_transaction(&writer, &keys, &less, &first), 0);
+    assert_int_equal(first.deleted, allowance.keys);
     assert_int_equal(less.keys + less.bytes, 0);
-    assert_int_equal(write_delete_range(&writer, &range, &less, &deleted), 0);
-    assert_int_equal(deleted, 0);
+    assert_int_equal(delete_range_in_transaction(&writer, &keys, &less, &second), 0);
+    assert_int_equal(second.deleted, 0);
     assert_int_equal(state_commit(world->kv.state, 1, 1), 0);
     recorder_deinit(&recorder);
     assert_int_equal(state_get_stats(world->kv.state, &stats), 0);
