@@ -60,7 +60,7 @@
         @user: name (s): same syntax as a role name; roles (as): up to 32 role names; account (u): the Unix user ID on
             the nodes' machines, or 0 for none
         @options: password (s): the new password, up to 1024 bytes, stored only as a hash; remove_password (b);
-            only_password (b): leave the roles and account unchanged
+            only_password (b): leave the roles and account unchanged; only_new (b): fail if the user exists
         @results: revision (t): the revision of this change
 
         Creates a user, or replaces the roles and account of an existing one. The password changes only if an option
@@ -94,7 +94,8 @@
     <!--
         GetAccess:
         @options: none are defined
-        @results: roles, users (aa{sv}): in the format of SetRole and SetUser; each user also includes has_password (b)
+        @results: roles, users (aa{sv}): in the format of SetRole and SetUser; each user also includes has_password (b);
+            disabled (b): roles exist, but are not enforced; revision (t): the revision of the last change
 
         Returns all users and roles.
     -->
@@ -107,12 +108,31 @@
         WhoAmI:
         @options: none are defined
         @results: user (s): the caller's user name, or empty; roles (as): the caller's roles, omitting any that do not
-            exist; administers (b): whether the caller may do everything; open (b): whether access control is disabled
-            because no role exists
+            exist; administers (b): whether the caller may do everything; open (b): whether access control is off
 
         Returns the caller's identity according to this node.
     -->
     <method name="WhoAmI">
+      <arg name="options" type="a{sv}" direction="in"/>
+      <arg name="results" type="a{sv}" direction="out"/>
+    </method>
+
+    <!--
+        EditAccess:
+        @edit: enable, disable, add-role, delete-role, grant-permission, revoke-permission, grant-role or revoke-role
+        @options: user (s); role (s); permission (a{sv}): as in SetRole; administer (b): with add-role and grant-role,
+            create a missing role as one that administers
+        @results: revision (t): the revision of this change; disabled (b): as in GetAccess; revoked (b): whether the
+            revoked role or permission had been granted
+
+        Changes one part of a user or role atomically. Only enable and disable turn access control on or off.
+        delete-role also revokes the role from all users.
+
+        Errors: org.raftkv1.Error.NotFound, AlreadyExists, TooLarge, CompareFailed (as for SetRole, or the role to grant
+        does not exist).
+    -->
+    <method name="EditAccess">
+      <arg name="edit" type="s" direction="in"/>
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
     </method>

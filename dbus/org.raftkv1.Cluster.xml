@@ -244,5 +244,23 @@
       <arg name="configuration_index" type="t" direction="out"/>
       <arg name="cluster_id" type="t" direction="out"/>
     </method>
+
+    <!--
+        Verify:
+        @options: none are defined
+        @results: revision (t): the revision that was compared; members (aa{sv}): name (s), verdict (s: agrees, differs or
+            unchecked), hash (t), keys (t) and detail (s) of each member
+
+        Compares the data of all members at one revision, and raises or clears the alarm data-differs. Every member reads
+        all its data, so use a long timeout.
+
+        Callers other than root and the daemon's user need the polkit action org.raftkv1.manage-cluster.
+
+        Errors: org.raftkv1.Error.Busy, NoLeader, Timeout, Unavailable, PermissionDenied.
+    -->
+    <method name="Verify">
+      <arg name="options" type="a{sv}" direction="in"/>
+      <arg name="results" type="a{sv}" direction="out"/>
+    </method>
   </interface>
 </node>

@@ -549,5 +549,23 @@
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
     </method>
+
+    <!--
+        GetUsage:
+        @options: prefix (ay); depth (u): separators after the prefix in the name of a group, default 1; separator (ay): one
+            byte, default "/"; limit (u): groups to return, default 50, at most 1000; stale (b)
+        @results: groups (aa{sv}): prefix (ay), keys (t), bytes (t), history_versions (t) and history_bytes (t) of the largest
+            groups; total (a{sv}): the same for the whole prefix; omitted (t): the number of further groups; revision (t)
+
+        Adds up keys and their history by prefix, like du(1). Once roles exist, only administrators may call it.
+
+        Callers other than root and the daemon's user need the polkit action org.raftkv1.read-keys.
+
+        Errors: org.raftkv1.Error.InvalidArgument, NoLeader, Timeout, Unavailable, PermissionDenied.
+    -->
+    <method name="GetUsage">
+      <arg name="options" type="a{sv}" direction="in"/>
+      <arg name="results" type="a{sv}" direction="out"/>
+    </method>
   </interface>
 </node>

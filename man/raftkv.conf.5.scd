@@ -182,6 +182,11 @@ one other member must remain at its known address.
 	time span from 1s to 7d, and must be at least four election timeouts. Default: _5min_.
 	Changes take effect on reload.
 
+*VerifySec*=
+	How often the leader compares the data of all members, as *raftkvctl verify* does. A new leader first waits for an hour,
+	or for this time if it is shorter. Takes a time span from 0 to 365d; 0 disables the comparison. Default: _1d_.
+	Changes take effect on reload.
+
 # [TLS] SECTION
 
 A node that has a certificate, its key and a CA certificate requires TLS 1.3, or on the etcd port at least TLS 1.2.

@@ -304,6 +304,18 @@ Access control is off until the first role is created. After that, a request mus
 	*list*
 		List all roles.
 
+*auth* _ACTION_
+	Access control is on from the first *role set*, unless it has been disabled. The actions are:
+
+	*disable*
+		Allow every request, but keep the users and roles. This lasts until *enable*, or until the last role is removed.
+
+	*enable*
+		Enforce the roles. Fails with CompareFailed if there is no administrator.
+
+	*status*
+		Print _enabled_ or _disabled_.
+
 *whoami*
 	Shows which user you are authenticated as, your roles, and whether you are an administrator.
 
@@ -456,6 +468,36 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 
 *verify-leader*
 	Asks the leader to confirm its leadership with a majority of the voters, and prints its name and term.
+
+*usage* [_PREFIX_]
+	Adds up the keys that start with _PREFIX_, and their history, in groups that end at the next separator, like *du*(1). A key
+	without a further separator is a group of its own. Shows the largest groups and the total. Sizes are those of keys and
+	values, not of files. Without *--timeout*=, the scan may take an hour.
+
+	The JSON output has _groups_, _total_, _omitted_ and _revision_. A group has _prefix_, _keys_, _bytes_, _history\_versions_ and
+	_history\_bytes_.
+
+	*--depth*=_NUMBER_
+		Group this many levels deep (default: 1).
+
+	*--separator*=_CHAR_
+		Character between levels (default: /).
+
+	*--limit*=_NUMBER_
+		Show at most this many groups (default: 50; at most 1000).
+
+	*--stale*
+		Read the node's local state, which may be out of date.
+
+*verify*
+	Compares the keys, users and roles of all members at one revision while they serve. A member that differs from the majority
+	gets the alarm _data-differs_, and one that agrees loses it. Members that are down, far behind or of an older version are
+	reported as unchecked. Without *--timeout*=, the comparison may take an hour.
+
+	To repair a member that differs, stop it, remove it with *remove-server*, and add it again with an empty data directory.
+
+	The JSON output has _revision_ and _members_. A member has _name_, _verdict_ (agrees, differs or unchecked) and _detail_, and
+	also _hash_ and _keys_ if it answered.
 
 *operations*
 	Lists the node's membership changes, leadership transfers, snapshots and backups that are running or finished in the last
@@ -697,6 +739,10 @@ _RAFTKV_TLS_
 :  *lock*, *elect*: the lock was lost and the command was stopped
 |  5
 :  *lock*, *elect*: the lock was not acquired in time
+|  6
+:  *verify*: the data of a member differs
+|  7
+:  *verify*: a member could not be checked
 |  11
 :  InvalidArgument: the request or input is invalid
 |  12

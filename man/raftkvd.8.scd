@@ -344,6 +344,14 @@ _0c7f3b52d9e84a61b5a2c48e17f09d63_
 _5e0dba38a1c84d0e9d4b87c1f62b9e37_
 	A login failed, or a request was not permitted. Repeats from the same address are suppressed until they pause for a minute. RAFTKV_TERM, RAFTKV_USER, RAFTKV_REQUEST, RAFTKV_PEER.
 
+## Comparing members
+
+_7d3c61e0b94f4a85a2c7e51f08d6b39a_
+	The leader has compared the data of the members. RAFTKV_INDEX.
+
+_c25e8f47a1d0436b9e6a3b70f4c9d182_
+	The data of a member differs. Logged by the leader. RAFTKV_SUBJECT, RAFTKV_INDEX.
+
 ## The disk
 
 _f1a6e8e7e1a944c9ad98d1d3dddc6d85_

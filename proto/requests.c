@@ -72,6 +72,9 @@ static const struct request_kind kinds[REQUEST_BODY_LIMIT] = {
 
     [REQUEST(UPDATE_MEMBERS)] = {"update-members", 5, RESPONSE(UPDATE_MEMBERS),
                                  REQUEST_WRITES | REQUEST_LEADER | REQUEST_REPEATABLE},
+    [REQUEST(HASH)] = {"hash", 5, RESPONSE(HASH), REQUEST_PINNED},
+    [REQUEST(VERIFY)] = {"verify", 5, RESPONSE(VERIFY), REQUEST_LEADER | REQUEST_PINNED},
+    [REQUEST(USAGE)] = {"usage", 5, RESPONSE(USAGE), REQUEST_LEADER | REQUEST_PINNED},
 };
 
 const struct request_kind *request_kind(Raftkv__V1__Request__BodyCase body) {
@@ -120,6 +123,8 @@ bool request_needs_leader(const Raftkv__V1__Request *request) {
         return !request->history->stale;
     case REQUEST(MEMBERS):
         return !request->members->stale;
+    case REQUEST(USAGE):
+        return !request->usage->stale;
     default:
         return has_flag(request->body_case, REQUEST_LEADER);
     }
@@ -173,6 +178,8 @@ bool response_fits(Raftkv__V1__Request__BodyCase request, bool awaits,
         return response->get->item;
     case REQUEST(STATUS):
         return response->status->self;
+    case REQUEST(USAGE):
+        return response->usage->total;
     case REQUEST(OPERATION):
         return response->operation->operation && (!awaits || response->operation->result);
     case REQUEST(HISTORY):

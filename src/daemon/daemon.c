@@ -441,6 +441,7 @@ static int open_node(struct daemon *daemon) {
         return refuse(r, &failure);
     host_uv_set_node(&daemon->host, daemon->node);
     service_set_observer(node_service(daemon->node), status_changed, daemon);
+    service_set_verify_interval(node_service(daemon->node), daemon->options->verify_interval);
     service_set_doors(node_service(daemon->node), add_statistics, daemon);
     service_set_slow_threshold(node_service(daemon->node), daemon->options->slow_request);
     certificates_watch(&daemon->certificates, node_service(daemon->node));
@@ -565,6 +566,7 @@ static void told_to_reload(uv_signal_t *handle, int number) {
         limits = node_options(options);
         node_set_limits(daemon->node, &limits);
         service_set_slow_threshold(node_service(daemon->node), options->slow_request);
+        service_set_verify_interval(node_service(daemon->node), options->verify_interval);
         reload_ports(daemon, &newer);
     }
     notify_reloaded(&daemon->notify);

@@ -45,6 +45,7 @@ struct options {
     uint64_t history_bytes;
     uint64_t auto_promote;       /* voters; 0: off */
     uint64_t auto_promote_after; /* ms */
+    uint64_t verify_interval;    /* ms; 0: never */
     char
         tls_certificate[PATH_MAX]; /* these three: empty: where they are looked for by themselves */
     char tls_key[PATH_MAX];
@@ -104,6 +105,7 @@ enum {
     KEY_HISTORY_BYTES,
     KEY_AUTO_PROMOTE,
     KEY_AUTO_PROMOTE_AFTER,
+    KEY_VERIFY,
     KEY_TLS_CERTIFICATE,
     KEY_TLS_KEY,
     KEY_TLS_AUTHORITY,

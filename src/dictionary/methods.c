@@ -9,6 +9,7 @@
 #define KV "org.raftkv1.KV"
 #define ACCESS "org.raftkv1.Access"
 #define NODE "org.raftkv1.Node"
+#define CLUSTER "org.raftkv1.Cluster"
 
 const struct dictionary_method dictionary_methods[] = {
     {KV, "PutWithOptions", NAMES("key", "value"),
@@ -45,14 +46,20 @@ const struct dictionary_method dictionary_methods[] = {
      BUS_PERMISSION_WRITE},
     {KV, "ListLeases", NONE, NAMES("lease", "from", "limit", "keys_from"),
      RAFTKV__V1__REQUEST__BODY_LEASES, BUS_PERMISSION_READ},
+    {CLUSTER, "Verify", NONE, NONE, RAFTKV__V1__REQUEST__BODY_VERIFY, BUS_PERMISSION_MANAGE},
+    {KV, "GetUsage", NONE, NAMES("prefix", "depth", "separator", "limit", "stale"),
+     RAFTKV__V1__REQUEST__BODY_USAGE, BUS_PERMISSION_READ},
     {ACCESS, "SetRole", NAMES("role"), NONE, RAFTKV__V1__REQUEST__BODY_SET_ROLE,
      BUS_PERMISSION_MANAGE},
     {ACCESS, "RemoveRole", NAMES("name"), NONE, RAFTKV__V1__REQUEST__BODY_REMOVE_ROLE,
      BUS_PERMISSION_MANAGE},
-    {ACCESS, "SetUser", NAMES("user"), NAMES("password", "remove_password", "only_password"),
+    {ACCESS, "SetUser", NAMES("user"),
+     NAMES("password", "remove_password", "only_password", "only_new"),
      RAFTKV__V1__REQUEST__BODY_SET_USER, BUS_PERMISSION_MANAGE},
     {ACCESS, "RemoveUser", NAMES("name"), NONE, RAFTKV__V1__REQUEST__BODY_REMOVE_USER,
      BUS_PERMISSION_MANAGE},
+    {ACCESS, "EditAccess", NAMES("edit"), NAMES("user", "role", "permission", "administer"),
+     RAFTKV__V1__REQUEST__BODY_EDIT_ACCESS, BUS_PERMISSION_MANAGE},
     {ACCESS, "GetAccess", NONE, NONE, RAFTKV__V1__REQUEST__BODY_ACCESS, BUS_PERMISSION_MANAGE},
     {ACCESS, "WhoAmI", NONE, NONE, RAFTKV__V1__REQUEST__BODY_WHO_AM_I, BUS_PERMISSION_NONE},
     {NODE, "GetMetrics", NONE, NONE, RAFTKV__V1__REQUEST__BODY_METRICS, BUS_PERMISSION_NONE},

@@ -21,6 +21,7 @@ void status_fill(void *data, Raftkv__V1__MemberStatus *status) {
     const struct staging *staging = &node->staging;
 
     status->free_bytes = node->space.free == UINT64_MAX ? 0 : node->space.free;
+    status->state_bytes = state_get_room(node->state).bytes;
     history_fill_status(node, status);
     status->snapshot_count = node->compaction.stats.count;
     status->snapshot_index = node->compaction.stats.index;

@@ -1,13 +1,16 @@
-"""Damage that a node's checksums do not detect."""
+"""Damage that a node's checksums do not detect.
 
-# Adding the polynomial of CRC-32C to a message leaves its checksum unchanged.
-POLYNOMIAL = bytes.fromhex("f176ec0501")
+The two blocks differ by the polynomial of CRC-32C, so exchanging them leaves any CRC unchanged. They
+are arranged as a Thue-Morse sequence, whose complement has the same checksum in Berkeley DB too.
+"""
+
+_BLOCKS = [number.to_bytes(8, "little") for number in (0x5555555555555555, 0x5555555555555555 ^ 0x105EC76F1)]
+FRAGILE, _DAMAGED = (b"".join(_BLOCKS[(i.bit_count() + flip) % 2] for i in range(16)) for flip in (0, 1))
 
 
-def damage_unnoticed(node, original):
-    """Changes these bytes wherever the files of the stopped node hold them."""
-    changed = bytes(a ^ b for a, b in zip(original, POLYNOMIAL.ljust(len(original), b"\0")))
-    files = [file for file in node.data.rglob("*") if file.is_file() and original in file.read_bytes()]
+def damage_unnoticed(node):
+    """Changes FRAGILE wherever the files of the stopped node hold it."""
+    files = [file for file in node.data.rglob("*") if file.is_file() and FRAGILE in file.read_bytes()]
     assert files
     for file in files:
-        file.write_bytes(file.read_bytes().replace(original, changed))
+        file.write_bytes(file.read_bytes().replace(FRAGILE, _DAMAGED))

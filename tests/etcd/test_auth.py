@@ -173,12 +173,10 @@ def test_a_client_certificate_names_the_user(secured):
     as_user("stranger", f"--user=root:{PASSWORD} put k v")
 
 
-def test_logins_and_the_member_list_work_during_an_upgrade(make_cluster, connect, monkeypatch):
+def test_logins_and_the_member_list_work_during_an_upgrade(make_cluster, connect):
     cluster = make_cluster(0, PATIENT)
     cluster.program = build_release(LATEST) / "src/daemon/raftkvd"
-    with monkeypatch.context() as patch:
-        patch.setattr("cluster.Node.serves_etcd", False)
-        old, new = cluster.start(2).nodes
+    old, new = cluster.start(2).nodes
     with old.client() as client:
         client.call("set_user", user=dict(name="alice", roles=["admin"]), password=PASSWORD)
         client.call("set_role", role=dict(name="admin", administer=True))
@@ -191,7 +189,8 @@ def test_logins_and_the_member_list_work_during_an_upgrade(make_cluster, connect
         cluster.wait_until_all_have_met()
 
     def urls():
-        return [url for m in connect(new).call("MemberList", linearizable=True).members for url in m.clientURLs]
+        members = connect(new).call("MemberList", linearizable=True).members
+        return [url for member in members for url in member.clientURLs]
 
     upgrade(new)
     token = log_in(connect(new), "alice")

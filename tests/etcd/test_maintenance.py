@@ -9,7 +9,7 @@ from contextlib import closing
 import pytest
 from admin_client import etcdctl
 from cluster import RAFTKVCTL, RAFTKVD, run
-from damage import damage_unnoticed
+from damage import FRAGILE, damage_unnoticed
 from etcd_client import Json, error_of
 from waiting import LIMIT, PATIENT, wait_until
 
@@ -112,10 +112,10 @@ def test_a_member_that_differs_is_corrupt_until_the_alarm_is_disarmed(make_clust
     cluster = make_cluster(3, PATIENT)
     leader, damaged = cluster.leader(), cluster.followers()[0]
     alarm = f"memberID:{damaged.status().id} alarm:CORRUPT"
-    cluster.put(leader, b"key", b"to be damaged")
+    cluster.put(leader, b"key", FRAGILE)
     cluster.wait_until_all_are_equal()
     damaged.stop()
-    damage_unnoticed(damaged, b"to be damaged")
+    damage_unnoticed(damaged)
     damaged.start()
     cluster.wait_until_all_have_met()
     cluster.wait_until_all_are_equal()

@@ -107,4 +107,5 @@ def test_each_method_is_for_the_users_in_the_table(cluster, tokens, connect, tra
 
 def test_the_table_has_every_method():
     source = "".join(file.read_text() for file in (REPOSITORY / "src/api/etcd").rglob("*.c"))
-    assert set(re.findall(r'"(/\w+\.[\w.]+/\w+)"', source)) == {METHODS[row.split()[0]].path for row in TABLE}
+    served = set(re.findall(r'"(/\w+\.[\w.]+/\w+)"', source))
+    assert served == {METHODS[row.split()[0]].path for row in TABLE}

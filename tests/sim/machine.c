@@ -14,6 +14,7 @@
 #include "old_disks.h"
 #include "node/node_internal.h"
 #include "oracle.h"
+#include "verifier.h"
 #include "raft/member_internal.h"
 #include "scrapes.h"
 #include "watchers.h"
@@ -488,6 +489,8 @@ void machine_start(struct machine *machine) {
     machine->starts++;
     machine->wake_scheduled = machine->wake_time = UINT64_MAX;
     result = node_open(&machine->node, &machine->host, &options, &failure);
+    if (result == 0)
+        verifier_prepare(machine);
     note_disk_trouble(machine);
     if (disk_crashed(machine->disk)) {
         if (result == 0) {

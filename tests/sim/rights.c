@@ -8,12 +8,16 @@
 #include "model.h"
 #include "requests.h"
 
+#define EDIT(name) RAFTKV__V1__ACCESS_EDIT__ACCESS_EDIT_##name
+
 /* What is done one after the other, each until it is answered; the last two for ever. */
 enum step { STEP_ADMINISTRATOR, STEP_USER, STEP_CLOSE, STEP_GIVE, STEP_TAKE };
 
 static struct {
     bool active, stopping;
     bool closed, given; /* by the log: there is a role; that of the user has its permission */
+    bool has_role;      /* the same: that of the user exists, */
+    bool disabled;      /* and roles are not enforced */
     enum step step;
     struct happening happening;
     struct {
@@ -38,16 +42,24 @@ static bool allowed_at(uint64_t revision) {
 static bool take_change(const Raftkv__V1__Command *command) {
     if (command->body_case == RAFTKV__V1__COMMAND__BODY_SET_ROLE) {
         all.closed = true;
-        if (strcmp(command->set_role->name, "user") == 0)
+        if (strcmp(command->set_role->name, "user") == 0) {
+            all.has_role = true;
             all.given = command->set_role->n_permissions > 0;
+        }
+    } else if (command->body_case == RAFTKV__V1__COMMAND__BODY_EDIT_ACCESS) {
+        if (command->edit_access->permission)
+            all.given = command->edit_access->edit == EDIT(GRANT_PERMISSION);
+        else
+            all.disabled = command->edit_access->edit == EDIT(DISABLE);
     }
-    return !all.closed || all.given;
+    return !all.closed || all.disabled || all.given;
 }
 
 bool rights_apply(uint64_t index, const Raftkv__V1__Command *command) {
     uint64_t last = all.count > 0 ? all.changes[all.count - 1].revision : 0;
 
     if (command->body_case != RAFTKV__V1__COMMAND__BODY_SET_ROLE &&
+        command->body_case != RAFTKV__V1__COMMAND__BODY_EDIT_ACCESS &&
         command->body_case != RAFTKV__V1__COMMAND__BODY_SET_USER)
         return command->access == 0 || command->access == last;
     if (all.count == all.capacity) {
@@ -135,6 +147,26 @@ static Raftkv__V1__Request *set_role(char *name, bool administer, bool allowed) 
     return requests_copy(&request);
 }
 
+/* Reaches the same goal through the permission, or by switching access control. */
+static Raftkv__V1__Request *edit_access(bool allowed) {
+    Raftkv__V1__Permission permission = RAFTKV__V1__PERMISSION__INIT;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    Raftkv__V1__EditAccessRequest edit;
+
+    raftkv__v1__edit_access_request__init(&edit);
+    if (allowed ? chance_one_in(3) : all.disabled) {
+        edit.edit = allowed ? EDIT(DISABLE) : EDIT(ENABLE);
+    } else {
+        permission.read = permission.write = true;
+        edit.edit = allowed ? EDIT(GRANT_PERMISSION) : EDIT(REVOKE_PERMISSION);
+        edit.role = "user";
+        edit.permission = &permission;
+    }
+    request.body_case = RAFTKV__V1__REQUEST__BODY_EDIT_ACCESS;
+    request.edit_access = &edit;
+    return requests_copy(&request);
+}
+
 static Raftkv__V1__Request *make_request(void) {
     switch (all.step) {
     case STEP_ADMINISTRATOR:
@@ -144,6 +176,8 @@ static Raftkv__V1__Request *make_request(void) {
     case STEP_CLOSE:
         return set_role("admin", true, false);
     default:
+        if (all.has_role && (all.disabled || chance_one_in(2)))
+            return edit_access(all.step == STEP_GIVE);
         return set_role("user", false, all.step == STEP_GIVE);
     }
 }

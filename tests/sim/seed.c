@@ -20,6 +20,7 @@
 #include "store/log/log.h"
 #include "store/fs/sync.h"
 #include "strays.h"
+#include "verifier.h"
 #include "watchers.h"
 
 enum { SETTLE_S = 60 };
@@ -170,10 +171,12 @@ static void converge(void) {
     faults_stop();
     admin_stop();
     rights_stop();
+    verifier_stop();
     must(run_while(not_settled, limit), "members can't be changed after all faults have stopped");
     clients_stop();
     must(run_while(clients_busy, limit), "requests stay without an answer");
     must(run_while(not_written, limit), "no write succeeds after all faults have stopped");
+    must(run_while(verifier_urls_missing, limit), "a member does not publish its etcd URL");
     must(run_while(disagree, limit), "the nodes do not come to the same state");
     watchers_stop();
     must(run_while(watchers_behind, limit), "a watch is not sent the last changes");
@@ -240,6 +243,7 @@ void seed_run(uint64_t seed, unsigned seconds, bool trace, struct figures *ret) 
     signal(SIGABRT, on_signal);
     signal(SIGSEGV, on_signal);
     store_sync_init();
+    verifier_start(seed);
     begin();
     rights_start(seed);
     run_until(world_now() + seconds * (uint64_t)SECOND);

@@ -276,6 +276,11 @@ static const struct {
     {"set-user", "set_user user.name=u"},
     {"remove-user", "remove_user name=u"},
     {"access", "access"},
+    {"edit-access", "edit_access edit=2"},
+    {"update-members", "update_members updates.differs=0"},
+    {"hash", "hash"},
+    {"verify", "verify"},
+    {"usage", "usage prefix=a/"},
     {"authenticate", "authenticate user=u"},
     {"who-am-i", "who_am_i"},
 };

@@ -7,6 +7,7 @@
 #include "base/journal.h"
 #include "journal_fields.h"
 #include "kv/members.h"
+#include "kv/sizes.h"
 #include "metrics/statistics.h"
 #include "proto/bytes.h"
 #include "kv/events.h"
@@ -354,6 +355,22 @@ int kv_list(struct kv_slice *slice, const struct kv_list_options *options, struc
 int kv_get_access(struct state *state, struct kv_access **ret) {
     (void)state;
     *ret = kv_access_ref(world.access);
+    return 0;
+}
+
+int kv_scan(struct kv_slice *slice, struct kv_scan *scan, state_visit visit, void *data) {
+    (void)slice, (void)scan, (void)visit, (void)data;
+    return 0;
+}
+
+int kv_scan_sizes(struct kv_slice *slice, struct kv_size_scan *scan, kv_visit_size visit,
+                  void *data) {
+    (void)slice, (void)scan, (void)visit, (void)data;
+    return 0;
+}
+
+uint64_t kv_compacted_revision(const struct state *state) {
+    (void)state;
     return 0;
 }
 

@@ -66,6 +66,9 @@ static int export_method(struct bus *bus, const struct dictionary_method *method
         .kind = method->permission == BUS_PERMISSION_NONE ? METHOD_LOOK : METHOD_USUAL,
         .body = request_kind(method->body)->answer,
         .write = write_results,
+        /* A caller on the bus cannot pass its timeout, and these requests may take long. */
+        .timeout_ms =
+            request_kind(method->body)->flags & REQUEST_PINNED ? REQUEST_TIMEOUT_MAX_MS : 0,
     };
     fill_vtable(exported, method);
     return sd_bus_add_object_vtable(bus->connection, NULL, OBJECT_PATH, method->interface,

@@ -1,4 +1,4 @@
-/* user and role: change and show who may do what. */
+/* user, role and auth: change and show who may do what. */
 #include <errno.h>
 #include <string.h>
 #include <sys/random.h>
@@ -29,6 +29,10 @@ static int change(struct session *session, Raftkv__V1__Request__BodyCase kind, v
     status = session_call(session, &request, &response);
     if (status == 0)
         output_access_changed(&session->output, response->set_role->revision);
+    if (status == 0 && kind == RAFTKV__V1__REQUEST__BODY_SET_ROLE && response->set_role->disabled)
+        fputs(
+            "raftkvctl: warning: roles are not enforced until you run \"raftkvctl auth enable\".\n",
+            session->errors);
     return status;
 }
 
@@ -251,6 +255,35 @@ static int list_users(struct session *session, char **words, int count) {
     return status;
 }
 
+/* ---- access control as a whole ---- */
+
+static int switch_auth(struct session *session, char **words, int count) {
+    Raftkv__V1__EditAccessRequest body;
+
+    (void)words, (void)count;
+    raftkv__v1__edit_access_request__init(&body);
+    body.edit = strcmp(session->arguments->positional[0], "disable") == 0
+                    ? RAFTKV__V1__ACCESS_EDIT__ACCESS_EDIT_DISABLE
+                    : RAFTKV__V1__ACCESS_EDIT__ACCESS_EDIT_ENABLE;
+    return change(session, RAFTKV__V1__REQUEST__BODY_EDIT_ACCESS, &body);
+}
+
+static int show_auth(struct session *session, char **words, int count) {
+    _cleanup_(response_free) Response *response = NULL;
+    int status = look(session, &response);
+    bool enabled;
+
+    (void)words, (void)count;
+    if (status != 0)
+        return status;
+    enabled = response->access->n_roles > 0 && !response->access->disabled;
+    if (session->output.json)
+        fprintf(session->output.file, "{\"enabled\":%s}\n", enabled ? "true" : "false");
+    else
+        fputs(enabled ? "enabled\n" : "disabled\n", session->output.file);
+    return 0;
+}
+
 /* ---- actions ---- */
 
 struct action {
@@ -275,6 +308,17 @@ static int run(struct session *session, const struct arguments *arguments,
         return EXIT_STATUS_USAGE;
     }
     return action->run(session, arguments->positional + 1, count);
+}
+
+int run_auth(struct session *session, const struct arguments *arguments) {
+    static const struct action actions[] = {
+        {"enable", "", 0, 0, switch_auth},
+        {"disable", "", 0, 0, switch_auth},
+        {"status", "", 0, 0, show_auth},
+        {.name = NULL},
+    };
+
+    return run(session, arguments, actions, "auth takes enable, disable or status.");
 }
 
 int run_role(struct session *session, const struct arguments *arguments) {

@@ -103,6 +103,12 @@ const struct command commands[] = {
      "  remove NAME             remove a role; removing the last one turns access control off\n"
      "  list                    list all roles",
      0, 1, INT_MAX, run_role},
+    {"auth", "ACTION", "Turn access control on or off",
+     "Access control is on from the first \"role set\", unless it has been disabled.\n\n"
+     "  disable  allow every request, but keep the users and roles\n"
+     "  enable   enforce the roles again\n"
+     "  status   print enabled or disabled",
+     0, 1, 1, run_auth},
     {"whoami", "", "Show the current user and roles",
      "Shows which user you are authenticated as, your roles, and whether you are an administrator.",
      0, 0, 0, run_exchange},
@@ -182,6 +188,18 @@ const struct command commands[] = {
      "Lists the node's TCP, etcd and D-Bus connections with their user, request rate, bytes, "
      "watches and leases, busiest first. For administrators. The default limit is 1000.",
      OPTION_BIT(OPTION_LIMIT), 0, 0, run_clients},
+    {"usage", "[PREFIX]", "Show which prefixes take the most space",
+     "Adds up the keys that start with PREFIX, and their history, in groups that end at the next "
+     "separator, like du. Shows the 50 largest groups, or up to 1000 with --limit, and the total. "
+     "Sizes are those of keys and values, not of files.",
+     OPTION_BIT(OPTION_DEPTH) | OPTION_BIT(OPTION_SEPARATOR) | OPTION_BIT(OPTION_LIMIT) |
+         OPTION_BIT(OPTION_STALE),
+     0, 1, run_usage},
+    {"verify", "", "Compare the data of all members",
+     "Compares the keys, users and roles of all members at one revision while they serve. A member "
+     "that differs gets the alarm data-differs, and one that agrees loses it. The exit status is 6 "
+     "if a member differs, and otherwise 7 if one could not be checked.",
+     0, 0, 0, run_verify},
     {"operations", "", "List long-running operations",
      "Lists the node's membership changes, leadership transfers, snapshots and backups that are "
      "running or finished in the last 5 minutes. Each has a token for use with await and cancel.",

@@ -39,6 +39,7 @@ int run_compact(struct session *session, const struct arguments *arguments);
 int run_lease(struct session *session, const struct arguments *arguments);
 
 /* access.c */
+int run_auth(struct session *session, const struct arguments *arguments);
 int run_role(struct session *session, const struct arguments *arguments);
 int run_user(struct session *session, const struct arguments *arguments);
 
@@ -50,6 +51,10 @@ void report_majority(FILE *file, const Raftkv__V1__StatusResponse *status);
 /* monitor.c */
 int run_metrics(struct session *session, const struct arguments *arguments);
 int run_clients(struct session *session, const struct arguments *arguments);
+
+/* inspect.c */
+int run_usage(struct session *session, const struct arguments *arguments);
+int run_verify(struct session *session, const struct arguments *arguments);
 
 /* backup.c */
 int run_backup(struct session *session, const struct arguments *arguments);

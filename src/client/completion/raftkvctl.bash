@@ -19,7 +19,7 @@ __raftkvctl_listed() {
 }
 
 _raftkvctl() {
-    local commands='accept add-nonvoter add-voter await backup barrier cancel certificate check clients compact delete demote-voter elect get health help history import lease list lock members metrics operations put reject remove-server role snapshot stats status transfer-leadership txn user verify-leader watch whoami'
+    local commands='accept add-nonvoter add-voter auth await backup barrier cancel certificate check clients compact delete demote-voter elect get health help history import lease list lock members metrics operations put reject remove-server role snapshot stats status transfer-leadership txn usage user verify verify-leader watch whoami'
     local global='--endpoints= --bus= --node= --output= --timeout= --user= --password-file= --help --version'
     local -A own=(
         [accept]='--nonvoter --expected-index='
@@ -41,6 +41,7 @@ _raftkvctl() {
         [put]='--file= --if-absent --if-revision= --if-value= --previous --lease='
         [remove-server]='--expected-index= --force'
         [txn]='--file='
+        [usage]='--depth= --separator= --limit= --stale'
         [user]='--account= --file='
         [watch]='--prefix= --from= --to= --from-revision= --previous --keys-only'
     )
@@ -65,7 +66,7 @@ _raftkvctl() {
         case ${COMP_WORDS[i]} in
         -o | --endpoints | --bus | --node | --output | --timeout | --file | --from | --to | --prefix | --limit | --expected-index | \
             --if-revision | --if-value | --min-revision | --revision | --skip | --from-revision | --lease | --ttl | --value | \
-            --address | --authority | --days | --directory | --user | --password-file | --account | --keep)
+            --address | --authority | --days | --directory | --user | --password-file | --account | --keep | --depth | --separator)
             i=$((i + 1))
             ;;
         -*) ;;
@@ -116,6 +117,7 @@ _raftkvctl() {
     fi
     [ "$positional" = 0 ] || return 0
     case $command in
+    auth) words='enable disable status' ;;
     certificate) words='authority node user request sign install renew revoke show' ;;
     lease) words='grant renew revoke show list' ;;
     role) words='set remove list' ;;

@@ -82,6 +82,10 @@ static const struct command_option descriptions[OPTION_COUNT] = {
                               .repeat = REPEAT_OVERRIDES},
     [OPTION_SKIP] = {"skip", "NUMBER", .help = "Skip this many keys at the start of the input",
                      .repeat = REPEAT_OVERRIDES},
+    [OPTION_DEPTH] = {"depth", "NUMBER", .help = "Group this many levels deep (default: 1)",
+                      .repeat = REPEAT_OVERRIDES},
+    [OPTION_SEPARATOR] = {"separator", "CHAR", .help = "Character between levels (default: /)",
+                          .repeat = REPEAT_OVERRIDES},
     [OPTION_LEASE] = {"lease", "ID", .help = "Attach the key to this lease"},
     [OPTION_TTL] = {"ttl", "SECONDS", .help = "Time to live of the holder's lease (default: 10)",
                     .repeat = REPEAT_OVERRIDES},
@@ -368,6 +372,11 @@ static int take_option(struct arguments *arguments, enum option_id id, const cha
         return parse_number("from-revision", value, &arguments->from_revision);
     case OPTION_SKIP:
         return parse_number("skip", value, &arguments->skip);
+    case OPTION_DEPTH:
+        return parse_number("depth", value, &arguments->depth);
+    case OPTION_SEPARATOR:
+        arguments->separator = value;
+        return 0;
     case OPTION_LEASE:
         return parse_number("lease", value, &arguments->lease);
     case OPTION_TTL:

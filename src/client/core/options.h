@@ -43,6 +43,8 @@ enum option_id {
     OPTION_REVISION,
     OPTION_CONSISTENT,
     OPTION_SKIP,
+    OPTION_DEPTH,
+    OPTION_SEPARATOR,
     OPTION_FROM_REVISION,
     OPTION_LEASE,
     OPTION_TTL,
@@ -101,6 +103,8 @@ struct arguments {
     uint64_t min_revision; /* 0: any */
     uint64_t revision;     /* 0: the latest */
     uint64_t skip;
+    uint64_t depth;
+    const char *separator;
     uint64_t from_revision; /* 0: from now on */
     uint64_t if_revision;   /* 0: any */
     const char *if_value;   /* NULL: any */

@@ -209,5 +209,5 @@ void output_who_am_i(const struct output *output, const Raftkv__V1__WhoAmIRespon
     table_print(table, output->file, output->color);
     table_free(table);
     if (response->open)
-        fputs("There are no roles, so everyone may do everything.\n", output->file);
+        fputs("There are no roles in force, so everyone may do everything.\n", output->file);
 }

@@ -1,0 +1,85 @@
+/* verify and usage: the commands that make nodes read all their data. */
+#include <sys/param.h>
+
+#include "base/limits.h"
+#include "base/memory.h"
+#include "client/commands/commands.h"
+#include "client/output/output_inspect.h"
+
+enum { EXIT_STATUS_DIFFERS = 6, EXIT_STATUS_UNCHECKED = 7 };
+
+/* The default timeout only applies to reaching a node and its leader. */
+static int call_patiently(struct session *session, Raftkv__V1__Request *request,
+                          Raftkv__V1__Response **ret) {
+    Raftkv__V1__MembersRequest members = RAFTKV__V1__MEMBERS_REQUEST__INIT;
+    _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
+    Raftkv__V1__Request probe = RAFTKV__V1__REQUEST__INIT;
+    int status;
+
+    if (session->arguments->timeout_given)
+        return session_call(session, request, ret);
+    members.stale = session->arguments->stale;
+    probe.body_case = RAFTKV__V1__REQUEST__BODY_MEMBERS;
+    probe.members = &members;
+    status = session_call(session, &probe, &response);
+    if (status != 0)
+        return status;
+    transport_set_deadline(session->transport, transport_now() + REQUEST_TIMEOUT_MAX_MS);
+    return session_call(session, request, ret);
+}
+
+static int report_verdicts(FILE *errors, const Raftkv__V1__VerifyResponse *result) {
+    size_t differing = 0, agreeing = 0;
+
+    for (size_t i = 0; i < result->n_members; i++) {
+        differing += result->members[i]->verdict == RAFTKV__V1__VERDICT__VERDICT_DIFFERS;
+        agreeing += result->members[i]->verdict == RAFTKV__V1__VERDICT__VERDICT_AGREES;
+    }
+    if (differing > 0) {
+        fprintf(errors,
+                "raftkvctl: The data of %zu of %zu members differs; see verify in raftkvctl(1).\n",
+                differing, result->n_members);
+        return EXIT_STATUS_DIFFERS;
+    }
+    if (agreeing == result->n_members)
+        return 0;
+    fprintf(errors, "raftkvctl: %zu of %zu members could not be checked.\n",
+            result->n_members - agreeing, result->n_members);
+    return EXIT_STATUS_UNCHECKED;
+}
+
+int run_verify(struct session *session, const struct arguments *arguments) {
+    Raftkv__V1__VerifyRequest body = RAFTKV__V1__VERIFY_REQUEST__INIT;
+    _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    int status;
+
+    (void)arguments;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_VERIFY;
+    request.verify = &body;
+    status = call_patiently(session, &request, &response);
+    if (status != 0)
+        return status;
+    output_verdicts(&session->output, response->verify);
+    fflush(session->output.file);
+    return report_verdicts(session->errors, response->verify);
+}
+
+int run_usage(struct session *session, const struct arguments *arguments) {
+    Raftkv__V1__UsageRequest body = RAFTKV__V1__USAGE_REQUEST__INIT;
+    _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    int status;
+
+    body.prefix = bytes_of(arguments->positional[0] ?: "");
+    body.separator = bytes_of(arguments->separator ?: "");
+    body.depth = (uint32_t)MIN(arguments->depth, UINT32_MAX);
+    body.limit = (uint32_t)MIN(arguments->limit, UINT32_MAX);
+    body.stale = arguments->stale;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_USAGE;
+    request.usage = &body;
+    status = call_patiently(session, &request, &response);
+    if (status == 0)
+        output_usage(&session->output, response->usage);
+    return status;
+}

@@ -1,0 +1,134 @@
+#include "client/output/output_inspect.h"
+
+#include <inttypes.h>
+
+#include "base/memory.h"
+#include "client/output/json.h"
+#include "client/output/table.h"
+#include "client/output/text.h"
+
+/* ---- verify ---- */
+
+static const char *verdict_name(Raftkv__V1__Verdict verdict) {
+    if (verdict == RAFTKV__V1__VERDICT__VERDICT_AGREES)
+        return "agrees";
+    return verdict == RAFTKV__V1__VERDICT__VERDICT_DIFFERS ? "differs" : "unchecked";
+}
+
+static struct json_object *json_verdicts(const Raftkv__V1__VerifyResponse *result) {
+    struct json_object *document = json_object_new_object(), *list = json_object_new_array();
+
+    for (size_t i = 0; i < result->n_members; i++) {
+        const Raftkv__V1__VerifiedMember *member = result->members[i];
+        struct json_object *object = json_object_new_object();
+
+        json_add_string(object, "name", member->name);
+        json_add_string(object, "verdict", verdict_name(member->verdict));
+        if (member->hash != 0) {
+            json_add_id(object, "hash", member->hash);
+            json_add_number(object, "keys", member->keys);
+        }
+        json_add_string(object, "detail", member->detail);
+        json_object_array_add(list, object);
+    }
+    json_add_number(document, "revision", result->revision);
+    json_object_object_add(document, "members", list);
+    return document;
+}
+
+void output_verdicts(const struct output *output, const Raftkv__V1__VerifyResponse *result) {
+    static const char *const headers[] = {"MEMBER", "VERDICT", "KEYS", "HASH", "DETAIL", NULL};
+    struct table *table;
+
+    if (output->json) {
+        json_print(output, json_verdicts(result));
+        return;
+    }
+    table = table_new(headers);
+    for (size_t i = 0; i < result->n_members; i++) {
+        const Raftkv__V1__VerifiedMember *member = result->members[i];
+
+        table_add(table, text_cell(member->name));
+        table_add(table, text_cell(verdict_name(member->verdict)));
+        table_add(table, member->hash ? xasprintf("%" PRIu64, member->keys) : text_cell(""));
+        table_add(table, member->hash ? xasprintf("%016" PRIx64, member->hash) : text_cell(""));
+        table_add(table, text_cell(member->detail));
+    }
+    table_print(table, output->file, output->color);
+    table_free(table);
+    fprintf(output->file, "Compared at revision %" PRIu64 ".\n", result->revision);
+}
+
+/* ---- usage ---- */
+
+static struct json_object *json_group(const Raftkv__V1__Usage *usage) {
+    struct json_object *object = json_object_new_object();
+
+    json_add_bytes(object, "prefix", "prefix_base64", &usage->prefix);
+    json_add_number(object, "keys", usage->keys);
+    json_add_number(object, "bytes", usage->bytes);
+    json_add_number(object, "history_versions", usage->history_versions);
+    json_add_number(object, "history_bytes", usage->history_bytes);
+    return object;
+}
+
+static struct json_object *json_usage(const Raftkv__V1__UsageResponse *result) {
+    struct json_object *document = json_object_new_object(), *list = json_object_new_array();
+
+    for (size_t i = 0; i < result->n_groups; i++)
+        json_object_array_add(list, json_group(result->groups[i]));
+    json_object_object_add(document, "groups", list);
+    json_object_object_add(document, "total", json_group(result->total));
+    json_add_number(document, "omitted", result->omitted);
+    json_add_number(document, "revision", result->revision);
+    return document;
+}
+
+/* As du -h prints it, so that sort -h understands it. */
+static char *size_cell(uint64_t bytes) {
+    const char *unit = "KMGTPE";
+    double size = (double)bytes / 1024;
+
+    if (bytes < 1024)
+        return xasprintf("%" PRIu64, bytes);
+    while (size >= 1024) {
+        size /= 1024;
+        unit++;
+    }
+    return xasprintf("%.1f%c", size, *unit);
+}
+
+static void add_group(struct table *table, const Raftkv__V1__Usage *usage, char *name) {
+    table_add_format(table, "%" PRIu64, usage->keys);
+    table_add(table, size_cell(usage->bytes));
+    table_add_format(table, "%" PRIu64, usage->history_versions);
+    table_add(table, size_cell(usage->history_bytes));
+    table_add(table, name);
+}
+
+void output_usage(const struct output *output, const Raftkv__V1__UsageResponse *result) {
+    static const char *const headers[] = {"KEYS",    "SIZE",   "OLD-VERSIONS",
+                                          "HISTORY", "PREFIX", NULL};
+    Raftkv__V1__Usage rest = *result->total;
+    struct table *table;
+
+    if (output->json) {
+        json_print(output, json_usage(result));
+        return;
+    }
+    table = table_new(headers);
+    for (size_t i = 0; i < result->n_groups; i++) {
+        const Raftkv__V1__Usage *group = result->groups[i];
+
+        add_group(table, group, text_escape(group->prefix.data, group->prefix.len));
+        rest.keys -= group->keys;
+        rest.bytes -= group->bytes;
+        rest.history_versions -= group->history_versions;
+        rest.history_bytes -= group->history_bytes;
+    }
+    if (result->omitted > 0)
+        add_group(table, &rest, xasprintf("(%" PRIu64 " more)", result->omitted));
+    add_group(table, result->total, xstrdup("(total)"));
+    table_print(table, output->file, output->color);
+    table_free(table);
+}

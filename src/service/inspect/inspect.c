@@ -1,0 +1,109 @@
+/* The feature's hooks, and the schedule of the periodic verification. */
+#include "service/inspect/inspect.h"
+
+#include <sys/param.h>
+
+#include "metrics/statistics.h"
+#include "proto/copy.h"
+#include "service/core/core.h"
+
+/* After an election or a failed attempt, the cluster has more urgent work. */
+enum { SETTLE_MS = 3600 * 1000 };
+
+void service_set_verify_interval(struct service *service, uint64_t milliseconds) {
+    service->inspect->interval_ms = milliseconds;
+}
+
+static uint64_t deadline(const struct service *service) {
+    const struct inspect *inspect = service->inspect;
+    uint64_t settled;
+
+    if (inspect->interval_ms == 0 || inspect->term == 0 || inspect->running || service->draining)
+        return UINT64_MAX;
+    settled =
+        MAX(inspect->leading_since, inspect->last_attempt) + MIN(inspect->interval_ms, SETTLE_MS);
+    return inspect->runs > 0 ? MAX(settled, inspect->last_run + inspect->interval_ms) : settled;
+}
+
+static void verified(void *data, const Raftkv__V1__Response *response) {
+    struct service *service = data;
+
+    (void)response; /* it is in the journal */
+    service->inspect->running = false;
+    service->inspect->last_attempt = service->host->now(service->host);
+}
+
+static void tick(struct service *service) {
+    Raftkv__V1__VerifyRequest body = RAFTKV__V1__VERIFY_REQUEST__INIT;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+
+    if (deadline(service) > service->host->now(service->host))
+        return;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_VERIFY;
+    request.verify = &body;
+    request.timeout_ms = REQUEST_TIMEOUT_MAX_MS;
+    service->inspect->running = true;
+    service_handle_for(
+        service, message_copy(&request.base),
+        &(struct service_caller){
+            .door = DOOR_NODE, .asker = {.machine = true}, .reply = verified, .data = service});
+}
+
+/* A single member has nothing to compare with. */
+static void view_changed(struct service *service) {
+    bool leads =
+        service->seen.state == MEMBER_LEADER && member_configuration(service->member)->count > 1;
+    uint64_t term = leads ? service->seen.term : 0;
+
+    if (term != service->inspect->term)
+        service->inspect->leading_since = service->host->now(service->host);
+    service->inspect->term = term;
+}
+
+static struct call *find_long_call(const struct service *service) {
+    for (struct list *element = service->calls.next; element != &service->calls;
+         element = element->next) {
+        struct call *call = container_of(element, struct call, all);
+
+        if (call->handler == hash_handlers || call->handler == usage_handlers ||
+            call->handler == verify_handlers)
+            return call;
+    }
+    return NULL;
+}
+
+/* They may take minutes, so a stopping node does not wait for them. */
+static void drain(struct service *service) {
+    struct call *call;
+
+    while ((call = find_long_call(service)))
+        call_refuse_stopping(call);
+}
+
+static void add_statistics(struct service *service, struct statistics *statistics) {
+    statistics_add(statistics, STATISTIC_VERIFY_RUNS, NULL, service->inspect->runs);
+    statistics_add(statistics, STATISTIC_VERIFY_REVISION, NULL, service->inspect->last_revision);
+}
+
+static void init(struct service *service, const struct service_options *options) {
+    (void)options;
+    service->inspect = xcalloc(1, sizeof *service->inspect);
+}
+
+static void deinit(struct service *service) {
+    free(TAKE(service->inspect));
+}
+
+static const struct request_handler *const handlers[] = {hash_handlers, usage_handlers,
+                                                         verify_handlers, NULL};
+
+const struct feature inspect_feature = {
+    .handlers = handlers,
+    .init = init,
+    .drain = drain,
+    .deinit = deinit,
+    .deadline = deadline,
+    .tick = tick,
+    .view_changed = view_changed,
+    .add_statistics = add_statistics,
+};

@@ -1,0 +1,28 @@
+/* Decides from the members' hashes which of them differ. */
+#pragma once
+
+#include <stdbool.h>
+
+#include "base/limits.h"
+#include "proto/unpack.h"
+
+#define VERDICT(name) RAFTKV__V1__VERDICT__VERDICT_##name
+
+enum hashed_part { PART_KEYS, PART_ACCESS, PART_COUNT };
+
+struct examined {
+    uint64_t id;
+    char name[MEMBER_NAME_MAX + 1];
+    bool had_alarm;
+    uint64_t hashes[PART_COUNT]; /* 0: none */
+    uint64_t keys;
+    Raftkv__V1__Verdict verdict;
+    char detail[256];
+};
+
+/*
+ * Sets the verdict and detail of each member that has a hash. The right hash is that of a majority
+ * of these members, or else of a majority of those without the alarm. If there is neither, they all
+ * differ.
+ */
+void verdicts_decide(struct examined *members, size_t count);

@@ -1,0 +1,300 @@
+/*
+ * Compares the members' data, on the leader:
+ *
+ * 1. It sends each member, and itself, a hash request for the revision that it has applied.
+ * 2. It waits for the answers. A member that sends no hash of exactly that revision is unchecked,
+ *    so lag, compaction and old versions cannot raise an alarm.
+ * 3. It logs the verdicts, and replicates the alarms that have changed.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/param.h>
+
+#include "base/journal.h"
+#include "kv/members.h"
+#include "proto/copy.h"
+#include "service/core/core.h"
+#include "service/inspect/inspect.h"
+#include "service/inspect/verdicts.h"
+
+/* Once the leader has its own hash, the others get this long, plus a multiple of its time. */
+enum { PATIENCE_MS = 10 * 1000, PATIENCE_FACTOR = 5 };
+
+struct verification {
+    uint64_t revision;
+    uint64_t started, deadline; /* host times; the deadline is the caller's */
+    size_t count, missing;
+    struct examined members[MEMBERS_MAX];
+    uint64_t questions[MEMBERS_MAX]; /* forward ids; 0: none in flight */
+    size_t own_seat;
+    struct call *local; /* the request to this node that is in flight; NULL: none */
+};
+
+static uint64_t now(const struct call *call) {
+    return call->service->host->now(call->service->host);
+}
+
+static void set_deadline(struct call *call, uint64_t time) {
+    deadlines_remove(&call->service->deadlines, &call->deadline);
+    call->deadline.time = time;
+    deadlines_add(&call->service->deadlines, &call->deadline);
+}
+
+/* `reply` may end the call before this returns. */
+static void submit_locally(struct call *call, const Raftkv__V1__Request *request,
+                           service_reply reply) {
+    const struct service_caller caller = {
+        .door = DOOR_NODE, .asker = {.machine = true}, .reply = reply, .data = call};
+    struct call *local = service_handle_for(call->service, message_copy(&request->base), &caller);
+
+    if (local)
+        call->verification->local = local;
+}
+
+static void cancel_requests(struct call *call) {
+    struct verification *verification = call->verification;
+
+    for (size_t i = 0; i < verification->count; i++)
+        if (verification->questions[i])
+            forward_forget(call->service, verification->questions[i]);
+    memset(verification->questions, 0, sizeof verification->questions);
+    if (verification->local)
+        service_cancel(call->service, TAKE(verification->local));
+}
+
+static struct verification *take_verification(struct call *call) {
+    cancel_requests(call);
+    call->service->inspect->verifications--;
+    call->stage = &stage_routing;
+    return TAKE(call->verification);
+}
+
+static void discard(struct call *call) {
+    free(take_verification(call));
+}
+
+/* ---- the result ---- */
+
+static void answer(struct call *call) {
+    _cleanup_free_ struct verification *verification = take_verification(call);
+    Raftkv__V1__VerifiedMember members[MEMBERS_MAX], *pointers[MEMBERS_MAX];
+    Raftkv__V1__VerifyResponse body = RAFTKV__V1__VERIFY_RESPONSE__INIT;
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+
+    for (size_t i = 0; i < verification->count; i++) {
+        struct examined *member = &verification->members[i];
+
+        raftkv__v1__verified_member__init(&members[i]);
+        members[i].name = member->name;
+        members[i].verdict = member->verdict;
+        members[i].hash = member->hashes[PART_KEYS];
+        members[i].keys = member->keys;
+        members[i].detail = member->detail;
+        pointers[i] = &members[i];
+    }
+    body.revision = verification->revision;
+    body.members = pointers;
+    body.n_members = verification->count;
+    response.body_case = RAFTKV__V1__RESPONSE__BODY_VERIFY;
+    response.verify = &body;
+    call_answer(call, &response);
+}
+
+static void alarms_stored(void *data, const Raftkv__V1__Response *response) {
+    struct call *call = data;
+
+    call->verification->local = NULL;
+    if (response->error)
+        journal(LOG_WARNING, "Cannot update the alarm data-differs: %s", response->error->message);
+    answer(call);
+}
+
+static void store_alarms(struct call *call) {
+    static const struct stage stage = {
+        .name = "storing alarms", .leave = discard, .expire = answer};
+    Raftkv__V1__UpdateMembersRequest body = RAFTKV__V1__UPDATE_MEMBERS_REQUEST__INIT;
+    Raftkv__V1__MemberUpdate updates[MEMBERS_MAX], *pointers[MEMBERS_MAX];
+    const struct verification *verification = call->verification;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+
+    for (size_t i = 0; i < verification->count; i++) {
+        const struct examined *member = &verification->members[i];
+
+        if (member->verdict != (member->had_alarm ? VERDICT(AGREES) : VERDICT(DIFFERS)))
+            continue;
+        raftkv__v1__member_update__init(&updates[i]);
+        updates[i].id = member->id;
+        updates[i].attribute_case = RAFTKV__V1__MEMBER_UPDATE__ATTRIBUTE_DIFFERS;
+        updates[i].differs = !member->had_alarm;
+        pointers[body.n_updates++] = &updates[i];
+    }
+    if (body.n_updates == 0) {
+        answer(call);
+        return;
+    }
+    body.updates = pointers;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_UPDATE_MEMBERS;
+    request.update_members = &body;
+    call->stage = &stage;
+    set_deadline(call, verification->deadline);
+    submit_locally(call, &request, alarms_stored);
+}
+
+static void log_verdicts(const struct verification *verification) {
+    struct journal_event summary = JOURNAL_EVENT(MESSAGE_DATA_VERIFIED);
+    unsigned counts[VERDICT(DIFFERS) + 1] = {0};
+
+    for (size_t i = 0; i < verification->count; i++) {
+        struct journal_event event = JOURNAL_EVENT(MESSAGE_DATA_DIFFERS);
+        const struct examined *member = &verification->members[i];
+
+        counts[member->verdict]++;
+        if (member->verdict != VERDICT(DIFFERS))
+            continue;
+        journal_field(&event, "RAFTKV_SUBJECT=%s", member->name);
+        journal_field(&event, "RAFTKV_INDEX=%" PRIu64, verification->revision);
+        journal_with(LOG_ERR, event.fields,
+                     "Member %s failed the comparison at revision %" PRIu64 ". %s", member->name,
+                     verification->revision, member->detail);
+    }
+    journal_field(&summary, "RAFTKV_INDEX=%" PRIu64, verification->revision);
+    journal_with(LOG_INFO, summary.fields,
+                 "Compared the members at revision %" PRIu64 ": %u agree, %u differ, %u unchecked.",
+                 verification->revision, counts[VERDICT(AGREES)], counts[VERDICT(DIFFERS)],
+                 counts[VERDICT(UNCHECKED)]);
+}
+
+static void conclude(struct call *call) {
+    struct verification *verification = call->verification;
+    struct service *service = call->service;
+
+    cancel_requests(call);
+    for (size_t i = 0; i < verification->count; i++) {
+        struct examined *member = &verification->members[i];
+
+        member->had_alarm =
+            kv_member(service->members, service->identity->cluster_id, member->id).differs;
+    }
+    verdicts_decide(verification->members, verification->count);
+    log_verdicts(verification);
+    service->inspect->runs++;
+    service->inspect->last_run = now(call);
+    service->inspect->last_revision = verification->revision;
+    store_alarms(call);
+}
+
+/* ---- collecting hashes ---- */
+
+static void set_detail(struct examined *member, const char *detail) {
+    snprintf(member->detail, sizeof member->detail, "%s", detail);
+}
+
+static void hash_received(struct call *call, size_t seat, const Raftkv__V1__Response *response) {
+    struct verification *verification = call->verification;
+    struct examined *member = &verification->members[seat];
+
+    verification->questions[seat] = 0;
+    if (response && response->error) {
+        set_detail(member, response->error->message);
+    } else if (!response || response->hash->revision != verification->revision) {
+        set_detail(member, "It sent an invalid response.");
+    } else {
+        member->hashes[PART_KEYS] = response->hash->hash;
+        member->hashes[PART_ACCESS] = response->hash->access_hash;
+        member->keys = response->hash->keys;
+    }
+    if (--verification->missing == 0)
+        conclude(call);
+}
+
+static void own_hash_received(void *data, const Raftkv__V1__Response *response) {
+    struct call *call = data;
+    struct verification *verification = call->verification;
+    uint64_t limit =
+        now(call) + PATIENCE_MS + PATIENCE_FACTOR * (now(call) - verification->started);
+
+    verification->local = NULL;
+    set_deadline(call, MIN(call->deadline.time, limit));
+    hash_received(call, verification->own_seat, response);
+}
+
+static void ask(struct call *call, size_t seat, const struct server *server,
+                Raftkv__V1__Request *request) {
+    struct verification *verification = call->verification;
+    struct examined *member = &verification->members[seat];
+    struct service *service = call->service;
+
+    member->id = server->id;
+    memcpy(member->name, server->name, sizeof member->name);
+    set_detail(member, "It did not answer in time.");
+    if (server->id == service->identity->member_id) {
+        verification->own_seat = seat;
+        verification->missing++;
+    } else if (!service->host->linked(service->host, server->id)) {
+        set_detail(member, "It is unreachable.");
+    } else if (service->node->member_protocol(service->node->data, server->id) <
+               request_kind(request->body_case)->protocol) {
+        set_detail(member, "It runs an older version of raftkv.");
+    } else {
+        /* A member whose roles are damaged must not refuse the request. */
+        const struct asker asker = call->asker;
+
+        call->asker = (struct asker){.machine = true};
+        verification->questions[seat] =
+            forward_send(call, request, request->timeout_ms, server->id, seat);
+        call->asker = asker;
+        verification->missing++;
+    }
+}
+
+static void collect(struct call *call) {
+    static const struct stage stage = {.name = "collecting hashes",
+                                       .leave = discard,
+                                       .expire = conclude,
+                                       .answered = hash_received};
+    const struct configuration *configuration = member_configuration(call->service->member);
+    struct verification *verification = xcalloc(1, sizeof *verification);
+    uint64_t left = call->deadline.time > now(call) ? call->deadline.time - now(call) : 1;
+    Raftkv__V1__HashRequest hash = RAFTKV__V1__HASH_REQUEST__INIT;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    struct member_view view;
+
+    member_get_view(call->service->member, &view);
+    hash.revision = verification->revision = view.applied_index;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_HASH;
+    request.hash = &hash;
+    request.timeout_ms = (uint32_t)left;
+    verification->started = now(call);
+    verification->deadline = call->deadline.time;
+    verification->count = configuration->count;
+    call->verification = verification;
+    call->stage = &stage;
+    call->service->inspect->verifications++;
+    set_deadline(call, call->deadline.time - left / 10); /* leaves time to report */
+    for (size_t i = 0; i < configuration->count; i++)
+        ask(call, i, &configuration->servers[i], &request);
+    submit_locally(call, &request, own_hash_received);
+}
+
+static void start(struct call *call) {
+    const struct service *service = call->service;
+
+    if (service->inspect->verifications >= VERIFICATIONS_MAX)
+        call_fail_with(call, ERROR_BUSY, "The maximum of %d comparisons is already running.",
+                       VERIFICATIONS_MAX);
+    else if (!configuration_find(member_configuration(service->member),
+                                 service->identity->member_id))
+        call_fail_with(call, ERROR_NOT_LEADER, "The leader is being removed; try again.");
+    else
+        collect(call);
+}
+
+const struct request_handler verify_handlers[] = {
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_VERIFY,
+        .needs = NEEDS_ADMINISTRATOR,
+        .execute = read_index_wait,
+        .confirmed = start,
+    },
+    {0},
+};
