@@ -184,7 +184,7 @@ one other member must remain at its known address.
 
 *VerifySec*=
 	How often the leader compares the data of all members, as *raftkvctl verify* does. A new leader first waits for an hour,
-	or for this time if it is shorter. Takes a time span from 0 to 365d; 0 disables the comparison. Default: _1d_.
+	or for this time if it is shorter. Takes a time span from 0s to 365d; 0 disables the comparison. Default: _1d_.
 	Changes take effect on reload.
 
 # [TLS] SECTION

@@ -86,8 +86,8 @@ def check_exit_statuses(page, schema):
         camel = "".join(word.capitalize() for word in name.split("_"))
         if not rows.pop(10 + int(number), "").startswith(camel):
             yield f"raftkvctl.1: exit status {10 + int(number)} is not explained as {camel}"
-    if set(rows) != {0, 1, 2, 3, 4, 5}:
-        yield f"raftkvctl.1: the exit statuses {sorted(rows)} are explained besides those of errors, not 0 to 5"
+    if set(rows) != set(range(8)):
+        yield f"raftkvctl.1: the exit statuses {sorted(rows)} are explained besides those of errors, not 0 to 7"
 
 
 def check_completions(raftkvctl, bash, zsh):
