@@ -10,6 +10,30 @@ static uint32_t table[8][256];
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 static bool have_instruction;
 
+#if defined(__x86_64__)
+/* The instruction takes three cycles, but one can start in each. So three stripes are summed side
+ * by side, and combined with this table of what a stripe of zeros does to each byte of a sum. */
+#define STRIPE ((size_t)128)
+static uint32_t after_stripe[4][256];
+
+static void make_stripe_table(void) {
+    for (uint32_t k = 0; k < 4; k++)
+        for (uint32_t n = 1; n < 256; n++) {
+            uint32_t lowest = n & -n, crc = n << 8 * k;
+
+            for (size_t i = 0; n == lowest && i < STRIPE; i++)
+                crc = table[0][crc & 0xff] ^ (crc >> 8);
+            after_stripe[k][n] =
+                n == lowest ? crc : after_stripe[k][lowest] ^ after_stripe[k][n - lowest];
+        }
+}
+
+static uint32_t skip_stripe(uint64_t crc) {
+    return after_stripe[0][crc & 0xff] ^ after_stripe[1][crc >> 8 & 0xff] ^
+           after_stripe[2][crc >> 16 & 0xff] ^ after_stripe[3][crc >> 24 & 0xff];
+}
+#endif
+
 static void make_table(void) {
     for (uint32_t n = 0; n < 256; n++) {
         uint32_t crc = n;
@@ -23,20 +47,29 @@ static void make_table(void) {
             table[k][n] = table[0][table[k - 1][n] & 0xff] ^ (table[k - 1][n] >> 8);
 #if defined(__x86_64__)
     have_instruction = __builtin_cpu_supports("sse4.2");
+    make_stripe_table();
 #endif
 }
 
 #if defined(__x86_64__)
 __attribute__((target("sse4.2"))) static uint32_t with_instruction(uint32_t crc, const uint8_t *p,
                                                                    size_t size) {
+    typedef uint64_t word __attribute__((aligned(1), may_alias));
     uint64_t wide = crc;
 
-    for (; size >= 8; p += 8, size -= 8) {
-        uint64_t word;
+    for (; size >= 3 * STRIPE; p += 3 * STRIPE, size -= 3 * STRIPE) {
+        uint64_t second = 0, third = 0;
 
-        memcpy(&word, p, 8);
-        wide = __builtin_ia32_crc32di(wide, word);
+#pragma GCC unroll 16
+        for (size_t i = 0; i < STRIPE; i += 8) {
+            wide = __builtin_ia32_crc32di(wide, *(const word *)(p + i));
+            second = __builtin_ia32_crc32di(second, *(const word *)(p + STRIPE + i));
+            third = __builtin_ia32_crc32di(third, *(const word *)(p + 2 * STRIPE + i));
+        }
+        wide = skip_stripe(skip_stripe(wide) ^ second) ^ third;
     }
+    for (; size >= 8; p += 8, size -= 8)
+        wide = __builtin_ia32_crc32di(wide, *(const word *)p);
     crc = (uint32_t)wide;
     for (; size; p++, size--)
         crc = __builtin_ia32_crc32qi(crc, *p);

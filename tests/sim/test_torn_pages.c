@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/crc32c.h"
 #include "base/memory.h"
 #include "disk.h"
 #include "store/fs/checksum.h"
@@ -132,9 +133,22 @@ static void the_own_checksum_is_that_of_berkeley_db(void **fixture) {
                              library(NULL, data + from, size));
 }
 
+static void a_crc_of_many_bytes_equals_that_of_one_after_the_other(void **fixture) {
+    uint8_t data[2000];
+    uint32_t crc = 7;
+
+    (void)fixture;
+    for (size_t i = 1; i < sizeof data; i++) {
+        data[i] = (uint8_t)(i * i / 3);
+        crc = crc32c(crc, &data[i], 1);
+        assert_int_equal(crc32c(7, data + 1, i), crc);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_own_checksum_is_that_of_berkeley_db),
+        cmocka_unit_test(a_crc_of_many_bytes_equals_that_of_one_after_the_other),
         cmocka_unit_test(a_state_survives_a_power_failure_at_each_write),
     };
 
