@@ -188,11 +188,16 @@ int log_file_prepare(const char *directory, uint32_t file, uint32_t size) {
     return store_sync_directory(directory);
 }
 
+/* The kernel caches each write as one folio, and every later flush into it dirties all of that. */
 int log_file_fill(const char *directory, struct position from, uint32_t size) {
+    static const uint8_t zeros[8192];
     _cleanup_close_ int fd = open_file(directory, from.file, O_RDWR);
-    _cleanup_free_ uint8_t *zeros = xcalloc(1, size);
+    int r = fd < 0 ? fd : 0;
 
-    return fd < 0 ? fd : store_write_if_free(fd, zeros, size, from.offset);
+    for (uint32_t done = 0; r == 0 && done < size; done += sizeof zeros)
+        r = store_write_if_free(fd, zeros, size - done < sizeof zeros ? size - done : sizeof zeros,
+                                from.offset + done);
+    return r;
 }
 
 int log_files_remove(const char *directory, uint32_t first) {
