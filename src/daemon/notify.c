@@ -11,7 +11,7 @@
 enum {
     STATUS_INTERVAL_MS = 1000,
     STATUS_SIZE = 512,
-    CLOSING_MS = 60 * 1000, /* for what comes after the timeout of a stop: the last checkpoint */
+    CLOSING_MS = 60 * 1000, /* for what comes after the timeout of a stop: the last flush */
 };
 
 /* The loop moves, for it has called this. */

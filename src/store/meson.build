@@ -31,6 +31,7 @@ lib_store = static_library(
     'lsm/merge/keys.c',
     'lsm/merge/step.c',
     'lsm/merge/values.c',
+    'lsm/row_cache.c',
     'lsm/table.c',
     'state/backup_restore.c',
     'state/current.c',

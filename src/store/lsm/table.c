@@ -335,6 +335,22 @@ static bool is_at_row(const struct table_cursor *cursor) {
                                  number_of(cursor->node, cursor->index, cursor->count) != 0);
 }
 
+/* Nodes and versions lie in the order of their writes, so a walk misses the CPU's cache at each. */
+__attribute__((always_inline)) static inline void prefetch(const struct table_node *node,
+                                                           bool with_old) {
+    enum { LINE = 64, BYTES = 6 * LINE };
+
+    if (!node || node->count == 0)
+        return;
+    if (node->next[0]) {
+        __builtin_prefetch(node->next[0]);
+        __builtin_prefetch((const char *)node->next[0] + LINE);
+    }
+    __builtin_prefetch(&node->versions[with_old ? node->count - 1 : 0]->since);
+    for (size_t at = 0; at < BYTES; at += LINE)
+        __builtin_prefetch((const char *)node->versions[with_old ? 0 : node->count - 1] + at);
+}
+
 bool table_cursor_step(struct table_cursor *cursor, bool backwards) {
     do {
         const struct table_node *node = cursor->node;
@@ -346,6 +362,7 @@ bool table_cursor_step(struct table_cursor *cursor, bool backwards) {
         node = backwards ? descend(cursor->table, &node->key, NULL) : node->next[0];
         if (!node || node == cursor->table->head)
             return false;
+        prefetch(node->next[0], cursor->with_old);
         enter(cursor, node, backwards);
     } while (!is_at_row(cursor));
     return true;

@@ -20,19 +20,17 @@ static int find_in_runs(struct state *state, const struct row_key *key, uint32_t
                         struct found_row *found) {
     int r;
 
-    if (state->last_lookup.valid && row_key_compare(key, &state->last_lookup.key.key) == 0) {
-        if (state->last_lookup.result == 0) {
-            found_row_deinit(found);
-            *found = (struct found_row){state->found.row, block_ref(state->found.block)};
-        }
-        return state->last_lookup.result;
-    }
-    r = lookup_current(&state->owner->reader, state->layout, key, hash, found);
-    if (r >= 0 && found == &state->found && state->in_transaction) {
-        state->last_lookup.valid = true;
-        state->last_lookup.result = r;
-        saved_key_set(&state->last_lookup.key, r == 0 ? &found->row.key : key);
-    }
+    if (state != state->owner)
+        return lookup_current(&state->owner->reader, state->layout, key, hash, found);
+    if (row_cache_find(&state->rows, key, hash, found))
+        return 0;
+    if (row_key_compare(key, &state->absent.key) == 0)
+        return ERROR_NOT_FOUND;
+    r = lookup_current(&state->reader, state->layout, key, hash, found);
+    if (r == 0)
+        row_cache_add(&state->rows, &found->row, hash);
+    else if (r == ERROR_NOT_FOUND)
+        saved_key_set(&state->absent, key);
     return r;
 }
 
@@ -49,7 +47,6 @@ static int find_old(struct state *state, struct bytes key, uint32_t hash, uint64
                     struct found_row *found) {
     const struct row_key wanted = {SPACE_KEYS, key, revision + 1};
 
-    state->last_lookup.valid = false;
     for (size_t i = 0; i < STATE_TABLES; i++)
         if (find_in_table(state, i, &wanted, hash, &found->row) &&
             found->row.key.number != ROW_CURRENT && found->row.record.modify_revision <= revision)
@@ -93,7 +90,6 @@ static int get(struct state *state, const struct row_key *key, uint64_t revision
     int r = state_check_revision(state, revision);
     struct row row;
 
-    state->last_lookup.valid = false;
     if (r == 0)
         r = state_find(state, key, revision, &state->found);
     if (r != 0)

@@ -169,6 +169,7 @@ static void adopt_layout(struct state *state, struct layout *layout) {
 
     layout_unref(state->layout);
     state->layout = layout;
+    saved_key_deinit(&state->absent);
     file_list_append_all(&maintenance->retired, &maintenance->dropped);
     file_list_deinit(&maintenance->dropped);
     if (maintenance->flushes) {

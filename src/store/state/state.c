@@ -2,6 +2,8 @@
 #include "store/state/state_internal.h"
 
 #include <stdio.h>
+#include <sys/param.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 
 #include "store/fs/sync.h"
@@ -12,6 +14,7 @@ enum {
     CACHE_SIZE_DEFAULT = 16 * 1024 * 1024,
     MERGE_CACHE_SHARE = 4,
     MERGE_FILES_MAX = 32,
+    OPEN_FILES_MIN = 128,
 };
 
 #define FIRST_DIRECTORY "state-1"
@@ -45,13 +48,20 @@ static int check_files(struct state *state, const struct layout *layout, struct 
     return 0;
 }
 
+/* Under a low limit, connections may take all but a few hundred descriptors. */
+static size_t open_files_max(void) {
+    struct rlimit limit = {0};
+
+    (void)getrlimit(RLIMIT_NOFILE, &limit);
+    return MIN(MAX(limit.rlim_max / 64, OPEN_FILES_MIN), STATE_OPEN_FILES_MAX);
+}
+
 int state_load(struct state *state, const char *name, struct failure *failure) {
     struct layout *layout = NULL;
     int r;
 
     state->path = xasprintf("%s/%s", state->directory, name);
-    state->reader.pages =
-        pages_new(state->path, STATE_OPEN_FILES_MAX - MERGE_FILES_MAX, &state->error);
+    state->reader.pages = pages_new(state->path, open_files_max() - MERGE_FILES_MAX, &state->error);
     state->maintenance.reader.pages = pages_new(state->path, MERGE_FILES_MAX, &state->error);
     r = read_layout(state, &layout, failure);
     if (!layout)
@@ -81,6 +91,7 @@ void state_unload(struct state *state) {
     free(TAKE(state->path));
     state->has_commits = false;
     state->pinned = 0;
+    saved_key_deinit(&state->absent);
 }
 
 static int create_first(const char *directory, struct failure *failure) {
@@ -116,6 +127,7 @@ static struct state *new_state(const struct state_options *options) {
     list_init(&state->views);
     state->visible = TABLE_LATEST;
     state->value.reader = &state->reader;
+    state->rows.blocks = &state->reader.cache;
     state->directory = xstrdup(options->directory);
     state->sizes = lsm_sizes_for(options->file_size);
     state->merges_later = options->merges_later;

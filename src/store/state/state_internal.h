@@ -5,6 +5,7 @@
 
 #include "store/lsm/lookup.h"
 #include "store/lsm/merge/merge.h"
+#include "store/lsm/row_cache.h"
 #include "store/state/history.h"
 #include "store/state/maintenance.h"
 
@@ -53,18 +54,14 @@ struct state {
     struct found_row found;
     struct file_cursor value;
     struct buffer name;
-    /* A write usually follows a get of its key, and need not search the files again. */
-    struct {
-        bool valid;
-        struct saved_key key;
-        int result; /* of lookup_current(); the row is in `found` */
-    } last_lookup;
 
     /* ---- of the owner only ---- */
     char *directory, *path; /* with `current`, and with the files */
     struct lsm_sizes sizes;
     bool merges_later;
     struct file_reader reader;
+    struct row_cache rows;
+    struct saved_key absent; /* not in the runs; a put of a new key follows a get of it */
     struct file_error error;
     uint64_t pinned;
 

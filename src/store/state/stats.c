@@ -45,7 +45,7 @@ int state_get_stats(struct state *state, struct state_stats *ret) {
     ret->bytes = owner->file_bytes;
     ret->garbage_bytes = owner->garbage_bytes;
     ret->cache_hits = owner->reader.cache.hits;
-    ret->cache_misses = owner->reader.cache.misses;
+    ret->cache_misses = owner->reader.blocks_read;
     return 0;
 }
 

@@ -8,6 +8,8 @@ static struct state_savepoint savepoint(const struct state *state) {
 }
 
 static void undo(struct state *state, const struct state_savepoint *to) {
+    if (table_savepoint(state->tables[STATE_ACTIVE]) != to->table)
+        state->rows.generation++;
     table_undo(state->tables[STATE_ACTIVE], to->table);
     state->header = to->header;
     state_forget(state);
@@ -29,10 +31,9 @@ int state_begin(struct state *state) {
 
 /* Finds the key's node, and brings its current row into the table if it is not there yet. That row
  * is about to become an old version. ERROR_NOT_FOUND: the node has no current row. */
-static int find_node(struct state *state, const struct row_key *key, struct table_node **ret,
-                     struct row *ret_row) {
+static int find_node(struct state *state, const struct row_key *key, uint32_t hash,
+                     struct table_node **ret, struct row *ret_row) {
     _cleanup_(found_row_deinit) struct found_row found = {0};
-    uint32_t hash = row_key_hash(key);
     int r;
 
     *ret = table_node_for(state->tables[STATE_ACTIVE], key, hash);
@@ -49,19 +50,24 @@ static int find_node(struct state *state, const struct row_key *key, struct tabl
 /* With record NULL, deletes. */
 static int write_row(struct state *state, enum row_space space, struct bytes key,
                      const struct state_record *record, uint64_t revision) {
+    const struct row_key row_key = {space, key, ROW_CURRENT};
+    uint32_t hash = row_key_hash(&row_key);
     struct table_node *node;
     struct row old = {0}, row;
     int r;
 
     check(state->in_transaction);
-    r = find_node(state, &(struct row_key){space, key, ROW_CURRENT}, &node, &old);
+    r = find_node(state, &row_key, hash, &node, &old);
     if (r < 0 || (r == ERROR_NOT_FOUND && !record))
         return r;
     if (r == 0)
         lsm_header_count(&state->header, &old, -1);
     if (table_add(state->tables[STATE_ACTIVE], node, record, revision) > state->header.floor)
         state->header.history_bytes += version_bytes(key.size, old.record.value_size);
-    if (record && table_node_latest(node, &row))
+    check(table_node_latest(node, &row));
+    if (r == 0)
+        row_cache_update(&state->rows, &row, hash);
+    if (record)
         lsm_header_count(&state->header, &row, 1);
     return 0;
 }
@@ -132,7 +138,7 @@ void state_end_part(struct state *state, bool keep) {
 
 static void end_transaction(struct state *state) {
     table_keep(state->tables[STATE_ACTIVE]);
-    state->in_transaction = state->in_part = state->last_lookup.valid = false;
+    state->in_transaction = state->in_part = false;
     state_measure_tables(state);
 }
 

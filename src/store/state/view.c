@@ -31,8 +31,6 @@ void state_release_content(struct state *state) {
     found_row_deinit(&state->found);
     file_cursor_deinit(&state->value);
     buffer_deinit(&state->name);
-    saved_key_deinit(&state->last_lookup.key);
-    state->last_lookup.valid = false;
     for (size_t i = 0; i < STATE_TABLES; i++)
         state->tables[i] = table_unref(state->tables[i]);
     state->layout = layout_unref(state->layout);

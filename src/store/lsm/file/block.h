@@ -36,6 +36,7 @@ void block_builder_deinit(struct block_builder *builder);
 /* Belongs to one lane. */
 struct block {
     unsigned references;
+    bool used; /* since the cache last considered evicting it */
     size_t memory;
     uint64_t file_number;
     struct block_address address;

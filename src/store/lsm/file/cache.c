@@ -1,6 +1,6 @@
 #include "store/lsm/file/cache.h"
 
-enum { BYTES_PER_BUCKET = 2048, LARGEST_SHARE = 8 };
+enum { BYTES_PER_BUCKET = 512, LARGEST_SHARE = 8 };
 
 void block_cache_init(struct block_cache *cache, size_t memory_max) {
     *cache = (struct block_cache){.bucket_count = 64, .memory_max = memory_max};
@@ -22,14 +22,22 @@ static void evict(struct block_cache *cache, struct block *block) {
     while (*link != block)
         link = &(*link)->next_in_bucket;
     *link = block->next_in_bucket;
-    list_remove(&block->by_use);
     cache->memory -= block->memory;
     block_unref(block);
 }
 
+/* A used block gets a second chance. Unlike exact LRU, a hit then touches no other block. */
 static void shrink(struct block_cache *cache, size_t memory) {
-    while (cache->memory > memory)
-        evict(cache, container_of(cache->by_use.next, struct block, by_use));
+    while (cache->memory > memory) {
+        struct block *block = container_of(list_pop(&cache->by_use), struct block, by_use);
+
+        if (block->used) {
+            block->used = false;
+            list_append(&cache->by_use, &block->by_use);
+        } else {
+            evict(cache, block);
+        }
+    }
 }
 
 void block_cache_clear(struct block_cache *cache) {
@@ -41,18 +49,31 @@ void block_cache_deinit(struct block_cache *cache) {
     free(TAKE(cache->buckets));
 }
 
-struct block *block_cache_find(struct block_cache *cache, uint64_t file_number, uint64_t offset) {
+static struct block *search(struct block_cache *cache, uint64_t file_number, uint64_t offset) {
     struct block *block = *bucket_of(cache, file_number, offset);
 
     while (block && (block->file_number != file_number || block->address.offset != offset))
         block = block->next_in_bucket;
-    if (!block) {
-        cache->misses++;
-        return NULL;
-    }
-    cache->hits++;
+    return block;
+}
+
+bool block_cache_remove(struct block_cache *cache, uint64_t file_number, uint64_t offset) {
+    struct block *block = search(cache, file_number, offset);
+
+    if (!block)
+        return false;
     list_remove(&block->by_use);
-    list_append(&cache->by_use, &block->by_use);
+    evict(cache, block);
+    return true;
+}
+
+struct block *block_cache_find(struct block_cache *cache, uint64_t file_number, uint64_t offset) {
+    struct block *block = search(cache, file_number, offset);
+
+    if (!block)
+        return NULL;
+    cache->hits++;
+    block->used = true;
     return block_ref(block);
 }
 

@@ -1,4 +1,4 @@
-/* cache: the most recently used blocks. Indexes and filters share it with data, so memory does not
+/* cache: recently used blocks. Indexes and filters share it with data, so memory does not
  * grow with the state. Belongs to one lane. */
 #pragma once
 
@@ -7,9 +7,9 @@
 struct block_cache {
     struct block **buckets;
     size_t bucket_count; /* a power of two */
-    struct list by_use;  /* least recently used first */
+    struct list by_use;  /* the next candidate for eviction first */
     size_t memory, memory_max;
-    uint64_t hits, misses;
+    uint64_t hits;
 };
 
 void block_cache_init(struct block_cache *cache, size_t memory_max);
@@ -20,3 +20,5 @@ void block_cache_clear(struct block_cache *cache);
 struct block *block_cache_find(struct block_cache *cache, uint64_t file_number, uint64_t offset);
 /* Takes its own reference, unless the block would displace too much. */
 void block_cache_add(struct block_cache *cache, struct block *block);
+/* Returns whether it was there. */
+bool block_cache_remove(struct block_cache *cache, uint64_t file_number, uint64_t offset);

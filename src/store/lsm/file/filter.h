@@ -1,11 +1,11 @@
 /* filter: a Bloom filter in which all bits of a key are in one line of 64 bytes, so a lookup needs
- * only one block of it. With 12 bits a key, less than 1% of absent keys pass. */
+ * only one block of it. With 10 bits a key, about 1% of absent keys pass. */
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { FILTER_LINE_SIZE = 64, FILTER_KEYS_PER_LINE = 42, FILTER_PROBES = 6 };
+enum { FILTER_LINE_SIZE = 64, FILTER_KEYS_PER_LINE = 51, FILTER_PROBES = 6 };
 
 static inline uint64_t filter_line(uint32_t hash, uint64_t lines) {
     return hash * lines >> 32;

@@ -16,6 +16,7 @@ static struct block *get_block(struct file_reader *reader, const struct file *fi
     if (block)
         return block;
     block = block_new(file->number, address);
+    reader->blocks_read++;
     reader->bytes_read += address->size;
     r = pages_read(reader->pages, file, address->offset, block->data, address->size);
     if (r == 0 && !block_decode(block))

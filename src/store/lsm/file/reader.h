@@ -9,7 +9,7 @@
 struct file_reader {
     struct pages *pages;
     struct block_cache cache;
-    uint64_t bytes_read; /* past the cache */
+    uint64_t blocks_read, bytes_read; /* past the cache */
 };
 
 /* Asks the filter. 0: the file may have a key with this row_key_hash(). */

@@ -56,7 +56,7 @@ void step_begin_file(struct merge_step *step, enum file_kind kind) {
 }
 
 /* This thread is the only writer, so the counter needs no locked instruction. */
-static void count_progress(struct merge_step *step, uint64_t weight) {
+void step_count_progress(struct merge_step *step, uint64_t weight) {
     if (step->progress)
         atomic_store_explicit(step->progress, *step->progress + weight, memory_order_relaxed);
 }
@@ -64,7 +64,7 @@ static void count_progress(struct merge_step *step, uint64_t weight) {
 int step_add_current(struct merge_step *step, const struct row *row) {
     if (row->deleted && row->fresh)
         return 0;
-    count_progress(step, row_weight(row));
+    step_count_progress(step, row_weight(row));
     return file_writer_add_row(&step->writer, row);
 }
 
@@ -81,7 +81,7 @@ int step_add_history(struct merge_step *step, const struct row *row) {
         file->large_values += row->value_id != 0;
         buffer_append(&step->buffer, &ended, sizeof ended);
     }
-    count_progress(step, row_weight(row));
+    step_count_progress(step, row_weight(row));
     return file_writer_add_row(&step->writer, row);
 }
 
@@ -89,17 +89,29 @@ int step_add_value(struct merge_step *step, const struct row *row) {
     uint64_t weight = weight_of(row->key.bytes.size, row->record.value_size);
 
     step->writer.file->weight += weight;
-    count_progress(step, weight);
+    step_count_progress(step, weight);
     value_encode_header(row, &step->buffer);
     return file_writer_add(&step->writer, &(struct row_key){SPACE_VALUES, .number = row->value_id},
                            buffer_bytes(&step->buffer),
                            (struct bytes){row->record.value, row->record.value_size});
 }
 
-static int compare_ends(const void *a, const void *b) {
-    const struct ended_version *left = a, *right = b;
+/* A radix sort by the distance from the file's first end, which usually has two bytes. */
+static void sort_by_end(struct ended_version *ended, size_t count, const struct file *file) {
+    _cleanup_free_ struct ended_version *sorted = xcalloc(count, sizeof *ended);
+    uint64_t first = file->first_end, span = file->last_end - first;
 
-    return (left->end > right->end) - (left->end < right->end);
+    for (unsigned shift = 0; shift < 64 && span >> shift != 0; shift += 8) {
+        size_t starts[257] = {0};
+
+        for (size_t i = 0; i < count; i++)
+            starts[((ended[i].end - first) >> shift & 0xff) + 1]++;
+        for (size_t digit = 1; digit < 256; digit++)
+            starts[digit] += starts[digit - 1];
+        for (size_t i = 0; i < count; i++)
+            sorted[starts[(ended[i].end - first) >> shift & 0xff]++] = ended[i];
+        memcpy(ended, sorted, count * sizeof *ended);
+    }
 }
 
 /* For history_bytes_after(). */
@@ -110,7 +122,7 @@ static int add_sizes(struct merge_step *step) {
     int r = 0;
 
     if (count > 0)
-        qsort(ended, count, sizeof *ended, compare_ends);
+        sort_by_end(ended, count, step->writer.file);
     for (size_t i = 0; r == 0 && i < count; left -= ended[i++].bytes) {
         struct row_key key = {SPACE_SIZES, .number = ended[i].end};
         uint8_t sum[VARINT_SIZE_MAX];

@@ -51,6 +51,9 @@ int step_add_value(struct merge_step *step, const struct row *row);
 /* Inserts the file into a list of the layout, unless it is empty. */
 int step_finish_file(struct merge_step *step, struct file_list *list, size_t index);
 
+/* For work other than adding a row. */
+void step_count_progress(struct merge_step *step, uint64_t weight);
+
 /* Counts the large value of a row that is dropped, if it has one, as garbage. */
 void step_release_value(struct merge_step *step, const struct row *row);
 

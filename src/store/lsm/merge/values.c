@@ -50,6 +50,8 @@ static int copy_live_values(struct merge_step *step, const struct file_entry *en
             r = find_owner(step, &value);
         if (r == 0)
             r = step_add_value(step, &value);
+        else
+            step_count_progress(step, value.record.value_size / READ_FILES_MAX);
         if (r >= 0)
             r = file_cursor_step(&cursor, false);
     }

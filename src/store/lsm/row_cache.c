@@ -1,0 +1,61 @@
+#include "store/lsm/row_cache.h"
+
+enum { WEIGHT_MAX = 1024 };
+
+/* A row is a block with one entry, at the offset of its hash in a file that does not exist. */
+static uint64_t file_number(const struct row_cache *cache) {
+    return UINT64_MAX - cache->generation;
+}
+
+bool row_cache_find(struct row_cache *cache, const struct row_key *key, uint32_t hash,
+                    struct found_row *found) {
+    struct block *block = block_cache_find(cache->blocks, file_number(cache), hash);
+    struct row_key cached;
+
+    if (!block)
+        return false;
+    cached = block_key(block, 0);
+    if (row_key_compare(&cached, key) != 0 ||
+        !row_decode(&cached, block_payload(block, 0), &found->row)) {
+        block_unref(block);
+        return false;
+    }
+    found_row_deinit(found);
+    found->block = block;
+    return true;
+}
+
+static void insert(struct row_cache *cache, const struct row *row, uint32_t hash, bool used) {
+    struct bytes key = row->key.bytes, value = row_inline_value(row);
+    uint8_t header[ROW_HEADER_MAX];
+    size_t header_size = row_encode_header(row, header), size = header_size + value.size;
+    struct block *block;
+
+    if (row->deleted || row_weight(row) > WEIGHT_MAX)
+        return;
+    block = block_new(file_number(cache), &(struct block_address){hash, size, 1, key.size});
+    block->used = used;
+    block->entries[0] = (struct block_entry){
+        .number = row->key.number,
+        .payload_at = (uint32_t)key.size,
+        .payload_size = (uint32_t)size,
+        .key_size = (uint16_t)key.size,
+        .space = row->key.space,
+    };
+    memmove(block->data, key.data, key.size);
+    memmove(block->data + key.size, header, header_size);
+    if (value.size > 0)
+        memmove(block->data + key.size + header_size, value.data, value.size);
+    block_cache_add(cache->blocks, block);
+    block_unref(block);
+}
+
+void row_cache_add(struct row_cache *cache, const struct row *row, uint32_t hash) {
+    block_cache_remove(cache->blocks, file_number(cache), hash);
+    insert(cache, row, hash, false);
+}
+
+void row_cache_update(struct row_cache *cache, const struct row *row, uint32_t hash) {
+    if (block_cache_remove(cache->blocks, file_number(cache), hash))
+        insert(cache, row, hash, true);
+}

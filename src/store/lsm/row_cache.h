@@ -1,0 +1,21 @@
+/*
+ * row_cache: the latest versions of recently used keys. A hit saves the search through filters and
+ * indexes, and unlike a block, a row stays valid when its file is merged. Rows are entries of the
+ * block cache, so that both share one limit.
+ */
+#pragma once
+
+#include "store/lsm/lookup.h"
+
+struct row_cache {
+    struct block_cache *blocks;
+    uint64_t generation; /* raising it invalidates all rows */
+};
+
+/* `hash` is the key's row_key_hash(). */
+bool row_cache_find(struct row_cache *cache, const struct row_key *key, uint32_t hash,
+                    struct found_row *found);
+/* Copies a row that was read. */
+void row_cache_add(struct row_cache *cache, const struct row *row, uint32_t hash);
+/* Must be called for each row that is written, including tombstones. */
+void row_cache_update(struct row_cache *cache, const struct row *row, uint32_t hash);
