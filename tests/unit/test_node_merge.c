@@ -95,12 +95,29 @@ static void writes_wait_and_memory_is_bounded_while_the_disk_takes_no_pages(void
     assert_int_equal(world_answer(), ERROR_OK);
 }
 
+static bool takes_a_step(void) {
+    return world_node(1)->merge.under_way;
+}
+
+static void an_idle_node_takes_no_steps(void **state) {
+    (void)state;
+    world_fill(0, 3, VALUE_SIZE);
+    world_pass(3000);
+    assert_true(all_is_flushed());
+    world.nodes[1].lanes[LANE_MERGE].held = true;
+    assert_false(world_run(takes_a_step, 40000));
+    world_fill(0, 1, VALUE_SIZE);
+    assert_true(world_run(takes_a_step, 2000));
+    world.nodes[1].lanes[LANE_MERGE].held = false;
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(writes_are_flushed_when_they_pause),
         TEST(writes_that_never_pause_are_flushed_too),
+        TEST(an_idle_node_takes_no_steps),
         TEST(a_compaction_flushes_at_once),
         TEST(what_was_not_flushed_comes_back_from_the_log),
         TEST(writes_wait_and_memory_is_bounded_while_the_disk_takes_no_pages),
