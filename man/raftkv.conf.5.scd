@@ -101,7 +101,7 @@ Changes require a restart, unless the description of the key mentions a reload (
 	enable this only on a private network. Default: _no_.
 
 *StateCacheBytes*=
-	The size of the page cache for the state. Under write load, recent writes use about as much memory
+	The size of the cache for the state. Under write load, recent writes use about as much memory
 	again, up to roughly 64M. Takes a size from 1M to 64G. Default: _16M_.
 
 *EntryCacheBytes*=
