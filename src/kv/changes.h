@@ -12,7 +12,7 @@
 struct kv_change {
     uint64_t revision;
     uint32_t number;    /* of earlier changes in the revision */
-    uint32_t operation; /* only from earlier releases: see kv_find_value() */
+    uint32_t operation; /* only from earlier releases: see src/upgrade */
     bool deleted;
     /* Deletes all keys from `key` to `range_end` that existed at the previous revision. */
     bool is_range;

@@ -64,13 +64,6 @@ struct kv_result {
 };
 void kv_result_deinit(struct kv_result *result);
 
-/* The value that an entry put, by the change's number of the operation. It points into the entry;
- * false when there is none. */
-bool kv_find_value(struct bytes entry, uint32_t operation, struct bytes *ret);
-/* The same by its key alone. False too when it can't be told which of two lists of a transaction
- * was carried out. */
-bool kv_find_value_of_key(struct bytes entry, struct bytes key, struct bytes *ret);
-
 /*
  * Applies `count` committed entries, the first at first_index, which must be the one after the
  * state's applied index, in one transaction, and fills one result for each. Entries of type BARRIER

@@ -11,6 +11,7 @@
 
 #include "base/version.h"
 #include "format/backup.h"
+#include "kv/backup.h"
 #include "node/node_internal.h"
 
 static struct backup *find(struct node *node, uint64_t token) {
@@ -136,7 +137,7 @@ static void run_open(struct job *job) {
     struct backup *backup = container_of(job, struct backup, job);
     struct backup_header header = {.cluster_id = backup->cluster_id};
 
-    backup->result = snapshot_open(&backup->snapshot, backup->node->state);
+    backup->result = kv_open_backup(&backup->snapshot, backup->node->state);
     if (backup->result != 0)
         return;
     snprintf(header.version, sizeof header.version, "%s", raftkv_version);

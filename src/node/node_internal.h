@@ -89,6 +89,7 @@ struct stream {
     enum stream_phase phase;
     uint64_t number; /* random, never 0 */
     uint64_t to;
+    bool with_history;
     struct snapshot *snapshot;
     struct log_mark mark;
     struct job job;
@@ -358,7 +359,7 @@ struct node {
     struct {
         uint64_t snapshot_entries, snapshot_bytes, trailing_entries, trailing_bytes;
         uint64_t table_bytes;
-        size_t chunk_bytes;
+        size_t chunk_bytes, state_file_bytes;
     } limits;
     enum join_policy allow_join;
 

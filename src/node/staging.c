@@ -97,10 +97,14 @@ static int check_last(struct staging *staging, const struct part *part) {
 
 static void put_chunk(const struct node *node, struct staging *staging) {
     const struct part *part = &staging->queue[(staging->staged + 1) % STREAM_WINDOW];
+    const struct state_options options = {
+        .directory = node->directory.state_path,
+        .file_size = node->limits.state_file_bytes,
+    };
 
     staging->result = 0;
     if (!staging->stage)
-        staging->result = stage_open(&staging->stage, node->directory.state_path, &staging->header);
+        staging->result = stage_open(&staging->stage, &options, &staging->header);
     if (staging->result != 0)
         return;
     staging->result =

@@ -280,6 +280,8 @@ static void run_open(struct job *job) {
     struct stream *stream = container_of(job, struct stream, job);
 
     stream->result = snapshot_open(&stream->snapshot, stream->node->state);
+    if (stream->result == 0 && stream->with_history)
+        snapshot_include_history(stream->snapshot);
 }
 
 static void open_done(struct job *job) {
@@ -329,6 +331,7 @@ void streams_want(void *data, uint64_t id) {
         .phase = STREAM_OPENING,
         .number = number,
         .to = id,
+        .with_history = known_member_protocol(node, id) >= PROTOCOL_OF_HISTORY,
         .progress = progress_begin(node, 0), /* the total is known when it is open */
         .last_heard = now,
         .resend_after = RESEND_MS,

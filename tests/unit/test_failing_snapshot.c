@@ -1,4 +1,4 @@
-/* A snapshot of a state that goes on changing, so that records are kept aside and spilled, while
+/* A snapshot of a state that goes on changing, while
  * each call fails once: what is read is what there was, or the reading fails. */
 #include "base/without_const.h"
 #include "failing_run.h"
@@ -13,8 +13,7 @@
 #include "base/memory.h"
 #include "failing_state.h"
 #include "store/state/snapshot.h"
-#include "store/state/state_internal.h"
-#include "system_calls.h"
+#include "store/state/hash.h"
 
 enum { BATCHES = 8, CHUNK_SIZE = 16000 };
 
@@ -72,12 +71,13 @@ static int read_on(struct state *state, struct snapshot *snapshot, struct arriva
 }
 
 static int read_all(struct state *state) {
-    struct arrival arrival = {.hash = state_hash_begin(state)};
+    struct arrival arrival = {0};
     struct snapshot *snapshot = NULL;
     uint64_t hash, index, term;
     int r = FAILING_WITH_SPACE(state_hash(state, &hash));
 
     state_applied(state, &index, &term);
+    arrival.hash = state_hash_begin(index);
     if (r == 0)
         r = snapshot_open(&snapshot, state);
     if (r != 0)
@@ -96,11 +96,6 @@ static int use(struct state *state, struct acknowledged *acknowledged) {
 
     if (r == 0)
         r = read_all(state);
-    /* A snapshot that can't be kept is given up, and comes again; only damage stops the node. */
-    if (r == -ENOSPC || r == -ECANCELED) {
-        failing_end();
-        r = read_all(state);
-    }
     if (r == 0)
         r = failing_checkpoint(state, &acknowledged->durable);
     return r;
@@ -129,24 +124,8 @@ static void check(const struct failing_scenario *scenario, const char *directory
 
 static struct failing_scenario scenario = {.work = work, .check = check};
 
-static bool spilled;
-
-static int note_spilling(const struct system_call *call) {
-    spilled = spilled || (strncmp(call->name, "open", 4) == 0 && (call->flags & O_CREAT) &&
-                          strstr(call->path, "/" STATE_ASIDE_PREFIX));
-    return SYSTEM_CALL_IS_MADE;
-}
-
 static int setup(void **fixture) {
-    struct state *state;
-
     scenario.directory = failing_make_state(BATCHES);
-    state = failing_open_again(scenario.directory);
-    system_call_hook = note_spilling;
-    assert_int_equal(read_all(state), 0);
-    system_call_hook = NULL;
-    assert_true(spilled);
-    state_close(state);
     *fixture = &scenario;
     return 0;
 }

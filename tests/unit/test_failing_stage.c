@@ -47,7 +47,7 @@ static int receive(struct stage *stage, struct failure *failure) {
 
 static int stage_all(struct stage **ret, const char *directory, struct failure *failure) {
     struct stage *stage = NULL;
-    int r = stage_open(&stage, directory, &header);
+    int r = stage_open(&stage, &(struct state_options){.directory = directory}, &header);
 
     if (r == 0)
         r = receive(stage, failure);

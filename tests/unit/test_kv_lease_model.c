@@ -467,7 +467,9 @@ static void send_state(struct state *from, struct state *to, const char *directo
     bool last = false;
 
     assert_int_equal(snapshot_open(&snapshot, from), 0);
-    assert_int_equal(stage_open(&stage, directory, snapshot_header(snapshot)), 0);
+    assert_int_equal(stage_open(&stage, &(struct state_options){.directory = directory},
+                                snapshot_header(snapshot)),
+                     0);
     while (!last) {
         chunk.size = 0;
         assert_int_equal(snapshot_next(snapshot, 500, &chunk, &last), 0);

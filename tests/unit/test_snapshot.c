@@ -1,15 +1,12 @@
 /* A snapshot is the state at one index, whatever is applied while it is read. */
 #include "base/without_const.h"
 #include "test_state_fixture.h"
-#include "system_calls.h"
 
-#include <db.h>
 #include <errno.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/memory.h"
@@ -116,26 +113,9 @@ static void a_header_that_cannot_be_is_refused(void **fixture) {
     }
 }
 
-static void at_most_four_are_open_at_once(void **fixture) {
-    struct state *state = open_state(*fixture, 0);
-    struct snapshot *snapshots[SNAPSHOTS_MAX], *more;
-
-    assert_int_equal(model_apply(state, 1, 10), 0);
-    for (size_t i = 0; i < SNAPSHOTS_MAX; i++)
-        assert_int_equal(snapshot_open(&snapshots[i], state), 0);
-    assert_int_equal(snapshot_open(&more, state), ERROR_BUSY);
-    assert_null(snapshot_close(snapshots[1]));
-    assert_int_equal(snapshot_open(&snapshots[1], state), 0);
-    for (size_t i = 0; i < SNAPSHOTS_MAX; i++)
-        snapshot_close(snapshots[i]);
-    assert_null(snapshot_close(NULL));
-    state_close(state);
-}
-
 static void a_snapshot_outlives_its_state_only_to_be_closed(void **fixture) {
     struct state *state = open_state(*fixture, 0);
     struct buffer bytes = BUFFER_NULL;
-    struct snapshot_progress progress;
     struct snapshot *snapshot;
     bool last;
 
@@ -146,20 +126,18 @@ static void a_snapshot_outlives_its_state_only_to_be_closed(void **fixture) {
     state_close(state);
     assert_int_equal(snapshot_next(snapshot, 1, &bytes, &last), -ESTALE);
     assert_int_equal(bytes.size, 0);
-    snapshot_get_progress(snapshot, &progress);
-    assert_int_equal(progress.chunks, 1);
     snapshot_close(snapshot);
 }
 
 static void chunks_keep_to_their_size(void **fixture) {
     struct state *state = open_state(*fixture, 0);
-    struct snapshot_progress progress;
     struct snapshot *snapshot;
     bool last = false;
+    unsigned chunks;
 
     assert_int_equal(model_apply(state, 30, 1000), 0);
     assert_int_equal(snapshot_open(&snapshot, state), 0);
-    for (unsigned chunks = 1; !last; chunks++) {
+    for (chunks = 0; !last; chunks++) {
         struct buffer bytes = BUFFER_NULL;
 
         buffer_append(&bytes, "before", 6);
@@ -168,13 +146,9 @@ static void chunks_keep_to_their_size(void **fixture) {
         assert_in_range(bytes.size, 50, 6 + 4000 + 1100);
         if (!last)
             assert_true(bytes.size > 4000);
-        snapshot_get_progress(snapshot, &progress);
-        assert_int_equal(progress.chunks, chunks);
-        assert_true(last ? progress.permille == 1000 : progress.permille < 1000);
         buffer_deinit(&bytes);
     }
-    assert_true(progress.chunks > 5);
-    assert_int_equal(progress.bytes, progress.records * 1006);
+    assert_true(chunks > 5);
     snapshot_close(snapshot);
     state_close(state);
 }
@@ -276,83 +250,6 @@ static void an_emptied_state_is_one_chunk_without_records(void **fixture) {
     buffer_deinit(&bytes);
     snapshot_close(snapshot);
     state_close(state);
-}
-
-static void nothing_is_left_of_what_was_kept_aside(void **fixture) {
-    struct state *state = open_state(*fixture, 0);
-    _cleanup_free_ char *aside = xasprintf("%s/aside-1", (char *)*fixture);
-    _cleanup_free_ char *file = xasprintf("%s/aside-7/file", (char *)*fixture);
-    _cleanup_free_ char *left = xasprintf("%s/aside-7", (char *)*fixture);
-    struct snapshot_progress progress;
-    struct snapshot *snapshot;
-
-    assert_int_equal(model_apply(state, 20, 100000), 0);
-    assert_int_equal(snapshot_open(&snapshot, state), 0);
-    assert_int_equal(access(aside, F_OK), 0);
-    /* More than its cache holds. */
-    assert_int_equal(model_apply(state, 20, 100000), 0);
-    snapshot_get_progress(snapshot, &progress);
-    assert_true(progress.kept > 30);
-    snapshot_close(snapshot);
-    assert_int_equal(access(aside, F_OK), -1);
-    state_close(state);
-
-    assert_int_equal(mkdir(left, 0700), 0);
-    write_text(file, "left by a crash");
-    state_close(open_state(*fixture, 0));
-    assert_int_equal(access(left, F_OK), -1);
-}
-
-static int no_space_aside(const struct system_call *call) {
-    return system_call_writes(call) && system_call_is_below(call, "/aside-") ? ENOSPC
-                                                                             : SYSTEM_CALL_IS_MADE;
-}
-
-/* Each key of `keys` is put with a value of VALUE bytes, in one transaction. */
-static void put_keys(struct state *state, unsigned keys, uint64_t index) {
-    enum { VALUE = 10000 };
-    static uint8_t value[VALUE];
-    struct state_record record = {index, index, 1, 0, value, sizeof value};
-
-    assert_int_equal(state_begin(state), 0);
-    for (unsigned i = 0; i < keys; i++) {
-        char key[16];
-
-        snprintf(key, sizeof key, "%08u", i);
-        assert_int_equal(state_put(state, key, 8, &record), 0);
-    }
-    assert_int_equal(state_commit(state, index, 1), 0);
-}
-
-static void a_snapshot_without_space_ends_and_the_state_goes_on(void **fixture) {
-    enum { KEYS = 500 };
-    struct buffer bytes = BUFFER_NULL;
-    struct snapshot *snapshot;
-    uint64_t before, after;
-    struct state *state;
-    bool last;
-
-    system_call_hook = no_space_aside;
-    state = open_state(*fixture, 0);
-    put_keys(state, KEYS, 1);
-    assert_int_equal(state_hash(state, &before), 0);
-    assert_int_equal(snapshot_open(&snapshot, state), 0);
-    assert_int_equal(state_begin(state), 0);
-    for (unsigned i = 0; i < KEYS; i++) {
-        char key[16];
-
-        snprintf(key, sizeof key, "%08u", i);
-        assert_int_equal(state_delete(state, key, 8), 0);
-    }
-    state_abort(state);
-    assert_int_equal(state_hash(state, &after), 0);
-    assert_true(after == before);
-    assert_int_equal(snapshot_next(snapshot, 1000, &bytes, &last), -ENOSPC);
-    assert_int_equal(bytes.size, 0);
-    snapshot_close(snapshot);
-    put_keys(state, KEYS, 2);
-    state_close(state);
-    system_call_hook = NULL;
 }
 
 /* ---- chunks from elsewhere ---- */
@@ -459,7 +356,6 @@ int main(void) {
         cmocka_unit_test_setup_teardown(the_header_says_what_the_state_said, setup, teardown),
         cmocka_unit_test_setup_teardown(estimates_are_near, setup, teardown),
         cmocka_unit_test(a_header_that_cannot_be_is_refused),
-        cmocka_unit_test_setup_teardown(at_most_four_are_open_at_once, setup, teardown),
         cmocka_unit_test_setup_teardown(a_snapshot_outlives_its_state_only_to_be_closed, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(chunks_keep_to_their_size, setup, teardown),
@@ -467,9 +363,6 @@ int main(void) {
         cmocka_unit_test_setup_teardown(the_largest_record_fits_behind_a_full_chunk, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(an_emptied_state_is_one_chunk_without_records, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(nothing_is_left_of_what_was_kept_aside, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_snapshot_without_space_ends_and_the_state_goes_on, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(every_flipped_bit_of_a_chunk_is_noticed, setup, teardown),
         cmocka_unit_test_setup_teardown(a_chunk_fits_only_behind_the_one_before_it, setup,

@@ -9,7 +9,7 @@
 
 #include "base/crc32c.h"
 #include "base/memory.h"
-#include "format/snapshot.h"
+#include "format/snapshot_write.h"
 #include "proto/unpack.h"
 
 enum { INDEX = 10, RECORDS_MAX = 3 };
@@ -153,10 +153,54 @@ static void what_can_not_be_is_refused(void **state) {
     snapshot_reader_deinit(&reader);
 }
 
+/* Writes a last chunk with these versions, and reads it. */
+static int round_trip(struct snapshot_writer writer, uint64_t lease, uint64_t end,
+                      uint64_t next_end, uint64_t changes_revision) {
+    struct snapshot_record record = {(const uint8_t *)"a", 1, {2, 2, 1, lease, NULL, 0}, end};
+    struct snapshot_changes changes = {changes_revision, 0, {record.key, 1}};
+    _cleanup_(buffer_deinit) struct buffer bytes = BUFFER_NULL;
+    _cleanup_(snapshot_chunk_deinit) struct snapshot_chunk chunk = {0};
+    struct snapshot_reader reader;
+
+    snapshot_write_record(&writer, &record, &bytes);
+    record.end = next_end;
+    snapshot_write_record(&writer, &record, &bytes);
+    snapshot_write_changes(&writer, &changes, &bytes);
+    snapshot_end_chunk(&writer, true, &bytes);
+    snapshot_reader_init(&reader, INDEX);
+    return snapshot_reader_decode(&reader, bytes.data, bytes.size, &chunk, NULL);
+}
+
+static void a_history_must_be_in_order_and_within_its_span(void **state) {
+    struct snapshot_writer writer = {.index = INDEX, .history.from = 5};
+
+    (void)state;
+    assert_int_equal(round_trip(writer, 0, 5, INDEX, 5), 0);
+    assert_int_equal(round_trip(writer, 0, 4, INDEX, 5), -EBADMSG);
+    assert_int_equal(round_trip(writer, 0, 5, INDEX + 1, 5), -EBADMSG);
+    assert_int_equal(round_trip(writer, 0, 6, 6, 5), -EBADMSG);
+    assert_int_equal(round_trip(writer, 0, 5, INDEX, 4), -EBADMSG);
+    writer.history.complete_from = INDEX + 1;
+    assert_int_equal(round_trip(writer, 0, 5, INDEX, 5), -EBADMSG);
+    writer.history = (struct snapshot_history){0};
+    assert_int_equal(round_trip(writer, 0, 5, INDEX, 5), -EBADMSG);
+}
+
+static void protocol_5_allows_any_lease_id(void **state) {
+    struct snapshot_writer writer = {.index = INDEX, .protocol = 5, .history.from = 5};
+
+    (void)state;
+    assert_int_equal(round_trip(writer, UINT64_MAX, 0, 5, 5), 0);
+    writer.protocol = 4;
+    assert_int_equal(round_trip(writer, UINT64_MAX, 0, 5, 5), -EBADMSG);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(shared_records_follow_the_keys),
         cmocka_unit_test(what_can_not_be_is_refused),
+        cmocka_unit_test(a_history_must_be_in_order_and_within_its_span),
+        cmocka_unit_test(protocol_5_allows_any_lease_id),
     };
 
     return cmocka_run_group_tests_name("snapshot_chunk", tests, NULL, NULL);

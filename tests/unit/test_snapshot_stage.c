@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <malloc.h>
 #include <pthread.h>
-#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,6 +15,8 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "store/state/history.h"
+#include "store/state/maintenance.h"
 #include "store/state/stage.h"
 
 enum { VALUE_SIZE = 3000 };
@@ -70,7 +71,9 @@ static struct stage *make_stage(struct pair *pair, const char *directory) {
     struct stage *stage;
 
     assert_int_equal(snapshot_open(&snapshot, pair->sender), 0);
-    assert_int_equal(stage_open(&stage, directory, snapshot_header(snapshot)), 0);
+    assert_int_equal(stage_open(&stage, &(struct state_options){.directory = directory},
+                                snapshot_header(snapshot)),
+                     0);
     put_all(stage, snapshot, 10000);
     snapshot_close(snapshot);
     return stage;
@@ -90,6 +93,7 @@ static void assert_installed(struct pair *pair, struct state *state) {
     assert_true(hash == pair->hash);
     assert_int_equal(model_verify(state, VALUE_SIZE), 400);
     assert_int_equal(state_installed_index(state), 400);
+    assert_int_equal(state_floor(state), 400);
 }
 
 static void switch_to(struct state *state, struct stage *stage) {
@@ -104,7 +108,6 @@ static void a_switch_replaces_everything(void **fixture) {
     struct state *state = open_state(pair->to, 0);
     struct stage_position position;
     struct stage *stage;
-    uint64_t durable;
 
     assert_int_equal(model_apply(state, 7, 50), 0);
     stage = make_stage(pair, pair->to);
@@ -123,8 +126,7 @@ static void a_switch_replaces_everything(void **fixture) {
     assert_true(exists(pair->to, "state-2"));
     /* Life goes on. */
     assert_int_equal(model_apply(state, 20, VALUE_SIZE), 0);
-    assert_int_equal(state_checkpoint(state, &durable), 0);
-    assert_int_equal(durable, 600);
+    assert_int_equal(state_flush(state), 0);
     assert_int_equal(model_verify(state, VALUE_SIZE), 600);
     state_close(state);
     state = open_state(pair->to, 0);
@@ -199,7 +201,9 @@ static void a_refused_chunk_changes_nothing(void **fixture) {
     bool last = false;
 
     assert_int_equal(snapshot_open(&snapshot, pair->sender), 0);
-    assert_int_equal(stage_open(&stage, pair->to, snapshot_header(snapshot)), 0);
+    assert_int_equal(stage_open(&stage, &(struct state_options){.directory = pair->to},
+                                snapshot_header(snapshot)),
+                     0);
     for (uint64_t count = 0; !last; count++) {
         struct buffer bytes = BUFFER_NULL;
         struct stage_position position;
@@ -266,8 +270,7 @@ static void crash_after(struct pair *pair, unsigned step) {
             _exit(1);
         if (step >= 2 && state_switch(state, stage, &failure) != 0)
             _exit(1);
-        /* More than the log's buffer holds: recovery has something to do. */
-        if (step >= 3 && model_apply(state, 60, VALUE_SIZE) != 0)
+        if (step >= 3 && (model_apply(state, 60, VALUE_SIZE) != 0 || state_flush(state) != 0))
             _exit(1);
         _exit(0);
     }
@@ -333,18 +336,18 @@ static void a_crash_within_the_switch_leaves_the_one_or_the_other(void **fixture
     assert_int_equal(stage_finish(stage, NULL), 0);
 
     for (unsigned removed = 0; removed < 3; removed++) {
-        _cleanup_free_ char *keys = NULL, *torn = NULL, *current = NULL;
+        _cleanup_free_ char *manifest = NULL, *torn = NULL, *current = NULL;
         char *trial = make_directory();
 
         copy_directory(pair->to, trial);
-        keys = xasprintf("%s/state-1/keys", trial);
+        manifest = xasprintf("%s/state-1/manifest", trial);
         torn = xasprintf("%s/current.new", trial);
         current = xasprintf("%s/current", trial);
         write_text(torn, "format=1\ndirec");
         if (removed >= 1)
             take_current(pair, current);
         if (removed == 2)
-            assert_int_equal(unlink(keys), 0);
+            assert_int_equal(unlink(manifest), 0);
         state = open_state(trial, 0);
         if (removed == 0)
             assert_int_equal(model_verify(state, 50), 70);
@@ -398,41 +401,30 @@ static void a_switch_that_cannot_write_current_keeps_the_old_state(void **fixtur
     state_close(state);
 }
 
-struct beside {
-    struct state *state;
-    atomic_bool stop;
-};
-
-static void *make_checkpoints(void *data) {
-    struct beside *beside = data;
-    uint64_t durable;
-
-    while (!atomic_load(&beside->stop))
-        if (state_checkpoint(beside->state, &durable) != 0)
-            return NULL;
-    return beside;
+static void *run_step(void *state) {
+    state_run_step(state);
+    return NULL;
 }
 
-static void a_switch_waits_for_the_checkpoint_beside_it(void **fixture) {
+static void a_switch_waits_for_the_flush_beside_it(void **fixture) {
     struct pair *pair = *fixture;
-    struct beside beside = {.state = open_state(pair->to, 0)};
-    struct stage *stage;
-    pthread_t thread;
-    void *result;
+    struct state *state = open_state(pair->to, 0);
 
-    assert_int_equal(pthread_create(&thread, NULL, make_checkpoints, &beside), 0);
     for (unsigned i = 0; i < 3; i++) {
-        assert_int_equal(model_apply(beside.state, 10, VALUE_SIZE), 0);
-        stage = make_stage(pair, pair->to);
+        struct stage *stage = make_stage(pair, pair->to);
+        pthread_t thread;
+
         assert_int_equal(stage_finish(stage, NULL), 0);
-        switch_to(beside.state, stage);
+        assert_int_equal(model_apply(state, 10, VALUE_SIZE), 0);
+        state_prepare_step(state, &(struct state_step_options){.flush = true});
+        assert_int_equal(pthread_create(&thread, NULL, run_step, state), 0);
+        switch_to(state, stage);
+        assert_int_equal(pthread_join(thread, NULL), 0);
+        assert_int_equal(state_finish_step(state), 0);
         stage_discard(stage);
-        assert_installed(pair, beside.state);
+        assert_installed(pair, state);
     }
-    atomic_store(&beside.stop, true);
-    assert_int_equal(pthread_join(thread, &result), 0);
-    assert_ptr_equal(result, &beside);
-    state_close(beside.state);
+    state_close(state);
 }
 
 static int no_space_for_the_stage(const struct system_call *call) {
@@ -463,6 +455,86 @@ static void a_stage_that_finds_no_space_is_discarded(void **fixture) {
     state_close(state);
 }
 
+/* ---- history ---- */
+
+static bool dump_version(void *dump, struct bytes key, const struct state_record *record,
+                         uint64_t end) {
+    buffer_append(dump, key.data, key.size);
+    buffer_append(dump, record, offsetof(struct state_record, value));
+    buffer_append(dump, record->value, record->value_size);
+    buffer_append(dump, &end, sizeof end);
+    return true;
+}
+
+static bool dump_changes(void *dump, struct change_place last, const uint8_t *data, size_t size) {
+    buffer_append(dump, &last.revision, sizeof last.revision);
+    buffer_append(dump, &last.number, sizeof last.number);
+    buffer_append(dump, data, size);
+    return true;
+}
+
+static struct buffer dump_history(struct state *state) {
+    uint64_t numbers[] = {state_floor(state), state_history_bytes(state)};
+    struct change_place first = {state_floor(state) + 1, 0};
+    struct buffer dump = BUFFER_NULL;
+
+    buffer_append(&dump, numbers, sizeof numbers);
+    assert_int_equal(state_scan_versions(state, &(struct state_scan){0}, dump_version, &dump), 0);
+    assert_int_equal(state_walk_changes(state, first, dump_changes, &dump), 0);
+    return dump;
+}
+
+/* Writes three keys over and over, and retains the second half of that. */
+static void make_history(struct state *state) {
+    static const uint8_t value[VALUE_SIZE] = "value";
+    uint64_t index, term;
+
+    state_applied(state, &index, &term);
+    for (uint64_t i = 0; i < 60; i++) {
+        struct state_record record = {1, ++index, i + 1, i % 2, value, i * 50};
+        uint8_t key = (uint8_t)('a' + i % 3);
+
+        assert_int_equal(state_begin(state), 0);
+        assert_int_equal(i % 7 == 6 ? state_delete(state, &key, 1, index)
+                                    : state_put(state, &key, 1, &record),
+                         0);
+        state_add_changes(state, (struct change_place){index, 0}, &i, sizeof i);
+        state_add_changes(state, (struct change_place){index, 5}, &key, 1);
+        assert_int_equal(state_set_floor(state, index - 30), 0);
+        assert_int_equal(state_commit(state, index, term), 0);
+        if (i == 45)
+            assert_int_equal(state_flush(state), 0);
+    }
+}
+
+static void the_history_arrives_as_it_was_when_the_snapshot_began(void **fixture) {
+    struct pair *pair = *fixture;
+
+    make_history(pair->sender);
+    for (size_t max_bytes = 1; max_bytes <= SNAPSHOT_CHUNK_BYTES_MAX; max_bytes *= 1000) {
+        _cleanup_(buffer_deinit) struct buffer sent = dump_history(pair->sender), got = {0};
+        struct state *state = open_state(pair->to, 0);
+        struct snapshot *snapshot;
+        struct stage *stage;
+
+        assert_int_equal(snapshot_open(&snapshot, pair->sender), 0);
+        snapshot_include_history(snapshot);
+        make_history(pair->sender);
+        assert_int_equal(stage_open(&stage, &(struct state_options){.directory = pair->to},
+                                    snapshot_header(snapshot)),
+                         0);
+        put_all(stage, snapshot, max_bytes);
+        snapshot_close(snapshot);
+        assert_int_equal(stage_finish(stage, NULL), 0);
+        switch_to(state, stage);
+        stage_discard(stage);
+        got = dump_history(state);
+        assert_true(state_history_bytes(state) > 0);
+        assert_int_equal(bytes_compare(buffer_bytes(&got), buffer_bytes(&sent)), 0);
+        state_close(state);
+    }
+}
+
 /* ---- memory ---- */
 
 enum { MANY = 15000, MANY_SIZE = 1000, MEMORY_MAX = 10 * 1024 * 1024 };
@@ -489,12 +561,11 @@ static size_t memory_in_use(void) {
     return info.uordblks + info.hblkhd;
 }
 
-/* 15 MB go from the one to the other, and all of them are kept aside. */
+/* 15 MB go from the one to the other, while all of them are overwritten. */
 static void memory_does_not_grow_with_the_state(void **fixture) {
     struct pair *pair = *fixture;
     struct state *state = open_state(pair->to, 1024 * 1024);
     size_t before, most = 0;
-    struct snapshot_progress progress;
     struct snapshot *snapshot;
     struct stage *stage;
     uint64_t hash, received;
@@ -505,7 +576,9 @@ static void memory_does_not_grow_with_the_state(void **fixture) {
     assert_int_equal(state_hash(state, &hash), 0);
     before = memory_in_use();
     assert_int_equal(snapshot_open(&snapshot, state), 0);
-    assert_int_equal(stage_open(&stage, pair->to, snapshot_header(snapshot)), 0);
+    assert_int_equal(stage_open(&stage, &(struct state_options){.directory = pair->to},
+                                snapshot_header(snapshot)),
+                     0);
     for (unsigned i = 0; i < MANY; i += 100)
         put_many(state, i, 100, 1000 + i / 100);
     while (!last) {
@@ -518,9 +591,6 @@ static void memory_does_not_grow_with_the_state(void **fixture) {
             most = memory_in_use();
         buffer_deinit(&bytes);
     }
-    snapshot_get_progress(snapshot, &progress);
-    assert_int_equal(progress.kept, MANY);
-    assert_int_equal(progress.records, MANY);
     snapshot_close(snapshot);
     assert_int_equal(stage_finish(stage, NULL), 0);
     if (memory_in_use() > most)
@@ -539,7 +609,8 @@ static void a_stage_without_a_directory_fails(void **fixture) {
     struct snapshot_header header = {.index = 1, .term = 1};
     struct stage *stage;
 
-    assert_int_equal(stage_open(&stage, missing, &header), -ENOENT);
+    assert_int_equal(stage_open(&stage, &(struct state_options){.directory = missing}, &header),
+                     -ENOENT);
 }
 
 int main(void) {
@@ -559,9 +630,10 @@ int main(void) {
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(a_switch_that_cannot_write_current_keeps_the_old_state,
                                         setup, teardown),
-        cmocka_unit_test_setup_teardown(a_switch_waits_for_the_checkpoint_beside_it, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(a_switch_waits_for_the_flush_beside_it, setup, teardown),
         cmocka_unit_test_setup_teardown(a_stage_that_finds_no_space_is_discarded, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_history_arrives_as_it_was_when_the_snapshot_began,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(memory_does_not_grow_with_the_state, setup, teardown),
         cmocka_unit_test_setup_teardown(a_stage_without_a_directory_fails, setup, teardown),
     };

@@ -21,7 +21,7 @@ static int teardown(void **fixture) {
 
 /* ---- a model: a pool of keys, each there or not; also as names of shared records ---- */
 
-enum { POOL = 300, LARGE = 20000 };
+enum { POOL = 300, LARGE = 20000, SNAPSHOTS_MAX = 6 };
 
 struct pool_key {
     uint8_t data[64];
@@ -105,7 +105,7 @@ static void change(struct state *state, struct model *model, uint64_t index) {
     struct state_record *record = &model->items[i].record;
 
     if (draw(3) == 0) {
-        assert_int_equal(state_delete(state, pool[i].data, pool[i].size),
+        assert_int_equal(state_delete(state, pool[i].data, pool[i].size, index),
                          record->version ? 0 : ERROR_NOT_FOUND);
         *record = (struct state_record){0};
         return;

@@ -14,7 +14,8 @@ struct restore {
 
 static int begin(void *data, const struct backup_header *header, struct failure *failure) {
     struct restore *restore = data;
-    int r = stage_open(&restore->stage, restore->directory, &header->snapshot);
+    int r = stage_open(&restore->stage, &(struct state_options){.directory = restore->directory},
+                       &header->snapshot);
 
     if (r != 0)
         failure_set(failure, r == -ENOSPC ? ERROR_NO_SPACE : ERROR_INTERNAL,

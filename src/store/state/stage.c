@@ -16,13 +16,14 @@ struct stage {
     bool finished; /* all of it is durable */
 };
 
-int stage_open(struct stage **ret, const char *directory, const struct snapshot_header *header) {
+int stage_open(struct stage **ret, const struct state_options *options,
+               const struct snapshot_header *header) {
     struct loader *loader;
     struct stage *stage;
     int r;
 
     check(header->index > 0);
-    r = loader_open(&loader, &(struct state_options){.directory = directory});
+    r = loader_open(&loader, options);
     if (r != 0)
         return r;
     stage = xmalloc(sizeof *stage);

@@ -17,11 +17,9 @@
 
 struct stage;
 
-/*
- * Begins a stage in `directory`, which is that of the state (state_options.directory; it need not
- * be open, but exist). The header is copied. Negative errno: what the file system refused.
- */
-int stage_open(struct stage **ret, const char *directory, const struct snapshot_header *header);
+/* Starts a stage, with options and errors as for loader_open(). The header is copied. */
+int stage_open(struct stage **ret, const struct state_options *options,
+               const struct snapshot_header *header);
 
 /*
  * Takes the next chunk. -EBADMSG with the reason: this is not the chunk expected, or it is damaged;

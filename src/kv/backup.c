@@ -1,0 +1,43 @@
+#include "kv/backup.h"
+
+#include "kv/shared.h"
+
+static bool is_omitted(struct bytes name) {
+    return name.data[0] == SHARED_HISTORY || name.data[0] == SHARED_MEMBERS;
+}
+
+/* The protocol version that is sure to understand a record of this kind. */
+static uint32_t protocol_of(struct bytes name) {
+    switch (name.data[0]) {
+    case SHARED_COUNT:
+        return PROTOCOL_OF_LEASES;
+    case SHARED_ACCESS:
+    case SHARED_ROLE:
+    case SHARED_USER:
+        return PROTOCOL_OF_USERS;
+    case SHARED_CLOCK:
+        return PROTOCOL_OF_LEASE_CHECKPOINTS;
+    default:
+        return is_omitted(name) ? 0 : PROTOCOL_MAX;
+    }
+}
+
+static bool raise_protocol(void *data, struct bytes name, struct bytes content) {
+    uint32_t *protocol = data;
+
+    (void)content;
+    if (*protocol < protocol_of(name))
+        *protocol = protocol_of(name);
+    return *protocol < PROTOCOL_MAX;
+}
+
+int kv_open_backup(struct snapshot **ret, struct state *state) {
+    uint32_t protocol = 0, applied = state_protocol(state);
+    int r = state_walk_shared(state, (struct bytes){0}, raise_protocol, &protocol);
+
+    if (r == 0)
+        r = snapshot_open(ret, state);
+    if (r == 0)
+        snapshot_restrict(*ret, is_omitted, protocol < applied ? protocol : applied);
+    return r;
+}

@@ -1,0 +1,11 @@
+/* What a backup contains of the state. */
+#pragma once
+
+#include "store/state/snapshot.h"
+
+/*
+ * Opens a snapshot for a backup, with the errors of snapshot_open(). It omits the history and the
+ * records about this cluster's members, which a restored cluster cannot use. A cluster writes those
+ * by itself, so they must not keep older clients from taking and checking backups.
+ */
+int kv_open_backup(struct snapshot **ret, struct state *state);
