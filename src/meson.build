@@ -5,12 +5,13 @@ subdir('metrics')
 subdir('format')
 subdir('store')
 subdir('kv')
+subdir('upgrade')
 subdir('raft')
 subdir('service')
 subdir('node')
 
 # A whole node below the doors: what the daemon and the simulator share.
-node_rooms = [lib_node, lib_service, lib_kv, lib_raft, lib_store, lib_format, lib_proto, lib_proto_generated, lib_base]
+node_rooms = [lib_node, lib_service, lib_upgrade, lib_kv, lib_raft, lib_store, lib_format, lib_proto, lib_proto_generated, lib_base]
 node_dependencies = [libraft, libdb, libprotobuf_c, threads]
 
 # Tools for the directory of a stopped node.

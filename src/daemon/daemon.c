@@ -393,6 +393,7 @@ static struct node_options node_options(const struct options *options) {
     return (struct node_options){
         .name = options->name,
         .data_directory = options->data_directory,
+        .start_status = notify_starting,
         .peer_address = options->advertise_peers,
         .client_address = options->advertise_clients,
         .bootstrap = options->bootstrap,

@@ -19,6 +19,8 @@ struct node;
 struct node_options {
     const char *name;
     const char *data_directory;
+    /* Reports the progress of a long start; may be NULL. */
+    void (*start_status)(const char *text);
     const char *peer_address;   /* as advertised */
     const char *client_address; /* as advertised */
     const char *join; /* addresses, with spaces between, of nodes to ask for an empty directory */

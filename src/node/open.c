@@ -5,6 +5,7 @@
 
 #include "base/defect.h"
 #include "node/node_internal.h"
+#include "upgrade/upgrade.h"
 
 enum {
     ENTRY_CACHE_DEFAULT = 8 * 1024 * 1024,
@@ -213,7 +214,10 @@ static int open_all(struct node *node, const struct node_options *options,
     if (result != 0)
         return name_failure(result, node, failure);
     take_identity(node, options);
-    result = open_stores(node, options, &recovery, failure);
+    if (upgrade_is_needed(node->directory.state_path))
+        result = upgrade_migrate(&node->directory, options->start_status, failure);
+    if (result == 0)
+        result = open_stores(node, options, &recovery, failure);
     node->identity.start_term = recovery.term;
     node->identity.start_index = recovery.last_index;
     if (result == 0)
@@ -316,6 +320,7 @@ int node_open(struct node **ret, struct host *host, const struct node_options *o
     space_init(node);
     announce_init(node, options->join, options->election_timeout);
     node->limits.table_bytes = table_size_of(options);
+    node->limits.state_file_bytes = options->state_file_size;
     node->limits.chunk_bytes =
         options->snapshot_chunk_bytes ? options->snapshot_chunk_bytes : SNAPSHOT_CHUNK_BYTES;
     result = open_all(node, options, failure);

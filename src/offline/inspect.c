@@ -10,6 +10,7 @@
 
 #include "base/memory.h"
 #include "raft/configuration.h"
+#include "upgrade/upgrade.h"
 
 /* The directory under inspection, and who is told of it. */
 struct inspection {
@@ -59,8 +60,9 @@ static bool read_state(struct inspection *inspection) {
     const struct directory *directory = &inspection->offline->directory;
     struct state_summary *state = &inspection->offline->state;
     struct failure failure;
-    int r = state_verify(directory->state_path, inspection->progress, inspection->data, state,
-                         &failure);
+    bool old = upgrade_is_needed(directory->state_path);
+    int r = (old ? upgrade_verify : state_verify)(directory->state_path, inspection->progress,
+                                                  inspection->data, state, &failure);
 
     if (r == ERROR_NOT_FOUND && directory->cluster_id == 0) {
         say(inspection, false, "State: none yet.");
@@ -74,8 +76,11 @@ static bool read_state(struct inspection *inspection) {
         return false;
     say(inspection, false,
         "State: entry %" PRIu64 " of term %" PRIu64 " is applied; %" PRIu64 " keys, %" PRIu64
-        " bytes of keys and values, hash %016" PRIx64 "; every page was read.",
-        state->applied_index, state->applied_term, state->records, state->bytes, state->hash);
+        " bytes of keys and values, hash %016" PRIx64 "; every %s was read.",
+        state->applied_index, state->applied_term, state->records, state->bytes, state->hash,
+        old ? "record" : "page");
+    if (old)
+        say(inspection, false, "A start will migrate the state to the current format.");
     return true;
 }
 

@@ -8,6 +8,7 @@
 #include "kv/kv.h"
 #include "store/fs/ballast.h"
 #include "store/fs/space.h"
+#include "upgrade/upgrade.h"
 
 enum {
     APPLY_ENTRIES = 1024, /* in one transaction */
@@ -35,6 +36,14 @@ static int check_space(const struct directory *directory, struct failure *failur
                            "The disk of %s has %" PRIu64 " bytes left; a recovery needs %d.",
                            directory->path, space, SPACE_MIN);
     return 0;
+}
+
+static int migrate(struct directory *directory, struct failure *failure) {
+    int r = directory_raise_incarnation(directory);
+
+    if (r < 0)
+        return offline_unwritten(directory->path, r, failure);
+    return upgrade_migrate(directory, NULL, failure);
 }
 
 /*
@@ -96,6 +105,8 @@ int offline_recover(struct offline *offline, const struct identity *identity,
                            "%s contains no cluster data: there is nothing to recover.",
                            directory->path);
     r = check_space(directory, failure);
+    if (r == 0 && upgrade_is_needed(directory->state_path))
+        r = migrate(directory, failure);
     if (r != 0)
         return r;
     r = directory_begin_recovery(directory, identity->cluster_id);

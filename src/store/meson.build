@@ -5,6 +5,7 @@ lib_store = static_library(
     'fs/checksum.c',
     'fs/directory.c',
     'fs/directory_tools.c',
+    'fs/files.c',
     'fs/space.c',
     'fs/sync.c',
     'log/log.c',

@@ -2,36 +2,55 @@
  * A disk that fails, for a process that loads this before libc (LD_PRELOAD): while the file that
  * FAILING_DISK names exists, syncs of the raft log's files fail with EIO. While the file that
  * HANGING_DISK names exists, they hang.
+ *
+ * With FAILING_DISK_KILLS="N PATH", the process is killed before its Nth sync or rmdir() below
+ * PATH.
  */
 #include <dlfcn.h>
 #include <errno.h>
+#include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-static bool is_affected(int fd, const char *variable) {
-    const char *switch_on = getenv(variable);
-    char link[64], path[512];
-    ssize_t size;
+static void count_step(const char *path) {
+    const char *setting = getenv("FAILING_DISK_KILLS");
+    static _Atomic long steps;
+    char *below;
+    long last;
 
-    if (!switch_on || access(switch_on, F_OK) < 0)
-        return false;
-    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
-    size = readlink(link, path, sizeof path - 1);
-    if (size <= 0)
-        return false;
-    path[size] = '\0';
-    return strstr(path, "/log/") != NULL;
+    if (!setting)
+        return;
+    last = strtol(setting, &below, 10);
+    if (strstr(path, below + 1) && ++steps == last)
+        raise(SIGKILL);
+}
+
+int rmdir(const char *path) {
+    int (*next)(const char *path) = (int (*)(const char *))dlsym(RTLD_NEXT, "rmdir");
+
+    count_step(path);
+    return next(path);
+}
+
+static bool is_affected(const char *path, const char *variable) {
+    const char *switch_on = getenv(variable);
+
+    return switch_on && access(switch_on, F_OK) == 0 && strstr(path, "/log/");
 }
 
 static int sync_or_fail(const char *name, int fd) {
     int (*next)(int fd) = (int (*)(int))dlsym(RTLD_NEXT, name);
+    char link[64], path[512] = "";
 
-    while (is_affected(fd, "HANGING_DISK"))
+    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    if (readlink(link, path, sizeof path - 1) > 0)
+        count_step(path);
+    while (is_affected(path, "HANGING_DISK"))
         usleep(10000);
-    if (!is_affected(fd, "FAILING_DISK"))
+    if (!is_affected(path, "FAILING_DISK"))
         return next(fd);
     errno = EIO;
     return -1;

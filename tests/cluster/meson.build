@@ -1,4 +1,4 @@
-# For test_disk_errors.py.
+# For test_disk_errors.py and test_migration.py.
 shared_module('failing-disk', 'failing_disk.c', name_prefix: '', dependencies: cc.find_library('dl', required: false))
 
 # For test_library.py.

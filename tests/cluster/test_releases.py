@@ -137,6 +137,20 @@ def test_a_backup_of_a_released_node_restores_whole(released_cluster, directory,
     data.assert_is_on(node)
 
 
+@pytest.mark.parametrize("release", RELEASES)
+def test_a_released_client_backs_up_a_cluster_that_has_compacted_its_history(make_node, directory, release):
+    node, backup = make_node(bootstrap=True), directory / "backup"
+    node.start()
+    with node.client() as client:
+        client.put(b"key", b"old")
+        client.call("compact", revision=client.put(b"key", b"new").revision)
+    for writer in (client_of(release), RAFTKVCTL):
+        taken = ctl(node, "backup", backup, program=writer)
+        assert taken.returncode == 0, taken.stderr
+        for reader in (client_of(release), RAFTKVCTL):
+            run(reader, "check", backup, check=True)
+
+
 # ---- mixed versions ----
 
 
@@ -188,6 +202,31 @@ def test_released_and_current_nodes_send_each_other_snapshots(make_cluster, rele
     cluster.add(second)
     cluster.wait_until_all_are_equal()
     assert second.contents() == first.contents() != {}
+
+
+def test_a_migrated_node_sends_its_history_with_its_state(released_cluster):
+    cluster = released_cluster(LATEST, 1, SHORT_LOG)
+    (first,) = cluster.nodes
+    values = [b"watchable", b"readable", b"current"]
+    revisions = [cluster.put(first, b"key", value).revision for value in values[:2]]
+    with first.client() as client:
+        client.call("snapshot")
+    restart_as(first, RAFTKVD)
+    revisions.append(cluster.put(first, b"key", values[2]).revision)
+    Writers([first], count=4, writes=100, repeat=4000).start().join()
+    wait_until("the log is compacted", lambda: first.status().first_index > revisions[2])
+    cluster.program = RAFTKVD
+    second = cluster.make_node()
+    second.start()
+    cluster.add(second)
+    cluster.wait_until_all_are_equal()
+    assert second.status().history_bytes == first.status().history_bytes
+    with Watch(second.client(), [b"key"], from_revision=revisions[0]) as watch:
+        assert [event.item.value for event in watch.until(revisions[2])] == values
+    with second.client() as client:
+        assert client.get(b"key", revision=revisions[1], stale=True) == values[1]
+        with pytest.raises(Refused, match="COMPACTED"):
+            client.get(b"key", revision=revisions[0], stale=True)
 
 
 def test_no_option_reaches_a_node_that_would_ignore_it(released_cluster):

@@ -1,66 +1,18 @@
 """Disks that fill up and have space again, while the nodes run on. Each node's data directory is a
 file system of its own, in memory, which needs root and mount namespaces."""
 
-import os
 import subprocess
-from pathlib import Path
 
 import pytest
 from client import Refused
 from cluster import RAFTKVCTL, run
+from small_disks import MIB, Disk, needs_mounts, own_disk, own_mounts
 from waiting import wait_until
 from writers import Writers, assert_nothing_is_lost
 
-MIB = 1 << 20
-DISK = 320 * MIB
 RESERVE = 32 * MIB
-MOUNT = 'mount -t tmpfs -o size=%d,mode=0700 tmpfs "$0" && exec "$@"'
 
-
-def own_mounts(directory, size=DISK):
-    """Runs a command with a file system of its own on the directory."""
-    return ["unshare", "--mount", "--propagation", "private", "sh", "-c", MOUNT % size, directory]
-
-
-def why_not():
-    try:
-        tried = subprocess.run([*own_mounts("/mnt"), "true"], capture_output=True, text=True)
-    except FileNotFoundError as error:
-        return str(error)
-    return tried.stderr.strip() if tried.returncode else ""
-
-
-pytestmark = pytest.mark.skipif(bool(why_not()), reason=f"no file system can be mounted: {why_not()}")
-
-
-class Disk:
-    """The disk below a directory, seen through a process that has it mounted."""
-
-    def __init__(self, process, directory):
-        self.filler = Path(f"/proc/{process.pid}/root{directory}") / "filler"
-
-    def fill(self, leave):
-        """Leaves so many bytes free."""
-        if self.free() < leave:
-            self.empty()
-        with self.filler.open("ab", buffering=0) as file:
-            while (free := self.free()) > leave:
-                try:
-                    file.write(bytes(min(MIB, free - leave)))
-                except OSError:
-                    break
-
-    def take_ballast(self):
-        """Fills also what the node has set aside."""
-        (self.filler.parent / "ballast").unlink()
-        self.fill(leave=0)
-
-    def free(self):
-        status = os.statvfs(self.filler.parent)
-        return status.f_bavail * status.f_frsize
-
-    def empty(self):
-        self.filler.unlink(missing_ok=True)
+pytestmark = needs_mounts
 
 
 @pytest.fixture
@@ -232,23 +184,11 @@ def test_a_disk_that_is_full_of_values_can_be_emptied_by_deleting_them(small_dis
     cluster.wait_until_all_are_equal()
 
 
-def keep_mounted(directory):
-    """A process with a file system of its own on the directory, which so outlives the nodes on it."""
-    process = subprocess.Popen([*own_mounts(directory), "sh", "-c", "echo; exec sleep inf"], stdout=subprocess.PIPE)
-    process.stdout.readline()
-    return process
-
-
 def test_a_node_whose_disk_others_have_filled_deletes_reads_and_starts_again(make_cluster):
     cluster = make_cluster(0, ["ReserveBytes=32M"])
     node = cluster.make_node(bootstrap=True)
-    node.data.mkdir(mode=0o700)
-    mounts = keep_mounted(node.data)
-    disk = Disk(mounts, node.data)
-    launch, inside = node.launch, ["nsenter", f"--mount=/proc/{mounts.pid}/ns/mnt"]
-    node.launch = lambda wrapper=(), **variables: launch([*inside, *wrapper], **variables)
-    ballast = disk.filler.parent / "ballast"
-    try:
+    with own_disk(node) as disk:
+        ballast = disk.path / "ballast"
         node.start()
         cluster.outsiders.remove(node)
         cluster.nodes.append(node)
@@ -272,9 +212,6 @@ def test_a_node_whose_disk_others_have_filled_deletes_reads_and_starts_again(mak
         wait_until("the alarm ends", lambda: node.status().alarm == "")
         wait_until("space is set aside again", lambda: ballast.stat().st_size == 32 * MIB)
         node.stop()
-    finally:
-        mounts.kill()
-        mounts.wait()
 
 
 def test_a_full_table_is_merged_when_a_large_disk_is_full_all_at_once(make_cluster):

@@ -1,6 +1,5 @@
 #include "store/state/current.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -10,7 +9,7 @@
 
 #include "base/cleanup.h"
 #include "base/journal.h"
-#include "base/without_const.h"
+#include "store/fs/files.h"
 #include "store/fs/sync.h"
 
 #define CURRENT "current"
@@ -75,20 +74,6 @@ int state_write_current(const char *directory, const char *name) {
     return store_replace_file(directory, CURRENT, text);
 }
 
-/* Calls visit with the name of each entry, until it returns other than 0, and returns that. */
-static int each_entry(const char *path, int (*visit)(void *data, const char *name), void *data) {
-    _cleanup_closedir_ DIR *directory = opendir(path);
-    const struct dirent *entry;
-    int r = 0;
-
-    if (!directory)
-        return -errno;
-    while (errno = 0, r == 0 && (entry = readdir(directory)))
-        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
-            r = visit(data, entry->d_name);
-    return r != 0 ? r : -errno;
-}
-
 static int note_highest(void *data, const char *name) {
     uint64_t *highest = data;
     uint64_t number;
@@ -103,7 +88,7 @@ int state_make_next_directory(const char *directory, char **ret_name) {
     uint64_t highest = 0;
     int r;
 
-    r = each_entry(directory, note_highest, &highest);
+    r = store_each_entry(directory, note_highest, &highest);
     if (r < 0)
         return r;
     name = xasprintf(CURRENT_PREFIX "%" PRIu64, highest + 1);
@@ -114,21 +99,6 @@ int state_make_next_directory(const char *directory, char **ret_name) {
         return -errno;
     *ret_name = TAKE(name);
     return 0;
-}
-
-static int remove_file(void *data, const char *name) {
-    _cleanup_free_ char *path = xasprintf("%s/%s", (const char *)data, name);
-
-    return unlink(path) < 0 && errno != ENOENT ? -errno : 0;
-}
-
-int state_remove_path(const char *path) {
-    int r;
-
-    r = each_entry(path, remove_file, without_const(path));
-    if (r < 0)
-        return r;
-    return rmdir(path) < 0 ? -errno : 0;
 }
 
 struct listed_files {
@@ -142,11 +112,11 @@ static int remove_if_unlisted(void *data, const char *name) {
 
     if (!file_parse_name(name, &number) || layout_files_have(listed->files, number))
         return 0;
-    return remove_file(without_const(listed->path), name);
+    return store_remove_file(listed->path, name);
 }
 
 int state_remove_unlisted(const char *path, const struct file_list *files) {
-    return each_entry(path, remove_if_unlisted, &(struct listed_files){path, files});
+    return store_each_entry(path, remove_if_unlisted, &(struct listed_files){path, files});
 }
 
 struct leftovers {
@@ -162,7 +132,7 @@ static int remove_leftover(void *data, const char *name) {
     if (!aside && (!is_name(name) || strcmp(name, leftovers->current) == 0))
         return 0;
     path = xasprintf("%s/%s", leftovers->directory, name);
-    return state_remove_path(path);
+    return store_remove_directory(path);
 }
 
 void state_say_left_over(const char *directory, int error) {
@@ -182,7 +152,7 @@ int state_remove_leftovers(const char *directory, const char *current) {
         return r;
     if (unlink(making) < 0 && errno != ENOENT)
         return -errno;
-    r = each_entry(directory, remove_leftover, &leftovers);
+    r = store_each_entry(directory, remove_leftover, &leftovers);
     return r < 0 ? r : store_sync_directory(directory);
 }
 
@@ -199,12 +169,12 @@ int state_begin_first(const char *directory, const char *name) {
     if (access(making, F_OK) < 0) {
         if (errno != ENOENT)
             return -errno;
-        r = each_entry(directory, is_state, NULL);
+        r = store_each_entry(directory, is_state, NULL);
         if (r != 0)
             return r > 0 ? -EEXIST : r;
         r = store_replace_file(directory, MAKING, "");
     } else {
-        r = state_remove_path(path);
+        r = store_remove_directory(path);
     }
     if (r < 0 && r != -ENOENT)
         return r;
@@ -218,7 +188,7 @@ static int note_entry(void *data, const char *name) {
 }
 
 int state_is_empty_directory(const char *directory) {
-    int r = each_entry(directory, note_entry, NULL);
+    int r = store_each_entry(directory, note_entry, NULL);
 
     return r < 0 ? r : !r;
 }

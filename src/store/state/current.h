@@ -20,8 +20,6 @@ int state_make_next_directory(const char *directory, char **ret_name);
  * -EEXIST: there is a state that no such start has left. */
 int state_begin_first(const char *directory, const char *name);
 
-/* Removes a directory of files. */
-int state_remove_path(const char *path);
 /* Removes all states but the current one, and the marker of state_begin_first(). */
 int state_remove_leftovers(const char *directory, const char *current);
 /* Removes the sorted files that are not in a list from layout_files(). */

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/defect.h"
+#include "store/fs/files.h"
 #include "store/fs/sync.h"
 #include "store/lsm/manifest.h"
 #include "store/state/current.h"
@@ -51,7 +52,7 @@ struct loader *loader_free(struct loader *loader) {
     layout_unref(loader->layout);
     table_unref(loader->table);
     if (!loader->current)
-        (void)state_remove_path(loader->path); /* or the next start does */
+        (void)store_remove_directory(loader->path); /* or the next start does */
     free(loader->directory);
     free(loader->name);
     free(loader->path);
@@ -176,7 +177,7 @@ static int replace(struct loader *loader, struct state *state, struct failure *f
     int r;
 
     if (DEFECT(SWITCH_NOT_ATOMIC))
-        (void)state_remove_path(old);
+        (void)store_remove_directory(old);
     r = loader_make_current(loader, &done);
     if (r != 0) {
         failure_set(failure, r == -ENOSPC && !done ? ERROR_NO_SPACE : ERROR_INTERNAL,
@@ -186,7 +187,7 @@ static int replace(struct loader *loader, struct state *state, struct failure *f
     state_unload(state);
     if (state_load(state, loader->name, failure) != 0)
         return -EIO;
-    r = state_remove_path(old);
+    r = store_remove_directory(old);
     if (r < 0 && r != -ENOENT)
         state_say_left_over(old, r);
     return 0;

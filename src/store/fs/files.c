@@ -1,0 +1,38 @@
+#include "store/fs/files.h"
+
+#include <errno.h>
+
+#include "base/cleanup.h"
+#include "base/without_const.h"
+
+int store_each_entry(const char *path, int (*visit)(void *data, const char *name), void *data) {
+    _cleanup_closedir_ DIR *directory = opendir(path);
+    const struct dirent *entry;
+    int r = 0;
+
+    if (!directory)
+        return -errno;
+    while (errno = 0, r == 0 && (entry = readdir(directory)))
+        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
+            r = visit(data, entry->d_name);
+    return r != 0 ? r : -errno;
+}
+
+int store_remove_file(const char *directory, const char *name) {
+    _cleanup_free_ char *path = xasprintf("%s/%s", directory, name);
+
+    return unlink(path) < 0 && errno != ENOENT ? -errno : 0;
+}
+
+static int remove_file(void *directory, const char *name) {
+    return store_remove_file(directory, name);
+}
+
+int store_remove_directory(const char *path) {
+    int r;
+
+    r = store_each_entry(path, remove_file, without_const(path));
+    if (r < 0)
+        return r;
+    return rmdir(path) < 0 ? -errno : 0;
+}

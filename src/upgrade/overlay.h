@@ -1,0 +1,26 @@
+/*
+ * overlay: copy-on-write access to the two B-trees of an old state. Berkeley DB opens sparse files
+ * of the same size, and a hook serves the pages that it has not written from the originals. Its
+ * recovery thus needs space only for the pages that it changes.
+ *
+ * The hooks are global, so a process has one overlay at a time.
+ */
+#pragma once
+
+#include <stdint.h>
+
+enum { OLD_PAGE_SIZE = 8192 };
+
+/* As the page journal numbers them. */
+enum old_tree { OLD_KEYS, OLD_META, OLD_TREES };
+
+const char *old_tree_name(enum old_tree tree);
+
+/* Creates the tree's sparse file in `scratch`. Negative errno. */
+int overlay_add(enum old_tree tree, const char *directory, const char *scratch);
+int overlay_write_page(enum old_tree tree, uint32_t number, const void *page);
+/* From now on a page of zeros is damage. Berkeley DB would take it for the end of the tree. */
+void overlay_end_recovery(void);
+/* The negative errno of a failed read, which Berkeley DB may have ignored; or 0. */
+int overlay_error(void);
+void overlay_close(void);

@@ -1,0 +1,71 @@
+"""Data directories on small file systems in memory, which need root and mount namespaces."""
+
+import os
+import subprocess
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+
+MIB = 1 << 20
+DISK = 320 * MIB
+MOUNT = 'mount -t tmpfs -o size=%d,mode=0700 tmpfs "$0" && exec "$@"'
+
+
+def own_mounts(directory, size=DISK):
+    """Runs a command with a file system of its own on the directory."""
+    return ["unshare", "--mount", "--propagation", "private", "sh", "-c", MOUNT % size, directory]
+
+
+def why_not():
+    try:
+        tried = subprocess.run([*own_mounts("/mnt"), "true"], capture_output=True, text=True)
+    except FileNotFoundError as error:
+        return str(error)
+    return tried.stderr.strip() if tried.returncode else ""
+
+
+needs_mounts = pytest.mark.skipif(bool(why_not()), reason=f"no file system can be mounted: {why_not()}")
+
+
+class Disk:
+    """The disk below a directory, seen through a process that has it mounted."""
+
+    def __init__(self, process, directory):
+        self.path = Path(f"/proc/{process.pid}/root{directory}")
+        self.filler = self.path / "filler"
+
+    def fill(self, leave):
+        """Leaves so many bytes free."""
+        if self.free() < leave:
+            self.empty()
+        with self.filler.open("ab", buffering=0) as file:
+            while (free := self.free()) > leave:
+                try:
+                    file.write(bytes(min(MIB, free - leave)))
+                except OSError:
+                    break
+
+    def take_ballast(self):
+        """Fills also what the node has set aside."""
+        (self.path / "ballast").unlink()
+        self.fill(leave=0)
+
+    def free(self):
+        status = os.statvfs(self.path)
+        return status.f_bavail * status.f_frsize
+
+    def empty(self):
+        self.filler.unlink(missing_ok=True)
+
+
+@contextmanager
+def own_disk(node, size=DISK):
+    """Gives the node a file system that outlives its restarts."""
+    node.data.mkdir(mode=0o700, exist_ok=True)
+    command = [*own_mounts(node.data, size), "sh", "-c", "echo; exec cat"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
+        holder.stdout.readline()
+        launch, inside = node.launch, ["nsenter", f"--mount=/proc/{holder.pid}/ns/mnt"]
+        node.launch = lambda wrapper=(), **variables: launch([*inside, *wrapper], **variables)
+        yield Disk(holder, node.data)
