@@ -11,6 +11,8 @@ enum {
     /* A compaction removes at least this fraction of the limit, so that there are few of them. */
     STEP_FRACTION = 16,
     STORED_AGES = 32,
+    /* A full minority refuses no writes, so it must not cost the others all their history. */
+    MINORITY_ROOM_MIN = 24 * 1024 * 1024,
     ROOM_MARGIN = 16 * 1024 * 1024, /* of the disk, that the history leaves for writes in flight */
     BYTES_MIN = 256 * 1024,         /* not worth removing for space */
 };
@@ -164,7 +166,8 @@ struct retention {
 
 /* The history takes at most two thirds of the space that it shares with future writes. */
 static uint64_t affordable_bytes(const struct node *node) {
-    uint64_t room = MIN(member_room(node->member), UINT64_MAX / 4);
+    uint64_t least = MAX(member_least_room(node->member), MINORITY_ROOM_MIN);
+    uint64_t room = MIN(MIN(member_room(node->member), least), UINT64_MAX / 4);
 
     return room > ROOM_MARGIN ? 2 * (room - ROOM_MARGIN) : BYTES_MIN;
 }

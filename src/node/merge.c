@@ -18,6 +18,8 @@ enum {
     TIGHT_AGE_MS = 250,        /* on a nearly full disk, where only a flush frees deleted data */
     THROTTLE_MS = 2,           /* between looks at a step's progress while applying waits */
     SCRATCH_RETRY_MS = 2000,   /* of a merge that lacks space */
+    STUCK_TABLES = 32,         /* worth of changes may gather while a flush waits for space */
+    SCRATCH_TABLES = 3,        /* with less scratch space, flushes wait for merges */
     TRIM_WEIGHT = 1024 * 1024, /* after a table this large, a pause returns memory to the system */
 };
 
@@ -38,6 +40,9 @@ static uint64_t allowed_weight(const struct node *node) {
     const struct merge *merge = &node->merge;
     uint64_t limit = space_for_table(node), most = limit + limit / 2, room, done, total;
 
+    /* Reads go on, and so does the compaction that lets the flush fit. */
+    if (retry_is_needed(&merge->retry))
+        return STUCK_TABLES * node->limits.table_bytes;
     if (!merge_progress(node, &done, &total) || merge->start_weight >= most)
         return most;
     room = merge->options.flush ? MIN(limit, most - merge->start_weight)
@@ -122,6 +127,8 @@ static void step_done(struct job *job) {
 static void run_prepare(struct job *job) {
     struct node *node = container_of(job, struct node, merge.job);
 
+    if (node->merge.options.flush) /* after a failure, the ordinary step tries too */
+        (void)state_flush_without_expired(node->state);
     state_prepare_step(node->state, &node->merge.options);
     node->merge.step.backlog = state_get_backlog(node->state);
 }
@@ -140,7 +147,7 @@ static void prepare_done(struct job *job) {
 /* ---- when ---- */
 
 static bool is_tight(const struct node *node) {
-    return node->space.alarm || node->space.free < node->space.reserve + node->space.reserve / 4;
+    return node->space.alarm || node->space.free < space_reserved(node) + node->space.reserve / 4;
 }
 
 static uint64_t quiet_at(const struct merge *merge) {
@@ -187,12 +194,18 @@ static uint64_t merge_due_at(const struct node *node, uint64_t now) {
                : UINT64_MAX;
 }
 
+/* Tombstones must not use up the space that is needed to remove what they have deleted. */
+static bool merges_go_first(const struct node *node) {
+    return node->merge.steps_since_flush < node->merge.backlog.merge_steps ||
+           find_scratch(node) < SCRATCH_TABLES * node->limits.table_bytes;
+}
+
 static void start_step(struct node *node, bool flush, uint64_t now) {
     struct merge *merge = &node->merge;
 
     merge->under_way = true;
     merge->options =
-        (struct state_step_options){flush, current_mode(node, now), find_scratch(node)};
+        (struct state_step_options){flush, current_mode(node, now), flush ? 0 : find_scratch(node)};
     merge->step.trims =
         merge->has_grown && !flush && merge->backlog.weight == 0 && now >= quiet_at(merge);
     merge->has_grown &= !merge->step.trims;
@@ -208,8 +221,7 @@ void merge_advance(struct node *node) {
         return;
     flush_at = flush_due_at(node);
     merge_at = merge_due_at(node, now);
-    if (merge_at <= now &&
-        (flush_at > now || merge->steps_since_flush < merge->backlog.merge_steps))
+    if (merge_at <= now && (flush_at > now || merges_go_first(node)))
         start_step(node, false, now);
     else if (flush_at <= now)
         start_step(node, true, now);

@@ -176,7 +176,8 @@ struct space {
     uint64_t reserve; /* bytes below which there is no room for what grows */
     struct space_look found;
     uint64_t free; /* bytes on the disk that nothing is on its way to */
-    bool alarm;
+    bool alarm, snapshot_alarm;
+    uint64_t snapshot_doubted_until; /* host time; an incoming state has filled the disk */
     struct {
         uint64_t full;    /* the size that it should have */
         uint64_t wanted;  /* and to which it is to grow now */
@@ -414,6 +415,8 @@ struct space_look space_look(const struct node *node);
 /* Whether the next write is to look at the free space. */
 bool space_wants_look(const struct node *node);
 void space_seen(struct node *node, struct space_look look);
+/* The free bytes that puts may not use: ReserveBytes=, or more with large leases. */
+uint64_t space_reserved(const struct node *node);
 /* The size that the ballast should have. */
 void space_set_ballast(struct node *node, uint64_t size);
 /* The limit, or what there is space for: logs are kept shorter on a disk that is nearly full. */
@@ -423,6 +426,14 @@ uint64_t space_for_table(const struct node *node);
 void space_tick(struct node *node);
 uint64_t space_deadline(const struct node *node);
 bool space_busy(const struct node *node);
+
+/* snapshot_space.c */
+/* Raises or clears the alarm that a second copy of the state would not fit. */
+void snapshot_space_check(struct node *node);
+/* An incoming state has filled the disk. */
+void snapshot_space_exhausted(struct node *node);
+/* Whether to try receiving a state of about this size. Logs a refusal. */
+bool snapshot_space_admits(struct node *node, uint64_t index, uint64_t bytes);
 
 /* merge.c */
 

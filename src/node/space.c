@@ -12,6 +12,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/node_internal.h"
 #include "store/fs/ballast.h"
@@ -35,10 +36,19 @@ static bool is_waiting(const struct node *node) {
            node->host->now(node->host) < node->staging_not_before;
 }
 
+/* The end of a lease cannot be refused. Before it frees anything, it writes two tombstones for each
+ * key, whose name is also that of a shared record. */
+uint64_t space_reserved(const struct node *node) {
+    uint64_t names = MIN(state_get_room(node->state).shared_names, LEASE_BYTES_MAX);
+
+    return MAX(node->space.reserve, node->space.reserve / 2 + names * 5 / 2);
+}
+
 /* Bytes that the state may grow by. To end, an alarm needs an eighth more than the reserve, so that
  * it does not come and go with each file of the log. */
-static uint64_t find_room(const struct space *space) {
-    uint64_t kept = space->reserve + (space->alarm ? space->reserve / 8 : 0);
+static uint64_t find_room(const struct node *node) {
+    const struct space *space = &node->space;
+    uint64_t kept = space_reserved(node) + (space->alarm ? space->reserve / 8 : 0);
 
     if (space->free == UINT64_MAX)
         return UINT64_MAX;
@@ -52,7 +62,7 @@ static void say(const struct node *node, bool waiting) {
         space->alarm ? "RAFTKV_ALARM=no-space" : "RAFTKV_ALARM=",
         NULL,
     };
-    unsigned long long free = space->free / MEBIBYTE, reserve = space->reserve / MEBIBYTE;
+    unsigned long long free = space->free / MEBIBYTE, reserve = space_reserved(node) / MEBIBYTE;
 
     if (!space->alarm)
         journal_with(LOG_NOTICE, fields,
@@ -70,7 +80,7 @@ static void say(const struct node *node, bool waiting) {
 
 void space_update(struct node *node) {
     struct space *space = &node->space;
-    uint64_t room = find_room(space);
+    uint64_t room = find_room(node);
     bool waiting = is_waiting(node), alarm = waiting || room == 0;
 
     if (alarm != space->alarm) {
@@ -100,7 +110,7 @@ static bool has_plenty(const struct space *space) {
 }
 
 uint64_t space_for_table(const struct node *node) {
-    uint64_t share = node->space.free / 32, limit = node->limits.table_bytes;
+    uint64_t share = node->space.free / 128, limit = node->limits.table_bytes;
 
     if (share < TABLE_MIN)
         share = TABLE_MIN;
@@ -222,6 +232,7 @@ static void look_done(struct job *job) {
 
     space_seen(node, space->found);
     say_ballast(node);
+    snapshot_space_check(node);
     space->under_way = false;
     space->look_at = node->host->now(node->host) + LOOK_MS;
 }

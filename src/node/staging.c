@@ -35,6 +35,12 @@ static void acknowledge(struct node *node) {
     send_ack(node, staging->from, staging->number, staging->staged + 1, staging->complete, false);
 }
 
+/* The leader gives up the stream, whose successor may be smaller, and is ignored for a while. */
+static void postpone(struct node *node, uint64_t leader, uint64_t number) {
+    node->staging_not_before = node->host->now(node->host) + FULL_DISK_MS;
+    send_ack(node, leader, number, 1, false, true);
+}
+
 /* ---- the end ---- */
 
 static void run_discard(struct job *job) {
@@ -148,10 +154,10 @@ static void put_failed(struct node *node) {
 
     node_event(&event, node, staging->header.index, NULL);
     if (staging->result == -ENOSPC) {
-        /* The stage is lost. The leader's next attempts go unanswered for a while. */
         journal_with(LOG_ERR, event.fields,
                      "The disk is full: the incoming state can't be staged.");
-        node->staging_not_before = node->host->now(node->host) + FULL_DISK_MS;
+        snapshot_space_exhausted(node);
+        postpone(node, staging->from, staging->number);
         discard(node);
         return;
     }
@@ -299,6 +305,10 @@ void staging_receive(struct node *node, uint64_t from, Raftkv__V1__SnapshotPart 
         }
         if (staging->number != 0) {
             discard(node); /* the next attempt finds the place free */
+            return;
+        }
+        if (!snapshot_space_admits(node, part->index, part->total_bytes)) {
+            postpone(node, from, part->stream);
             return;
         }
         begin(node, from, part);

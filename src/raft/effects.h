@@ -92,6 +92,8 @@ void member_set_capacity(struct member *member, uint16_t capacity);
 /* Bytes of disk space left for writes: on a majority of the voters if this member leads, otherwise
  * on its own disk. UINT64_MAX: plenty, or not known. */
 uint64_t member_room(const struct member *member);
+/* The same on the fullest disk of the members that respond to this leader. */
+uint64_t member_least_room(const struct member *member);
 
 /*
  * While this member leads and fewer than `voters` voters answer, a voter that has been silent for

@@ -58,6 +58,18 @@ uint64_t member_room(const struct member *member) {
     return member_is_leader(member) ? member->room : bytes_of_capacity(member->capacity);
 }
 
+uint64_t member_least_room(const struct member *member) {
+    uint16_t least = member->capacity;
+
+    for (size_t i = 0; member_is_leader(member) && i < member->sender_count; i++) {
+        const struct sender *sender = &member->senders[i];
+
+        if (sender->capacity < least && membership_is_live(member, sender->id))
+            least = sender->capacity;
+    }
+    return bytes_of_capacity(least);
+}
+
 static uint64_t room_of(struct member *member, const struct server *voter) {
     const struct sender *sender = send_find(member, voter->id);
     uint16_t capacity = member->capacity;
@@ -117,8 +129,8 @@ static void judge_growth(struct member *member, const struct tally *tally) {
 }
 
 /*
- * A value is written to both logs, to the journal of pages and to its place, and what it takes
- * there is seen only later: so it has to fit so many times, with all that are under way.
+ * A put is written to the log and the state, and its key and old value to the history. The space
+ * that this takes is measured only later, so the puts in flight have to fit this many times.
  */
 enum { TIMES_WRITTEN = 4 };
 

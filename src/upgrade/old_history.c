@@ -11,7 +11,8 @@
 #include <errno.h>
 #include <inttypes.h>
 
-#include "kv/kv.h"
+#include "kv/changes.h"
+#include "proto/unpack.h"
 #include "upgrade/old_records.h"
 
 enum {

@@ -343,23 +343,6 @@ static void nobody_gets_an_answer_about_other_keys_than_he_asks_for(void **data)
                      ERROR_OK);
 }
 
-static void values_are_found_in_entries_of_sessions(void **data) {
-    struct command commands[] = {in_session(put("k0", 7), 100, 200, 300),
-                                 in_session(put_with("k", 7, 5), 100, 200, 300)};
-
-    (void)data;
-    for (unsigned i = 0; i < 2; i++) {
-        struct bytes entry = {commands[i].data, commands[i].size}, value = {0};
-
-        assert_true(kv_find_value(entry, 0, &value));
-        assert_int_equal(value.size, 7);
-        value.size = 0;
-        assert_true(kv_find_value_of_key(entry, (struct bytes){(const uint8_t *)"k0", 2}, &value));
-        assert_int_equal(value.size, 7);
-        free(commands[i].data);
-    }
-}
-
 static void a_checkpoint_saves_the_clock_and_expiries_in_order(void **data) {
     const struct kv_lease_expiry items[] = {
         {1, 900, 40, 0}, {77, 900, 40, 0}, {2, 800, 50, 2}, {1, 0, 0, 1}};
@@ -405,7 +388,6 @@ int main(void) {
         TEST(an_error_is_the_answer_for_good),
         TEST(the_answer_of_another_write_is_not_given),
         TEST(nobody_gets_an_answer_about_other_keys_than_he_asks_for),
-        cmocka_unit_test(values_are_found_in_entries_of_sessions),
     };
 
     return cmocka_run_group_tests_name("kv leases", tests, NULL, NULL);

@@ -2,6 +2,8 @@
 
 void lsm_header_count(struct lsm_header *header, const struct row *row, int sign) {
     header->live_weight += sign * row_weight(row);
+    if (row->key.space == SPACE_SHARED)
+        header->shared_names += sign * (uint64_t)row->key.bytes.size;
     if (row->key.space != SPACE_KEYS)
         return;
     header->keys += sign;

@@ -15,7 +15,8 @@ struct lsm_header {
     uint64_t applied_index, applied_term, installed_index, configuration_index, protocol;
     uint64_t floor, complete_from, history_bytes;
     uint64_t keys, live_bytes;
-    uint64_t live_weight; /* of the current rows; the rest of the runs' weight is garbage */
+    uint64_t shared_names; /* bytes */
+    uint64_t live_weight;  /* of the current rows; the rest of the runs' weight is garbage */
 };
 
 /* Adds a current row to the totals, or with sign -1 removes it. */

@@ -24,6 +24,7 @@ static const size_t layout_fields[] = {
     offsetof(struct layout, header.history_bytes),
     offsetof(struct layout, header.keys),
     offsetof(struct layout, header.live_bytes),
+    offsetof(struct layout, header.shared_names),
     offsetof(struct layout, header.live_weight),
     offsetof(struct layout, next_file_number),
     offsetof(struct layout, next_value_id),

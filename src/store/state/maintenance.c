@@ -144,6 +144,8 @@ static int run(struct state *state) {
     if (r == 0)
         r = maintenance->flushes ? flush_table(step, state->tables[STATE_FROZEN])
                                  : merge_something(maintenance);
+    if (r == 0 && maintenance->flushes_active)
+        r = flush_table(step, state->tables[STATE_ACTIVE]);
     drop_dead_values(step);
     if (r == 0 && step->changed)
         r = manifest_write(step->directory, step->layout);
@@ -174,6 +176,10 @@ static void adopt_layout(struct state *state, struct layout *layout) {
     file_list_deinit(&maintenance->dropped);
     if (maintenance->flushes) {
         state->tables[STATE_FROZEN] = table_unref(state->tables[STATE_FROZEN]);
+        if (maintenance->flushes_active) {
+            freeze(state);
+            state->tables[STATE_FROZEN] = table_unref(state->tables[STATE_FROZEN]);
+        }
         maintenance->skipped_in_tables = 0;
         maintenance->wants_flush = false;
         state->stats.flushes++;
@@ -223,6 +229,24 @@ int state_take_step(struct state *state, const struct state_step_options *option
     state_prepare_step(state, options);
     state_run_step(state);
     return state_finish_step(state);
+}
+
+int state_flush_without_expired(struct state *state) {
+    struct maintenance *maintenance = &state->maintenance;
+    struct merge_step *step = &maintenance->step;
+    int r;
+
+    if (!state->tables[STATE_FROZEN] || state->header.floor <= maintenance->frozen_header.floor)
+        return 0;
+    state_prepare_step(state, &(struct state_step_options){.flush = true});
+    step->layout->header = state->header;
+    copy_configuration(&step->layout->configuration, buffer_bytes(&state->configuration));
+    step->floor = state_lower_to_pin(state, state->header.floor);
+    maintenance->flushes_active = true;
+    state_run_step(state);
+    r = state_finish_step(state);
+    maintenance->flushes_active = false;
+    return r;
 }
 
 int state_flush(struct state *state) {

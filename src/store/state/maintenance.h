@@ -37,3 +37,8 @@ int state_finish_step(struct state *state);
 
 /* All three, on the calling thread. */
 int state_take_step(struct state *state, const struct state_step_options *options);
+/*
+ * A flush may have failed for lack of space for its old versions. If the floor has risen since,
+ * this flushes both tables in one step, which omits what has expired. On the state lane.
+ */
+int state_flush_without_expired(struct state *state);

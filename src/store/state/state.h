@@ -164,9 +164,10 @@ int state_get_stats(struct state *state, struct state_stats *ret);
 
 /* What the state takes of the disk, as of the last commit. */
 struct state_room {
-    uint64_t bytes;       /* of its files and tables */
-    uint64_t unwritten;   /* of those, in tables */
-    uint64_t reclaimable; /* of those, about what merges could free */
+    uint64_t bytes;        /* of its files and tables */
+    uint64_t unwritten;    /* of those, in tables */
+    uint64_t reclaimable;  /* of those, about what merges could free */
+    uint64_t shared_names; /* bytes of the names of shared records */
 };
 /* On any thread. */
 struct state_room state_get_room(const struct state *state);

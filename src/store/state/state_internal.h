@@ -23,6 +23,7 @@ struct maintenance {
     struct file_reader reader;
     struct merge_step step; /* its layout is NULL unless one is prepared */
     bool flushes;
+    bool flushes_active; /* too, on the state lane */
     int result;
     unsigned turn;              /* which kind of merge is tried first */
     uint64_t written;           /* by the step */
@@ -72,7 +73,7 @@ struct state {
 
     struct maintenance maintenance;
     struct state_stats stats; /* the members that change only with a step */
-    _Atomic uint64_t file_bytes, table_bytes, garbage_bytes;
+    _Atomic uint64_t file_bytes, table_bytes, garbage_bytes, shared_names;
 };
 
 /* A state has no layout after its replacement has failed; jobs that were queued still run. */

@@ -10,6 +10,7 @@ uint64_t state_weight(const struct state *state) {
 void state_measure_tables(struct state *state) {
     const struct table *frozen = state->tables[STATE_FROZEN];
 
+    state->shared_names = state->header.shared_names;
     state->table_bytes = state_weight(state) + (frozen ? table_bytes(frozen) : 0);
 }
 
@@ -52,5 +53,6 @@ int state_get_stats(struct state *state, struct state_stats *ret) {
 struct state_room state_get_room(const struct state *state) {
     uint64_t unwritten = state->table_bytes;
 
-    return (struct state_room){state->file_bytes + unwritten, unwritten, state->garbage_bytes};
+    return (struct state_room){state->file_bytes + unwritten, unwritten, state->garbage_bytes,
+                               state->shared_names};
 }

@@ -1,0 +1,63 @@
+/*
+ * An incoming state is stored next to the current one, which has to stay until the other is
+ * complete. So a member whose state fills half its disk cannot catch up once it is behind the
+ * leader's log. An alarm reports this in advance.
+ */
+#include <inttypes.h>
+
+#include "node/node_internal.h"
+#include "store/fs/ballast.h"
+
+enum { MEBIBYTE = 1024 * 1024, DOUBT_MS = 10 * 60 * 1000 };
+
+static void log_alarm(const struct node *node, uint64_t needed) {
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_SNAPSHOT_SPACE_ALARM);
+
+    journal_field(&event, "RAFTKV_ALARM=%s", alarm_name(ALARM_NO_SPACE_FOR_SNAPSHOT));
+    journal_with(LOG_WARNING, event.fields,
+                 "This node could not catch up after an outage: a snapshot needs %" PRIu64
+                 " MiB, but the disk of %s has only %" PRIu64 " MiB free.",
+                 needed / MEBIBYTE, node->directory.path, node->space.free / MEBIBYTE);
+}
+
+void snapshot_space_check(struct node *node) {
+    struct state_room room = state_get_room(node->state);
+    uint64_t needed = room.bytes > room.reclaimable ? room.bytes - room.reclaimable : 0;
+    struct space *space = &node->space;
+    bool alarm;
+
+    if (node->staging.number != 0 || node->install.under_way) /* a snapshot is using the space */
+        return;
+    /* A margin for growth. The alarm needs a larger one to end, so that it does not flap. */
+    needed += needed / (space->snapshot_alarm ? 4 : 8);
+    alarm = member_configuration(node->member)->count > 1 && space->free < needed;
+    if (alarm == space->snapshot_alarm)
+        return;
+    space->snapshot_alarm = alarm;
+    service_set_alarm(node->service, ALARM_NO_SPACE_FOR_SNAPSHOT,
+                      alarm ? "no disk space to receive a snapshot" : NULL);
+    if (alarm)
+        log_alarm(node, needed);
+    else
+        journal(LOG_NOTICE, "The disk of %s has space for a snapshot again.", node->directory.path);
+}
+
+void snapshot_space_exhausted(struct node *node) {
+    node->space.snapshot_doubted_until = node->host->now(node->host) + DOUBT_MS;
+}
+
+/* The size on disk can be much smaller than announced, so a first attempt is always made. */
+bool snapshot_space_admits(struct node *node, uint64_t index, uint64_t bytes) {
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_STATE_NOT_STAGED);
+    uint64_t free = node->space.free;
+
+    if (node->host->now(node->host) >= node->space.snapshot_doubted_until || bytes <= free ||
+        bytes - free <= ballast_size(node->directory.ballast))
+        return true;
+    node_event(&event, node, index, NULL);
+    journal_with(LOG_ERR, event.fields,
+                 "The incoming state needs about %" PRIu64 " MiB, but only %" PRIu64
+                 " MiB are free. Enlarge the file system, or delete keys.",
+                 bytes / MEBIBYTE, free / MEBIBYTE);
+    return false;
+}
