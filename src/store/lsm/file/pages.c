@@ -317,6 +317,8 @@ static int put_record(struct pages *pages) {
         checksum_of(output->file, record, (struct bytes){output->record, output->content_size});
     memcpy(output->record + output->content_size, &checksum, CHECKSUM_SIZE);
     r = output->database->put(output->database, NULL, &key, &value, 0);
+    if (r == ENOMEM) /* find out why no page could be written */
+        return write_dirty_pages(pages) ?: -ENOSPC;
     if (r != 0)
         return write_failed(pages, r);
     if (record % BATCH_PAGES != 0)
