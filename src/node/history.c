@@ -11,6 +11,7 @@ enum {
     /* A compaction removes at least this fraction of the limit, so that there are few of them. */
     STEP_FRACTION = 16,
     STORED_AGES = 32,
+    FULL_DISK_AGE_MS = 2000,
     /* A full minority refuses no writes, so it must not cost the others all their history. */
     MINORITY_ROOM_MIN = 24 * 1024 * 1024,
     ROOM_MARGIN = 16 * 1024 * 1024, /* of the disk, that the history leaves for writes in flight */
@@ -181,6 +182,9 @@ static bool find_retention(struct node *node, struct retention *ret) {
     member_get_view(node->member, &view);
     *ret = (struct retention){history->max_age, MIN(history->max_bytes, affordable_bytes(node)),
                               false};
+    /* The changes of new keys take space too, but only old versions count as bytes. */
+    if (member_room(node->member) <= ROOM_MARGIN)
+        ret->age = MIN(ret->age, FULL_DISK_AGE_MS);
     if (view.serving && can_compact)
         return true;
     /* A node that is replaying the log may yet meet a command that reads what it would trim. */

@@ -105,6 +105,7 @@ def test_scattered_deletes_make_room(node, size):
         with node.client() as client:
             keys = fill(client, b"old", count, size)
             assert len(keys) * size > 24 * MIB
+            wait_until("the history of new keys is cut too", lambda: node.status().compacted_revision > 1)
             delete_all(client, [key for key in keys if not key.endswith(b"0")])
             assert_fits(client, len(keys) // 2, count, size)
         node.stop()
