@@ -9,12 +9,6 @@
 #include "base/memory.h"
 #include "store/state/state.h"
 
-/* Berkeley DB never frees the memory of an environment that has panicked. */
-const char *__lsan_default_suppressions(void);
-const char *__lsan_default_suppressions(void) {
-    return "leak:libdb-5.3\n";
-}
-
 static int setup(void **fixture) {
     *fixture = make_directory();
     return 0;
@@ -85,7 +79,6 @@ static void a_wrong_record_is_found(void **fixture) {
         {.create_revision = 2, .modify_revision = 1, .version = 1},
         {.create_revision = 0, .modify_revision = 1, .version = 1},
         {.create_revision = 1, .modify_revision = 1, .version = 0},
-        {.create_revision = 1, .modify_revision = 2, .version = 1, .lease = 2},
     };
     struct state *state;
 
@@ -99,29 +92,20 @@ static void a_wrong_record_is_found(void **fixture) {
         assert_int_equal(state_commit(state, 2, 1), 0);
         state_close(state);
         assert_int_equal(state_verify(*fixture, NULL, NULL, &summary, &failure), ERROR_INTERNAL);
-        assert_non_null(strstr(failure.message, "state-1/keys is damaged: record 1"));
+        assert_non_null(strstr(failure.message, "state-1 is damaged: record 1"));
     }
 }
 
-/* Each page of each file, in the middle and at its end. */
+/* Each page of each kind of file. */
 static void damage_on_every_page_is_found(void **fixture) {
-    static const char *const files[] = {"keys", "meta"};
+    static const char *const files[] = {"state-1/*.keys", "state-1/*.history", "state-1/*.values"};
     struct state *state = open_state(*fixture, 0);
 
-    assert_int_equal(model_apply(state, 20, 3000), 0);
-    /* Pages that nothing is on any more. */
-    assert_int_equal(state_begin(state), 0);
-    for (unsigned i = 0; i < MODEL_KEYS / 2; i++) {
-        char key[16];
-
-        snprintf(key, sizeof key, "key-%02u", i);
-        assert_true(state_delete(state, key, strlen(key)) >= 0);
-    }
-    assert_int_equal(state_commit(state, 201, 2), 0);
+    assert_int_equal(model_apply(state, 8, 3000), 0);
     state_close(state);
 
-    for (size_t i = 0; i < 2; i++) {
-        _cleanup_free_ char *original = xasprintf("%s/state-1/%s", (char *)*fixture, files[i]);
+    for (size_t i = 0; i < 3; i++) {
+        _cleanup_free_ char *original = find_file(*fixture, files[i]);
         struct stat status;
 
         assert_int_equal(stat(original, &status), 0);
@@ -132,12 +116,10 @@ static void damage_on_every_page_is_found(void **fixture) {
             struct failure failure = {0};
 
             copy_directory(*fixture, copy);
-            path = xasprintf("%s/state-1/%s", copy, files[i]);
+            path = find_file(copy, files[i]);
             overwrite(path, page * 8192 + (page == 0 ? 100 : 4000), "damage", 6);
             assert_int_equal(state_verify(copy, NULL, NULL, &summary, &failure), ERROR_INTERNAL);
-            assert_non_null(strstr(failure.message, "state-1"));
-            if (i == 0 && page > 0)
-                assert_non_null(strstr(failure.message, "state-1/keys is damaged"));
+            assert_non_null(strstr(failure.message, path));
             remove_directory(copy);
         }
     }

@@ -159,17 +159,17 @@ static void a_flipped_byte_in_the_log_is_found(void **state) {
 }
 
 static void a_flipped_byte_in_the_state_is_found(void **state) {
-    static const char *const names[] = {"keys", "meta"};
+    static const char *const names[] = {"state/state-1/*.keys", "state/state-1/manifest"};
     struct world *world = *state;
 
     world_make_node(world, WORLD_ENTRIES, WORLD_APPLIED);
     for (size_t i = 0; i < 2; i++) {
-        _cleanup_free_ char *path = xasprintf("%s/state/state-1/%s", world->path, names[i]);
+        _cleanup_free_ char *path = find_file(world->path, names[i]);
         _cleanup_free_ uint8_t *data = NULL;
         size_t size;
 
         data = read_file(path, &size);
-        for (size_t at = 100; at < size; at += 8192) {
+        for (size_t at = 40; at < size; at += 8192) {
             uint8_t flipped = data[at] ^ 0x80;
 
             overwrite(path, (long)at, &flipped, 1);

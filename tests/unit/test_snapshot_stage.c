@@ -564,21 +564,22 @@ static size_t memory_in_use(void) {
 /* 15 MB go from the one to the other, while all of them are overwritten. */
 static void memory_does_not_grow_with_the_state(void **fixture) {
     struct pair *pair = *fixture;
-    struct state *state = open_state(pair->to, 1024 * 1024);
+    const struct state_options options = {
+        .directory = pair->to, .cache_size = 1024 * 1024, .file_size = 1024 * 1024};
+    struct state *state;
     size_t before, most = 0;
     struct snapshot *snapshot;
     struct stage *stage;
     uint64_t hash, received;
     bool last = false;
 
+    assert_int_equal(state_open(&state, &options, NULL), 0);
     for (unsigned i = 0; i < MANY; i += 100)
         put_many(state, i, 100, 1 + i / 100);
     assert_int_equal(state_hash(state, &hash), 0);
     before = memory_in_use();
     assert_int_equal(snapshot_open(&snapshot, state), 0);
-    assert_int_equal(stage_open(&stage, &(struct state_options){.directory = pair->to},
-                                snapshot_header(snapshot)),
-                     0);
+    assert_int_equal(stage_open(&stage, &options, snapshot_header(snapshot)), 0);
     for (unsigned i = 0; i < MANY; i += 100)
         put_many(state, i, 100, 1000 + i / 100);
     while (!last) {
