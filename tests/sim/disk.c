@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/crc32c.h"
 #include "base/memory.h"
 #include "world.h"
 
@@ -33,6 +34,7 @@ struct inode {
 };
 
 struct entry {
+    uint32_t hash; /* of the path */
     char path[PATH_MAX_HERE];
     struct inode *inode;
 };
@@ -259,8 +261,10 @@ static void inode_restart(struct inode *inode) {
 /* ---- names ---- */
 
 static struct entry *find(const struct names *names, const char *path) {
+    uint32_t hash = crc32c(0, path, strlen(path));
+
     for (size_t i = 0; i < names->count; i++)
-        if (strcmp(names->entries[i].path, path) == 0)
+        if (names->entries[i].hash == hash && strcmp(names->entries[i].path, path) == 0)
             return &names->entries[i];
     return NULL;
 }
@@ -279,6 +283,7 @@ static void link_name(struct names *names, const char *path, struct inode *inode
         names->entries = xrealloc(names->entries, names->capacity * sizeof *names->entries);
     }
     entry = &names->entries[names->count++];
+    entry->hash = crc32c(0, path, strlen(path));
     strcpy(entry->path, path);
     entry->inode = inode;
 }
