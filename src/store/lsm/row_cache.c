@@ -1,6 +1,8 @@
 #include "store/lsm/row_cache.h"
 
-enum { WEIGHT_MAX = 1024 };
+#include <sys/param.h>
+
+enum { ROW_SIZE_MAX = 1024, SIZE_STEP = 16 };
 
 /* A row is a block with one entry, at the offset of its hash in a file that does not exist. */
 static uint64_t file_number(const struct row_cache *cache) {
@@ -25,16 +27,22 @@ bool row_cache_find(struct row_cache *cache, const struct row_key *key, uint32_t
     return true;
 }
 
-static void insert(struct row_cache *cache, const struct row *row, uint32_t hash, bool used) {
+/* Replaces `block`, which may be NULL. It is reused if it has the right size and no reader. */
+static void store(struct row_cache *cache, struct block *block, const struct row *row,
+                  uint32_t hash) {
     struct bytes key = row->key.bytes, value = row_inline_value(row);
     uint8_t header[ROW_HEADER_MAX];
     size_t header_size = row_encode_header(row, header), size = header_size + value.size;
-    struct block *block;
+    struct block_address address = {hash, roundup(key.size + size, SIZE_STEP), .count = 1};
+    bool wanted = !row->deleted && address.size <= ROW_SIZE_MAX;
+    bool reuses = wanted && block && block->references == 1 && block->address.size == address.size;
 
-    if (row->deleted || row_weight(row) > WEIGHT_MAX)
+    if (block && !reuses)
+        block_cache_remove(cache->blocks, block);
+    if (!wanted)
         return;
-    block = block_new(file_number(cache), &(struct block_address){hash, size, 1, key.size});
-    block->used = used;
+    if (!reuses)
+        block = block_new(file_number(cache), &address);
     block->entries[0] = (struct block_entry){
         .number = row->key.number,
         .payload_at = (uint32_t)key.size,
@@ -46,16 +54,19 @@ static void insert(struct row_cache *cache, const struct row *row, uint32_t hash
     memmove(block->data + key.size, header, header_size);
     if (value.size > 0)
         memmove(block->data + key.size + header_size, value.data, value.size);
-    block_cache_add(cache->blocks, block);
-    block_unref(block);
+    if (!reuses) {
+        block_cache_add(cache->blocks, block);
+        block_unref(block);
+    }
 }
 
 void row_cache_add(struct row_cache *cache, const struct row *row, uint32_t hash) {
-    block_cache_remove(cache->blocks, file_number(cache), hash);
-    insert(cache, row, hash, false);
+    store(cache, block_cache_peek(cache->blocks, file_number(cache), hash), row, hash);
 }
 
 void row_cache_update(struct row_cache *cache, const struct row *row, uint32_t hash) {
-    if (block_cache_remove(cache->blocks, file_number(cache), hash))
-        insert(cache, row, hash, true);
+    struct block *block = block_cache_peek(cache->blocks, file_number(cache), hash);
+
+    if (block)
+        store(cache, block, row, hash);
 }

@@ -95,6 +95,8 @@ static int get(struct state *state, const struct row_key *key, uint64_t revision
     if (r != 0)
         return r;
     row = state->found.row;
+    if (headers_only)
+        found_row_deinit(&state->found); /* so that a put can update the cached row in place */
     r = state_complete_row(state, &state->value, headers_only, &row);
     if (r == 0)
         *ret = row.record;

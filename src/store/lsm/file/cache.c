@@ -16,12 +16,13 @@ static struct block **bucket_of(struct block_cache *cache, uint64_t file_number,
     return &cache->buckets[hash & (cache->bucket_count - 1)];
 }
 
-static void evict(struct block_cache *cache, struct block *block) {
+void block_cache_remove(struct block_cache *cache, struct block *block) {
     struct block **link = bucket_of(cache, block->file_number, block->address.offset);
 
     while (*link != block)
         link = &(*link)->next_in_bucket;
     *link = block->next_in_bucket;
+    list_remove(&block->by_use);
     cache->memory -= block->memory;
     block_unref(block);
 }
@@ -35,7 +36,7 @@ static void shrink(struct block_cache *cache, size_t memory) {
             block->used = false;
             list_append(&cache->by_use, &block->by_use);
         } else {
-            evict(cache, block);
+            block_cache_remove(cache, block);
         }
     }
 }
@@ -49,7 +50,7 @@ void block_cache_deinit(struct block_cache *cache) {
     free(TAKE(cache->buckets));
 }
 
-static struct block *search(struct block_cache *cache, uint64_t file_number, uint64_t offset) {
+struct block *block_cache_peek(struct block_cache *cache, uint64_t file_number, uint64_t offset) {
     struct block *block = *bucket_of(cache, file_number, offset);
 
     while (block && (block->file_number != file_number || block->address.offset != offset))
@@ -57,18 +58,8 @@ static struct block *search(struct block_cache *cache, uint64_t file_number, uin
     return block;
 }
 
-bool block_cache_remove(struct block_cache *cache, uint64_t file_number, uint64_t offset) {
-    struct block *block = search(cache, file_number, offset);
-
-    if (!block)
-        return false;
-    list_remove(&block->by_use);
-    evict(cache, block);
-    return true;
-}
-
 struct block *block_cache_find(struct block_cache *cache, uint64_t file_number, uint64_t offset) {
-    struct block *block = search(cache, file_number, offset);
+    struct block *block = block_cache_peek(cache, file_number, offset);
 
     if (!block)
         return NULL;

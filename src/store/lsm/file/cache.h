@@ -20,5 +20,6 @@ void block_cache_clear(struct block_cache *cache);
 struct block *block_cache_find(struct block_cache *cache, uint64_t file_number, uint64_t offset);
 /* Takes its own reference, unless the block would displace too much. */
 void block_cache_add(struct block_cache *cache, struct block *block);
-/* Returns whether it was there. */
-bool block_cache_remove(struct block_cache *cache, uint64_t file_number, uint64_t offset);
+/* Neither takes a reference nor counts as a use. */
+struct block *block_cache_peek(struct block_cache *cache, uint64_t file_number, uint64_t offset);
+void block_cache_remove(struct block_cache *cache, struct block *block);
