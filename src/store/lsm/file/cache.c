@@ -1,19 +1,22 @@
 #include "store/lsm/file/cache.h"
 
-enum { BYTES_PER_BUCKET = 512, LARGEST_SHARE = 8 };
+enum { BYTES_PER_BUCKET = 512, BUCKETS_PER_REFUSAL = 4, LARGEST_SHARE = 8 };
 
 void block_cache_init(struct block_cache *cache, size_t memory_max) {
     *cache = (struct block_cache){.bucket_count = 64, .memory_max = memory_max};
     while (cache->bucket_count < memory_max / BYTES_PER_BUCKET)
         cache->bucket_count *= 2;
     cache->buckets = xcalloc(cache->bucket_count, sizeof(struct block *));
+    cache->refused = xcalloc(cache->bucket_count / BUCKETS_PER_REFUSAL, sizeof *cache->refused);
     list_init(&cache->by_use);
 }
 
-static struct block **bucket_of(struct block_cache *cache, uint64_t file_number, uint64_t offset) {
-    uint64_t hash = ((file_number << 24) + offset) * 0x9e3779b97f4a7c15ULL >> 32;
+static uint32_t hash_of(uint64_t file_number, uint64_t offset) {
+    return (uint32_t)(((file_number << 24) + offset) * 0x9e3779b97f4a7c15ULL >> 32);
+}
 
-    return &cache->buckets[hash & (cache->bucket_count - 1)];
+static struct block **bucket_of(struct block_cache *cache, uint64_t file_number, uint64_t offset) {
+    return &cache->buckets[hash_of(file_number, offset) & (cache->bucket_count - 1)];
 }
 
 void block_cache_remove(struct block_cache *cache, struct block *block) {
@@ -47,6 +50,7 @@ void block_cache_clear(struct block_cache *cache) {
 
 void block_cache_deinit(struct block_cache *cache) {
     block_cache_clear(cache);
+    free(TAKE(cache->refused));
     free(TAKE(cache->buckets));
 }
 
@@ -66,6 +70,16 @@ struct block *block_cache_find(struct block_cache *cache, uint64_t file_number, 
     cache->hits++;
     block->used = true;
     return block_ref(block);
+}
+
+bool block_cache_admits(struct block_cache *cache, const struct block *block) {
+    uint32_t hash = hash_of(block->file_number, block->address.offset);
+    uint32_t *refused = &cache->refused[hash & (cache->bucket_count / BUCKETS_PER_REFUSAL - 1)];
+
+    if (*refused == hash || cache->memory < cache->memory_max - cache->memory_max / LARGEST_SHARE)
+        return true;
+    *refused = hash;
+    return false;
 }
 
 void block_cache_add(struct block_cache *cache, struct block *block) {

@@ -8,6 +8,7 @@ struct block_cache {
     struct block **buckets;
     size_t bucket_count; /* a power of two */
     struct list by_use;  /* the next candidate for eviction first */
+    uint32_t *refused;   /* hashes of blocks, see block_cache_admits() */
     size_t memory, memory_max;
     uint64_t hits;
 };
@@ -18,6 +19,9 @@ void block_cache_clear(struct block_cache *cache);
 
 /* Returns a new reference, or NULL. */
 struct block *block_cache_find(struct block_cache *cache, uint64_t file_number, uint64_t offset);
+/* Whether to add a data block. A full cache takes one only when it is read a second time, so that
+ * scans and scattered gets do not displace indexes, filters and rows. */
+bool block_cache_admits(struct block_cache *cache, const struct block *block);
 /* Takes its own reference, unless the block would displace too much. */
 void block_cache_add(struct block_cache *cache, struct block *block);
 /* Neither takes a reference nor counts as a use. */

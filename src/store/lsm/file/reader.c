@@ -7,9 +7,11 @@
 
 enum { FILTER_BLOCK_LINES = 64 };
 
+enum caching { CACHE_ALWAYS, CACHE_IF_ADMITTED, CACHE_NEVER };
+
 /* Returns a new reference, or NULL if the file is damaged. */
 static struct block *get_block(struct file_reader *reader, const struct file *file,
-                               const struct block_address *address, bool caches) {
+                               const struct block_address *address, enum caching caching) {
     struct block *block = block_cache_find(&reader->cache, file->number, address->offset);
     int r;
 
@@ -23,7 +25,8 @@ static struct block *get_block(struct file_reader *reader, const struct file *fi
         r = pages_damaged(reader->pages, file, "a block is invalid");
     if (r != 0)
         return block_unref(block);
-    if (caches)
+    if (caching == CACHE_ALWAYS ||
+        (caching == CACHE_IF_ADMITTED && block_cache_admits(&reader->cache, block)))
         block_cache_add(&reader->cache, block);
     return block;
 }
@@ -34,7 +37,7 @@ int file_may_have(struct file_reader *reader, const struct file *file, uint32_t 
         .offset = file->filter_offset + first * FILTER_LINE_SIZE,
         .size = MIN(file->filter_lines - first, FILTER_BLOCK_LINES) * FILTER_LINE_SIZE,
     };
-    struct block *block = get_block(reader, file, &address, true);
+    struct block *block = get_block(reader, file, &address, CACHE_ALWAYS);
     bool found;
 
     if (!block)
@@ -52,6 +55,7 @@ void file_cursor_deinit(struct file_cursor *cursor) {
 /* Loads the block that the level above points to. */
 static int load_level(struct file_cursor *cursor, size_t level) {
     struct block_address address = cursor->file->root;
+    enum caching of_data = cursor->reads_once ? CACHE_NEVER : CACHE_IF_ADMITTED;
     struct block **block = &cursor->blocks[level];
 
     if (level != LEVEL_ROOT) {
@@ -66,7 +70,7 @@ static int load_level(struct file_cursor *cursor, size_t level) {
         return 0;
     block_unref(*block);
     *block = get_block(cursor->reader, cursor->file, &address,
-                       level != LEVEL_DATA || !cursor->reads_once);
+                       level == LEVEL_DATA ? of_data : CACHE_ALWAYS);
     return *block ? 0 : -EIO;
 }
 
