@@ -34,6 +34,11 @@ static bool is_full(const struct file_writer *writer, const struct block_builder
     return block->data.size + block->key_bytes + more >= writer->page_size / 2;
 }
 
+/* The index repeats the last key of each block, which must not double the size of long keys. */
+static bool outweighs_key(const struct block_builder *block, size_t more) {
+    return block->data.size + block->key_bytes + more >= 16 * block->last.key.bytes.size;
+}
+
 /* `tail` is the end of the last payload, which saves copying a large value into the builder. */
 static int write_block(struct file_writer *writer, struct block_builder *block, struct bytes tail,
                        struct block_address *ret) {
@@ -88,7 +93,7 @@ int file_writer_add(struct file_writer *writer, const struct row_key *key, struc
         return r;
     block_builder_add(&writer->data, key, header.size + value.size);
     buffer_append(&writer->data.data, header.data, header.size);
-    if (is_full(writer, &writer->data, value.size))
+    if (is_full(writer, &writer->data, value.size) && outweighs_key(&writer->data, value.size))
         return write_data(writer, value);
     buffer_append(&writer->data.data, value.data, value.size);
     return 0;
