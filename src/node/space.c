@@ -38,10 +38,12 @@ static bool is_waiting(const struct node *node) {
 
 /* The end of a lease cannot be refused. Before it frees anything, it writes two tombstones for each
  * key, whose name is also that of a shared record. */
-uint64_t space_reserved(const struct node *node) {
-    uint64_t names = MIN(state_get_room(node->state).shared_names, LEASE_BYTES_MAX);
+static uint64_t bytes_to_end_lease(const struct node *node) {
+    return MIN(state_get_room(node->state).shared_names, LEASE_BYTES_MAX) * 5 / 2;
+}
 
-    return MAX(node->space.reserve, node->space.reserve / 2 + names * 5 / 2);
+uint64_t space_reserved(const struct node *node) {
+    return MAX(node->space.reserve, node->space.reserve / 2 + bytes_to_end_lease(node));
 }
 
 /* Bytes that the state may grow by. To end, an alarm needs an eighth more than the reserve, so that
@@ -136,9 +138,10 @@ static uint64_t find_ballast(const struct node *node) {
     const struct space *space = &node->space;
     uint64_t size = ballast_size(node->directory.ballast);
     uint64_t left = space->alarm ? LOG_MIN : space->reserve + space->reserve / 4;
-    uint64_t for_table =
-        space->ballast.full > 0 && has_plenty(space) ? TABLE_FACTOR * node->limits.table_bytes : 0;
-    uint64_t full = space->ballast.full + for_table, lacks = full > size ? full - size : 0;
+    uint64_t for_flush = MAX(TABLE_FACTOR * node->limits.table_bytes, bytes_to_end_lease(node));
+    uint64_t full =
+        space->ballast.full + (space->ballast.full > 0 && has_plenty(space) ? for_flush : 0);
+    uint64_t lacks = full > size ? full - size : 0;
 
     if (space->free == UINT64_MAX || space->free <= left)
         return size;

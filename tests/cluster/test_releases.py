@@ -327,7 +327,7 @@ def test_a_mixed_cluster_bounds_its_history_and_reports_the_same_events(released
     new.settings = (*new.settings, "[Raft]", "HistoryBytes=1M")
     new.write_configuration()
     restart_as(new, RAFTKVD)
-    cluster.change("transfer_leadership", name=new.name)
+    make_leader(cluster, new)
     everything, events = raftkv.KeyRange(), []
     with new.client() as client:
         first = [client.put(b"%03d" % i, b"value").revision for i in range(250)][0]

@@ -73,12 +73,15 @@ def test_a_large_delete_on_a_full_disk_makes_room_across_a_restart(node, deleted
 
 
 @pytest.mark.parametrize(
-    "count, key_size, size",
-    [(4000, 4000, 0), pytest.param(100_000, 20, 500, marks=pytest.mark.long)],
-    ids=["long keys", "small values"],
+    "count, key_size, size, disk_size",
+    [
+        pytest.param(5000, 4000, 0, 200, id="long keys"),
+        pytest.param(16_000, 4000, 0, 480, id="64 MB of keys", marks=pytest.mark.long),
+        pytest.param(100_000, 20, 500, 224, id="small values", marks=pytest.mark.long),
+    ],
 )
-def test_a_full_node_ends_a_lease_whose_history_does_not_fit(node, count, key_size, size):
-    with own_disk(node, 224 * MIB):
+def test_a_full_node_ends_a_lease_whose_history_does_not_fit(node, count, key_size, size, disk_size):
+    with own_disk(node, disk_size * MIB):
         node.start()
         with node.client() as client:
             lease = client.call("grant_lease", ttl_ms=3_600_000).lease
