@@ -13,7 +13,7 @@ import pytest
 from client import Refused
 from cluster import RAFTKVD, Node, make_directory, run
 from protocol import raftkv
-from releases import LATEST, build_release
+from releases import LATEST, REPOSITORY, build_release
 from small_disks import MIB, needs_mounts, own_disk
 from waiting import BUILD, LIMIT, wait_until
 from watching import Ended, Watch
@@ -280,3 +280,20 @@ def test_a_lack_of_space_is_reported_before_anything_changes(node, original):
         node.start()
         assert node.contents() == original.contents
         node.stop()
+
+
+@pytest.mark.parametrize("outcome, restarted", [("follower", "a b"), ("Cannot migrate the state", "a")])
+def test_the_package_waits_for_a_migration_and_stops_at_a_failed_one(directory, outcome, restarted):
+    script = (REPOSITORY / "debian/raftkv.postinst").read_text()
+    functions = re.findall(r"^\w+\(\) {.*?^}", script, re.M | re.S)
+    mocks = f"""
+        timeout() {{ [ "$4" = a ] || [ -e waited ] || exit 9; echo "$4" >> restarted; return 124; }}
+        sleep() {{ touch waited; }}
+        systemctl() {{
+            if [ "$2" = list-units ]; then echo a; echo b
+            elif [ -e waited ]; then echo 'StatusText={outcome}'
+            else echo 'StatusText=migrating the state'; echo ActiveState=activating
+            fi
+        }}"""
+    run("sh", "-c", "\n".join([mocks, *functions, "restart_nodes"]), cwd=directory, check=True)
+    assert (directory / "restarted").read_text().split() == restarted.split()
