@@ -54,7 +54,8 @@ terminal and as a service.
 
 *--verify*
 	Read the entire data directory of a stopped node, print a summary or all problems found, and exit. The exit status is 0
-	only if the directory is intact. Progress is shown on a terminal.
+	only if the directory is intact. Progress is shown on a terminal. The state of an earlier release is left as it is,
+	whereas a start or *--recover* migrates it to the current format, which that release cannot open.
 
 *--restore*=_FILE_
 	Restore a file written by *raftkvctl backup* and exit. The data directory must be empty or missing. The node becomes
