@@ -48,6 +48,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_RENEWAL_WITHOUT_ROUND] = "renewal-without-round",
     [DEFECT_RENEWAL_KEEPS_SAVED_EXPIRY] = "renewal-keeps-saved-expiry",
     [DEFECT_ANSWERS_NOT_IN_SNAPSHOTS] = "answers-not-in-snapshots",
+    [DEFECT_HISTORY_NOT_IN_SNAPSHOTS] = "history-not-in-snapshots",
     [DEFECT_RANGE_REMOVED_LATE] = "range-removed-late",
     [DEFECT_PROGRESS_WHILE_BEHIND] = "progress-while-behind",
     [DEFECT_DELETE_HIDDEN_BY_PUT] = "delete-hidden-by-put",

@@ -155,6 +155,7 @@ foreach defect, how : {
   'renewal-without-round': ['150', '--faults=pause,block'],
   'renewal-keeps-saved-expiry': ['100'],
   'answers-not-in-snapshots': ['60', '--faults=lag'],
+  'history-not-in-snapshots': ['60', '--faults=lag'],
   'range-removed-late': ['200'],
   'progress-while-behind': ['60'],
   'delete-hidden-by-put': ['200'],

@@ -59,7 +59,7 @@ static int load_chunk(struct loader *loader, const struct snapshot_chunk *chunk)
         r = load_record(loader, &chunk->records[i]);
     for (size_t i = 0; r == 0 && i < chunk->shared_count; i++)
         r = load_shared(loader, &chunk->shared[i]);
-    for (size_t i = 0; r == 0 && i < chunk->old_count; i++)
+    for (size_t i = 0; r == 0 && i < chunk->old_count && !DEFECT(HISTORY_NOT_IN_SNAPSHOTS); i++)
         r = load_record(loader, &chunk->old_versions[i]);
     for (size_t i = 0; r == 0 && i < chunk->changes_count; i++)
         r = load_changes(loader, &chunk->changes[i]);
