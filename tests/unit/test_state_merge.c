@@ -190,7 +190,7 @@ static void scattered_deletes_of_large_values_return_space_with_little_scratch(v
 
 static void scattered_deletes_of_small_values_return_space_with_little_scratch(void **fixture) {
     (void)fixture;
-    check_space_returns(10000, 400);
+    check_space_returns(12000, 300);
 }
 
 static void a_view_and_a_pin_keep_their_files_until_they_end(void **fixture) {

@@ -68,37 +68,45 @@ int lookup_old(struct file_reader *reader, const struct layout *layout, struct b
     return r == 0 && found->row.record.modify_revision > revision ? ERROR_NOT_FOUND : r;
 }
 
+static int compare_id(const void *wanted, const void *entry) {
+    const struct file *file = ((const struct file_entry *)entry)->file;
+    uint64_t id = *(const uint64_t *)wanted;
+
+    return (id > file->last.key.number) - (id < file->first.key.number);
+}
+
 struct file_entry *lookup_value_file(const struct layout *layout, uint64_t id) {
-    return covering(&layout->values, &(struct row_key){SPACE_VALUES, .number = id});
+    const struct file_list *values = &layout->values;
+
+    if (values->count == 0)
+        return NULL;
+    return bsearch(&id, values->items, values->count, sizeof *values->items, compare_id);
 }
 
-void value_encode_header(const struct row *row, struct buffer *ret) {
-    uint8_t numbers[2 * VARINT_SIZE_MAX];
-    uint8_t *end =
-        varint_put(varint_put(numbers, row->record.modify_revision), row->key.bytes.size);
+void owner_encode(const struct row *row, struct buffer *to) {
+    uint8_t numbers[4 * VARINT_SIZE_MAX];
+    uint8_t *end = varint_put(varint_put(numbers, row->value_id), row->record.modify_revision);
 
-    ret->size = 0;
-    buffer_append(ret, numbers, (size_t)(end - numbers));
-    buffer_append(ret, row->key.bytes.data, row->key.bytes.size);
+    end = varint_put(varint_put(end, row->record.value_size), row->key.bytes.size);
+    buffer_append(to, numbers, (size_t)(end - numbers));
+    buffer_append(to, row->key.bytes.data, row->key.bytes.size);
 }
 
-int value_decode(const struct file_cursor *cursor, struct row *ret) {
-    struct bytes rest = file_cursor_payload(cursor);
-    uint64_t size;
+bool owner_decode(struct bytes *rest, struct row *ret) {
+    uint64_t value_size, size;
 
-    *ret = (struct row){.value_id = file_cursor_key(cursor).number};
-    if (!varint_take(&rest, &ret->record.modify_revision) || !varint_take(&rest, &size) ||
-        size > rest.size)
-        return pages_damaged(cursor->reader->pages, cursor->file, "a value is invalid");
-    ret->key = (struct row_key){SPACE_KEYS, {rest.data, size}, ROW_CURRENT};
-    ret->record.value = rest.data + size;
-    ret->record.value_size = rest.size - size;
-    return 0;
+    *ret = (struct row){0};
+    if (!varint_take(rest, &ret->value_id) || !varint_take(rest, &ret->record.modify_revision) ||
+        !varint_take(rest, &value_size) || !varint_take(rest, &size) || size > rest->size)
+        return false;
+    ret->key = (struct row_key){SPACE_KEYS, {rest->data, size}, ROW_CURRENT};
+    ret->record.value_size = value_size;
+    *rest = (struct bytes){rest->data + size, rest->size - size};
+    return true;
 }
 
 int lookup_value(struct file_cursor *cursor, const struct layout *layout, struct row *row) {
     const struct file_entry *entry = lookup_value_file(layout, row->value_id);
-    struct row stored;
     int r;
 
     if (!entry)
@@ -108,14 +116,12 @@ int lookup_value(struct file_cursor *cursor, const struct layout *layout, struct
         file_cursor_deinit(cursor);
     cursor->file = entry->file;
     r = file_cursor_seek(cursor, &(struct row_key){SPACE_VALUES, .number = row->value_id}, false);
-    if (r == 0)
-        r = value_decode(cursor, &stored);
     if (r < 0)
         return r;
-    if (r != 0 || stored.value_id != row->value_id ||
-        stored.record.value_size != row->record.value_size)
+    if (r != 0 || file_cursor_key(cursor).number != row->value_id ||
+        file_cursor_payload(cursor).size != row->record.value_size)
         return pages_damaged(cursor->reader->pages, entry->file, "a value is missing");
-    row->record.value = stored.record.value;
+    row->record.value = file_cursor_payload(cursor).data;
     return 0;
 }
 

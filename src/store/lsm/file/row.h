@@ -11,6 +11,7 @@ enum row_space {
     SPACE_CHANGES, /* bytes: a revision, big-endian; number: the place within it */
     SPACE_SIZES,   /* number: a revision; see history_bytes_after() */
     SPACE_VALUES,  /* number: the id of a large value */
+    SPACE_OWNERS,  /* the same; see owner_encode() */
 };
 
 /* The number of a key's current version, and of a shared record. */

@@ -20,7 +20,7 @@ struct lsm_sizes lsm_sizes_for(size_t file_size) {
 
     while (sizes.page > PAGE_SIZE_MIN && sizes.page > sizes.file / 16)
         sizes.page /= 2;
-    sizes.large_value = sizes.page / 16;
+    sizes.large_value = sizes.page * 5 / 128;
     return sizes;
 }
 
@@ -90,9 +90,9 @@ int step_add_value(struct merge_step *step, const struct row *row) {
 
     step->writer.file->weight += weight;
     step_count_progress(step, weight);
-    value_encode_header(row, &step->buffer);
+    owner_encode(row, &step->buffer);
     return file_writer_add(&step->writer, &(struct row_key){SPACE_VALUES, .number = row->value_id},
-                           buffer_bytes(&step->buffer),
+                           (struct bytes){0},
                            (struct bytes){row->record.value, row->record.value_size});
 }
 
@@ -134,10 +134,28 @@ static int add_sizes(struct merge_step *step) {
     return r;
 }
 
+static int add_owners(struct merge_step *step) {
+    struct bytes rest = buffer_bytes(&step->buffer);
+    int r = 0;
+
+    while (r == 0 && rest.size > 0) {
+        struct bytes owner = rest;
+        struct row row;
+
+        check(owner_decode(&rest, &row));
+        owner.size -= rest.size;
+        r = file_writer_add(&step->writer, &(struct row_key){SPACE_OWNERS, .number = row.value_id},
+                            owner, (struct bytes){0});
+    }
+    return r;
+}
+
 int step_finish_file(struct merge_step *step, struct file_list *list, size_t index) {
     struct file *file = step->writer.file;
     int r = file->kind == FILE_HISTORY ? add_sizes(step) : 0;
 
+    if (file->kind == FILE_VALUES)
+        r = add_owners(step);
     if (r == 0 && file->rows > 0)
         r = file_writer_finish(&step->writer);
     if (r == 0 && file->rows > 0) {

@@ -36,24 +36,34 @@ static int find_owner(struct merge_step *step, const struct row *value) {
     return r == 0 && found.row.value_id != value->value_id ? ERROR_NOT_FOUND : r;
 }
 
+static int copy_if_live(struct merge_step *step, const struct file_entry *entry, struct bytes owner,
+                        struct file_cursor *values) {
+    struct row value;
+    int r;
+
+    if (!owner_decode(&owner, &value))
+        return pages_damaged(step->reader->pages, entry->file, "the owner of a value is invalid");
+    r = entry->dead > 0 ? find_owner(step, &value) : 0;
+    if (r == ERROR_NOT_FOUND) {
+        step_count_progress(step, value.record.value_size / READ_FILES_MAX);
+        return 0;
+    }
+    if (r == 0)
+        r = lookup_value(values, step->layout, &value);
+    return r != 0 ? r : step_add_value(step, &value);
+}
+
 static int copy_live_values(struct merge_step *step, const struct file_entry *entry) {
-    _cleanup_(file_cursor_deinit) struct file_cursor cursor = {step->reader, entry->file,
+    _cleanup_(file_cursor_deinit) struct file_cursor owners = {step->reader, entry->file,
                                                                .reads_once = true};
+    _cleanup_(file_cursor_deinit) struct file_cursor values = owners;
     uint64_t expected = step->writer.file->weight + live_weight(entry);
-    int r = file_cursor_seek(&cursor, &entry->file->first.key, false);
+    int r = file_cursor_seek(&owners, &(struct row_key){.space = SPACE_OWNERS}, false);
 
     while (r == 0) {
-        struct row value;
-
-        r = value_decode(&cursor, &value);
-        if (r == 0 && entry->dead > 0)
-            r = find_owner(step, &value);
+        r = copy_if_live(step, entry, file_cursor_payload(&owners), &values);
         if (r == 0)
-            r = step_add_value(step, &value);
-        else
-            step_count_progress(step, value.record.value_size / READ_FILES_MAX);
-        if (r >= 0)
-            r = file_cursor_step(&cursor, false);
+            r = file_cursor_step(&owners, false);
     }
     if (r < 0)
         return r;
