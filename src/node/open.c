@@ -5,6 +5,7 @@
 
 #include "base/defect.h"
 #include "node/node_internal.h"
+#include "store/state/current.h"
 #include "upgrade/upgrade.h"
 
 enum {
@@ -198,6 +199,12 @@ static int open_stores(struct node *node, const struct node_options *options,
 
 /* Whatever went wrong without a sentence of its own gets one. */
 static int name_failure(int result, const struct node *node, struct failure *failure) {
+    char message[256] = "";
+
+    if (result < 0 && node->state)
+        state_last_message(node->state, message, sizeof message);
+    if (message[0])
+        return failure_set(failure, ERROR_INTERNAL, "%s. " STATE_REJOIN, message);
     if (result < 0)
         return failure_set(failure, ERROR_INTERNAL, "%s can't be opened: %s.",
                            node->directory.path ? node->directory.path : "The data directory",

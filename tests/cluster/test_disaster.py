@@ -495,6 +495,17 @@ def test_a_node_ends_when_it_reads_a_damaged_page(make_cluster):
     cluster.assert_serves()
 
 
+def test_a_start_names_the_damaged_file_that_it_reads(make_node):
+    node = make_node(bootstrap=True)
+    node.start()
+    with node.client() as client:
+        client.call("grant_lease", ttl_ms=60000)
+    node.stop()
+    for keys in node.data.glob("state/state-1/*.keys"):
+        flip(keys, 8192 + 100)
+    assert ".keys is damaged" in raftkvd(node, "--bus=none", status=1)
+
+
 def test_verification_finds_a_flipped_byte_wherever_it_is(make_node):
     node = make_node(bootstrap=True)
     node.start()
