@@ -11,6 +11,7 @@
 
 #include "base/limits.h"
 #include "base/memory.h"
+#include "store/state/history.h"
 #include "system_calls.h"
 
 static int setup(void **fixture) {
@@ -192,7 +193,7 @@ static bool note(void *data, const uint8_t *key, size_t key_size,
 
     assert_true(key_size > 0);
     assert_true(record->value_size <= 1);
-    seen->order[seen->count++] = record->value_size ? (char)record->value[0] : '.';
+    seen->order[seen->count++] = record->value ? (char)record->value[0] : '.';
     (void)key;
     return seen->count != seen->stop_after;
 }
@@ -204,6 +205,7 @@ static void a_walk_goes_in_byte_order(void **fixture) {
     } keys[] = {{"\0", 1}, {"\0\0", 2}, {"\0a", 2},  {"a", 1},    {"a\0", 2},
                 {"ab", 2}, {"\x7f", 1}, {"\x80", 1}, {"\xff", 1}, {"\xff\xff", 2}};
     struct state *state = open_state(*fixture, 0);
+    const struct state_scan headers = {.from = {(const uint8_t *)"a", 1}, .headers_only = true};
     struct seen seen = {0};
 
     assert_int_equal(state_walk(state, NULL, 0, note, &seen), 0);
@@ -230,7 +232,7 @@ static void a_walk_goes_in_byte_order(void **fixture) {
     assert_int_equal(state_walk(state, "a", 1, note, &seen), 0);
     assert_string_equal(seen.order, "345");
     seen = (struct seen){0};
-    assert_int_equal(state_walk_headers(state, "a", 1, note, &seen), 0);
+    assert_int_equal(state_scan(state, &headers, note, &seen), 0);
     assert_string_equal(seen.order, ".......");
     state_close(state);
 }

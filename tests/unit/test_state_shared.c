@@ -164,7 +164,6 @@ static void assert_leased(const struct state_record *record, size_t i, bool head
 
 struct leased_walk {
     size_t next;
-    bool header;
 };
 
 static bool check_leased(void *data, const uint8_t *key, size_t key_size,
@@ -173,14 +172,14 @@ static bool check_leased(void *data, const uint8_t *key, size_t key_size,
 
     assert_int_equal(key_size, 1);
     assert_int_equal(*key, walk->next);
-    assert_leased(record, walk->next++, walk->header);
+    assert_leased(record, walk->next++, false);
     return true;
 }
 
 static void records_keep_their_lease(void **fixture) {
     enum { COUNT = sizeof leased / sizeof *leased };
     struct state *state = open_state(*fixture, 0);
-    struct leased_walk whole = {0}, headers = {.header = true};
+    struct leased_walk whole = {0};
 
     assert_int_equal(state_begin(state), 0);
     for (uint8_t i = 0; i < (uint8_t)COUNT; i++)
@@ -196,8 +195,6 @@ static void records_keep_their_lease(void **fixture) {
     }
     assert_int_equal(state_walk(state, NULL, 0, check_leased, &whole), 0);
     assert_int_equal(whole.next, COUNT);
-    assert_int_equal(state_walk_headers(state, NULL, 0, check_leased, &headers), 0);
-    assert_int_equal(headers.next, COUNT);
     state_close(state);
 }
 

@@ -135,14 +135,6 @@ typedef bool (*state_visit)(void *data, const uint8_t *key, size_t key_size,
                             const struct state_record *record);
 int state_walk(struct state *state, const void *from, size_t from_size, state_visit visit,
                void *data);
-/* The same without reading the values: value_size is 0. */
-int state_walk_headers(struct state *state, const void *from, size_t from_size, state_visit visit,
-                       void *data);
-/* Walks the other way, from the last key before `before`; size 0: from the last of all. */
-int state_walk_back(struct state *state, const void *before, size_t before_size, state_visit visit,
-                    void *data);
-int state_walk_back_headers(struct state *state, const void *before, size_t before_size,
-                            state_visit visit, void *data);
 
 /* Bytes of memory in the table that transactions change. Its flush writes about as many. */
 uint64_t state_weight(const struct state *state);

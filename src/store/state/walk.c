@@ -4,7 +4,6 @@
 #include "base/check.h"
 
 struct adapter {
-    state_visit visit;
     state_visit_shared visit_shared;
     void *data;
 };
@@ -12,37 +11,6 @@ struct adapter {
 int state_walk(struct state *state, const void *from, size_t from_size, state_visit visit,
                void *data) {
     return state_scan(state, &(struct state_scan){.from = {from, from_size}}, visit, data);
-}
-
-int state_walk_back(struct state *state, const void *before, size_t before_size, state_visit visit,
-                    void *data) {
-    struct state_scan scan = {.before = {before, before_size}, .backwards = true};
-
-    return state_scan(state, &scan, visit, data);
-}
-
-static bool visit_header(void *data, const uint8_t *key, size_t key_size,
-                         const struct state_record *record) {
-    const struct adapter *adapter = data;
-    struct state_record header = *record;
-
-    header.value_size = 0;
-    return adapter->visit(adapter->data, key, key_size, &header);
-}
-
-int state_walk_headers(struct state *state, const void *from, size_t from_size, state_visit visit,
-                       void *data) {
-    struct state_scan scan = {.from = {from, from_size}, .headers_only = true};
-
-    return state_scan(state, &scan, visit_header, &(struct adapter){.visit = visit, .data = data});
-}
-
-int state_walk_back_headers(struct state *state, const void *before, size_t before_size,
-                            state_visit visit, void *data) {
-    struct state_scan scan = {
-        .before = {before, before_size}, .backwards = true, .headers_only = true};
-
-    return state_scan(state, &scan, visit_header, &(struct adapter){.visit = visit, .data = data});
 }
 
 static bool visit_shared(void *data, const uint8_t *key, size_t key_size,
