@@ -135,10 +135,10 @@ foreach defect, how : {
   'damage-accepted': ['30'],
   'write-sent-twice': ['60'],
   'cut-before-flush': ['50'],
-  'manifest-before-files': ['300', '--faults=crash,crash-all'],
-  'switch-not-atomic': ['250', '--faults=crash,lag'],
+  'manifest-before-files': ['30', '--faults=crash,crash-all'],
+  'switch-not-atomic': ['400', '--faults=crash,lag'],
   'log-not-reset': ['100', '--faults=crash,lag'],
-  'view-sees-later-writes': ['200', '--faults=slow,lag'],
+  'view-sees-later-writes': ['300', '--faults=slow,lag'],
   'removed-counts': ['400', '--faults=slow,block,heal'],
   'wiped-under-old-id': ['700', '--faults=wipe,crash,block'],
   'cache-without-limit': ['30'],
@@ -163,7 +163,7 @@ foreach defect, how : {
   'old-roles-trusted': ['600'],
   'hash-of-latest-revision': ['60'],
   'frozen-table-not-read': ['30'],
-  'merge-drops-tombstones': ['150', '--faults=crash,crash-all'],
+  'merge-drops-tombstones': ['30'],
   'farewell-to-all': ['1500', '--seconds=10', '--faults=stop,break,block,heal'],
 }
   options = []

@@ -71,8 +71,9 @@ unsigned model_key_of(const ProtobufCBinaryData *data) {
 
     must(data->len == 3, "a key that no client wrote");
     memcpy(text, data->data, data->len);
-    must(sscanf(text, "k%02u", &key) == 1 && key < MODEL_KEYS_MAX, "a key that no client wrote: %s",
-         text);
+    key = (unsigned)(10 * (text[1] - '0') + text[2] - '0');
+    must(text[0] == 'k' && strspn(text + 1, "0123456789") == 2 && key < MODEL_KEYS_MAX,
+         "a key that no client wrote: %s", text);
     return key;
 }
 

@@ -532,8 +532,7 @@ static void look_at_state(struct machine *machine) {
     disk_faults(machine->disk)->read_fails = 0; /* its reads are those of the node */
     r = state_hash(machine->node->state, &hash);
     disk_faults(machine->disk)->read_fails = reads;
-    /* To read a page Berkeley DB may have to write another one; when it can't, the node meets that
-     * next. */
+    /* A switch to another state may have failed; the node meets that next. */
     if (r < 0 && machine->disk_trouble)
         return;
     must(r == 0, "%s can't read its state", machine->name);
