@@ -154,6 +154,8 @@ static int run(struct state *state) {
     file_list_add_totals(&step->created, &created);
     maintenance->written = created.size;
     step_end(step, r == 0);
+    if (r != 0)
+        file_list_clear_marks(&state->layout->values);
     return r;
 }
 

@@ -2,6 +2,8 @@
 
 #include <inttypes.h>
 
+enum { MARKED_IDS_MAX = 32768 }; /* more than a flush writes to one file */
+
 static const char *const suffixes[FILE_KINDS] = {".keys", ".history", ".values"};
 
 struct file *file_new(enum file_kind kind) {
@@ -21,8 +23,27 @@ struct file *file_unref(struct file *file) {
         return NULL;
     saved_key_deinit(&file->first);
     saved_key_deinit(&file->last);
+    free(file->dead_marks);
     free(file);
     return NULL;
+}
+
+void file_mark_dead(struct file *file, uint64_t id) {
+    uint64_t span = file->last.key.number - file->first.key.number,
+             bit = id - file->first.key.number;
+
+    if (span >= MARKED_IDS_MAX)
+        return;
+    if (!file->dead_marks)
+        file->dead_marks = xcalloc(span / 8 + 1, 1);
+    file->dead_marks[bit / 8] |= 1U << bit % 8;
+}
+
+bool file_is_marked_dead(const struct file *file, uint64_t id) {
+    uint64_t bit = id - file->first.key.number;
+
+    return file->dead_marks && id >= file->first.key.number && id <= file->last.key.number &&
+           file->dead_marks[bit / 8] & 1U << bit % 8;
 }
 
 char *file_path(const struct file *file, const char *directory) {
@@ -73,6 +94,11 @@ struct file_list file_list_copy(const struct file_list *list) {
         copy.items[i].dead = list->items[i].dead;
     }
     return copy;
+}
+
+void file_list_clear_marks(const struct file_list *list) {
+    for (size_t i = 0; i < list->count; i++)
+        free(TAKE(list->items[i].file->dead_marks));
 }
 
 void file_list_deinit(struct file_list *list) {

@@ -27,12 +27,19 @@ struct file {
     uint64_t first_modify;        /* no version is visible before this revision */
     uint64_t version_bytes;
     uint64_t large_values; /* versions that refer to one */
+
+    uint8_t *dead_marks; /* of a value file, see file_mark_dead(); only steps use it */
 };
 
 struct file *file_new(enum file_kind kind);
 struct file *file_ref(struct file *file);
 /* Frees only memory. Takes NULL; returns NULL. */
 struct file *file_unref(struct file *file);
+
+/* Remembers in memory that a value is dead, which saves garbage collection a lookup. A value
+ * without a mark may be dead too. */
+void file_mark_dead(struct file *file, uint64_t id);
+bool file_is_marked_dead(const struct file *file, uint64_t id);
 
 /* The caller frees it. */
 char *file_path(const struct file *file, const char *directory);
@@ -53,6 +60,8 @@ void file_list_append(struct file_list *list, struct file *file);
 void file_list_append_all(struct file_list *list, const struct file_list *from);
 void file_list_remove(struct file_list *list, size_t index);
 struct file_list file_list_copy(const struct file_list *list);
+/* Required after a failed step, whose values are still referred to. */
+void file_list_clear_marks(const struct file_list *list);
 void file_list_deinit(struct file_list *list);
 /* In a list in key order: the index of the first file that ends at or after `key`, or the count. */
 size_t file_list_search(const struct file_list *list, const struct row_key *key);

@@ -174,6 +174,7 @@ void step_release_value(struct merge_step *step, const struct row *row) {
         return;
     entry = lookup_value_file(step->layout, row->value_id);
     check(entry);
+    file_mark_dead(entry->file, row->value_id);
     entry->dead += weight_of(row->key.bytes.size, row->record.value_size);
     check(entry->dead <= entry->file->weight);
 }

@@ -43,6 +43,8 @@ static int copy_if_live(struct merge_step *step, const struct file_entry *entry,
 
     if (!owner_decode(&owner, &value))
         return pages_damaged(step->reader->pages, entry->file, "the owner of a value is invalid");
+    if (file_is_marked_dead(entry->file, value.value_id))
+        return 0;
     r = entry->dead > 0 ? find_owner(step, &value) : 0;
     if (r == ERROR_NOT_FOUND) {
         step_count_progress(step, value.record.value_size / READ_FILES_MAX);
