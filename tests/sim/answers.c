@@ -5,6 +5,7 @@
 
 #include "base/memory.h"
 #include "model.h"
+#include "proto/transactions.h"
 #include "world.h"
 
 /* What an operation sees: the state before it, and what it has written itself. */
@@ -58,15 +59,15 @@ static void check_put(struct view *view, const Raftkv__V1__PutRequest *put,
                       const Raftkv__V1__PutResponse *answer) {
     unsigned key = model_key_of(&put->key);
     const struct version *now = model_at(key, view->revision);
+    ProtobufCBinaryData value = put->ignore_value ? look(view, key, false)->value : put->value;
 
     must(answer->revision == view->revision && answer->created == !existed(view, key),
          "the answer to #%" PRIu64 " says that k%02u %s before revision %" PRIu64, view->number,
          key, answer->created ? "did not exist" : "existed", answer->revision);
     if (put->previous)
         check_item(view, key, answer->previous, false);
-    must(now->revision == view->revision && now->operation == view->number &&
-             now->value.len == put->value.len &&
-             memcmp(now->value.data, put->value.data, put->value.len) == 0,
+    must(now->revision == view->revision && now->value.len == value.len &&
+             memcmp(now->value.data, value.data, value.len) == 0,
          "revision %" PRIu64 " did not put k%02u, as the answer to #%" PRIu64 " says",
          view->revision, key, view->number);
     view->written |= (uint64_t)1 << key;
@@ -105,8 +106,18 @@ static void check_delete(struct view *view, const Raftkv__V1__DeleteRequest *del
 
 /* ---- reads ---- */
 
+/* A read of the past says nothing about the present, so it gets a view of its own. */
+static struct view *view_at(struct view *view, uint64_t revision, struct view *past) {
+    must(revision <= view->before, "#%" PRIu64 " has read a future revision", view->number);
+    *past = (struct view){.number = view->number, .before = revision, .revision = revision};
+    return revision > 0 ? past : view;
+}
+
 static void check_get(struct view *view, const Raftkv__V1__GetRequest *get,
                       const Raftkv__V1__GetResponse *answer) {
+    struct view past;
+
+    view = view_at(view, get->revision, &past);
     must(answer->revision == view->revision, "the answer to #%" PRIu64 " has revision %" PRIu64,
          view->number, answer->revision);
     check_item(view, model_key_of(&get->key), answer->item, false);
@@ -116,10 +127,16 @@ uint64_t answers_first_page(const Raftkv__V1__ListRequest *list) {
     return model_keys_in(list->prefix, list->from, list->to);
 }
 
+static uint64_t item_bytes(const Raftkv__V1__ListRequest *list, const struct version *version) {
+    bool holds_value = !list->keys_only || list->sort == RAFTKV__V1__SORT_TARGET__SORT_TARGET_VALUE;
+
+    return 3 + (holds_value ? version->value.len : 0);
+}
+
 /* Whether the next key still belongs to the page, of which so much is there. */
 static bool has_room(const Raftkv__V1__ListRequest *list, size_t count, uint64_t bytes,
                      const struct version *next) {
-    uint64_t more = 3 + (list->keys_only ? 0 : next->value.len);
+    uint64_t more = item_bytes(list, next);
 
     if (count == 0)
         return true;
@@ -128,27 +145,69 @@ static bool has_room(const Raftkv__V1__ListRequest *list, size_t count, uint64_t
     return list->count_only || list->max_bytes == 0 || bytes + more <= list->max_bytes;
 }
 
+static bool passes_filters(const Raftkv__V1__ListRequest *list, const struct version *version) {
+    return version->create_revision >= list->min_create_revision &&
+           version->create_revision <= (list->max_create_revision ?: UINT64_MAX) &&
+           version->revision >= list->min_modify_revision &&
+           version->revision <= (list->max_modify_revision ?: UINT64_MAX);
+}
+
+/* Orders all keys as the list does, with a stable insertion sort. */
+static void order_keys(struct view *view, const Raftkv__V1__ListRequest *list,
+                       unsigned ret[static MODEL_KEYS_MAX]) {
+    const struct version *versions[MODEL_KEYS_MAX];
+
+    for (unsigned key = 0; key < MODEL_KEYS_MAX; key++) {
+        unsigned at = !list->sort && list->reverse ? MODEL_KEYS_MAX - 1 - key : key;
+
+        versions[key] = look(view, key, false);
+        for (; list->sort && at > 0; at--) {
+            int order = model_order(list->sort, versions[ret[at - 1]], versions[key]);
+
+            if (list->reverse ? order >= 0 : order <= 0)
+                break;
+            ret[at] = ret[at - 1];
+        }
+        ret[at] = key;
+    }
+}
+
+static void check_total(struct view *view, uint64_t keys, const Raftkv__V1__ListResponse *answer) {
+    uint64_t total = 0;
+
+    for (unsigned key = 0; key < MODEL_KEYS_MAX; key++)
+        total += keys >> key & 1 && look(view, key, false)->exists;
+    must(answer->total == total,
+         "the answer to #%" PRIu64 " has the total %" PRIu64 ", not %" PRIu64, view->number,
+         answer->total, total);
+}
+
 /* Returns the keys of the next page: those behind the last one of this page. */
 static uint64_t check_list(struct view *view, const Raftkv__V1__ListRequest *list, uint64_t page,
                            const Raftkv__V1__ListResponse *answer) {
-    uint64_t rest = 0, bytes = 0, last = 0;
+    uint64_t rest = 0, bytes = 0, unvisited = page, after_last = 0;
     size_t count = 0, told = list->count_only ? answer->count : answer->n_items;
+    unsigned order[MODEL_KEYS_MAX];
+    struct view past;
 
+    view = view_at(view, list->revision, &past);
+    order_keys(view, list, order);
+    if (list->with_total)
+        check_total(view, list->sort ? answers_first_page(list) : page, answer);
     for (unsigned i = 0; i < MODEL_KEYS_MAX; i++) {
-        unsigned key = list->reverse ? MODEL_KEYS_MAX - 1 - i : i;
+        unsigned key = order[i];
         const struct version *version = look(view, key, false);
 
+        unvisited &= ~((uint64_t)1 << key);
         if (!(page >> key & 1))
             continue;
-        if (!version->exists) {
+        if (!version->exists)
             look(view, key, !list->count_only);
+        if (!version->exists || !passes_filters(list, version))
             continue;
-        }
         if (!has_room(list, count, bytes, version)) {
-            rest = list->reverse ? page & (last - 1) : page & ~(2 * last - 1);
             /* As long as a member may know no transactions, a list goes on with this very key. */
-            if (answer->continuation.len == answer->next.len)
-                rest = page >> key << key;
+            rest = answer->continuation.len == answer->next.len ? page >> key << key : after_last;
             must(answer->next.len > 0 && model_key_of(&answer->next) == key,
                  "the answer to #%" PRIu64
                  " says that its next page begins elsewhere than at k%02u",
@@ -159,8 +218,8 @@ static uint64_t check_list(struct view *view, const Raftkv__V1__ListRequest *lis
              view->number, view->revision, key);
         if (!list->count_only)
             check_item(view, key, answer->items[count], list->keys_only);
-        bytes += 3 + (list->keys_only ? 0 : version->value.len);
-        last = (uint64_t)1 << key;
+        bytes += item_bytes(list, version);
+        after_last = unvisited;
         count++;
     }
     must(count == told && (answer->continuation.len > 0) == (rest != 0) &&
@@ -195,6 +254,9 @@ static void check_condition(struct view *view, const Raftkv__V1__Compare *only_i
     learn_from_compare(view, only_if, key);
 }
 
+static void check_transaction(struct view *view, const Raftkv__V1__TransactionRequest *transaction,
+                              const Raftkv__V1__TransactionResponse *answer);
+
 static void check_result(struct view *view, const Raftkv__V1__TransactionOperation *operation,
                          const Raftkv__V1__TransactionResult *result) {
     must((int)result->body_case == (int)operation->body_case,
@@ -208,6 +270,9 @@ static void check_result(struct view *view, const Raftkv__V1__TransactionOperati
         break;
     case RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT:
         check_put(view, operation->put, result->put);
+        break;
+    case RAFTKV__V1__TRANSACTION_OPERATION__BODY_TRANSACTION:
+        check_transaction(view, operation->transaction, result->transaction);
         break;
     default:
         check_delete(view, operation->delete_, result->delete_);
@@ -227,8 +292,9 @@ static void check_transaction(struct view *view, const Raftkv__V1__TransactionRe
     must(answer->n_results == count, "transaction #%" PRIu64 " has %zu results, not %zu",
          view->number, answer->n_results, count);
     for (size_t i = 0; holds && i < transaction->n_compares; i++)
-        learn_from_compare(view, transaction->compares[i],
-                           model_key_of(&transaction->compares[i]->key));
+        if (!transaction->compares[i]->range)
+            learn_from_compare(view, transaction->compares[i],
+                               model_key_of(&transaction->compares[i]->key));
     for (size_t i = 0; i < count; i++)
         check_result(view, (holds ? transaction->operations : transaction->otherwise)[i],
                      answer->results[i]);
@@ -243,9 +309,9 @@ static uint64_t revision_of(const Raftkv__V1__Response *response) {
     case RAFTKV__V1__RESPONSE__BODY_DELETE:
         return response->delete_->revision;
     case RAFTKV__V1__RESPONSE__BODY_GET:
-        return response->get->revision;
+        return response->get->current_revision ?: response->get->revision;
     case RAFTKV__V1__RESPONSE__BODY_LIST:
-        return response->list->revision;
+        return response->list->current_revision ?: response->list->revision;
     default:
         return response->transaction->revision;
     }
@@ -313,6 +379,33 @@ void answers_check_condition(const Raftkv__V1__Request *request, uint64_t since)
          "the condition of #%" PRIu64 " has held since revision %" PRIu64
          ", but the answer says that it did not",
          request->id, since);
+}
+
+/* Whether the operation reads at a revision from bounds[0] to bounds[1]. */
+static bool reads_within(const Raftkv__V1__TransactionOperation *operation, void *data) {
+    const uint64_t *bounds = data;
+    uint64_t revision = 0;
+
+    if (operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_GET)
+        revision = operation->get->revision;
+    if (operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_LIST)
+        revision = operation->list->revision;
+    return revision >= bounds[0] && revision <= bounds[1];
+}
+
+void answers_check_unreadable(const Raftkv__V1__Request *request, uint64_t first, uint64_t last) {
+    uint64_t revision = 0;
+    bool found;
+
+    if (request->body_case == RAFTKV__V1__REQUEST__BODY_GET)
+        revision = request->get->revision;
+    if (request->body_case == RAFTKV__V1__REQUEST__BODY_LIST)
+        revision = request->list->revision;
+    found = request->body_case == RAFTKV__V1__REQUEST__BODY_TRANSACTION
+                ? transaction_any(request->transaction, reads_within, (uint64_t[]){first, last})
+                : revision >= first && revision <= last;
+    must(found, "#%" PRIu64 " is refused, but reads no revision from %" PRIu64 " to %" PRIu64,
+         request->id, first, last);
 }
 
 /* ---- writes that come again ---- */

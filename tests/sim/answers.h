@@ -16,6 +16,8 @@ uint64_t answers_first_page(const Raftkv__V1__ListRequest *list);
 struct answer answers_check_missing(const Raftkv__V1__Request *request, uint64_t revision);
 /* COMPARE_FAILED does not say when the condition did not hold: at this revision or a later one. */
 void answers_check_condition(const Raftkv__V1__Request *request, uint64_t since);
+/* The request was refused for a compacted or future revision, which must be in this span. */
+void answers_check_unreadable(const Raftkv__V1__Request *request, uint64_t first, uint64_t last);
 /* A write of a session that was answered has come again: it gets the same answer, or an error that
  * says nothing of it. `before` is a copy of the first one. */
 Raftkv__V1__Response *answers_copy(const Raftkv__V1__Response *response);

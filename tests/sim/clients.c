@@ -8,8 +8,10 @@
 #include "answers.h"
 #include "base/check.h"
 #include "base/memory.h"
+#include "model_history.h"
 #include "node/node.h"
 #include "oracle.h"
+#include "proto/reason.h"
 #include "requests.h"
 #include "rights.h"
 #include "service/service.h"
@@ -118,6 +120,12 @@ static bool is_stale(const Raftkv__V1__Request *message) {
     return message->body_case == RAFTKV__V1__REQUEST__BODY_LIST && message->list->stale;
 }
 
+/* Of a stale get or list. If the node lacks the revision, the leader may answer instead. */
+static bool names_revision(const Raftkv__V1__Request *message) {
+    return (message->body_case == RAFTKV__V1__REQUEST__BODY_GET ? message->get->revision
+                                                                : message->list->revision) > 0;
+}
+
 static uint64_t min_revision(const Raftkv__V1__Request *message) {
     if (message->body_case == RAFTKV__V1__REQUEST__BODY_GET)
         return message->get->min_revision;
@@ -136,7 +144,7 @@ static void judge_time(const struct request *request, const struct answer *answe
         must(revision >= request->shown,
              "%s answered from revision %" PRIu64 ", but had shown %" PRIu64 " before",
              machine->name, revision, request->shown);
-        if (machine->shown < revision)
+        if (machine->shown < revision && !names_revision(request->message))
             machine->shown = revision;
         return;
     }
@@ -161,7 +169,10 @@ static uint64_t revision_in(const char *message) {
 
 /* Whether the state machine has said what became of a write, also when it was sent before. */
 static bool is_decided(const Raftkv__V1__Error *error) {
-    return error->code == RAFTKV__V1__ERROR_CODE__ERROR_CODE_COMPARE_FAILED;
+    return error->code == RAFTKV__V1__ERROR_CODE__ERROR_CODE_COMPARE_FAILED ||
+           error->code == RAFTKV__V1__ERROR_CODE__ERROR_CODE_NOT_FOUND ||
+           error->code == RAFTKV__V1__ERROR_CODE__ERROR_CODE_COMPACTED ||
+           error->reason == REASON(FUTURE_REVISION);
 }
 
 static void judge_failed_write(struct request *request, const Raftkv__V1__Error *error) {
@@ -189,10 +200,16 @@ static void judge_error(struct request *request, const Raftkv__V1__Error *error)
     /* Berkeley DB has given up on a full disk, and the node is about to. */
     must((error->code != RAFTKV__V1__ERROR_CODE__ERROR_CODE_INTERNAL ||
           request->machine->disk_trouble) &&
-             error->code != RAFTKV__V1__ERROR_CODE__ERROR_CODE_INVALID_ARGUMENT,
+             (error->code != RAFTKV__V1__ERROR_CODE__ERROR_CODE_INVALID_ARGUMENT ||
+              error->reason == REASON(FUTURE_REVISION)) &&
+             error->reason != REASON(RESPONSE_LIMIT),
          "%s answers: %s", request->machine->name, error->message);
     if (error->code == RAFTKV__V1__ERROR_CODE__ERROR_CODE_COMPARE_FAILED)
         answers_check_condition(request->message, request->floor);
+    if (error->reason == REASON(FUTURE_REVISION))
+        answers_check_unreadable(request->message, request->floor + 1, UINT64_MAX);
+    if (error->code == RAFTKV__V1__ERROR_CODE__ERROR_CODE_COMPACTED)
+        answers_check_unreadable(request->message, 1, model_history_maybe_compacted());
     if (request->writes)
         judge_failed_write(request, error);
 }
@@ -205,7 +222,7 @@ static void keep_next_page(struct request *request, const Raftkv__V1__ListRespon
     if (!client || rest == 0 || chance_one_in(4))
         return;
     client->sequel = (struct sequel){
-        .message = requests_next_page(++all.operations, request->message->list, list->continuation),
+        .message = requests_next_page(++all.operations, request->message->list, list),
         .page = rest,
     };
 }
@@ -357,6 +374,7 @@ static void hand_in(struct request *request) {
     request->watched = true;
     world_at(latest(request) + 1, &request->happening, late);
     flow_init(&request->flow, mostly_has_room);
+    request->flow.unordered = request->message->body_case == RAFTKV__V1__REQUEST__BODY_PUT;
     service_handle_for(service_of(request), requests_copy(request->message),
                        &(struct service_caller){.door = "",
                                                 .asker = request->asker,

@@ -476,6 +476,7 @@ void machine_start(struct machine *machine) {
         .auto_promote_after = machine->auto_promote_after,
         .history_ms = machine->history_ms,
         .history_bytes = machine->history_bytes,
+        .read_slice_work = machine->number % 2 ? 20 : 0, /* a few keys, or the default */
         .delete_step_keys = machine->delete_step_keys,
     };
     struct disk_faults *faults = disk_faults(machine->disk);

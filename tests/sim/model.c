@@ -128,8 +128,20 @@ static int compare_numbers(uint64_t a, uint64_t b) {
     return (a > b) - (a < b);
 }
 
-bool model_compare(const Raftkv__V1__Compare *compare, unsigned key, uint64_t revision) {
-    const struct version *now = model_at(key, revision);
+int model_order(Raftkv__V1__SortTarget target, const struct version *a, const struct version *b) {
+    switch (target) {
+    case RAFTKV__V1__SORT_TARGET__SORT_TARGET_VERSION:
+        return compare_numbers(a->version, b->version);
+    case RAFTKV__V1__SORT_TARGET__SORT_TARGET_CREATE_REVISION:
+        return compare_numbers(a->create_revision, b->create_revision);
+    case RAFTKV__V1__SORT_TARGET__SORT_TARGET_MODIFY_REVISION:
+        return compare_numbers(a->revision, b->revision);
+    default:
+        return compare_bytes(a->value, b->value);
+    }
+}
+
+static bool holds_for(const Raftkv__V1__Compare *compare, const struct version *now) {
     int order = 0;
 
     switch (compare->target_case) {
@@ -144,6 +156,9 @@ bool model_compare(const Raftkv__V1__Compare *compare, unsigned key, uint64_t re
         break;
     case RAFTKV__V1__COMPARE__TARGET_VERSION:
         order = compare_numbers(now->version, compare->version);
+        break;
+    case RAFTKV__V1__COMPARE__TARGET_LEASE:
+        order = (int64_t)now->lease < (int64_t)compare->lease ? -1 : now->lease != compare->lease;
         break;
     case RAFTKV__V1__COMPARE__TARGET_VALUE:
         if (!now->exists)
@@ -165,12 +180,30 @@ bool model_compare(const Raftkv__V1__Compare *compare, unsigned key, uint64_t re
     }
 }
 
+bool model_compare(const Raftkv__V1__Compare *compare, unsigned key, uint64_t revision) {
+    return holds_for(compare, model_at(key, revision));
+}
+
+static bool holds_for_all(const Raftkv__V1__Compare *compare, uint64_t revision) {
+    const Raftkv__V1__KeyRange *range = compare->range;
+    uint64_t keys = range ? model_keys_in(range->prefix, range->from, range->to)
+                          : (uint64_t)1 << model_key_of(&compare->key);
+    bool any = false;
+
+    for (unsigned key = 0; key < MODEL_KEYS_MAX; key++) {
+        if (!(keys >> key & 1) || !model_at(key, revision)->exists)
+            continue;
+        if (!model_compare(compare, key, revision))
+            return false;
+        any = true;
+    }
+    return any || holds_for(compare, &absent);
+}
+
 size_t model_failed_compare(const Raftkv__V1__TransactionRequest *transaction, uint64_t revision) {
     size_t i = 0;
 
-    while (i < transaction->n_compares &&
-           model_compare(transaction->compares[i], model_key_of(&transaction->compares[i]->key),
-                         revision))
+    while (i < transaction->n_compares && holds_for_all(transaction->compares[i], revision))
         i++;
     return i;
 }
@@ -216,7 +249,8 @@ static void put(uint64_t index, unsigned key, ProtobufCBinaryData value, uint64_
 
     must(value.len >= sizeof after.operation, "a value that no client wrote");
     memcpy(&after.operation, value.data, sizeof after.operation);
-    note_operation(after.operation, index);
+    if (value.data != before->value.data) /* not ignore_value */
+        note_operation(after.operation, index);
     add_version(key, &after);
     model.entries[index].changes.put |= (uint64_t)1 << key;
     if (model_deletes_remove(key))
@@ -243,31 +277,86 @@ static void delete_range(uint64_t index, const Raftkv__V1__DeleteRangeCommand *d
                                            (struct removal_limits){delete->keys, delete->bytes});
 }
 
-static bool leases_live(Raftkv__V1__TransactionOperation *const *operations, size_t count) {
-    for (size_t i = 0; i < count; i++)
-        if (operations[i]->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT &&
-            operations[i]->put->lease > 0 && !model_lease_lives(operations[i]->put->lease))
-            return false;
-    return true;
-}
+/* The operations that the conditions of all levels select. */
+struct path {
+    const Raftkv__V1__TransactionOperation *operations[MODEL_KEYS_MAX];
+    size_t count;
+};
 
-/* No key is written twice, so each write finds the state before the transaction. */
-static void run_transaction(uint64_t index, const Raftkv__V1__TransactionRequest *transaction) {
-    bool holds = model_failed_compare(transaction, index - 1) == transaction->n_compares;
-    size_t count = holds ? transaction->n_operations : transaction->n_otherwise;
+static void find_path(const Raftkv__V1__TransactionRequest *transaction, uint64_t revision,
+                      struct path *path) {
+    bool holds = model_failed_compare(transaction, revision) == transaction->n_compares;
 
-    if (!leases_live(holds ? transaction->operations : transaction->otherwise, count))
-        return;
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < (holds ? transaction->n_operations : transaction->n_otherwise); i++) {
         const Raftkv__V1__TransactionOperation *operation =
             (holds ? transaction->operations : transaction->otherwise)[i];
 
-        if (operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT)
-            put(index, model_key_of(&operation->put->key), operation->put->value,
-                operation->put->lease);
-        if (operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE)
-            delete_keys(index, model_keys_of_delete(operation->delete_));
+        check(path->count < MODEL_KEYS_MAX);
+        if (operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_TRANSACTION)
+            find_path(operation->transaction, revision, path);
+        else
+            path->operations[path->count++] = operation;
     }
+}
+
+static bool is_readable(uint64_t revision, uint64_t index) {
+    return revision == 0 || (model_history_is_common(revision) && revision < index);
+}
+
+static bool can_run(const Raftkv__V1__TransactionOperation *operation, uint64_t index) {
+    const Raftkv__V1__PutRequest *request = operation->put;
+
+    switch (operation->body_case) {
+    case RAFTKV__V1__TRANSACTION_OPERATION__BODY_GET:
+        return is_readable(operation->get->revision, index);
+    case RAFTKV__V1__TRANSACTION_OPERATION__BODY_LIST:
+        return is_readable(operation->list->revision, index);
+    case RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT:
+        if ((request->ignore_value || request->ignore_lease) &&
+            !model_at(model_key_of(&request->key), index - 1)->exists)
+            return false;
+        return request->lease == 0 || model_lease_lives(request->lease);
+    default:
+        return true;
+    }
+}
+
+static void run_put(uint64_t index, const Raftkv__V1__PutRequest *request) {
+    unsigned key = model_key_of(&request->key);
+    const struct version *before = model_at(key, index - 1);
+
+    put(index, key, request->ignore_value ? before->value : request->value,
+        request->ignore_lease ? before->lease : request->lease);
+}
+
+/* No key is changed twice, so each write finds the state before the transaction. */
+static void run_transaction(uint64_t index, const Raftkv__V1__TransactionRequest *transaction) {
+    struct path path = {0};
+    uint64_t deleted = 0;
+
+    find_path(transaction, index - 1, &path);
+    for (size_t i = 0; i < path.count; i++)
+        if (!can_run(path.operations[i], index))
+            return;
+    for (size_t i = 0; i < path.count; i++) {
+        if (path.operations[i]->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT)
+            run_put(index, path.operations[i]->put);
+        if (path.operations[i]->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE)
+            deleted |= model_keys_of_delete(path.operations[i]->delete_);
+    }
+    delete_keys(index, deleted);
+}
+
+/* Clients use unordered flows only for single puts. */
+static bool exceeds_response_limit(uint64_t index, const Raftkv__V1__Command *command) {
+    enum { ITEM_BYTES = 3 + 48 };
+    const Raftkv__V1__TransactionRequest *transaction = command->transaction;
+
+    return command->response_limit > 0 &&
+           model_failed_compare(transaction, index - 1) == transaction->n_compares &&
+           ITEM_BYTES + model_at(model_key_of(&transaction->operations[0]->put->key), index - 1)
+                            ->value.len >
+               command->response_limit;
 }
 
 static void end_lease(uint64_t index, uint64_t lease) {
@@ -298,10 +387,11 @@ static void run_command(uint64_t index, const Raftkv__V1__Command *command) {
         return;
     switch (command->body_case) {
     case RAFTKV__V1__COMMAND__BODY_GRANT_LEASE:
-        model_leases_grant(index, command->grant_lease->ttl_ms);
+        model_leases_grant(index, command->grant_lease);
         return;
     case RAFTKV__V1__COMMAND__BODY_END_LEASE:
-        end_lease(index, command->end_lease->lease);
+        if (model_lease_is(command->end_lease->lease, command->end_lease->granted))
+            end_lease(index, command->end_lease->lease);
         return;
     case RAFTKV__V1__COMMAND__BODY_PUT:
         put(index, model_key_of(&command->put->key), command->put->value, 0);
@@ -313,6 +403,8 @@ static void run_command(uint64_t index, const Raftkv__V1__Command *command) {
         delete_range(index, command->delete_range, command->whole_ranges);
         break;
     default:
+        if (exceeds_response_limit(index, command))
+            return;
         run_transaction(index, command->transaction);
         break;
     }

@@ -42,6 +42,8 @@ uint64_t model_keys_of_delete(const Raftkv__V1__DeleteRequest *delete);
 
 /* How the key is at a revision; never NULL. */
 const struct version *model_at(unsigned key, uint64_t revision);
+/* Below, at or above 0, like memcmp(). The target must not be the key. */
+int model_order(Raftkv__V1__SortTarget target, const struct version *a, const struct version *b);
 /* Whether it holds for that key at that revision. */
 bool model_compare(const Raftkv__V1__Compare *compare, unsigned key, uint64_t revision);
 /* The first compare that does not hold at that revision; their number when all do. */

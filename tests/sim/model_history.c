@@ -13,6 +13,7 @@ struct compaction_entry {
 static struct {
     struct compaction_entry *entries;
     size_t count;
+    uint64_t requested, common; /* as in StoredHistory */
 } compactions;
 
 uint64_t model_history_compacted(uint64_t index) {
@@ -27,10 +28,28 @@ void model_history_compact(uint64_t index, const Raftkv__V1__CompactCommand *com
 
     if (command->requested && command->revision >= index)
         return;
+    if (compactions.count == 0)
+        compactions.common = index - 1;
+    if (command->common_revision > 0 && command->common_revision < compactions.common)
+        compactions.common = command->common_revision;
+    if (command->requested && command->revision > compactions.requested)
+        compactions.requested = command->revision;
     compactions.entries =
         xrealloc(compactions.entries, (compactions.count + 1) * sizeof *compactions.entries);
     compactions.entries[compactions.count++] =
         (struct compaction_entry){index, command->revision > before ? command->revision : before};
+}
+
+bool model_history_is_common(uint64_t revision) {
+    return compactions.count > 0 && revision >= compactions.requested &&
+           revision >= compactions.common && revision + 1 >= model_history_compacted(model_last());
+}
+
+uint64_t model_history_maybe_compacted(void) {
+    uint64_t first = compactions.count > 0 ? compactions.entries[0].index : model_last();
+    uint64_t compacted = model_history_compacted(model_last());
+
+    return (compacted > first ? compacted : first) - 1;
 }
 
 /* Before the first command, a node that has not met all members trims its own history. */

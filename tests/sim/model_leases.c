@@ -6,13 +6,13 @@
 #include "world.h"
 
 static struct {
-    struct model_lease *leases; /* by id */
+    struct model_lease *leases; /* in the order of their grants */
     size_t count, capacity;
     uint64_t clock; /* of the last checkpoint */
 } all;
 
 static struct model_lease *find(uint64_t id) {
-    for (size_t i = all.count; i > 0 && all.leases[i - 1].id >= id; i--)
+    for (size_t i = all.count; i > 0; i--)
         if (all.leases[i - 1].id == id)
             return &all.leases[i - 1];
     return NULL;
@@ -28,12 +28,21 @@ bool model_lease_lives(uint64_t id) {
     return lease && lease->ended == 0;
 }
 
-void model_leases_grant(uint64_t id, uint64_t ttl_ms) {
+bool model_lease_is(uint64_t id, uint64_t granted) {
+    const struct model_lease *lease = find(id);
+
+    return lease && (granted == 0 || lease->granted == granted);
+}
+
+void model_leases_grant(uint64_t revision, const Raftkv__V1__GrantLeaseCommand *grant) {
+    if (model_lease_lives(grant->lease))
+        return;
     if (all.count == all.capacity) {
         all.capacity = all.capacity ? all.capacity * 2 : 64;
         all.leases = xrealloc(all.leases, all.capacity * sizeof *all.leases);
     }
-    all.leases[all.count++] = (struct model_lease){.id = id, .ttl_ms = ttl_ms};
+    all.leases[all.count++] = (struct model_lease){
+        .id = grant->lease ?: revision, .granted = revision, .ttl_ms = grant->ttl_ms};
 }
 
 void model_leases_end(uint64_t id, uint64_t revision) {
@@ -55,6 +64,8 @@ void model_leases_checkpoint(const Raftkv__V1__LeaseCheckpointCommand *checkpoin
 
         must(lease, "a checkpoint names lease %" PRIu64 ", which was not granted",
              checkpoint->leases[i]);
+        if (lease->granted != checkpoint->granted[i])
+            continue;
         must(lease->expires_at == 0 || checkpoint->expires_at[i] <= lease->expires_at,
              "the saved expiry of lease %" PRIu64 " moves without a renewal", lease->id);
         lease->expires_at = checkpoint->expires_at[i];

@@ -10,7 +10,8 @@
 #include "proto/unpack.h"
 
 struct model_lease {
-    uint64_t id; /* the revision of the grant */
+    uint64_t id;
+    uint64_t granted; /* the revision */
     uint64_t ttl_ms;
     uint64_t expires_at; /* as saved by a checkpoint; 0: not saved */
     uint64_t ended;      /* the revision; 0: not yet */
@@ -21,13 +22,15 @@ struct model_lease {
 
 /* NULL: none was granted with this id. */
 const struct model_lease *model_lease(uint64_t id);
+/* Whether the latest lease with this ID was granted at that revision; 0 matches any. */
+bool model_lease_is(uint64_t id, uint64_t granted);
 bool model_lease_lives(uint64_t id);
 /* The time that a new leader would give the lease now; negative if it has expired. */
 int64_t model_lease_inherited_ms(uint64_t id);
 
 /* ---- for the model ---- */
 
-void model_leases_grant(uint64_t id, uint64_t ttl_ms);
+void model_leases_grant(uint64_t revision, const Raftkv__V1__GrantLeaseCommand *grant);
 void model_leases_end(uint64_t id, uint64_t revision);
 void model_leases_checkpoint(const Raftkv__V1__LeaseCheckpointCommand *checkpoint);
 /* Whether a command is the first one with its number in its session, and the session lives; true

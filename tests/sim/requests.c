@@ -51,7 +51,7 @@ static Raftkv__V1__Compare *draw_compare(unsigned key, uint64_t answered) {
 
     compare->relation = chance_one_in(3) ? (Raftkv__V1__Relation)chance_below(4)
                                          : RAFTKV__V1__RELATION__RELATION_EQUAL;
-    switch (known->value.len > USUAL_SIZE ? 4 : chance_below(5)) {
+    switch (known->value.len > USUAL_SIZE ? 4 : chance_below(6)) {
     case 0:
         compare->target_case = RAFTKV__V1__COMPARE__TARGET_EXISTS;
         compare->exists = known->exists;
@@ -69,6 +69,10 @@ static Raftkv__V1__Compare *draw_compare(unsigned key, uint64_t answered) {
         compare->target_case = RAFTKV__V1__COMPARE__TARGET_VALUE;
         compare->value =
             (ProtobufCBinaryData){known->value.len, xmemdup(known->value.data, known->value.len)};
+        break;
+    case 5:
+        compare->target_case = RAFTKV__V1__COMPARE__TARGET_LEASE;
+        compare->lease = known->lease;
         break;
     default:
         compare->target_case = RAFTKV__V1__COMPARE__TARGET_MODIFY_REVISION;
@@ -111,8 +115,21 @@ static Raftkv__V1__GetRequest *new_get(unsigned key) {
     return get;
 }
 
+/* Mostly none. Otherwise usually a recent one, which may be just ahead of the cluster. */
+static uint64_t draw_revision(uint64_t answered, unsigned one_in) {
+    return chance_one_in(one_in) ? answered + 2 - chance_latency(1, answered + 2) : 0;
+}
+
+static Raftkv__V1__GetRequest *draw_get(unsigned key, uint64_t answered) {
+    Raftkv__V1__GetRequest *get = new_get(key);
+
+    get->revision = draw_revision(answered, 6);
+    get->allow_missing = get->revision > 0;
+    return get;
+}
+
 /* A few neighbouring keys, those of one ten, or all. */
-static Raftkv__V1__ListRequest *draw_list(unsigned first) {
+static Raftkv__V1__ListRequest *draw_list(unsigned first, uint64_t answered) {
     Raftkv__V1__ListRequest *list = NEW(Raftkv__V1__ListRequest, list_request);
     uint64_t die = chance_below(4);
 
@@ -127,6 +144,14 @@ static Raftkv__V1__ListRequest *draw_list(unsigned first) {
     list->reverse = chance_one_in(2);
     list->keys_only = chance_one_in(3);
     list->count_only = chance_one_in(6);
+    list->revision = draw_revision(answered, 5);
+    list->with_total = chance_one_in(3);
+    if (!list->count_only && chance_one_in(3))
+        list->sort = (Raftkv__V1__SortTarget)chance_below(5);
+    list->min_create_revision = draw_revision(answered, 12);
+    list->max_create_revision = draw_revision(answered, 12);
+    list->min_modify_revision = draw_revision(answered, 12);
+    list->max_modify_revision = draw_revision(answered, 12);
     return list;
 }
 
@@ -142,13 +167,16 @@ new_operation(Raftkv__V1__TransactionOperation__BodyCase body, void *request) {
     return operation;
 }
 
-static Raftkv__V1__TransactionOperation *draw_read(unsigned key) {
+static Raftkv__V1__TransactionOperation *draw_read(unsigned key, uint64_t answered) {
     if (chance_one_in(3))
-        return new_operation(RAFTKV__V1__TRANSACTION_OPERATION__BODY_LIST, draw_list(key));
-    return new_operation(RAFTKV__V1__TRANSACTION_OPERATION__BODY_GET, new_get(key));
+        return new_operation(RAFTKV__V1__TRANSACTION_OPERATION__BODY_LIST,
+                             draw_list(key, answered));
+    return new_operation(RAFTKV__V1__TRANSACTION_OPERATION__BODY_GET, draw_get(key, answered));
 }
 
 static Raftkv__V1__TransactionOperation *draw_write(uint64_t number, unsigned key) {
+    Raftkv__V1__PutRequest *put;
+
     if (chance_one_in(3)) {
         Raftkv__V1__DeleteRequest *delete =
             chance_one_in(2) ? new_delete(key) : new_range_delete(key, key + 1);
@@ -156,15 +184,59 @@ static Raftkv__V1__TransactionOperation *draw_write(uint64_t number, unsigned ke
         delete->previous = chance_one_in(2);
         return new_operation(RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE, delete);
     }
-    return new_operation(RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT,
-                         new_put(number, key, draw_size(USUAL_SIZE)));
+    put = new_put(number, key, draw_size(USUAL_SIZE));
+    put->ignore_lease = chance_one_in(8);
+    put->ignore_value = chance_one_in(8);
+    if (put->ignore_value)
+        put->value.len = 0;
+    return new_operation(RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT, put);
+}
+
+/* A transaction without operations, with conditions on the keys of a group. */
+static Raftkv__V1__TransactionRequest *draw_conditions(unsigned first, uint64_t answered) {
+    Raftkv__V1__TransactionRequest *transaction =
+        NEW(Raftkv__V1__TransactionRequest, transaction_request);
+
+    transaction->n_compares = chance_below(3);
+    transaction->compares = xcalloc(3, sizeof *transaction->compares);
+    for (size_t i = 0; i < transaction->n_compares; i++) {
+        unsigned key = first + (unsigned)chance_below(HISTORY_GROUP);
+        Raftkv__V1__Compare *compare = draw_compare(key, answered);
+
+        transaction->compares[i] = compare;
+        if (!chance_one_in(5)) {
+            compare->key = name_of(key);
+            continue;
+        }
+        compare->range = NEW(Raftkv__V1__KeyRange, key_range);
+        compare->range->from = name_of(key);
+        compare->range->to = name_of(first + HISTORY_GROUP);
+    }
+    return transaction;
+}
+
+static Raftkv__V1__TransactionOperation *perhaps_nest(Raftkv__V1__TransactionOperation *operation,
+                                                      unsigned first, uint64_t answered) {
+    for (unsigned depth = 0; depth < 3 && chance_one_in(4); depth++) {
+        Raftkv__V1__TransactionRequest *nested = draw_conditions(first, answered);
+
+        if (chance_one_in(3)) {
+            nested->otherwise = xmemdup(&operation, sizeof(void *));
+            nested->n_otherwise = 1;
+        } else {
+            nested->operations = xmemdup(&operation, sizeof(void *));
+            nested->n_operations = 1;
+        }
+        operation = new_operation(RAFTKV__V1__TRANSACTION_OPERATION__BODY_TRANSACTION, nested);
+    }
+    return operation;
 }
 
 /*
  * Operations on the keys of a group, each written at most once, in any order. Whoever writes also
  * puts something, so that the log tells whether it happened.
  */
-static size_t draw_operations(uint64_t number, unsigned first,
+static size_t draw_operations(uint64_t number, unsigned first, uint64_t answered,
                               Raftkv__V1__TransactionOperation ***ret) {
     bool writes = !chance_one_in(4);
     unsigned put = first + (unsigned)chance_below(HISTORY_GROUP);
@@ -176,9 +248,9 @@ static size_t draw_operations(uint64_t number, unsigned first,
             (*ret)[count++] = new_operation(RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT,
                                             new_put(number, key, draw_size(USUAL_SIZE)));
         else if (writes && chance_one_in(2))
-            (*ret)[count++] = draw_write(number, key);
+            (*ret)[count++] = perhaps_nest(draw_write(number, key), first, answered);
         if (chance_one_in(3))
-            (*ret)[count++] = draw_read(key);
+            (*ret)[count++] = perhaps_nest(draw_read(key, answered), first, answered);
     }
     for (size_t i = count; i > 1; i--) {
         size_t other = chance_below(i);
@@ -192,23 +264,17 @@ static size_t draw_operations(uint64_t number, unsigned first,
 
 static Raftkv__V1__TransactionRequest *draw_transaction(uint64_t number, unsigned key,
                                                         uint64_t answered) {
-    Raftkv__V1__TransactionRequest *transaction =
-        NEW(Raftkv__V1__TransactionRequest, transaction_request);
     unsigned first = key / HISTORY_GROUP * HISTORY_GROUP;
+    Raftkv__V1__TransactionRequest *transaction = draw_conditions(first, answered);
 
-    transaction->n_compares = chance_below(3);
-    transaction->compares = xcalloc(3, sizeof *transaction->compares);
-    for (size_t i = 0; i < transaction->n_compares; i++) {
-        unsigned compared = first + (unsigned)chance_below(HISTORY_GROUP);
-
-        transaction->compares[i] = draw_compare(compared, answered);
-        transaction->compares[i]->key = name_of(compared);
-    }
-    transaction->n_operations = draw_operations(number, first, &transaction->operations);
+    transaction->always_respond = chance_one_in(3);
+    transaction->n_operations = draw_operations(number, first, answered, &transaction->operations);
     if (chance_one_in(2))
-        transaction->n_otherwise = draw_operations(number, first, &transaction->otherwise);
-    if (transaction->n_compares + transaction->n_operations + transaction->n_otherwise == 0) {
-        transaction->operations[0] = draw_read(key);
+        transaction->n_otherwise =
+            draw_operations(number, first, answered, &transaction->otherwise);
+    if (transaction->n_compares + transaction->n_operations + transaction->n_otherwise == 0 &&
+        !transaction->always_respond) {
+        transaction->operations[0] = draw_read(key, answered);
         transaction->n_operations = 1;
     }
     return transaction;
@@ -277,25 +343,28 @@ Raftkv__V1__Request *requests_draw(const struct requests_options *options, uint6
         return new_request(number, RAFTKV__V1__REQUEST__BODY_TRANSACTION,
                            draw_transaction(number, key, answered));
     if (die < 90) {
-        request = requests_get(number, key);
+        request = new_request(number, RAFTKV__V1__REQUEST__BODY_GET, draw_get(key, answered));
         request->get->stale = chance_one_in(4);
         request->get->min_revision = draw_min_revision(answered);
         return request;
     }
-    request = new_request(number, RAFTKV__V1__REQUEST__BODY_LIST, draw_list(key));
+    request = new_request(number, RAFTKV__V1__REQUEST__BODY_LIST, draw_list(key, answered));
     request->list->stale = chance_one_in(4);
     request->list->min_revision = draw_min_revision(answered);
     return request;
 }
 
 Raftkv__V1__Request *requests_next_page(uint64_t number, const Raftkv__V1__ListRequest *list,
-                                        ProtobufCBinaryData continuation) {
+                                        const Raftkv__V1__ListResponse *page) {
+    ProtobufCBinaryData continuation = page->continuation;
     size_t size = raftkv__v1__list_request__get_packed_size(list);
     _cleanup_free_ uint8_t *data = xmalloc(size);
     Raftkv__V1__ListRequest *next;
 
     raftkv__v1__list_request__pack(list, data);
     next = raftkv__v1__list_request__unpack(NULL, size, data);
+    if (list->sort != RAFTKV__V1__SORT_TARGET__SORT_TARGET_KEY || chance_one_in(2))
+        next->revision = page->revision;
     free(next->continuation.data);
     next->continuation =
         (ProtobufCBinaryData){continuation.len, xmemdup(continuation.data, continuation.len)};
@@ -304,10 +373,11 @@ Raftkv__V1__Request *requests_next_page(uint64_t number, const Raftkv__V1__ListR
 
 /* ---- leases and locks ---- */
 
-Raftkv__V1__Request *requests_grant_lease(uint64_t ttl_ms) {
+Raftkv__V1__Request *requests_grant_lease(uint64_t ttl_ms, uint64_t lease) {
     Raftkv__V1__GrantLeaseRequest *grant = NEW(Raftkv__V1__GrantLeaseRequest, grant_lease_request);
 
     grant->ttl_ms = ttl_ms;
+    grant->lease = lease;
     return new_request(0, RAFTKV__V1__REQUEST__BODY_GRANT_LEASE, grant);
 }
 
@@ -358,7 +428,8 @@ Raftkv__V1__Request *requests_unlock(uint64_t number, unsigned lock, uint64_t to
 
 static void add_lease(Raftkv__V1__TransactionOperation **operations, size_t count, uint64_t lease) {
     for (size_t i = 0; i < count; i++)
-        if (operations[i]->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT)
+        if (operations[i]->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT &&
+            !operations[i]->put->ignore_lease)
             operations[i]->put->lease = lease;
 }
 

@@ -19,13 +19,13 @@ Raftkv__V1__Request *requests_put(uint64_t number, unsigned key, size_t size);
 Raftkv__V1__Request *requests_get(uint64_t number, unsigned key);
 /* The next page of a list, as large as the last one. */
 Raftkv__V1__Request *requests_next_page(uint64_t number, const Raftkv__V1__ListRequest *list,
-                                        ProtobufCBinaryData continuation);
+                                        const Raftkv__V1__ListResponse *page);
 
 /* ---- leases, and locks made of them: keys that no other request writes ---- */
 
 enum { LOCK_COUNT = 4, LOCK_FIRST = MODEL_KEYS_MAX - LOCK_COUNT, KEYS_BESIDE_LOCKS = 48 };
 
-Raftkv__V1__Request *requests_grant_lease(uint64_t ttl_ms);
+Raftkv__V1__Request *requests_grant_lease(uint64_t ttl_ms, uint64_t lease);
 Raftkv__V1__Request *requests_renew_lease(uint64_t lease);
 Raftkv__V1__Request *requests_revoke_lease(uint64_t lease);
 /* Puts the key of the lock, unless somebody has. */

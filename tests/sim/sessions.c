@@ -15,7 +15,9 @@ enum { SESSIONS_MAX = 32 };
 /* Times are those of leaders_time(). */
 struct session {
     struct happening happening;
-    uint64_t lease; /* 0: none */
+    uint64_t lease;  /* 0: none */
+    uint64_t chosen; /* the ID that the last grant asked for; 0: none */
+    bool reusable;   /* no grant or revocation of that ID can still take effect */
     uint64_t ttl_ms;
     uint64_t asked;   /* when the request was sent that is under way */
     uint64_t renewed; /* the same of the last renewal, or the grant, that was answered */
@@ -40,6 +42,7 @@ static struct {
     size_t count;
     uint64_t tokens[LOCK_COUNT]; /* the last one of each lock */
     uint64_t granted;
+    uint64_t chosen; /* counts down from 2^64 */
     bool stopping;
     const struct machine *leader; /* of the last applied entry */
     uint64_t offset;              /* from its clock to leaders_time() */
@@ -107,6 +110,7 @@ static void take_lease(struct session *session, const Raftkv__V1__GrantLeaseResp
     session->lease = granted->lease;
     session->renewed = session->asked;
     session->revoked = false;
+    session->reusable = session->chosen != 0;
     session->ended_by = 0;
     session->number = session->answered = 0;
     all.granted++;
@@ -165,10 +169,14 @@ static Raftkv__V1__Request *draw_request(struct session *session) {
     if (session->lease == 0) {
         session->ttl_ms =
             chance_one_in(2) ? chance_latency(1000, 10 * 1000) : chance_between(5000, 20 * 1000);
-        return requests_grant_lease(session->ttl_ms);
+        if (!session->reusable)
+            session->chosen = chance_one_in(6) ? --all.chosen : 0;
+        session->reusable = false;
+        return requests_grant_lease(session->ttl_ms, session->chosen);
     }
     if (chance_one_in(40)) {
         session->revoked = true;
+        session->reusable = false;
         return requests_revoke_lease(session->lease);
     }
     return requests_renew_lease(session->lease);
@@ -240,6 +248,8 @@ void session_add(struct session *session, Raftkv__V1__Request *write) {
         return;
     if (chance_one_in(3))
         requests_add_lease(write, session->lease);
+    if (session->chosen)
+        return;
     write->session = session->lease;
     write->number = ++session->number;
     if (chance_one_in(2))
@@ -252,7 +262,7 @@ void session_add(struct session *session, Raftkv__V1__Request *write) {
 Raftkv__V1__Request *session_draw(struct session *session, uint64_t number) {
     uint64_t token = session->token;
 
-    if (session->lease == 0 || !chance_one_in(5))
+    if (session->lease == 0 || session->chosen || !chance_one_in(5))
         return NULL;
     if (token > 0) {
         session->token = 0;
