@@ -126,6 +126,14 @@ static bool names_revision(const Raftkv__V1__Request *message) {
                                                                 : message->list->revision) > 0;
 }
 
+/* It names no key, so any user may send it. */
+static bool is_empty_transaction(const Raftkv__V1__Request *message) {
+    const Raftkv__V1__TransactionRequest *transaction = message->transaction;
+
+    return message->body_case == RAFTKV__V1__REQUEST__BODY_TRANSACTION &&
+           transaction->n_compares + transaction->n_operations + transaction->n_otherwise == 0;
+}
+
 static uint64_t min_revision(const Raftkv__V1__Request *message) {
     if (message->body_case == RAFTKV__V1__REQUEST__BODY_GET)
         return message->get->min_revision;
@@ -266,7 +274,8 @@ static void judge(struct request *request, const Raftkv__V1__Response *response)
     record("#%" PRIu64 " = ok", request->number);
     answer = answers_check(request->message, request->writes, request->page, response, &rest);
     judge_time(request, &answer);
-    rights_check_answer(&request->asker, answer.revision, request->roles);
+    if (!is_empty_transaction(request->message))
+        rights_check_answer(&request->asker, answer.revision, request->roles);
     if (response->body_case == RAFTKV__V1__RESPONSE__BODY_LIST)
         keep_next_page(request, response->list, rest);
     if (request->message->session > 0)
