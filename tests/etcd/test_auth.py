@@ -198,6 +198,10 @@ def test_logins_and_the_member_list_work_during_an_upgrade(make_cluster, connect
     assert error_of(connect(new, token="alice:" + "0" * 64).call, "Put", key=b"k") == INVALID_TOKEN
     assert error_of(connect(new, token=token).call, "RoleAdd", name="app")[0] == 14
     assert urls() == [f"http://{new.etcd_address}"]
+    connect(new, token=token).call("MoveLeader", targetID=new.status().id)
+    with new.client() as client:
+        client.call("authenticate", user="alice", password=PASSWORD)
+        assert "older version" in client.call("verify").members[0].detail
     upgrade(old)
     wait_until("both URLs are published", lambda: len(urls()) == 2)
     connect(old, token=token).call("RoleAdd", name="app")

@@ -296,8 +296,8 @@ static struct {
 } found;
 
 static void append_argument(sd_bus_message *message, char type) {
-    if (type == 's')
-        assert_true(sd_bus_message_append(message, "s", "x") >= 0);
+    if (type == 's') /* valid as a key, a name and a kind of edit */
+        assert_true(sd_bus_message_append(message, "s", "enable") >= 0);
     else if (type == 't')
         assert_true(sd_bus_message_append(message, "t", UINT64_C(0)) >= 0);
     else if (type == 'u')

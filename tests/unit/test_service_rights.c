@@ -11,6 +11,7 @@
 #include "kv/access_write.h"
 #include "proto/bytes.h"
 #include "proto/requests.h"
+#include "service/auth/ticket.h"
 #include "service/feature_list.h"
 #include "service/core/known_roles.h"
 #include "service/watch/watcher.h"
@@ -498,6 +499,38 @@ static void users_need_members_that_all_know_them(void **state) {
     assert_memory_not_equal(world.proposed[0]->data, "by ", 3);
     apply_proposal(22, false);
     caller_clear(&caller);
+}
+
+static void the_leader_checks_a_ticket_whose_password_a_follower_lacks(void **state) {
+    const struct ticket_secret secrets[2] = {{{1}}, {{2}}};
+    Raftkv__V1__PasswordHash *password = new_message(&raftkv__v1__password_hash__descriptor);
+    struct caller caller = {0};
+
+    (void)state;
+    follow(NODE_B);
+    for (size_t i = 0; i < 2; i++) {
+        char ticket[TICKET_MAX + 1];
+        struct asker asker = {0};
+
+        ticket_format("writer", &secrets[i], ticket);
+        ticket_identify(world.service, ticket, &asker);
+        ask_as(&caller, &asker, make_request("put key=a/x value=v"));
+        service_cancel(world.service, caller.call);
+    }
+
+    /* The same node now plays the leader that receives both requests. */
+    have_users(10, "writes-a", WRITER);
+    password->hash = bytes_field_of(xstrdup("hash"));
+    password->ticket_hash = ticket_hash_new(&secrets[0]);
+    kv_find_user(world.access, "writer")->stored->password = password;
+    become_leader();
+    service_forward_request(world.service, NODE_B, without_const(question(0)));
+    apply_proposal(22, false);
+    assert_null(answer(2)->response->error);
+    service_forward_request(world.service, NODE_B, without_const(question(1)));
+    service_flush(world.service);
+    let_read();
+    assert_true(is_refusal(answer(3)->response));
 }
 
 /* ---- ranges ---- */
@@ -1049,6 +1082,8 @@ static void the_watches_of_a_user_count_over_all_connections(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(the_leader_checks_a_ticket_whose_password_a_follower_lacks,
+                                        world_setup, world_teardown),
         cmocka_unit_test(no_user_can_take_all_leases),
         cmocka_unit_test(each_request_is_for_those_whom_the_documentation_names),
         cmocka_unit_test(each_kind_of_request_is_in_the_documentation),
