@@ -210,12 +210,26 @@ static int read_chunk(struct backup_file *file, uint32_t size,
     return visitor ? visitor->chunk(visitor->data, file->data.data, size, file->failure) : 0;
 }
 
+/* A file from etcdctl ends with zeros up to a multiple of 512 bytes, and a SHA-256. That is not
+ * checked, because the backup's own checksums cover all data. */
+static int read_padding(struct backup_file *file) {
+    enum { PADDED_TO = 512, DIGEST_SIZE = 32 };
+    static const uint8_t zeros[PADDED_TO];
+    const uint64_t offset = file->offset;
+    const size_t padding = -offset % PADDED_TO;
+    uint8_t rest[PADDED_TO + DIGEST_SIZE];
+    size_t got = 0;
+    int r = read_some(file, rest, sizeof rest, &got);
+
+    if (r == 0 && got > 0 && (got != padding + DIGEST_SIZE || memcmp(rest, zeros, padding) != 0))
+        return damaged(file, offset, "there is extra data after the trailer.");
+    return r;
+}
+
 static int read_trailer(struct backup_file *file) {
     const struct snapshot_reader *reader = &file->reader;
     uint64_t offset = file->offset, numbers[3];
     uint32_t checksum, expected;
-    size_t got = 0;
-    uint8_t more;
     int r;
 
     _Static_assert(sizeof numbers == BACKUP_TRAILER_SIZE, "the numbers of the trailer");
@@ -235,10 +249,7 @@ static int read_trailer(struct backup_file *file) {
     if (checksum != expected)
         return damaged(file, file->offset - sizeof checksum,
                        "the checksum of the whole file is wrong.");
-    r = read_some(file, &more, 1, &got);
-    if (r == 0 && got > 0)
-        return damaged(file, file->offset - 1, "there is extra data after the trailer.");
-    return r;
+    return read_padding(file);
 }
 
 static int read_file(struct backup_file *file, const struct backup_visitor *visitor,

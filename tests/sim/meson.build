@@ -164,7 +164,7 @@ foreach defect, how : {
   'delete-hidden-by-put': ['200'],
   'allowed-by-older-roles': ['100'],
   'old-roles-trusted': ['600'],
-  'hash-of-latest-revision': ['60'],
+  'hash-of-latest-revision': ['150'],
   'frozen-table-not-read': ['30'],
   'merge-drops-tombstones': ['30'],
   'farewell-to-all': ['1500', '--seconds=10', '--faults=stop,break,block,heal'],
