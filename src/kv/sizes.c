@@ -7,12 +7,17 @@ struct walk {
     struct deletes *deletes;
     kv_visit_size visit;
     void *data;
+    struct buffer settled; /* the last key seen with a version that ended after the revision */
 };
 
 static bool visit_version(void *data, struct bytes key, const struct state_record *record,
                           uint64_t end) {
-    const struct walk *walk = data;
+    struct walk *walk = data;
 
+    if (end > walk->revision && end != STATE_CURRENT) {
+        walk->settled.size = 0;
+        buffer_append(&walk->settled, key.data, key.size);
+    }
     if (record->modify_revision > walk->revision)
         return true;
     if (end > walk->revision &&
@@ -33,6 +38,7 @@ int kv_scan_sizes(struct kv_slice *slice, struct kv_size_scan *scan, kv_visit_si
         .before = range_end(&scan->range, &memory),
         .start_end = position->resume_end,
         .headers_only = true,
+        .with_pinned = true,
         .budget = position,
     };
     int r = deletes_get(slice->state, &walk.deletes);
@@ -42,5 +48,10 @@ int kv_scan_sizes(struct kv_slice *slice, struct kv_size_scan *scan, kv_visit_si
     position->work = slice->work;
     r = state_scan_versions(slice->state, &versions, visit_version, &walk);
     slice->work = position->work;
+    /* A write before the next slice would move the current version before this position. */
+    if (position->resume_end > slice->revision &&
+        bytes_compare(buffer_bytes(&position->resume), buffer_bytes(&walk.settled)) != 0)
+        position->resume_end = slice->revision + 1;
+    buffer_deinit(&walk.settled);
     return r == 0 && position->exhausted ? KV_AGAIN : r;
 }

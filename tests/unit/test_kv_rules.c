@@ -1,6 +1,7 @@
-/* Chosen lease IDs, and the rules that a transaction in the log carries. */
+/* Chosen lease IDs, the rules that a transaction in the log carries, and sliced sizes. */
 #include "test_kv_fixture.h"
 
+#include "kv/sizes.h"
 #include "latest.h"
 #include "proto/bytes.h"
 
@@ -101,6 +102,38 @@ static void a_transaction_above_its_response_limit_changes_nothing(void **data) 
     kv_item_deinit(&item);
 }
 
+static void put_key(struct kv_fixture *fixture, uint8_t key) {
+    struct command command;
+
+    kv_encode_put(&key, 1, &key, 1, &command.data, &command.size);
+    kv_fixture_apply(fixture, command);
+}
+
+static void count_current(void *count, struct bytes key, bool is_current, uint64_t bytes) {
+    (void)key, (void)bytes;
+    *(size_t *)count += is_current;
+}
+
+static void sizes_are_exact_despite_writes_and_compaction_between_slices(void **data) {
+    struct kv_fixture *fixture = *data;
+    struct kv_size_scan scan = {0};
+    struct kv_slice slice;
+    size_t count = 0;
+
+    put_key(fixture, 'a');
+    put_key(fixture, 'b');
+    slice = kv_slice_latest(fixture->state);
+    slice.work = 1;
+    assert_int_equal(kv_scan_sizes(&slice, &scan, count_current, &count), KV_AGAIN);
+    kv_pin(fixture->state, slice.revision);
+    put_key(fixture, 'b');
+    assert_int_equal(state_set_floor(fixture->state, fixture->next - 1), 0);
+    while (kv_scan_sizes(&slice, &scan, count_current, &count) == KV_AGAIN)
+        ;
+    assert_int_equal(count, 2);
+    buffer_deinit(&scan.position.resume);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, kv_setup, kv_teardown)
 
 int main(void) {
@@ -108,6 +141,7 @@ int main(void) {
         TEST(a_generated_id_avoids_a_chosen_one),
         TEST(a_late_expiry_or_checkpoint_spares_a_reused_id),
         TEST(choosing_the_id_of_an_ended_session_does_not_revive_it),
+        TEST(sizes_are_exact_despite_writes_and_compaction_between_slices),
         TEST(new_fields_in_the_entry_of_an_older_leader_are_ignored),
         TEST(a_transaction_above_its_response_limit_changes_nothing),
     };

@@ -65,7 +65,8 @@ struct state_scan {
     struct state_budget *budget; /* NULL: no limit */
 
     /* For state_scan_versions(): */
-    bool old_only; /* omit current versions */
+    bool with_pinned; /* include the versions that only the pin retains */
+    bool old_only;    /* omit current versions */
     /* If not 0, start within a key: at the first version of `from` with end >= start_end, or
      * backwards at the last version of `before` itself with end <= start_end. */
     uint64_t start_end;

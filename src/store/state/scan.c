@@ -219,6 +219,8 @@ static void start_within_key(struct scanner *scanner, const struct state_scan *s
 int state_scan_versions(struct state *state, const struct state_scan *scan,
                         state_visit_version visit, void *data) {
     struct scanner scanner;
+    uint64_t floor =
+        scan->with_pinned ? state_lower_to_pin(state, state->header.floor) : state->header.floor;
     struct row *row = &scanner.cursor.row;
     int r = state_check_open(state);
 
@@ -228,10 +230,10 @@ int state_scan_versions(struct state *state, const struct state_scan *scan,
     if (scan->start_end != 0)
         start_within_key(&scanner, scan);
     add_current(&scanner, true);
-    add_history(&scanner, state->header.floor, STATE_CURRENT - 1);
+    add_history(&scanner, floor, STATE_CURRENT - 1);
     r = scanner_start(&scanner);
     while (r == 0) {
-        if (!row->deleted && row->key.number > state->header.floor &&
+        if (!row->deleted && row->key.number > floor &&
             !(scan->old_only && row->key.number == ROW_CURRENT)) {
             r = complete_row(&scanner, row);
             if (r != 0 || !visit(data, row->key.bytes, &row->record, row->key.number))
