@@ -54,6 +54,16 @@ def prefix(start):
     return dict(key=start, range_end=start[:-1] + bytes([start[-1] + 1]))
 
 
+def fill(client, start, count, value=b"", **fields):
+    """Puts keys with this prefix in ascending order, and returns them."""
+    keys = [b"%s%07d" % (start, number) for number in range(count)]
+    batch = min(128, 1 + 2**20 // (len(value) + 1))
+    for first in range(0, count, batch):
+        puts = [dict(request_put=dict(key=key, value=value, **fields)) for key in keys[first:first + batch]]
+        client.call("Txn", success=puts)
+    return keys
+
+
 def as_json(message):
     return json_format.MessageToDict(message, preserving_proto_field_name=True)
 

@@ -1,0 +1,84 @@
+"""Calls while the leader is lost, a node stops, or a member runs an earlier release."""
+
+import pytest
+from cluster import RAFTKVD
+from etcd_client import error_of, fill, prefix
+from releases import LATEST, build_release
+from waiting import PATIENT, wait_until
+
+NO_LEADER = (14, "etcdserver: no leader")
+WATCH = dict(create_request=dict(key=b"k"))
+
+
+def test_without_a_leader(make_cluster, connect):
+    cluster = make_cluster(2, ("[Raft]", "ElectionTimeoutSec=3s"))
+    leader, (follower,) = cluster.leader(), cluster.followers()
+    plain, strict = connect(leader), connect(leader, hasleader="true")
+    watch, strict_watch = plain.stream("Watch", WATCH), strict.stream("Watch", WATCH)
+    assert watch.receive().created and strict_watch.receive().created
+    follower.kill()
+
+    # These writes are in the log, so their error must not invite a retry.
+    for put in [client.stream("Put", dict(key=b"k")) for client in (plain, strict)]:
+        assert error_of(put.receive) == (2, "etcdserver: request timed out")
+    assert error_of(strict_watch.receive) == NO_LEADER
+    assert error_of(strict.call, "Put", key=b"k") == NO_LEADER
+    assert error_of(strict.stream("LeaseKeepAlive").receive) == NO_LEADER
+    assert plain.call("Range", key=b"k", serializable=True).count == 0
+
+    follower.start()
+    assert watch.receive().events[0].kv.key == b"k"
+
+
+def test_watches_and_lock_waiters_survive_the_leader(make_cluster, connect):
+    cluster = make_cluster()
+    leader, follower = cluster.leader(), cluster.followers()[0]
+    client = connect(follower)
+    leases = [client.call("LeaseGrant", TTL=3600).ID for _ in range(3)]
+    held = client.call("Lock", name=b"lock", lease=leases.pop())
+    waiters = []
+    for lease in leases:
+        waiters.append(client.stream("Lock", dict(name=b"lock", lease=lease)))
+        wait_until("it is queued", lambda: client.call("Range", **prefix(b"lock/")).count > len(waiters))
+    watch = client.stream("Watch", dict(create_request=dict(key=held.key)))
+    watch.receive()
+
+    leader.kill()
+    cluster.leader()
+    header = client.call("Unlock", key=held.key).header
+    assert header.raft_term > held.header.raft_term
+    assert watch.receive().events[0].kv.mod_revision == header.revision
+    assert waiters[0].receive().header.revision >= header.revision
+
+    follower.stop()
+    assert error_of(watch.receive)[0] == error_of(waiters[1].receive)[0] == 14
+
+
+@pytest.mark.parametrize("new_leads", [False, True])
+def test_plain_calls_work_beside_an_earlier_release(make_cluster, connect, new_leads):
+    cluster = make_cluster(0, PATIENT)
+    cluster.program = build_release(LATEST) / "src/daemon/raftkvd"
+    cluster.start(1).program = RAFTKVD
+    node = cluster.make_node()
+    node.start()
+    cluster.add(node)
+    if new_leads:
+        cluster.change("transfer_leadership", name=node.name)
+    cluster.wait_until_all_are_equal()
+    client = connect(node)
+
+    watch = client.stream("Watch", WATCH)
+    assert watch.receive().created and client.call("Range", key=b"k").count == 0
+    lease = client.call("LeaseGrant", TTL=3600).ID
+    put = dict(request_put=dict(key=b"k", lease=lease))
+    create = dict(compare=[dict(key=b"k", target="MOD")], success=[put])
+    assert client.call("Txn", **create).succeeded and not client.call("Txn", **create).succeeded
+    assert watch.receive().events[0].kv.lease == lease
+    assert client.stream("LeaseKeepAlive", dict(ID=lease)).receive().TTL == 3600
+    assert client.call("LeaseTimeToLive", ID=lease, keys=True).keys == [b"k"]
+    assert error_of(client.call, "Put", key=b"k", lease=999) == (5, "etcdserver: requested lease not found")
+    assert error_of(client.call, "Put", key=b"k", ignore_value=True)[0] == 14
+    client.call("Unlock", key=client.call("Lock", name=b"lock", lease=lease).key)
+    fill(client, b"wide/", 6, bytes(1_000_000))
+    assert len(client.call("Range", **prefix(b"wide/")).kvs) == 6
+    assert client.call("DeleteRange", **prefix(b"wide/")).deleted == 6

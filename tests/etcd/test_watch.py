@@ -1,0 +1,130 @@
+"""Progress, large revisions, and clients that do not read."""
+
+from pathlib import Path
+
+import pytest
+from etcd_client import Json, fill, prefix
+from waiting import PATIENT, SANITIZED
+
+MIB = 1024 * 1024
+
+
+def watch(client, *watches):
+    stream = client.stream("Watch", *(dict(create_request=fields) for fields in watches))
+    for _ in watches:
+        response = stream.receive()
+        assert response.created and not response.canceled
+    return stream
+
+
+def receive_joined(stream):
+    """Returns the events up to the last fragment, and the number of messages."""
+    parts = [stream.receive()]
+    while parts[-1].fragment:
+        assert parts[-1].header.revision < parts[-1].events[-1].kv.mod_revision
+        parts.append(stream.receive())
+    assert len({part.watch_id for part in parts}) == 1
+    return [event for part in parts for event in part.events], len(parts)
+
+
+def test_requested_progress_follows_all_earlier_events(etcd):
+    start = etcd.call("Range", key=b"k").header.revision + 1
+    keys = fill(etcd, b"progress/", 300, bytes(10_000))
+    latest = etcd.call("Put", key=b"elsewhere").header.revision
+    create = dict(create_request=prefix(b"progress/") | dict(start_revision=start))
+    stream = etcd.stream("Watch", create, dict(progress_request={}))
+    seen = []
+    while (response := stream.receive()).watch_id != -1:
+        seen += [event.kv.key for event in response.events]
+    assert seen == keys and response.header.revision >= latest
+
+
+def test_only_watches_that_ask_get_periodic_progress(etcd):
+    future = dict(key=b"quiet", progress_notify=True, start_revision=10**12)
+    revision = etcd.call("Put", key=b"elsewhere").header.revision
+    response = watch(etcd, dict(key=b"quiet"), future, dict(key=b"quiet", progress_notify=True)).receive()
+    assert response.watch_id == 2 and not response.events and response.header.revision >= revision
+
+
+def test_a_watch_waits_for_a_future_revision(etcd):
+    start = etcd.call("Put", key=b"future").header.revision + 5
+    stream = watch(etcd, dict(key=b"future", start_revision=start))
+    while (revision := etcd.call("Put", key=b"future").header.revision) < start:
+        pass
+    assert stream.receive().events[0].kv.mod_revision == revision
+
+
+@pytest.mark.parametrize("fields", [dict(filters=[7]), dict(watch_id=-1), dict(key=bytes(5000))])
+def test_an_invalid_watch_is_refused_and_the_stream_stays_open(etcd, fields):
+    stream = etcd.stream("Watch", dict(create_request=fields), dict(create_request=dict(key=b"k")))
+    refused = stream.receive()
+    assert refused.created and refused.canceled and refused.watch_id == -1 and refused.cancel_reason
+    assert not stream.receive().canceled
+
+
+@pytest.mark.parametrize(
+    "count, fragment, whole", [(120, False, True), (120, True, False), (500, False, False)]
+)
+def test_a_revision_is_one_message_or_adjacent_fragments(etcd, count, fragment, whole):
+    keys = fill(etcd, b"big/", count, bytes(40_000))
+    stream = watch(etcd, *[prefix(b"big/") | dict(prev_kv=True, fragment=fragment)] * 2)
+    revision = etcd.call("DeleteRange", **prefix(b"big/")).header.revision
+    stream.send(progress_request={})
+    for _ in range(2):
+        events, messages = receive_joined(stream)
+        assert [event.kv.key for event in events] == keys
+        assert {(event.kv.mod_revision, len(event.prev_kv.value)) for event in events} == {(revision, 40_000)}
+        assert (messages == 1) == whole
+    assert stream.receive().watch_id == -1
+
+
+class Growth:
+    """How far a node's resident memory has risen, at its peak."""
+
+    def __init__(self, node):
+        self.process = Path(f"/proc/{node.process.pid}")
+        (self.process / "clear_refs").write_text("5")
+        self.before = node.memory()
+
+    def assert_below(self, limit):
+        peak = int((self.process / "status").read_text().split("VmHWM:")[1].split()[0]) * 1024
+        print(f"memory grew by {(peak - self.before) // MIB} MiB")
+        assert SANITIZED or peak - self.before < limit  # the sanitizer holds on to freed memory
+
+
+@pytest.mark.parametrize("megabytes", [64, pytest.param(1000, marks=pytest.mark.long)])
+def test_large_ranges_and_clients_that_do_not_read_take_little_memory(make_cluster, connect, megabytes):
+    node = make_cluster(1, (*PATIENT, "HistoryBytes=4G")).leader()
+    client = connect(node)
+    start = client.call("Range", key=b"k").header.revision + 1
+    keys = fill(client, b"huge/", megabytes * 10, bytes(100_000))
+    growth = Growth(node)
+    unread = watch(connect(node), prefix(b"huge/") | dict(start_revision=start))
+    connect(node, Json).stream("Range", prefix(b"huge/"))
+    assert [kv.key for kv in client.call("Range", **prefix(b"huge/")).kvs] == keys
+    growth.assert_below(56 * MIB)
+    seen = []
+    while len(seen) < len(keys):
+        seen += [event.kv.key for event in unread.receive().events]
+    assert seen == keys
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("in_transaction", [False, True])
+def test_a_million_keys_are_deleted_under_a_watch(make_cluster, connect, in_transaction):
+    node = make_cluster(1, PATIENT).leader()
+    client = connect(node)
+    keys = fill(client, b"m/", 1_000_000)
+    growth = Growth(node)
+    stream = watch(connect(node), prefix(b"m/"))
+    if in_transaction:
+        response = client.call("Txn", success=[dict(request_delete_range=prefix(b"m/"))])
+        deleted = response.responses[0].response_delete_range
+    else:
+        deleted = client.call("DeleteRange", **prefix(b"m/"))
+    assert deleted.deleted == len(keys)
+    client.call("Put", key=b"other")
+    events, _ = receive_joined(stream)
+    assert [event.kv.key for event in events] == keys
+    assert {event.kv.mod_revision for event in events} == {deleted.header.revision}
+    growth.assert_below(100 * MIB)
