@@ -69,6 +69,12 @@ class RandomCalls(random.Random):
             fields["lease"] = self.lease()
         return fields
 
+    def single_put(self):
+        fields = self.put()
+        if "ignore_value" in fields:
+            fields.pop("lease", None)  # if key and lease are both missing, etcd reports the lease
+        return fields
+
     def delete(self):
         return self.keys(25) | self.flags(50, "prev_kv")
 
@@ -123,7 +129,7 @@ class RandomCalls(random.Random):
     def call(self):
         table = [
             (25, "Range", self.range),
-            (25, "Put", self.put),
+            (25, "Put", self.single_put),
             (5, "DeleteRange", self.delete),
             (30, "Txn", self.txn),
             (1, "Compact", lambda: dict(revision=self.revision() or -1) | self.flags(50, "physical")),
