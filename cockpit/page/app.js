@@ -1,0 +1,138 @@
+// The page's frame: navigation, the choice of a node, and the states in which there is nothing to show.
+//
+// model/ talks to the node and creates no elements. ui/ has the components. Each view in views/ exports:
+//   tab                               the tab that it belongs to
+//   takesPrefix                       whether to offer a narrower prefix after an error
+//   load(session, options, previous)  reads its data; called about once a second
+//   render(session, data, options)    returns its elements
+
+import { onAccessChanged } from "./model/bus.js";
+import { Poller } from "./model/poller.js";
+import { Session } from "./model/session.js";
+import { closeDialogs } from "./ui/dialog.js";
+import { h, update } from "./ui/dom.js";
+import { href } from "./ui/format.js";
+import { followTheme } from "./ui/theme.js";
+import { ACCESS_HINT, alert, button, emptyState, prefixForm, spinner } from "./ui/widgets.js";
+import * as clients from "./views/clients.js";
+import * as key from "./views/key.js";
+import * as keys from "./views/keys.js";
+import * as lease from "./views/lease.js";
+import * as locks from "./views/locks.js";
+import * as overview from "./views/overview.js";
+
+const VIEWS = new Map(Object.entries({ overview, keys, key, locks, lease, clients }));
+const TABS = { overview: "Overview", keys: "Keys", locks: "Locks and leases", clients: "Clients" };
+
+let view, options, session, sessionPoller, viewPoller;
+
+function header() {
+    const { selected } = session;
+    const names = [...new Set([...session.running || [], selected])].filter(Boolean).sort();
+    const onchange = event => { location.hash = href(view.tab, { node: event.target.value }); };
+
+    return h("header", h("h1", "raftkv"),
+        h("nav.tabs", { "aria-label": "Views" }, Object.entries(TABS).map(([tab, label]) =>
+            h("a", { href: href(tab), "aria-current": tab === view.tab && "page" }, label))),
+        names.length > 0 && h("label.actions", "Node", h("select", { name: "node", "data-key": selected, onchange },
+            names.map(name => h("option", { "data-key": name, selected: name === selected }, name)))));
+}
+
+function noNode() {
+    const name = session.selected || session.running[0];
+    const service = () => cockpit.jump(`/system/services#/raftkv@${encodeURIComponent(name)}.service`);
+
+    if (!name) {
+        return emptyState("node", "No node is running on this machine",
+            ["Create ", h("code", "/etc/raftkv/NAME.conf"), " as described in raftkv(7), and start the node:"],
+            h("code", "systemctl enable --now raftkv@NAME"));
+    }
+    return emptyState("node", `${name} is not ${session.running.includes(name) ? "responding" : "running"}`,
+        "This page reconnects automatically.", button("View service", service, { kind: "primary" }));
+}
+
+function notices() {
+    const { selected, status } = session;
+
+    return [
+        selected !== status.Name && alert("warning", `${selected} is unavailable`,
+            h("p", `This page uses ${status.Name}, a member of the same cluster, until it returns.`)),
+        !status.Leader && alert("danger", "No leader",
+            h("p", "Nothing can be changed until a majority of the voters is running and connected. ",
+                `The data shown is from ${status.Name}, and may be out of date.`)),
+    ];
+}
+
+function loadFailure(error) {
+    const narrow = view.takesPrefix && prefixForm(view.tab, options.prefix);
+
+    if (!error.denied)
+        return emptyState("danger", "Cannot read from the node", error.message, narrow);
+    return emptyState("lock", "Permission denied", error.message, ACCESS_HINT,
+        button("Try again", reload, { kind: "primary" }),
+        narrow && "If your role covers only some keys, enter their prefix.", narrow);
+}
+
+function content() {
+    const { status } = session;
+    const { result, error } = viewPoller;
+
+    if (sessionPoller.error)
+        return emptyState("danger", "Cannot reach the system bus", sessionPoller.error.message);
+    if (!status)
+        return session.running ? noNode() : spinner();
+    if (!status.ClusterID) {
+        return emptyState("node", `${status.Name} has not joined a cluster`,
+            ["Add it from a member of the cluster, with the peer address ", h("code", status.PeerAddress), "."]);
+    }
+    if (error)
+        return [notices(), loadFailure(error)];
+    return [notices(), result ? view.render(session, result, options) : spinner()];
+}
+
+function render() {
+    const app = document.getElementById("app");
+    const hadFocus = document.hasFocus() && app.contains(document.activeElement);
+
+    update(app, header(), h("main", { tabindex: -1 }, content()));
+    if (hadFocus && !app.contains(document.activeElement))
+        app.querySelector("main").focus({ preventScroll: true });
+}
+
+function reload() {
+    if (viewPoller)
+        viewPoller.stop();
+    viewPoller = new Poller(previous => session.status && view.load(session, options, previous), render);
+    render();
+}
+
+function selectNode(name) {
+    let shown = null;
+
+    if (sessionPoller)
+        sessionPoller.stop();
+    session = new Session(name);
+    sessionPoller = new Poller(() => session.update(), () => {
+        if (session.node === shown)
+            render();
+        else
+            reload();
+        shown = session.node;
+    });
+}
+
+function navigate() {
+    const { path, options: next } = cockpit.location;
+
+    if (!session || next.node !== options.node)
+        selectNode(next.node);
+    view = VIEWS.get(path[0]) || overview;
+    options = next;
+    closeDialogs();
+    reload();
+}
+
+followTheme();
+navigate();
+cockpit.addEventListener("locationchanged", navigate);
+onAccessChanged(reload);

@@ -1,0 +1,139 @@
+// The D-Bus interface of one node, org.raftkv1(5), with named fields and byte strings.
+
+import { call } from "./bus.js";
+
+const BUS_PREFIX = "org.raftkv1.";
+const STATUS_TIMEOUT_MS = 5000;
+const CHANGE_TIMEOUT_MS = 3700 * 1000; // longer than the node's own limit
+const OPTION_TYPES = { limit: "u", sort: "s" };
+
+function variant(value, type) {
+    if (type)
+        return { t: type, v: value };
+    switch (typeof value) {
+    case "string":
+        return { t: "ay", v: btoa(value) };
+    case "boolean":
+        return { t: "b", v: value };
+    case "object":
+        return { t: "a{sv}", v: dictionary(value) };
+    default:
+        return { t: "t", v: value };
+    }
+}
+
+function dictionary(options) {
+    return Object.fromEntries(Object.entries(options).map(([name, v]) => [name, variant(v, OPTION_TYPES[name])]));
+}
+
+function toItem([key, value, created, modified, version], lease = 0) {
+    return { key: atob(key), value: atob(value), created, modified, version, lease };
+}
+
+function toMember(fields) {
+    const [name, id, role, state, , , , applied, , lag, responds, reason, version, address, , , , alarm] = fields;
+
+    return { name, id, role, state, applied, lag, responds, reason, version, address, alarm };
+}
+
+export async function runningNodes() {
+    const name = "org.freedesktop.DBus";
+    const [names] = await call({ name, path: "/org/freedesktop/DBus", method: `${name}.ListNames` });
+
+    return names.filter(each => each.startsWith(BUS_PREFIX)).map(each => each.slice(BUS_PREFIX.length)).sort();
+}
+
+export class Node {
+    constructor(name) {
+        this.name = name;
+    }
+
+    call(method, type, args, timeout) {
+        return call({ name: BUS_PREFIX + this.name, path: "/org/raftkv1", method, type, args, timeout });
+    }
+
+    // Calls a method that takes byte strings and options, and returns a dictionary.
+    async request(method, options, ...bytes) {
+        const args = [...bytes.map(each => variant(each)), dictionary(options)];
+
+        return (await this.call(BUS_PREFIX + method, `${"v".repeat(bytes.length)}a{sv}`, args))[0];
+    }
+
+    async status() {
+        const method = "org.freedesktop.DBus.Properties.GetAll";
+
+        return (await this.call(method, "s", ["org.raftkv1.Node"], STATUS_TIMEOUT_MS))[0];
+    }
+
+    async members() {
+        return (await this.call("org.raftkv1.Node.GetStatus"))[0].map(toMember);
+    }
+
+    async configurationIndex() {
+        return (await this.call("org.raftkv1.Cluster.GetConfigurationStale"))[1];
+    }
+
+    async runningOperations() {
+        const [objects] = await this.call("org.freedesktop.DBus.ObjectManager.GetManagedObjects");
+
+        return Object.values(objects).map(object => object["org.raftkv1.Operation"])
+            .filter(operation => operation && operation.State === "running");
+    }
+
+    changeCluster(method, type, ...args) {
+        return this.call(`org.raftkv1.Cluster.${method}`, type, args, CHANGE_TIMEOUT_MS);
+    }
+
+    // Reads are local, so they work without a leader. Listed items have a size, but no value.
+    async list(options) {
+        const page = await this.request("KV.ListWithOptions",
+            { ...options, stale: true, keys_only: true, with_sizes: true });
+        const { items_leases: leases = [], items_value_sizes: sizes = [] } = page;
+
+        return {
+            items: page.items.map((item, i) => ({ ...toItem(item, leases[i]), value: null, size: sizes[i] || 0 })),
+            more: Boolean(page.continuation),
+        };
+    }
+
+    // Resolves to null if the key does not exist.
+    async get(key, options = { stale: true }) {
+        const found = await this.request("KV.GetWithOptions", { ...options, allow_missing: true }, key);
+
+        return found.item ? toItem(found.item, found.item_lease) : null;
+    }
+
+    async getValues(keys) {
+        const gets = keys.map(key => ["get", dictionary({ key })]);
+        const [{ results }] = await this.call("org.raftkv1.KV.Transact", "aa{sv}a(sa{sv})a{sv}",
+            [[], gets, dictionary({ stale: true })]);
+
+        return results.map(([, { item }]) => item ? toItem(item).value : null);
+    }
+
+    async history(key, options) {
+        const page = await this.request("KV.GetHistory", { ...options, stale: true }, key);
+        const toVersion = event => ({
+            ...toItem(event.item, event.item_lease), deleted: event.kind === "delete", endedLease: event.ended_lease,
+        });
+
+        return { versions: page.events.map(toVersion), next: page.next, compacted: page.compacted_revision };
+    }
+
+    // Writes fail with CompareFailed unless the key is still `base`: an item, or null for a missing key.
+    put(key, value, base) {
+        const { modified, lease } = base || { modified: 0, lease: 0 };
+        // ignore_lease needs protocol 5 on all members, and so does creating a lease with a large ID.
+        const keep = typeof lease === "bigint" ? { ignore_lease: true } : { lease };
+
+        return this.request("KV.PutWithOptions", { only_if: { modify_revision: modified }, ...keep }, key, value);
+    }
+
+    delete(base) {
+        return this.request("KV.DeleteWithOptions", { only_if: { modify_revision: base.modified } }, base.key);
+    }
+
+    revokeLease(id) {
+        return this.call("org.raftkv1.KV.RevokeLease", "ta{sv}", [id, {}]);
+    }
+}

@@ -1,0 +1,64 @@
+// Modal dialogs. The browser's <dialog> confines the focus, closes on Escape, and restores the focus.
+
+import { h, update } from "./dom.js";
+import { ACCESS_HINT, alert, button, spinner } from "./widgets.js";
+
+export function failure(error) {
+    if (error.denied)
+        return alert("danger", "Permission denied", h("p", error.message), h("p", ACCESS_HINT));
+    if (["Disconnected", "NoReply"].includes(error.code))
+        return alert("warning", "The node did not respond", h("p", "The request may or may not have taken effect."));
+    return alert("danger", error.message);
+}
+
+export function closeDialogs() {
+    document.querySelectorAll("dialog").forEach(dialog => dialog.close());
+}
+
+export class Dialog {
+    // `submit` gets the form's controls and the dialog, which closes unless it throws or resolves to false.
+    // Without an `action`, the dialog only shows information.
+    constructor({ title, body, action, danger, submit }) {
+        const onsubmit = event => {
+            event.preventDefault();
+            this.run(() => submit(event.target.elements, this));
+        };
+
+        this.status = h("div", { "aria-live": "polite" });
+        this.confirm = action && h(danger ? "button.danger" : "button.primary", action);
+        this.cancel = button(action ? "Cancel" : "Close", () => this.element.close(),
+            { kind: "link", autofocus: danger });
+        this.element = h("dialog", { "aria-label": title },
+            h("form", { onsubmit }, h("h2", title), body, this.status, h("div.actions", this.confirm, this.cancel)));
+        this.element.addEventListener("close", () => this.element.remove());
+        this.open();
+    }
+
+    open() {
+        document.body.append(this.element);
+        this.element.showModal();
+    }
+
+    show(...content) {
+        update(this.status, content);
+    }
+
+    async run(submit) {
+        this.confirm.disabled = true;
+        this.cancel.textContent = "Close";
+        this.cancel.focus();
+        this.show(spinner());
+
+        const result = await submit().catch(error => {
+            this.show(failure(error));
+            return false;
+        });
+
+        this.confirm.disabled = false;
+        this.cancel.textContent = "Cancel";
+        if (result !== false)
+            this.element.close();
+        else if (!this.element.open)
+            this.open(); // Closing does not cancel a request, so its failure must still be reported.
+    }
+}

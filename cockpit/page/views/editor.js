@@ -1,0 +1,97 @@
+// Dialogs that write a key. Each write is conditional on the version that the user has seen.
+
+import { fromEscaped, fromHex, fromText, toEscaped, toHex, toText } from "../model/bytes.js";
+import { Dialog, failure } from "../ui/dialog.js";
+import { h } from "../ui/dom.js";
+import { code, count, size, valueBlock } from "../ui/format.js";
+import { alert, field } from "../ui/widgets.js";
+
+// cockpit-ws limits the size of a WebSocket frame, and not every browser splits a large message.
+export const EDIT_MAX = 64 * 1024;
+export const EDIT_LIMIT = `Use raftkvctl put to write a value larger than ${size(EDIT_MAX)}.`;
+
+function conflict(base, current) {
+    if (!current)
+        return alert("warning", "The key was deleted in the meantime", h("p", "Nothing was changed."));
+    return alert("warning", base ? "The key was changed in the meantime" : "The key already exists",
+        h("p", `Nothing was changed. This is its value at revision ${current.modified}:`), valueBlock(current.value));
+}
+
+// Resolves to false if the condition of a write did not hold.
+function succeeds(write) {
+    return write.then(() => true, error => {
+        if (error.code !== "CompareFailed")
+            throw error;
+        return false;
+    });
+}
+
+function valueEditor(value, onError) {
+    const text = toText(value);
+    const area = h("textarea", { name: "value", rows: 8, spellcheck: "false" }, text === null ? toHex(value) : text);
+    const hex = h("input", { type: "checkbox", checked: text === null });
+
+    hex.onchange = () => {
+        try {
+            const converted = hex.checked ? toHex(fromText(area.value)) : toText(fromHex(area.value));
+
+            if (converted === null)
+                throw new Error("This value is binary, and can only be edited as hexadecimal.");
+            area.value = converted;
+        } catch (error) {
+            hex.checked = true;
+            onError(error);
+        }
+    };
+    return {
+        fields: [field("Value", area), h("label", hex, " Hexadecimal")],
+        read: () => hex.checked ? fromHex(area.value) : fromText(area.value),
+    };
+}
+
+// `item` is the key's current version, or null to create a key. `name` and `initial` fill the form.
+export function editKey(session, name, item, initial = "") {
+    const seen = new Map([[name, item]]);
+    const editor = valueEditor(initial, error => dialog.show(failure(error)));
+    const input = h("input", { name: "key", value: toEscaped(name), required: true });
+    const dialog = new Dialog({
+        title: item ? "Edit key" : "Create a key",
+        action: "Save",
+        body: [
+            item ? h("p", code(name)) : field("Key", input, "Enter \\xNN for any byte, and \\\\ for a backslash."),
+            editor.fields,
+        ],
+        async submit() {
+            const [key, value] = [fromEscaped(input.value), editor.read()];
+            const base = seen.get(key);
+
+            if (value.length > EDIT_MAX)
+                throw new Error(`The value has ${count(value.length)} bytes. ${EDIT_LIMIT}`);
+            if (await succeeds(session.node.put(key, value, base)))
+                return true;
+            seen.set(key, await session.node.get(key, { stale: false }));
+            dialog.show(conflict(base, seen.get(key)));
+            dialog.confirm.textContent = "Save anyway";
+            return false;
+        },
+    });
+}
+
+export function deleteKey(session, item) {
+    let base = item;
+
+    new Dialog({
+        title: "Delete this key?",
+        action: "Delete",
+        danger: true,
+        body: h("p", code(item.key)),
+        async submit(_, dialog) {
+            if (await succeeds(session.node.delete(base)))
+                return true;
+            base = await session.node.get(item.key, { stale: false });
+            dialog.show(conflict(item, base));
+            dialog.confirm.textContent = "Delete anyway";
+            return base === null;
+        },
+    });
+}

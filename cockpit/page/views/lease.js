@@ -1,0 +1,42 @@
+// One lease and its keys.
+
+import { fromEscaped, toEscaped } from "../model/bytes.js";
+import { readLease } from "../model/leases.js";
+import { Dialog } from "../ui/dialog.js";
+import { h } from "../ui/dom.js";
+import { count, duration, hexId, keyLink, link } from "../ui/format.js";
+import { button, card, details, emptyState, pager, table } from "../ui/widgets.js";
+
+export const tab = "locks";
+
+export function load({ node }, options) {
+    return readLease(node, BigInt(options.id), fromEscaped(options.from)).catch(error => {
+        if (error.code !== "NotFound")
+            throw error;
+        return { ended: true };
+    });
+}
+
+function revoke(session, id) {
+    new Dialog({
+        title: `Revoke lease ${id}?`,
+        action: "Revoke",
+        danger: true,
+        body: h("p", "Its keys will be deleted, and its holder will lose its locks."),
+        submit: () => session.node.revokeLease(id),
+    });
+}
+
+export function render(session, lease) {
+    if (lease.ended)
+        return emptyState("lock", "The lease has ended", link("Show all leases", "locks"));
+    return card(`Lease ${lease.id}`,
+        button("Revoke", () => revoke(session, lease.id), { kind: "danger", disabled: !session.status.Leader }),
+        details({
+            "Hexadecimal ID": hexId(lease.id),
+            "Time to live": duration(lease.ttl_ms),
+            Remaining: duration(lease.remaining_ms),
+            Keys: count(lease.key_count),
+        }),
+        table(lease.keys, key => key, { Key: keyLink }, "There are no keys to show."), pager(toEscaped(lease.next)));
+}

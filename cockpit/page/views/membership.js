@@ -1,0 +1,72 @@
+// Dialogs that change the cluster. `index` is the configuration that the user saw; the node refuses to change another.
+
+import { Poller } from "../model/poller.js";
+import { Dialog } from "../ui/dialog.js";
+import { h } from "../ui/dom.js";
+import { count, duration, size } from "../ui/format.js";
+import { field } from "../ui/widgets.js";
+
+export function progress({ Kind, Subject, Phase, Progress: [done, total], Unit, Milliseconds }) {
+    const amount = Unit === "bytes" ? `${size(done)} of ${size(total)}` : `${count(done)} of ${count(total)} ${Unit}`;
+
+    return h("label.field", h("b", `${Kind} ${Subject}`), h("progress", total ? { value: done, max: total } : {}),
+        h("small", [Phase, total && amount, duration(Milliseconds)].filter(Boolean).join(", ")));
+}
+
+async function change({ node }, dialog, method, type, name, ...args) {
+    const poller = new Poller(() => node.runningOperations(), () => {
+        const operation = (poller.result || []).find(({ Subject }) => Subject === name);
+
+        if (operation)
+            dialog.show(progress(operation));
+    });
+
+    await node.changeCluster(method, type, name, ...args).finally(() => poller.stop());
+}
+
+export function addMember(session, index) {
+    new Dialog({
+        title: "Add a member",
+        action: "Add",
+        body: [
+            h("p", "Start the new node first. It will receive a copy of all data."),
+            field("Name", h("input", { name: "member", required: true })),
+            field("Peer address", h("input", { name: "address", required: true, placeholder: "HOST:PORT" })),
+            field("Role", h("select", { name: "kind" },
+                h("option", { value: "AddVoter" }, "Voter"), h("option", { value: "AddNonvoter" }, "Non-voter"))),
+        ],
+        submit: ({ member, address, kind }, dialog) =>
+            change(session, dialog, kind.value, "sst", member.value.trim(), address.value.trim(), index),
+    });
+}
+
+export function promoteMember(session, { name, address }, index) {
+    new Dialog({
+        title: `Make ${name} a voter?`,
+        action: "Promote",
+        body: h("p", "It will count towards the majority as soon as it has caught up."),
+        submit: (_, dialog) => change(session, dialog, "AddVoter", "sst", name, address, index),
+    });
+}
+
+export function removeMember(session, { name }, index, members) {
+    const voters = members.filter(member => member.role === "voter" && member.name !== name).length;
+
+    new Dialog({
+        title: `Remove ${name}?`,
+        action: "Remove",
+        danger: true,
+        body: h("p", `${name} will leave the cluster and stop. `,
+            voters > 0 && `Writes will then need ${Math.floor(voters / 2) + 1} of ${voters} voters.`),
+        submit: (_, dialog) => change(session, dialog, "RemoveServer", "st", name, index),
+    });
+}
+
+export function transferLeadership(session, { name }) {
+    new Dialog({
+        title: `Transfer leadership to ${name}?`,
+        action: "Transfer",
+        body: h("p", "Writes pause briefly while the leader changes."),
+        submit: (_, dialog) => change(session, dialog, "TransferLeadership", "s", name),
+    });
+}
