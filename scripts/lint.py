@@ -1,4 +1,4 @@
-"""Checks new files with clang-format, clang-tidy, shellcheck, flake8 and mypy: the suite "lint".
+"""Checks new files with clang-format, clang-tidy, shellcheck, flake8, mypy and eslint: the suite "lint".
 
 Files that scripts/lint-exempt lists are left alone: those of the first release. The list is part of the
 repository, so a shallow clone checks the same files.
@@ -13,11 +13,13 @@ from pathlib import Path
 REPOSITORY = Path(__file__).resolve().parent.parent
 MYPY = ["--disallow-untyped-defs", "--ignore-missing-imports", "--follow-imports=silent"]
 MYPY += ["--scripts-are-modules"]  # or all programs without a suffix have the same name
+# A Node.js that is not Debian's does not search Debian's modules by itself.
+ESLINT = ["env", "NODE_PATH=/usr/share/nodejs", "/usr/bin/eslint", "--format=unix"]
 
 
 def language(path: Path) -> str:
-    """c, h, sh or py, by the name or the first line; empty for everything else."""
-    if path.suffix in (".c", ".h", ".sh", ".py"):
+    """c, h, sh, py or js, by the name or the first line; empty for everything else."""
+    if path.suffix in (".c", ".h", ".sh", ".py", ".js"):
         return path.suffix[1:]
     if path.suffix or not path.is_file() or path.is_symlink():
         return ""
@@ -33,7 +35,7 @@ def new_files() -> dict[str, list[str]]:
     command = ["git", "-c", "safe.directory=*", "ls-files", "--cached", "--others", "--exclude-standard"]
     result = subprocess.run(command, cwd=REPOSITORY, check=True, capture_output=True, text=True)
     exempt = set((REPOSITORY / "scripts/lint-exempt").read_text().split("\n"))
-    found: dict[str, list[str]] = {"c": [], "h": [], "sh": [], "py": []}
+    found: dict[str, list[str]] = {"c": [], "h": [], "sh": [], "py": [], "js": []}
     for name in sorted(set(result.stdout.split("\n")) - exempt - {""}):
         path = REPOSITORY / name
         if path.exists() and (kind := language(path)):
@@ -69,4 +71,5 @@ def lint(build: Path) -> dict[str, str]:
         "shellcheck": run(["shellcheck", *files["sh"]]) if files["sh"] else "",
         "flake8": run(["/usr/bin/flake8", *files["py"]]) if files["py"] else "",
         "mypy": run(["/usr/bin/mypy", *MYPY, *programs]) if programs else "",
+        "eslint": run([*ESLINT, *files["js"]]),
     }

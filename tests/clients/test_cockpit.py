@@ -1,0 +1,320 @@
+"""The Cockpit page in a browser, against three nodes. RAFTKV_SCREENSHOTS=DIRECTORY saves pictures of it."""
+
+import re
+import time
+from signal import SIGHUP
+
+import pytest
+from selenium.webdriver.common.keys import Keys
+from selenium.webdriver.support.select import Select
+
+import cockpit_server
+import load
+from cluster import make_directory
+from cockpit_page import Page, chromium
+
+pytestmark = pytest.mark.skipif(not cockpit_server.can_run(), reason="needs root and a network namespace")
+
+MARKUP = "<img src=x onerror=alert(1)>&amp;"
+
+
+@pytest.fixture(scope="module")
+def cluster(_shared_cluster):
+    """Tests may stop its nodes, which are restarted afterwards."""
+    return _shared_cluster
+
+
+@pytest.fixture(scope="module")
+def open_page(cluster):
+    downloads = make_directory()
+    with chromium(downloads) as driver, cockpit_server.serve(cluster.bus) as url:
+        page = Page(driver, url, downloads)
+        page.set_administrative_access(True)
+        yield page
+
+
+@pytest.fixture
+def page(open_page, cluster):
+    for node in cluster.nodes:
+        if not node.is_running():
+            node.start()
+    cluster.wait_until_all_have_met()
+    cluster.wait_until_all_are_equal()
+    open_page.go("overview")
+    open_page.shows("Healthy")
+    yield open_page
+    assert open_page.errors() == []
+
+
+@pytest.fixture
+def client(cluster, page):
+    with cluster.leader().client() as client:
+        yield client
+
+
+def shows_states(page, cluster):
+    leader = cluster.leader()
+    states = {node: "Follower" if node.is_running() else "Unreachable" for node in cluster.nodes}
+    page.lists("Members", "State", list({**states, leader: "Leader"}.values()))
+
+
+def test_the_overview_shows_members_and_plots_traffic(page, cluster):
+    shows_states(page, cluster)
+    page.lists("Members", "Lag (entries)", ["0"] * 3)
+    page.shows(f"ID {cluster.leader().status().cluster_id:016x}")
+    with load.SteadyLoad(cluster.node("nodeA"), 100, 10, 10):
+        page.wait("there is a rate", lambda: re.search(r"Requests to nodeA [1-9]", page.text()))
+        page.wait("there is a latency", lambda: re.search(r"99th percentile [\d.,]+ ms", page.text()))
+        page.wait("all lines are drawn", lambda: page.count(".plot path[d*=L]") == 4)
+
+
+def test_the_page_follows_cockpits_style_and_fits_a_phone(page):
+    def brightness():
+        return int(re.search(r"\d+", page.find(".card").value_of_css_property("background-color"))[0])
+
+    for style in ("dark", "light"):
+        page.set_style(style)
+        page.wait(f"the page is {style}", lambda: (brightness() < 128) == (style == "dark"))
+        page.screenshot(style)
+    assert page.script("return document.fonts.load('1em RedHatText').then(fonts => fonts.length)") == 1
+    size = page.driver.get_window_size()
+    page.driver.set_window_size(400, size["height"])
+    page.wait("it fits", lambda: page.script("return innerWidth <= 500 && app.scrollWidth <= innerWidth"))
+    page.screenshot("narrow")
+    page.driver.set_window_size(**size)
+
+
+def test_keys_are_browsed_by_prefix_and_update_live(page, client):
+    for name in [f"many/{i:02}" for i in range(70)] + ["many0", "port", "tls/a/b"]:
+        client.put(f"app/{name}".encode(), b"80")
+    page.click("Keys")
+    page.click("app/")
+    page.lists("Keys", "Key", ["many/", "many0", "port", "tls/"])
+    page.fill(prefix="app/ma")
+    client.put(b"app/port", b"443")
+    client.delete(b"app/many0")
+    page.lists("Keys", "Value", ["", "443", ""])
+    page.screenshot("keys")
+    page.driver.switch_to.active_element.send_keys("ny/", Keys.ENTER)  # updates keep focus and text
+    page.lists("Keys", "Key", [f"{i:02}" for i in range(50)])
+    page.click("Next page")
+    page.lists("Keys", "Key", [f"{i:02}" for i in range(50, 70)])
+    page.click("Usage")
+    page.shows("Keys\n70", "dialog")
+    page.driver.switch_to.active_element.send_keys(Keys.ESCAPE)
+    page.dialog_closes()
+    assert page.driver.switch_to.active_element.text == "Usage"
+
+
+@pytest.mark.parametrize("keys", [5000, pytest.param(1000000, marks=pytest.mark.long)])
+def test_the_cost_of_browsing_depends_on_neither_keys_nor_writes(page, cluster, client, keys):
+    def sent():
+        return cluster.bus.call("nodeA", "Node.Stats")[0]["bus.sent"]["data"]
+
+    load.fill(cluster, keys, 100)
+    before, start = sent(), time.monotonic()
+    page.go("keys", prefix="key-")
+    page.lists("Keys", "Key", [f"key-{i:010}" for i in range(50)])
+    print(f"{keys} keys: the first page took {time.monotonic() - start:.2f} s")
+    with load.SteadyLoad(cluster.leader(), 2000, 40, 200):
+        for value in ("first", "second"):
+            client.put(b"key-%010d" % 49, value.encode())
+            page.shows(value)
+    assert 0 < sent() - before < 100000 * (time.monotonic() - start + 1)
+    assert page.count("tbody tr") == 50
+
+
+def test_an_edit_detects_a_concurrent_change_and_history_restores_it(page, client):
+    page.click("Keys")
+    page.click("Create key")
+    page.fill(key="edit/é?&=#%+", value="one")
+    page.confirm("Save")
+    key = "edit/é?&=#%+".encode()
+    page.click("edit/")
+    page.click("é?&=#%+")
+    page.click("Edit")
+    page.fill(value="mine")
+    client.put(key, b"theirs")
+    page.lists("History", "Value", ["theirs", "one"])
+    page.submit("Save")
+    page.shows("theirs", "dialog [role=alert]")
+    page.screenshot("conflict")
+    assert client.get(key) == b"theirs"
+    page.confirm("Save anyway")
+    page.lists("History", "Value", ["mine", "theirs", "one"])
+    page.screenshot("key")
+
+    page.click("Delete")
+    client.put(key, b"again")
+    page.submit("Delete")
+    page.shows("The key was changed in the meantime", "dialog")
+    page.confirm("Delete anyway")
+    page.shows("This key does not exist")
+    page.lists("History", "Change", ["Deleted", "Updated", "Updated", "Updated", "Created"])
+    page.click(f"Restore revision {page.column('History', 'Revision')[-1]}")
+    page.confirm("Save")
+    assert client.get(key) == b"one"
+
+
+def test_markup_is_shown_as_text(page, client):
+    client.put(f"markup/{MARKUP}".encode(), MARKUP.encode())
+    page.go("keys", prefix="markup/")
+    page.lists("Keys", "Value", [MARKUP])
+    page.click(MARKUP)
+    page.click("Edit")
+    for place in ("pre", ".breadcrumbs", "td code", "dialog p"):
+        page.shows(MARKUP, place)
+    assert page.find("textarea").get_property("value") == MARKUP and not page.count("img")
+
+
+def test_binary_and_large_data_are_not_altered(page, client):
+    key, shown, large = b"bin/\0\xff\\x41\xe2\x80\xae", r"\x00\xff\\x41\xe2\x80\xae", b"123 " * 2**20
+    client.put(key, b"a\r\n")
+    client.put(b"bin/large", large)
+    page.go("keys", prefix="bin/")
+    page.lists("Keys", "Size", ["3 B", "4 MiB"])
+    page.click(shown)
+    page.click("Edit")
+    page.find("textarea").send_keys(Keys.END, " f")
+    page.submit("Save")
+    page.shows("Invalid hexadecimal value")
+    page.find("textarea").send_keys(Keys.END, "e")
+    page.confirm("Save")
+    assert client.get(key) == b"a\r\n\xfe"
+
+    page.go("key", key="bin/large")
+    page.shows("This is the first 64 KiB")
+    assert not page.find("button[data-key=Edit]").is_enabled()
+    page.click("Download")
+    page.wait("the value is saved", lambda: (page.downloads / "large").read_bytes() == large)
+
+
+def test_locks_and_leases_show_their_holders_and_exact_ids(page, client):
+    etcd, waiter, holder = 2**53 + 1, 2**64 - 3, 2**63 - 2
+    for lease, key, value in [
+        (holder, f"locks/report/{holder}", b"web1"),
+        (waiter, f"locks/report/{waiter}", b"web2"),
+        (etcd, f"mutex/{etcd:x}", b""),
+    ]:
+        client.call("grant_lease", ttl_ms=3600000, lease=lease)
+        client.put(key.encode(), value, lease=lease)
+    page.click("Locks and leases")
+    page.lists("Locks and elections", "Holder", ["web1", f"mutex/{etcd:x}"])
+    page.lists("Locks and elections", "Waiting", ["1", "0"])
+    page.lists("Leases", "Lease", [str(etcd), str(holder), str(waiter)])
+    page.screenshot("locks")
+    page.click("web1")
+    page.click("Edit")
+    page.fill(value="keeps its lease")
+    page.confirm("Save")
+    page.shows("keeps its lease", "pre")
+    page.click(holder)
+    page.click("Revoke")
+    page.confirm("Revoke")
+    page.click("Show all leases")
+    page.lists("Locks and elections", "Holder", ["web2", f"mutex/{etcd:x}"])
+
+
+def test_permissions_follow_administrative_access(page, client):
+    client.put(b"secret", b"hidden")
+    page.go("key", key="secret")
+    page.shows("hidden")
+    page.set_administrative_access(False)
+    try:
+        page.shows("Permission denied")
+        assert "hidden" not in page.text()
+        page.screenshot("denied")
+        page.click("Overview")
+        page.click("Remove: nodeC")
+        page.submit("Remove")
+        page.shows("Permission denied", "dialog")
+        page.confirm("Cancel")
+        page.click("Clients")
+        page.shows("Permission denied")
+    finally:
+        page.set_administrative_access(True)
+    page.shows("%s:%d" % client.socket.getsockname())
+
+
+def test_members_are_added_and_removed_and_leadership_is_transferred(page, cluster):
+    node = cluster.make_node()
+    node.start()
+    page.shows(node.name, "select")
+    Select(page.find("select")).select_by_visible_text(node.name)
+    page.shows(f"{node.name} has not joined a cluster")
+    page.go("overview", node=cluster.leader().name)
+    page.click("Add member")
+    page.fill(member=node.name, address=node.peer_address)
+    node.pause()
+    page.submit("Add")
+    page.find("dialog progress")
+    node.resume()
+    page.dialog_closes()
+    page.lists("Members", "Role", ["Voter"] * 4)
+    cluster.wait_until_all_are_equal()
+    page.go("overview")
+    page.click(f"Remove: {node.name}")
+    page.shows("2 of 3 voters", "dialog")
+    page.confirm("Remove")
+    node.wait_until_it_has_left()
+
+    follower = cluster.followers()[0]
+    page.click(f"Make leader: {follower.name}")
+    page.confirm("Transfer")
+    assert cluster.leader() is follower
+    shows_states(page, cluster)
+
+
+def test_an_alarm_names_its_member(page, cluster):
+    node = cluster.make_node()
+    node.data.mkdir()
+    small_disk = 'mount -t tmpfs -o size=512M,mode=700 tmpfs "$0" && exec "$@"'
+    node.start(wrapper=["unshare", "--mount", "sh", "-c", small_disk, node.data])
+    cluster.change("add_nonvoter", name=node.name, peer_address=node.peer_address)
+    page.go("overview", node=cluster.leader().name)
+    page.click(f"Promote: {node.name}")
+    page.confirm("Promote")
+    node.configuration.write_text(node.configuration.read_text() + "[Node]\nReserveBytes=1G\n")
+    node.send_signal(SIGHUP)
+    page.shows(f"Alarm on {node.name}: no-space")
+    page.shows("Degraded")
+    page.screenshot("alarm")
+    node.kill()
+    cluster.change("remove_server", name=node.name)
+
+
+def test_the_page_survives_the_loss_of_the_leader_the_majority_and_all_nodes(page, cluster):
+    leader = cluster.leader()
+    page.go("overview", node=leader.name)
+    page.shows(f"Requests to {leader.name}")
+    leader.kill()
+    page.shows(f"{leader.name} is unavailable")
+    shows_states(page, cluster)
+    page.go("key", node=leader.name, key="failover")
+    page.click("Create key")
+    page.fill(value="written")
+    page.confirm("Save")
+    cluster.wait_until_all_are_equal()
+
+    cluster.leader().kill()
+    page.click("Overview")
+    page.shows("No leader")
+    assert not page.find("button[data-key='Add member']").is_enabled()
+    page.screenshot("no-leader")
+    page.go("key", node=leader.name, key="failover")
+    page.shows("written", "pre")
+
+    cluster.kill_all_at_once()
+    page.shows(f"{leader.name} is not running")
+    page.go("overview")
+    page.shows("No node is running on this machine")
+    page.screenshot("no-node")
+    stranger = cluster.make_node("other", bootstrap=True)
+    stranger.start()
+    page.shows("Requests to other")
+    stranger.stop()
+    cluster.start_all()
+    page.shows("nodeC", "select")
+    page.shows("other is not running")  # a node of another cluster is no substitute
+    Select(page.find("select")).select_by_visible_text("nodeC")
+    page.shows("Healthy")
