@@ -140,6 +140,7 @@ static void run_plan(struct job *job) {
     if (r == 0 && history->plan.local)
         r = kv_trim_history(node->state, history->plan.floor);
     history->plan.extent = kv_get_history(node->state);
+    history->plan.backlog = state_get_backlog(node->state);
     history->plan.result = r;
 }
 
@@ -152,6 +153,7 @@ static void plan_done(struct job *job) {
         node_state_fatal(node, "Cannot compact the history", history->plan.result);
     } else if (history->plan.local) {
         history->compactions++;
+        merge_note_applied(node, &history->plan.backlog); /* only a flush frees the space */
         set_extent(node, history->plan.extent);
     } else if (history->plan.floor > history->extent.floor && members_can_compact(node)) {
         propose(node, history->plan.floor);

@@ -7,6 +7,7 @@
 #include "kv/history.h"
 #include "node/timeline.h"
 #include "service/service.h"
+#include "store/state/maintenance.h"
 
 struct node;
 struct statistics;
@@ -33,6 +34,7 @@ struct node_history {
         bool local;
         uint64_t floor, bytes;
         struct kv_history extent;
+        struct state_backlog backlog;
         int result;
     } plan;
     struct proposal proposal;

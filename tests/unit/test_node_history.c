@@ -142,12 +142,14 @@ static void members_that_trimmed_alone_agree_before_a_transaction_reads_the_past
     start(NODES);
     for (unsigned i = 1; i <= NODES; i++)
         set_protocol_of_peers(i, PROTOCOL_OF_HISTORY - 1);
-    world_node(3)->history.max_bytes = 1000;
     first = put(2000);
     put(10);
     recent = put(10);
     last = put(10);
-    world_pass(1000);
+    world_pass(5000);
+    world_node(3)->history.max_bytes = 1000;
+    world_pass(5000);
+    assert_int_equal(state_get_backlog(world_node(3)->state).weight, 0);
     assert_int_equal(world_applied(1), last);
     assert_int_equal(floor_of(1), 0);
     assert_int_equal(floor_of(3), first + 1);
