@@ -167,7 +167,7 @@ one other member must remain at its known address.
 
 *HistoryBytes*=
 	The maximum total size of the old versions of keys. Beyond it, or when disk space is low, the oldest revisions are
-	discarded early. Only the leader's setting applies. Takes a size from 1K to 1024G. Default: _1G_.
+	discarded early. Only the leader's setting applies. Takes a size from 1K to 1T. Default: _1G_.
 	Changes take effect on reload.
 
 *AutoPromote*=

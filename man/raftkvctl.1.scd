@@ -387,7 +387,8 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	table shows snapshot transfers in progress.
 
 	On a terminal, or once the history has been compacted, a line shows its first revision, age and size. In JSON, these are
-	_compacted\_revision_, _history\_milliseconds_ and _history\_bytes_.
+	_compacted\_revision_, _history\_milliseconds_ and _history\_bytes_. They are 0 for a member of an earlier release and, with
+	*--bus*=, for all members but the one that is asked.
 
 	A missing leader or majority is reported on standard error, but the exit status is still 0. Over TCP, *status* also warns about
 	members that other machines can reach without TLS; in JSON they have _"unprotected": true_.

@@ -76,6 +76,8 @@ def ask_everything(cluster, door, newcomer, directory):
     listed.write_text(json.dumps(answers["list"]))
     assert ask("import", listed)["imported"] == 1
     assert ask("delete", "commands/a")["existed"]
+    assert ask("history", "commands/a")["events"][0]["event"] == "delete"
+    assert ask("compact", str(answers["delete"]["revision"]))["compacted_revision"]
     assert ask("lease", "grant", "60")["lease"]
     assert len(ask("status")["members"]) == len(cluster.nodes)
     assert len(ask("members")["members"]) == len(cluster.nodes)

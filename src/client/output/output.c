@@ -125,11 +125,9 @@ static struct json_object *json_member_status(const Raftkv__V1__MemberStatus *me
         json_object_object_add(object, "alarms", json_alarms(member));
     if (member->unprotected)
         json_add_boolean(object, "unprotected", true);
-    if (member->compacted_revision > 0) {
-        json_add_number(object, "compacted_revision", member->compacted_revision);
-        json_add_number(object, "history_milliseconds", member->history_milliseconds);
-        json_add_number(object, "history_bytes", member->history_bytes);
-    }
+    json_add_number(object, "compacted_revision", member->compacted_revision);
+    json_add_number(object, "history_milliseconds", member->history_milliseconds);
+    json_add_number(object, "history_bytes", member->history_bytes);
     add_snapshots(object, member);
     return object;
 }
