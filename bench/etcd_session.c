@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "bench/grpc_tls.h"
+#include "client/grpc/grpc_tls.h"
 #include "bench/report.h"
 #include "tls/user.h"
 
@@ -56,9 +56,16 @@ int etcd_bench_main(const char *program, const struct protocol *protocol,
     int status, r;
 
     if (files && strcmp(files, TLS_OF_NOBODY) != 0) {
-        tls_context = grpc_tls_load(files);
+        _cleanup_free_ char *authority = xasprintf("%s/ca.crt", files);
+        _cleanup_free_ char *certificate = xasprintf("%s/tls.crt", files);
+        _cleanup_free_ char *key = xasprintf("%s/tls.key", files);
+        const struct tls_files paths = {
+            .certificate = certificate, .key = key, .authority = authority};
+        struct failure failure;
+
+        tls_context = grpc_tls_load(&paths, &failure);
         if (!tls_context) {
-            fprintf(stderr, "%s: cannot use ca.crt, tls.crt and tls.key in %s\n", program, files);
+            fprintf(stderr, "%s: %s\n", program, failure.message);
             return 1;
         }
     }

@@ -4,7 +4,7 @@
 #include <openssl/ssl.h>
 
 #include "bench/engine.h"
-#include "bench/grpc.h"
+#include "client/grpc/grpc.h"
 #include "proto/etcd/messages.h"
 
 struct etcd_session {

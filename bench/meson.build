@@ -15,12 +15,11 @@ raftkv_bench = executable(
 )
 
 # The other side of the comparison; not installed.
-libnghttp2 = dependency('libnghttp2', required: get_option('etcd_bench'))
-if libnghttp2.found()
+if get_option('etcd_bench').allowed()
   lib_etcd_bench = static_library(
     'etcd-bench',
-    ['etcd_session.c', 'grpc.c', 'grpc_tls.c'],
-    dependencies: [dep_etcd_proto, libnghttp2, openssl],
+    'etcd_session.c',
+    dependencies: [dep_etcd_proto, openssl],
     include_directories: includes,
   )
   foreach name : ['etcd-bench', 'kubernetes-bench']
@@ -28,7 +27,7 @@ if libnghttp2.found()
       name,
       name + '.c',
       link_with: [lib_etcd_bench, lib_bench, client_rooms],
-      dependencies: [dep_etcd_proto, client_dependencies, libnghttp2, openssl],
+      dependencies: [dep_etcd_proto, client_dependencies],
       include_directories: includes,
     )
   endforeach

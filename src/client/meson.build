@@ -38,6 +38,8 @@ lib_client = static_library(
     'dbus/bus_members.c',
     'dbus/bus_operations.c',
     'dbus/bus_replies.c',
+    'grpc/grpc.c',
+    'grpc/grpc_tls.c',
     'input/export.c',
     'input/json_read.c',
     'input/password.c',
@@ -69,7 +71,7 @@ lib_client = static_library(
     'transport/tcp.c',
     'transport/transport.c',
   ],
-  dependencies: [dep_proto, openssl, libjson_c, libsystemd],
+  dependencies: [dep_etcd_proto, openssl, libjson_c, libnghttp2, libsystemd, threads],
   include_directories: includes,
   link_with: lib_dictionary,
 )
@@ -85,7 +87,7 @@ client_rooms = [
   lib_base,
 ]
 # glibc's reader of base64
-client_dependencies = [openssl, libprotobuf_c, libjson_c, libsystemd, threads, cc.find_library('resolv')]
+client_dependencies = [openssl, libprotobuf_c, libjson_c, libnghttp2, libsystemd, threads, cc.find_library('resolv')]
 
 raftkvctl = executable(
   'raftkvctl',

@@ -1,24 +1,50 @@
-#include "bench/grpc_tls.h"
+#include "client/grpc/grpc_tls.h"
 
 #include <errno.h>
+#include <openssl/err.h>
 
 #include "base/check.h"
 
 enum { RECORD_SIZE = 16 * 1024 };
 
-SSL_CTX *grpc_tls_load(const char *directory) {
+const char *grpc_tls_reason(void) {
+    unsigned long error = ERR_get_error();
+
+    ERR_clear_error();
+    if (ERR_SYSTEM_ERROR(error))
+        return strerror(ERR_GET_REASON(error));
+    return ERR_reason_error_string(error) ?: "unknown error";
+}
+
+/* Returns the file that cannot be used, or NULL. */
+static const char *load_files(SSL_CTX *context, const struct tls_files *files) {
+    if (!files->authority)
+        SSL_CTX_set_default_verify_paths(context);
+    else if (SSL_CTX_load_verify_file(context, files->authority) != 1)
+        return files->authority;
+    if (!files->certificate)
+        return NULL;
+    if (SSL_CTX_use_certificate_chain_file(context, files->certificate) != 1)
+        return files->certificate;
+    if (SSL_CTX_use_PrivateKey_file(context, files->key, SSL_FILETYPE_PEM) != 1 ||
+        SSL_CTX_check_private_key(context) != 1)
+        return files->key;
+    return NULL;
+}
+
+SSL_CTX *grpc_tls_load(const struct tls_files *files, struct failure *failure) {
     static const uint8_t http2[] = {2, 'h', '2'};
-    _cleanup_free_ char *authority = xasprintf("%s/ca.crt", directory);
-    _cleanup_free_ char *certificate = xasprintf("%s/tls.crt", directory);
-    _cleanup_free_ char *key = xasprintf("%s/tls.key", directory);
     SSL_CTX *context = SSL_CTX_new(TLS_client_method());
+    const char *unusable;
 
     check(context && SSL_CTX_set_alpn_protos(context, http2, sizeof http2) == 0);
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
-    if (SSL_CTX_load_verify_file(context, authority) == 1 &&
-        SSL_CTX_use_certificate_chain_file(context, certificate) == 1 &&
-        SSL_CTX_use_PrivateKey_file(context, key, SSL_FILETYPE_PEM) == 1)
+    /* Like Go, accept an intermediate CA as the trust anchor. */
+    X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
+    unusable = load_files(context, files);
+    if (!unusable)
         return context;
+    failure_set(failure, ERROR_INVALID_ARGUMENT, "Cannot use %s: %s.", unusable, grpc_tls_reason());
     SSL_CTX_free(context);
     return NULL;
 }

@@ -4,9 +4,13 @@
 #include <openssl/ssl.h>
 
 #include "base/memory.h"
+#include "tls/credentials.h"
 
-/* With ca.crt, tls.crt and tls.key of this directory. NULL: they can't be used. */
-SSL_CTX *grpc_tls_load(const char *directory);
+/* Without an authority, the system's CAs are trusted. CRLs are not used. Returns NULL on failure.
+ */
+SSL_CTX *grpc_tls_load(const struct tls_files *files, struct failure *failure);
+/* The cause of OpenSSL's last failure, which it then forgets. */
+const char *grpc_tls_reason(void);
 /* Free it with SSL_free(). */
 SSL *grpc_tls_new(SSL_CTX *context);
 /* Appends what the received bytes say to *plain. Returns 0 or -EPROTO. */

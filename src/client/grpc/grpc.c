@@ -1,4 +1,4 @@
-#include "bench/grpc.h"
+#include "client/grpc/grpc.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -21,7 +21,7 @@ struct call {
     const char *path;
     unsigned client;
     unsigned code;
-    struct buffer request, response;
+    struct buffer request, response, error;
     size_t sent;
     bool streams;
 };
@@ -29,6 +29,7 @@ struct call {
 struct grpc_session {
     nghttp2_session *http;
     char *authority;
+    const char *token;
     grpc_complete complete;
     void *data;
     struct call *calls; /* all */
@@ -59,6 +60,8 @@ static int on_header(nghttp2_session *http, const nghttp2_frame *frame, const ui
     unsigned code = 0;
 
     (void)flags, (void)data;
+    if (call && call->error.size == 0 && strcmp((const char *)name, "grpc-message") == 0)
+        buffer_append(&call->error, value, value_size);
     if (!call || name_size != strlen("grpc-status") || memcmp(name, "grpc-status", name_size) != 0)
         return 0;
     for (size_t i = 0; i < value_size && i < 3; i++)
@@ -67,15 +70,20 @@ static int on_header(nghttp2_session *http, const nghttp2_frame *frame, const ui
     return 0;
 }
 
+static uint32_t message_size(const uint8_t *prefix) {
+    uint32_t size;
+
+    memcpy(&size, prefix + 1, sizeof size);
+    return be32toh(size);
+}
+
 static void deliver_messages(struct grpc_session *session, struct call *call) {
     struct buffer *input = &call->response;
     size_t at = 0;
 
     while (input->size - at >= PREFIX_SIZE) {
-        uint32_t size;
+        uint32_t size = message_size(input->data + at);
 
-        memcpy(&size, input->data + at + 1, sizeof size);
-        size = be32toh(size);
         if (input->size - at - PREFIX_SIZE < size)
             break;
         session->complete(session->data, call->path, call->client, GRPC_OK,
@@ -99,6 +107,11 @@ static int on_data(nghttp2_session *http, uint8_t flags, int32_t stream, const u
     return 0;
 }
 
+static bool has_one_message(const struct buffer *input) {
+    return input->size >= PREFIX_SIZE && input->data[0] == 0 &&
+           message_size(input->data) == input->size - PREFIX_SIZE;
+}
+
 static int on_stream_close(nghttp2_session *http, int32_t stream, uint32_t error, void *data) {
     struct grpc_session *session = data;
     struct call *call = nghttp2_session_get_stream_user_data(http, stream);
@@ -109,9 +122,12 @@ static int on_stream_close(nghttp2_session *http, int32_t stream, uint32_t error
         return 0;
     if (call->code == GRPC_NO_STATUS && error == NGHTTP2_REFUSED_STREAM)
         call->code = GRPC_UNAVAILABLE;
-    if (call->streams && call->code == GRPC_OK)
+    if ((call->streams || !has_one_message(&call->response)) && call->code == GRPC_OK)
         call->code = GRPC_NO_STATUS;
-    if (call->response.size >= PREFIX_SIZE) {
+    if (call->code != GRPC_OK) {
+        message = call->error.data;
+        size = call->error.size;
+    } else {
         message = call->response.data + PREFIX_SIZE;
         size = call->response.size - PREFIX_SIZE;
     }
@@ -155,6 +171,7 @@ struct grpc_session *grpc_session_free(struct grpc_session *session) {
         session->calls = call->next;
         buffer_deinit(&call->request);
         buffer_deinit(&call->response);
+        buffer_deinit(&call->error);
         free(call);
     }
     free(session->authority);
@@ -179,6 +196,7 @@ static struct call *prepare(struct grpc_session *session, const char *path, unsi
     call->client = client;
     call->code = GRPC_NO_STATUS;
     call->sent = 0;
+    call->error.size = 0;
     call->response.size = 0;
     call->request.size = 0;
     frame = buffer_reserve(&call->request, PREFIX_SIZE + size);
@@ -210,14 +228,19 @@ static int submit(struct grpc_session *session, struct call *call, bool streams)
         header(":authority", session->authority),
         header("content-type", "application/grpc"),
         header("te", "trailers"),
+        header("token", session->token ?: ""),
     };
+    const size_t count = sizeof headers / sizeof *headers - (session->token ? 0 : 1);
     const nghttp2_data_provider provider = {.source.ptr = call, .read_callback = read_request};
     int32_t stream;
 
     call->streams = streams;
-    stream = nghttp2_submit_request(session->http, NULL, headers, sizeof headers / sizeof *headers,
-                                    &provider, call);
+    stream = nghttp2_submit_request(session->http, NULL, headers, count, &provider, call);
     return stream < 0 ? -EPROTO : 0;
+}
+
+void grpc_set_token(struct grpc_session *session, const char *token) {
+    session->token = token;
 }
 
 int grpc_call(struct grpc_session *session, const char *path, unsigned client,

@@ -1,6 +1,7 @@
 /*
- * gRPC calls over HTTP/2 (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md)
- * without encryption, as much of it as a bench needs.
+ * grpc: a gRPC client (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md) for
+ * raftkvctl and the benchmarks. It knows no particular service, and uses no other folder of the
+ * client. A session is the protocol on memory buffers, without a socket or TLS.
  */
 #pragma once
 
@@ -13,20 +14,27 @@
 enum {
     GRPC_OK = 0,
     GRPC_NOT_FOUND = 5,
+    GRPC_PERMISSION_DENIED = 7,
+    GRPC_RESOURCE_EXHAUSTED = 8,
     GRPC_UNAVAILABLE = 14,
+    GRPC_UNAUTHENTICATED = 16,
     GRPC_CODES = 17,
     GRPC_NO_STATUS = 17, /* the call ended without one */
 };
 
 struct grpc_session;
 
-/* A call of this path has ended; the message is that of the answer, when the code is 0. */
+/* A call of this path has ended; `message` is the response with code 0, otherwise the error text.
+ */
 typedef void (*grpc_complete)(void *data, const char *path, unsigned client, unsigned code,
                               const uint8_t *message, size_t size);
 
 struct grpc_session *grpc_session_new(const char *authority, grpc_complete complete, void *data);
 /* Calls under way end silently. Takes NULL; returns NULL. */
 struct grpc_session *grpc_session_free(struct grpc_session *session);
+
+/* Sends this "token" metadata with later calls, which it must outlive. NULL: none. */
+void grpc_set_token(struct grpc_session *session, const char *token);
 
 /* Starts a unary call of "/service/method". `path` must outlive it. */
 int grpc_call(struct grpc_session *session, const char *path, unsigned client,
