@@ -53,6 +53,7 @@ lib_client = static_library(
     'lock/elected.c',
     'lock/holder.c',
     'lock/lock.c',
+    'lock/queue_display.c',
     'output/json.c',
     'output/output.c',
     'output/output_access.c',

@@ -11,7 +11,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/memory.h"
 #include "base/version.h"
@@ -21,7 +20,9 @@
 #include "client/dbus/bus.h"
 #include "client/output/safe_stream.h"
 
-/* Standard error without escaping, for the progress line. */
+enum { PROBE_TIMEOUT_MS = 500 };
+
+/* Standard error without escaping. */
 static FILE *raw_stderr;
 
 static int run_help(const struct arguments *arguments) {
@@ -53,25 +54,53 @@ static int read_password(struct arguments *arguments) {
     return login->password ? 0 : EXIT_STATUS_LOCAL;
 }
 
-static int run(const struct arguments *arguments) {
+static struct transport *new_transport(const struct arguments *arguments) {
     uint64_t deadline = transport_now() + arguments->timeout_ms;
+    struct transport *transport;
+
+    if (arguments->bus)
+        transport = transport_bus_new(arguments->bus, arguments->node, deadline);
+    else
+        transport = transport_tcp_new((const char *const *)arguments->endpoints,
+                                      arguments->endpoints_count, deadline);
+    transport->login = &arguments->login;
+    return transport;
+}
+
+/* A node does not report why a request is waiting, so ask on a second connection. */
+static const char *probe_leader(void *transport) {
+    Raftkv__V1__VerifyLeaderRequest body = RAFTKV__V1__VERIFY_LEADER_REQUEST__INIT;
+    _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    struct failure failure = {0};
+    int r;
+
+    request.body_case = RAFTKV__V1__REQUEST__BODY_VERIFY_LEADER;
+    request.verify_leader = &body;
+    transport_set_deadline(transport, transport_now() + PROBE_TIMEOUT_MS);
+    r = transport_call(transport, &request, &response, &failure);
+    if (r == 0 && response->error)
+        r = (int)response->error->code;
+    return r == ERROR_NO_LEADER ? "waiting for a leader" : NULL;
+}
+
+static int run(const struct arguments *arguments) {
     struct session session = {
         .arguments = arguments, .output = output_standard(arguments->json), .errors = stderr};
+    struct transport *probe = NULL;
     int status;
 
     session.output.over_bus = arguments->bus != NULL;
-    if (arguments->bus)
-        session.transport = transport_bus_new(arguments->bus, arguments->node, deadline);
-    else
-        session.transport = transport_tcp_new((const char *const *)arguments->endpoints,
-                                              arguments->endpoints_count, deadline);
-    session.transport->login = &arguments->login;
-    if (isatty(STDERR_FILENO) == 1) {
-        session.progress.file = raw_stderr;
-        session.transport->progress = progress_line_show;
-        session.transport->progress_data = &session.progress;
+    session.transport = new_transport(arguments);
+    if (progress_is_enabled())
+        session.transport->progress = progress_show_operation;
+    if (progress_is_enabled() && !arguments->stale) {
+        probe = new_transport(arguments);
+        progress_set_probe(probe_leader, probe);
     }
     status = arguments->command->run(&session, arguments);
+    progress_end();
+    transport_free(probe);
     transport_free(session.transport);
     return status;
 }
@@ -104,6 +133,7 @@ int main(int argc, char **argv) {
     struct arguments arguments;
     int status = EXIT_STATUS_USAGE;
 
+    progress_init();
     raw_stderr = stderr;
     stderr = safe_stream_open(raw_stderr); /* glibc allows this assignment */
     atexit(restore_stderr);

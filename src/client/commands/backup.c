@@ -80,8 +80,10 @@ static int catch_up(struct transfer *transfer, bool require_leader) {
 
     if (!require_leader && leader_wait_ms > LEADER_WAIT_MS)
         leader_wait_ms = LEADER_WAIT_MS;
+    progress_phase("waiting for a leader");
     r = catch_up_target(transport, leader_wait_ms, &transfer->confirmed, &failure);
     if (r == 0) {
+        progress_phase("waiting for the node to catch up");
         catch_up_wait(transport, transfer->timeout_ms, transfer->confirmed);
         return 0;
     }
@@ -133,8 +135,7 @@ static int take(struct transfer *transfer, const BackupResponse *answer) {
     r = target_write(&transfer->target, &transfer->buffer);
     if (r < 0)
         return say_local(transfer->session, transfer->target.path, r);
-    progress_line_show_bytes(&transfer->session->progress, "being read", transfer->size,
-                             transfer->header.snapshot.bytes_estimate);
+    progress_show_bytes("being read", transfer->size, transfer->header.snapshot.bytes_estimate);
     return 0;
 }
 
@@ -258,12 +259,12 @@ static int back_up(struct session *session, const struct arguments *arguments,
     status = arguments->stale ? 0 : catch_up(&transfer, require_leader);
     if (status == 0)
         status = receive_all(&transfer);
-    progress_line_clear(&session->progress);
     if (status == error_exit_status(ERROR_NO_LEADER) && arguments->login.user && !require_leader)
         fputs("raftkvctl: A login needs a leader. Use an administrator's certificate instead, or "
               "run this as root on the node's machine with --bus=system --node=NAME.\n",
               session->errors);
     let_go(&transfer);
+    progress_phase("saving the backup");
     if (status == 0)
         status = finish(&transfer, arguments->keep);
     if (status == 0 && transfer.header.stale && !arguments->stale)
@@ -300,15 +301,8 @@ int run_backup(struct session *session, const struct arguments *arguments) {
 
 /* ---- check ---- */
 
-struct check {
-    struct session *session;
-    uint64_t size; /* of the file; 0: not known */
-};
-
-static void show_read(void *data, uint64_t bytes) {
-    const struct check *check = data;
-
-    progress_line_show_bytes(&check->session->progress, "being checked", bytes, check->size);
+static void show_read(void *size, uint64_t bytes) {
+    progress_show_bytes("being checked", bytes, *(const uint64_t *)size);
 }
 
 int run_check(struct session *session, const struct arguments *arguments) {
@@ -316,16 +310,15 @@ int run_check(struct session *session, const struct arguments *arguments) {
     bool is_standard = strcmp(path, "-") == 0;
     int fd = is_standard ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC), r;
     struct backup_summary summary;
-    struct check check = {.session = session};
+    uint64_t size = 0;
     struct failure failure;
     struct stat found;
 
     if (fd < 0)
         return say_local(session, path, -errno);
     if (fstat(fd, &found) == 0)
-        check.size = (uint64_t)found.st_size;
-    r = backup_check(fd, show_read, &check, &summary, &failure);
-    progress_line_clear(&session->progress);
+        size = (uint64_t)found.st_size;
+    r = backup_check(fd, show_read, &size, &summary, &failure);
     if (!is_standard)
         close(fd);
     if (r < 0)

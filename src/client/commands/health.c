@@ -76,10 +76,11 @@ int run_health(struct session *session, const struct arguments *arguments) {
         transport_set_deadline(session->transport, transport_now() + HEALTH_TIMEOUT_MS);
     request.body_case = RAFTKV__V1__REQUEST__BODY_VERIFY_LEADER;
     request.verify_leader = &body;
+    progress_set_waiting(true);
     r = transport_call(session->transport, &request, &response, &failure);
     if (r == 0 && !response->error && arguments->strict)
         r = degraded_find(session->transport, half_time, problems, &failure);
-    progress_line_clear(&session->progress);
+    progress_end();
     if (json_object_array_length(problems) > 0)
         return report_degraded(session, problems);
     if (r == 0 && !response->error) {

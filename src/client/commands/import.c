@@ -29,6 +29,8 @@ struct import {
     struct writes writes;
     struct source source;
     uint64_t size;     /* of the file; 0: not known */
+    uint64_t total;    /* keys that the check found */
+    bool is_typed;     /* the input is a terminal */
     bool only_checks;  /* nothing is written yet */
     uint64_t skip;     /* keys to leave out, from the beginning */
     bool has_values;   /* the input is known not to be a list of keys only */
@@ -38,6 +40,13 @@ struct import {
     int status;        /* not 0: a request has failed, which is reported */
     struct batch batch;
 };
+
+static void show_progress(const struct import *import) {
+    if (import->only_checks)
+        progress_count("checking the input", import->source.offset, import->size, "bytes");
+    else if (!import->is_typed)
+        progress_count("importing", import->written - import->skip, import->total, "keys");
+}
 
 /* ---- batches ---- */
 
@@ -116,9 +125,7 @@ static int batch_write(struct import *import, struct failure *failure) {
     import->written += batch->items;
     import_report_update(import->written, 0);
     batch_clear(batch);
-    if (import->size > 0)
-        progress_line_show_bytes(&import->session->progress, "importing", import->source.offset,
-                                 import->size);
+    show_progress(import);
     return 0;
 }
 
@@ -130,8 +137,11 @@ static int take_item(void *data, struct export_item *item, struct failure *failu
     int r;
 
     import->has_values |= !item->maybe_keys_only;
-    if (import->only_checks)
+    if (import->only_checks) {
+        import->total++;
+        show_progress(import);
         return 0;
+    }
     if (item->leased) {
         import->leased++;
         import->batch.items++;
@@ -152,6 +162,7 @@ static int read_all(struct import *import, int fd, struct failure *failure) {
     int r;
 
     source_init(&import->source, fd, is_second_pass ? NULL : import->session->errors);
+    show_progress(import);
     r = export_read(&import->source, import->skip, take_item, import, failure);
     if (r == 0 && !import->only_checks)
         r = batch_write(import, failure);
@@ -163,7 +174,6 @@ static int report(struct import *import, const char *path, int r, const struct f
     FILE *errors = import->session->errors;
     int status = import->status;
 
-    progress_line_clear(&import->session->progress);
     if (status == 0 && r > 0)
         status = report_failure(errors, failure);
     else if (status == 0) {
@@ -194,7 +204,6 @@ static int import_from(struct import *import, const char *path, int fd) {
         r = read_all(import, fd, &failure);
     if (r != 0)
         return report(import, path, r, &failure);
-    progress_line_clear(&import->session->progress);
     output_import(&import->session->output, import->written - import->skip - import->leased,
                   import->leased, import->revision);
     return 0;
@@ -212,6 +221,7 @@ int run_import(struct session *session, const struct arguments *arguments) {
     }
     import = xcalloc(1, sizeof *import);
     import->session = session;
+    import->is_typed = isatty(fd) == 1;
     /* The same values again. */
     import->writes = (struct writes){.session = session, .repeatable = true};
     import->skip = import->written = arguments->skip;

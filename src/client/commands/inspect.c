@@ -57,6 +57,7 @@ int run_verify(struct session *session, const struct arguments *arguments) {
     (void)arguments;
     request.body_case = RAFTKV__V1__REQUEST__BODY_VERIFY;
     request.verify = &body;
+    progress_phase("comparing the members' data");
     status = call_patiently(session, &request, &response);
     if (status != 0)
         return status;
@@ -78,6 +79,7 @@ int run_usage(struct session *session, const struct arguments *arguments) {
     body.stale = arguments->stale;
     request.body_case = RAFTKV__V1__REQUEST__BODY_USAGE;
     request.usage = &body;
+    progress_phase("measuring usage");
     status = call_patiently(session, &request, &response);
     if (status == 0)
         output_usage(&session->output, response->usage);

@@ -138,6 +138,7 @@ int run_delete(struct session *session, const struct arguments *arguments) {
         body.only_if = condition_of(arguments, &compare);
         body.previous = arguments->previous;
     } else {
+        progress_phase("deleting keys");
         body.range = &range;
         if (arguments->prefix)
             range.prefix = bytes_of(arguments->prefix);
@@ -187,6 +188,10 @@ static int ask_for_page(struct session *session, Raftkv__V1__ListRequest *body, 
 
     request.body_case = RAFTKV__V1__REQUEST__BODY_LIST;
     request.list = body;
+    /* The default timeout applies to each page, so that it does not cut off a large list. */
+    if (!session->arguments->timeout_given)
+        transport_set_deadline(session->transport,
+                               transport_now() + session->arguments->timeout_ms);
     return session_call(session, &request, ret);
 }
 
@@ -223,6 +228,7 @@ static int count_keys(struct session *session, const struct arguments *arguments
         Raftkv__V1__ListRequest body = list_request(arguments, previous ? previous->list : NULL);
         int r;
 
+        progress_count("counting", count, 0, "keys");
         body.count_only = true;
         r = ask_for_page(session, &body, &page);
         if (r != 0)
@@ -237,7 +243,7 @@ static int count_keys(struct session *session, const struct arguments *arguments
 int run_list(struct session *session, const struct arguments *arguments) {
     _cleanup_(response_free) Response *page = NULL, *next = NULL;
     struct output_list list;
-    uint64_t left = arguments->limit;
+    uint64_t left = arguments->limit, listed = 0;
     const ProtobufCBinaryData *next_key = NULL;
     int status = 0;
     bool more;
@@ -249,6 +255,7 @@ int run_list(struct session *session, const struct arguments *arguments) {
         Raftkv__V1__ListRequest body = list_request(arguments, previous ? previous->list : NULL);
         int r;
 
+        progress_count("listing", listed, 0, "keys");
         body.limit = left && left < LIST_ITEMS_DEFAULT ? (uint32_t)left : LIST_ITEMS_DEFAULT;
         r = ask_for_page(session, &body, &page);
         if (r != 0) {
@@ -261,6 +268,8 @@ int run_list(struct session *session, const struct arguments *arguments) {
         output_list_page(&list, page->list);
         if (page->list->continuation.len == 0 || (left && page->list->n_items >= left))
             break;
+        fflush(session->output.file); /* progress is not drawn in the middle of a line */
+        listed += page->list->n_items;
         left -= left ? page->list->n_items : 0;
     }
     more = page->list->continuation.len > 0;

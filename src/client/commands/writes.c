@@ -64,6 +64,7 @@ int writes_call(struct writes *writes, Request *request, Response **ret) {
     struct failure failure = {0};
     int status, r;
 
+    progress_set_waiting(true);
     writes->plain |= session->arguments->bus || !request_writes(request);
     /* Nothing renews the lease while an import waits for its input. */
     if (writes->lease && raftkv_session_get_state(writes->lease) != RAFTKV_SESSION_ALIVE)

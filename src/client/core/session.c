@@ -30,7 +30,7 @@ int report_failure(FILE *file, const struct failure *failure) {
 
 int report_call(struct session *session, int r, const Raftkv__V1__Response *response,
                 const struct failure *failure) {
-    progress_line_clear(&session->progress);
+    progress_set_waiting(false);
     if (r < 0) {
         fprintf(session->errors, "raftkvctl: no node could be reached: %s\n", failure->message);
         return EXIT_STATUS_LOCAL;
@@ -43,8 +43,10 @@ int report_call(struct session *session, int r, const Raftkv__V1__Response *resp
 int session_call(struct session *session, Raftkv__V1__Request *request,
                  Raftkv__V1__Response **ret) {
     struct failure failure = {0};
-    int r = transport_call(session->transport, request, ret, &failure);
+    int r;
 
+    progress_set_waiting(true);
+    r = transport_call(session->transport, request, ret, &failure);
     return report_call(session, r, *ret, &failure);
 }
 

@@ -21,7 +21,6 @@ struct session {
     const struct arguments *arguments;
     struct transport *transport;
     struct output output;
-    struct progress_line progress;
     FILE *errors;
 };
 

@@ -214,7 +214,7 @@ static bool watch_wanted(const Raftkv__V1__Request *request, struct watch *ret) 
 }
 
 static void show(const struct watch *watch) {
-    watch->transport->progress(watch->transport->progress_data, watch->operation);
+    watch->transport->progress(watch->operation);
 }
 
 static int on_added(sd_bus_message *signal, void *userdata, sd_bus_error *error) {

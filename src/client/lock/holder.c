@@ -9,6 +9,7 @@
 #include "base/limits.h"
 #include "client/job/descendants.h"
 #include "client/job/job.h"
+#include "client/lock/queue_display.h"
 #include "library/lock.h"
 #include "library/session.h"
 
@@ -130,12 +131,15 @@ static int give_up(const struct holder *holder, const char *why) {
 static int acquire(struct holder *holder) {
     const struct arguments *arguments = holder->session->arguments;
     uint64_t until = arguments->timeout_given ? loop_now() + arguments->timeout_ms : LOOP_NEVER;
+    _cleanup_(queue_display_end) struct queue_display display = {.client = holder->client,
+                                                                 .claim = &holder->claim};
 
     join_queue(holder);
     for (;;) {
         uint64_t before = loop_now();
         int status;
 
+        queue_display_update(&display, holder->lease ? raftkv_session_lease(holder->lease) : 0);
         step(holder, until);
         if (job_front_is_gone(holder->job))
             return EXIT_STATUS_LOCAL;

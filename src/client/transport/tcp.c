@@ -37,7 +37,7 @@ static void take(void *data, Raftkv__V1__Response **response, const struct failu
 
     if (!failure && (*response)->body_case == RAFTKV__V1__RESPONSE__BODY_PROGRESS) {
         if (transport->progress)
-            transport->progress(transport->progress_data, (*response)->progress);
+            transport->progress((*response)->progress);
         return;
     }
     waiter->done = true;

@@ -25,8 +25,7 @@ struct transport {
     const struct transport_operations *operations;
     /* Told how a request comes on that may take long, as often as the node says so. NULL: nobody
      * wants to know. */
-    void (*progress)(void *data, const Raftkv__V1__Operation *operation);
-    void *progress_data;
+    void (*progress)(const Raftkv__V1__Operation *operation);
     const struct login *login;      /* over TCP: who asks; NULL, or without a user: nobody */
     struct raftkv_session *session; /* over TCP: the call in flight is a write of this session */
     bool repeats; /* of the call under way: a write may be sent again, and is then, as a read */
