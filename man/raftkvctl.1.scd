@@ -560,6 +560,30 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	*--stale*
 		Save what the node has, without waiting and without a warning.
 
+*backup-etcd* _URL_ _FILE_
+	Copies a running etcd (3.4 or later) into a backup for *raftkvd --restore*: all keys at one revision, with their revisions,
+	versions and leases. _URL_ is the client URL of one member. Needs no node, and does not change etcd.
+
+	The file is read back and compared with a second reading of etcd before it replaces _FILE_. The command warns if etcd was
+	written to meanwhile, and prints the commands that create its users and roles. Those for permissions that are not prefixes
+	use etcdctl, and need the URL of raftkv's etcd port in the shell variable RAFTKV\_URL.
+
+	Keys, values and leases above raftkv's limits are listed, and the command fails with _TooLarge_. If etcd compacts the
+	revision, the copy starts again, for five attempts in all. The timeout applies to each request. *--user*= and
+	*--password-file*= log in to etcd; their environment variables are ignored.
+
+	The JSON output has _cluster\_id_, _revision_, _keys_, _bytes_, _size_, _leases_, _expired\_leases_, _latest\_revision_,
+	_written\_meanwhile_ and, if they could be read, _users_, _roles_ and _commands_.
+
+	*--cacert*=_PATH_
+		The CA of etcd's certificate. By default, the system's CAs are trusted.
+
+	*--cert*=_PATH_
+		The client certificate for etcd.
+
+	*--key*=_PATH_
+		The private key of that certificate.
+
 *check* _FILE_
 	Verifies the backup in _FILE_, or on standard input for "-". Shows what it holds, when it was taken (in UTC) and whether it
 	is possibly stale; backups written by older versions record neither. Needs no node. A damaged backup fails with

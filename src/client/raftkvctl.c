@@ -3,10 +3,10 @@
  * responses. The node decides what a request means. Each folder uses only those below it:
  *
  *   commands
- *   lock, certificates
+ *   lock, certificates, etcd
  *   core, dbus
  *   transport
- *   input, output, job
+ *   input, output, job, grpc
  */
 #include <errno.h>
 #include <stdio.h>
@@ -37,9 +37,9 @@ static int run_help(const struct arguments *arguments) {
     return 0;
 }
 
-/* The others read files. */
 static bool asks_a_node(const struct command *command) {
-    return command->run != run_check && command->run != run_certificate;
+    return command->run != run_check && command->run != run_certificate &&
+           command->run != run_backup_etcd;
 }
 
 /* Returns an exit status. */

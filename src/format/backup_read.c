@@ -204,10 +204,14 @@ static int read_chunk(struct backup_file *file, uint32_t size,
     if (snapshot_reader_decode(&file->reader, file->data.data, size, &chunk, &why) < 0)
         return damaged(file, offset, "%s", why.message);
     snapshot_reader_accept(&file->reader, &chunk);
-    snapshot_chunk_deinit(&chunk);
     if (file->reader.history.from != 0)
-        return damaged(file, offset, "the chunk has a history, which a backup cannot contain.");
-    return visitor ? visitor->chunk(visitor->data, file->data.data, size, file->failure) : 0;
+        r = damaged(file, offset, "the chunk has a history, which a backup cannot contain.");
+    else if (visitor && visitor->decoded)
+        r = visitor->decoded(visitor->data, &chunk, file->failure);
+    snapshot_chunk_deinit(&chunk);
+    if (r == 0 && visitor && visitor->chunk)
+        r = visitor->chunk(visitor->data, file->data.data, size, file->failure);
+    return r;
 }
 
 /* A file from etcdctl ends with zeros up to a multiple of 512 bytes, and a SHA-256. That is not
@@ -261,7 +265,8 @@ static int read_file(struct backup_file *file, const struct backup_visitor *visi
     if (r != 0)
         return r;
     snapshot_reader_init(&file->reader, ret->header.snapshot.index);
-    r = visitor ? visitor->header(visitor->data, &ret->header, file->failure) : 0;
+    r = visitor && visitor->header ? visitor->header(visitor->data, &ret->header, file->failure)
+                                   : 0;
     for (;;) {
         if (r == 0)
             r = read_number32(file, &size);

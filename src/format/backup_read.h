@@ -3,11 +3,13 @@
 
 #include "format/backup.h"
 
-/* Told what the file holds, in its order, after it was checked. 0, or what ends the reading. */
+/* Told what the file holds, in its order, after it was checked. 0, or what ends the reading.
+ * Each function may be NULL. */
 struct backup_visitor {
     int (*header)(void *data, const struct backup_header *header, struct failure *failure);
     int (*chunk)(void *data, const uint8_t *chunk, size_t size, struct failure *failure);
     void *data;
+    int (*decoded)(void *data, const struct snapshot_chunk *chunk, struct failure *failure);
 };
 
 /* As backup_check(); visitor may be NULL. */

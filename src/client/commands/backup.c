@@ -10,7 +10,7 @@
 
 #include "base/memory.h"
 #include "client/commands/backup_rotation.h"
-#include "client/commands/backup_target.h"
+#include "client/output/backup_target.h"
 #include "client/commands/commands.h"
 #include "client/commands/catch_up.h"
 #include "format/backup.h"
@@ -60,13 +60,7 @@ static int say_bad_answer(struct transfer *transfer, const struct failure *failu
 }
 
 static int say_local(struct session *session, const char *path, int error) {
-    const char *reason = strerror(-error);
-
-    if (error == -EEXIST)
-        reason = "It exists, and is not a regular file";
-    else if (error == -ENOTSUP)
-        reason = "Refusing to write a backup to a terminal";
-    fprintf(session->errors, "raftkvctl: %s: %s\n", path, reason);
+    fprintf(session->errors, "raftkvctl: %s: %s\n", path, target_strerror(error));
     return EXIT_STATUS_LOCAL;
 }
 
@@ -201,23 +195,9 @@ static void record(const struct transfer *transfer) {
     (void)transport_call(transfer->session->transport, &request, &response, &ignored);
 }
 
-/* Verifies what is on the disk, not in the page cache. Returns as backup_check(). */
-static int read_back(int fd, struct failure *failure) {
-    struct backup_summary summary;
-    int r;
-
-    if (fsync(fd) < 0 || lseek(fd, 0, SEEK_SET) < 0)
-        return -errno;
-    (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
-    r = backup_check(fd, NULL, NULL, &summary, failure);
-    if (r == 0)
-        backup_summary_deinit(&summary);
-    return r;
-}
-
 /* Older backups are removed only once the new one is verified and durable. */
 static int rotate(struct transfer *transfer, uint64_t keep, struct failure *failure) {
-    int r = read_back(transfer->target.fd, failure);
+    int r = target_read_back(&transfer->target, NULL, failure);
 
     if (r != 0)
         return r;

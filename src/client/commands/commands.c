@@ -234,6 +234,13 @@ const struct command commands[] = {
      "required, and the oldest backups are removed after the new one has been verified.",
      OPTION_BIT(OPTION_KEEP) | OPTION_BIT(OPTION_REQUIRE_LEADER) | OPTION_BIT(OPTION_STALE), 1, 1,
      run_backup},
+    {"backup-etcd", "URL FILE", "Save a running etcd as a backup",
+     "Copies all keys of the etcd at URL, with their revisions, versions and leases, into a backup "
+     "for \"raftkvd --restore\". Verifies the copy, reports whether etcd was written to meanwhile, "
+     "and prints the commands that create its users and roles. --user and --password-file log in "
+     "to etcd. Needs no node, and does not change etcd.",
+     OPTION_BIT(OPTION_CACERT) | OPTION_BIT(OPTION_CERT) | OPTION_BIT(OPTION_KEY), 2, 2,
+     run_backup_etcd},
     {"check", "FILE", "Verify a backup",
      "Verifies the backup in FILE, or on standard input for \"-\", and shows what it holds and "
      "when it was taken. Needs no node. A damaged backup fails with InvalidArgument.",

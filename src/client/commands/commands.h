@@ -59,3 +59,6 @@ int run_verify(struct session *session, const struct arguments *arguments);
 /* backup.c */
 int run_backup(struct session *session, const struct arguments *arguments);
 int run_check(struct session *session, const struct arguments *arguments);
+
+/* backup_etcd.c */
+int run_backup_etcd(struct session *session, const struct arguments *arguments);

@@ -19,13 +19,14 @@ __raftkvctl_listed() {
 }
 
 _raftkvctl() {
-    local commands='accept add-nonvoter add-voter auth await backup barrier cancel certificate check clients compact delete demote-voter elect get health help history import lease list lock members metrics operations put reject remove-server role snapshot stats status transfer-leadership txn usage user verify verify-leader watch whoami'
+    local commands='accept add-nonvoter add-voter auth await backup backup-etcd barrier cancel certificate check clients compact delete demote-voter elect get health help history import lease list lock members metrics operations put reject remove-server role snapshot stats status transfer-leadership txn usage user verify verify-leader watch whoami'
     local global='--endpoints= --bus= --node= --output= --timeout= --user= --password-file= --help --version'
     local -A own=(
         [accept]='--nonvoter --expected-index='
         [add-nonvoter]='--expected-index='
         [add-voter]='--expected-index='
         [backup]='--keep= --require-leader --stale'
+        [backup-etcd]='--cacert= --cert= --key='
         [certificate]='--address= --authority= --days= --directory= --force'
         [clients]='--limit='
         [delete]='--if-revision= --previous --prefix= --from= --to='
@@ -66,7 +67,7 @@ _raftkvctl() {
         case ${COMP_WORDS[i]} in
         -o | --endpoints | --bus | --node | --output | --timeout | --file | --from | --to | --prefix | --limit | --expected-index | \
             --if-revision | --if-value | --min-revision | --revision | --skip | --from-revision | --lease | --ttl | --value | \
-            --address | --authority | --days | --directory | --user | --password-file | --account | --keep | --depth | --separator)
+            --cacert | --cert | --key | --address | --authority | --days | --directory | --user | --password-file | --account | --keep | --depth | --separator)
             i=$((i + 1))
             ;;
         -*) ;;
@@ -90,7 +91,7 @@ _raftkvctl() {
     case $word in
     --output=*) mapfile -t COMPREPLY < <(compgen -W 'table json' -- "${word#*=}") && return ;;
     --bus=*) mapfile -t COMPREPLY < <(compgen -W 'system session' -- "${word#*=}") && return ;;
-    --file=* | --password-file=*) compopt -o filenames && mapfile -t COMPREPLY < <(compgen -f -- "${word#*=}") && return ;;
+    --file=* | --cacert=* | --cert=* | --key=* | --password-file=*) compopt -o filenames && mapfile -t COMPREPLY < <(compgen -f -- "${word#*=}") && return ;;
     --authority=* | --directory=*) compopt -o filenames && mapfile -t COMPREPLY < <(compgen -d -- "${word#*=}") && return ;;
     --*=*) return ;;
     -*)
@@ -111,7 +112,7 @@ _raftkvctl() {
         return
         ;;
     esac
-    if [ "$command" = certificate ] && [ "$positional" != 0 ]; then
+    if [[ $command == certificate || $command == backup-etcd ]] && [ "$positional" != 0 ]; then
         compopt -o filenames && mapfile -t COMPREPLY < <(compgen -f -- "$current")
         return
     fi

@@ -50,6 +50,7 @@ static const struct unused {
     {"user", "remove", ALL_BUT(0), WARN},
     {"user", "list", ALL_BUT(0), WARN},
     {"lock", NULL, BIT(OUTPUT), WARN},
+    {"backup-etcd", NULL, BIT(ENDPOINTS) | BIT(BUS) | BIT(NODE), WARN},
     {"check", NULL, CONNECTION, WARN},
     {"certificate", "authority", ALL_BUT(BIT(DAYS) | SAVING), REFUSE},
     {"certificate", "node", ALL_BUT(BIT(ADDRESS) | SIGNING | SAVING), REFUSE},

@@ -105,6 +105,11 @@ static const struct command_option descriptions[OPTION_COUNT] = {
     [OPTION_DIRECTORY] = {"directory", "DIR", .help = "Directory of the key and certificate files",
                           .repeat = REPEAT_OVERRIDES},
     [OPTION_ACCOUNT] = {"account", "ID", .help = "Unix user ID that identifies the user on D-Bus"},
+    [OPTION_CACERT] = {"cacert", "PATH",
+                       .help = "CA of etcd's certificate (default: the system's CAs)",
+                       .exact = true},
+    [OPTION_CERT] = {"cert", "PATH", .help = "Client certificate for etcd", .exact = true},
+    [OPTION_KEY] = {"key", "PATH", .help = "Private key of that certificate", .exact = true},
 };
 
 static int wrong(const char *format, ...) __attribute__((format(printf, 1, 2)));
@@ -268,7 +273,7 @@ static int add_addresses(struct arguments *arguments, const char *text) {
 }
 
 /* An empty path usually comes from an unset shell variable. */
-static int parse_directory(enum option_id id, const char *text, const char **ret) {
+static int parse_path(enum option_id id, const char *text, const char **ret) {
     if (!*text)
         return wrong("--%s must not be empty.", option_name(id));
     *ret = text;
@@ -396,11 +401,17 @@ static int take_option(struct arguments *arguments, enum option_id id, const cha
     case OPTION_ADDRESS:
         return add_addresses(arguments, value);
     case OPTION_AUTHORITY:
-        return parse_directory(id, value, &arguments->authority);
+        return parse_path(id, value, &arguments->authority);
     case OPTION_DAYS:
         return parse_number("days", value, &arguments->days);
     case OPTION_DIRECTORY:
-        return parse_directory(id, value, &arguments->directory);
+        return parse_path(id, value, &arguments->directory);
+    case OPTION_CACERT:
+        return parse_path(id, value, &arguments->cacert);
+    case OPTION_CERT:
+        return parse_path(id, value, &arguments->cert);
+    case OPTION_KEY:
+        return parse_path(id, value, &arguments->key);
     case OPTION_ACCOUNT:
         return parse_account(value, &arguments->account);
     default:

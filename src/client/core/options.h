@@ -57,6 +57,9 @@ enum option_id {
     OPTION_DAYS,
     OPTION_DIRECTORY,
     OPTION_ACCOUNT,
+    OPTION_CACERT,
+    OPTION_CERT,
+    OPTION_KEY,
     OPTION_COUNT
 };
 
@@ -114,9 +117,10 @@ struct arguments {
     bool nonblock, show, follow;
     char *addresses; /* of a certificate, all that were given, with commas; NULL: none */
     const char *authority, *directory;
-    uint64_t days;     /* 0: not given */
-    uint32_t account;  /* 0: none */
-    char **positional; /* of the command; ends with NULL */
+    const char *cacert, *cert, *key; /* files for TLS to etcd */
+    uint64_t days;                   /* 0: not given */
+    uint32_t account;                /* 0: none */
+    char **positional;               /* of the command; ends with NULL */
     int positional_count;
     int command_at; /* of them, the first one behind "--", or positional_count */
 };

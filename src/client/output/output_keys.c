@@ -178,22 +178,6 @@ static void print_next(const struct output *output, const ProtobufCBinaryData *k
     json_print_part(output, text);
 }
 
-/* So that a person can copy it into the next command, whatever bytes it has. */
-static void show_next(const struct output *output, const char *option,
-                      const ProtobufCBinaryData *key) {
-    _cleanup_free_ char *text = text_escape(key->data, key->len);
-
-    fprintf(output->file, "There are more: %s=", option);
-    if (!text[strcspn(text, " \\\"'`$&|;<>()[]{}*?!#~")]) {
-        fprintf(output->file, "%s\n", text);
-        return;
-    }
-    fputs("$'", output->file);
-    for (const char *c = text; *c; c++)
-        fprintf(output->file, *c == '\'' ? "\\%c" : "%c", *c);
-    fputs("'\n", output->file);
-}
-
 void output_list_end(struct output_list *list, uint64_t revision, bool more,
                      const ProtobufCBinaryData *next, const char *option) {
     FILE *file = list->output->file;
@@ -205,7 +189,9 @@ void output_list_end(struct output_list *list, uint64_t revision, bool more,
             print_next(list->output, next);
         fputs(" }\n", file);
     } else if (next && list->output->terminal) {
-        show_next(list->output, option, next);
+        _cleanup_free_ char *word = text_shell_word(next->data, next->len);
+
+        fprintf(file, "There are more: %s=%s\n", option, word);
     }
     list->table = table_free(list->table);
 }

@@ -12,6 +12,8 @@ bool text_is_printable(const uint8_t *data, size_t size, bool lines);
  * \xNN for each other byte. Returns a malloc'd string.
  */
 char *text_escape(const uint8_t *data, size_t size);
+/* One word for bash, quoted if necessary. Returns a malloc'd string. */
+char *text_shell_word(const uint8_t *data, size_t size);
 /* For a cell of a table: text from other nodes may hold anything that a terminal would obey. "-"
  * for an empty one. */
 char *text_cell(const char *text);

@@ -4,6 +4,7 @@
  */
 #pragma once
 
+#include "base/user_name.h"
 #include "base/complaints.h"
 #include "service/auth/passwords.h"
 #include "service/core/feature.h"
@@ -12,7 +13,6 @@ extern const struct feature auth_feature;
 
 /* ---- private to this folder ---- */
 
-#define USER_NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-@+"
 #define EDIT(name) RAFTKV__V1__ACCESS_EDIT__ACCESS_EDIT_##name
 
 extern const struct request_handler access_handlers[];

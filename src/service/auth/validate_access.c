@@ -6,9 +6,7 @@
 #include "service/core/validate.h"
 
 static int validate_user_name(const char *what, const char *name, struct failure *failure) {
-    size_t length = strspn(name, USER_NAME_CHARACTERS);
-
-    if (length == 0 || length > USER_NAME_MAX || name[length])
+    if (!user_name_valid(name))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "'%s' is not a valid %s name; use 1 to %d letters, digits and the "
                            "characters . _ - @ +",

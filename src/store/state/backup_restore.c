@@ -58,7 +58,7 @@ static int check_empty(const char *directory, struct failure *failure) {
 int backup_restore(int fd, const char *directory, backup_progress progress, void *data,
                    struct backup_summary *ret, struct failure *failure) {
     struct restore restore = {.directory = directory};
-    struct backup_visitor visitor = {begin, take, &restore};
+    struct backup_visitor visitor = {.header = begin, .chunk = take, .data = &restore};
     struct backup_summary summary;
     int r;
 

@@ -1,4 +1,4 @@
-#include "client/commands/backup_target.h"
+#include "client/output/backup_target.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -8,6 +8,8 @@
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include "client/output/progress.h"
 
 enum { LINKS_MAX = 40 }; /* followed in a row, as by the kernel */
 
@@ -27,6 +29,7 @@ static void catch_signals(void) {
 
     for (size_t i = 0; i < sizeof ending / sizeof ending[0]; i++)
         sigaction(ending[i], &action, NULL);
+    signal(SIGXFSZ, SIG_IGN); /* fail as on a full disk */
     signal(SIGPIPE, SIG_IGN); /* the node is told when nobody reads any more */
 }
 
@@ -110,6 +113,25 @@ int target_write(struct target *target, struct buffer *buffer) {
     return 0;
 }
 
+static void show_read(void *size, uint64_t bytes) {
+    progress_count("checking the file", bytes, *(const uint64_t *)size, "bytes");
+}
+
+int target_read_back(struct target *target, const struct backup_visitor *visitor,
+                     struct failure *failure) {
+    uint64_t size = (uint64_t)lseek(target->fd, 0, SEEK_CUR);
+    struct backup_summary summary;
+    int r;
+
+    if (fsync(target->fd) < 0 || lseek(target->fd, 0, SEEK_SET) < 0)
+        return -errno;
+    (void)posix_fadvise(target->fd, 0, 0, POSIX_FADV_DONTNEED);
+    r = backup_read(target->fd, visitor, show_read, &size, &summary, failure);
+    if (r == 0)
+        backup_summary_deinit(&summary);
+    return r;
+}
+
 static int sync_directory_of(const char *path) {
     _cleanup_free_ char *copy = xstrdup(path);
     int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC), r;
@@ -139,4 +161,10 @@ void target_close(struct target *target) {
         close(target->fd);
     free(target->temporary);
     free(target->final);
+}
+
+const char *target_strerror(int error) {
+    if (error == -EEXIST)
+        return "It exists, and is not a regular file";
+    return error == -ENOTSUP ? "Refusing to write a backup to a terminal" : strerror(-error);
 }

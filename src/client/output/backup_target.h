@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/memory.h"
+#include "format/backup_read.h"
 
 /* A file beside the one that is wanted, which it replaces when it is complete and on the disk. */
 struct target {
@@ -15,7 +16,12 @@ struct target {
 int target_open(struct target *target, const char *path);
 /* Writes and empties the buffer. */
 int target_write(struct target *target, struct buffer *buffer);
+/* Verifies what is on the disk, not in the page cache. Returns as backup_read(). */
+int target_read_back(struct target *target, const struct backup_visitor *visitor,
+                     struct failure *failure);
 /* Syncs the file, and renames it to `final`. */
 int target_finish(struct target *target);
 /* Removes the file unless it was finished. */
 void target_close(struct target *target);
+/* Describes a negative result of these functions. */
+const char *target_strerror(int error);

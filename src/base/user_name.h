@@ -1,0 +1,15 @@
+/* Names of users and roles. */
+#pragma once
+
+#include <stdbool.h>
+#include <string.h>
+
+#include "base/limits.h"
+
+#define USER_NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-@+"
+
+static inline bool user_name_valid(const char *name) {
+    size_t length = strspn(name, USER_NAME_CHARACTERS);
+
+    return length > 0 && length <= USER_NAME_MAX && !name[length];
+}

@@ -1,0 +1,204 @@
+/* backup-etcd: saves the data of a running etcd as a raftkv backup. */
+#include <inttypes.h>
+
+#include "base/address.h"
+#include "client/commands/commands.h"
+#include "client/etcd/accounts.h"
+#include "client/etcd/copy.h"
+#include "client/output/json.h"
+
+enum { ATTEMPTS_MAX = 5 };
+
+struct report {
+    struct copy_result copy;
+    struct keyspace latest;
+    struct accounts accounts;
+    bool accounts_listed;
+};
+
+static bool was_written(const struct report *report) {
+    return report->latest.revision != report->copy.keyspace.revision;
+}
+
+static void print_json(const struct output *output, const struct report *report) {
+    struct json_object *object = json_object_new_object();
+
+    json_add_id(object, "cluster_id", report->copy.keyspace.cluster_id);
+    json_add_number(object, "revision", report->copy.keyspace.revision);
+    json_add_number(object, "keys", report->copy.keyspace.count);
+    json_add_number(object, "bytes", report->copy.bytes);
+    json_add_number(object, "size", report->copy.size);
+    json_add_number(object, "leases", report->copy.leases);
+    json_add_number(object, "expired_leases", report->copy.expired_leases);
+    json_add_number(object, "latest_revision", report->latest.revision);
+    json_add_boolean(object, "written_meanwhile", was_written(report));
+    if (report->accounts_listed) {
+        json_object_object_add(object, "users", json_object_get(report->accounts.users));
+        json_object_object_add(object, "roles", json_object_get(report->accounts.roles));
+        json_object_object_add(object, "commands", json_object_get(report->accounts.commands));
+    }
+    json_print(output, object);
+}
+
+static void print_text(FILE *file, const struct report *report) {
+    const struct copy_result *copy = &report->copy;
+    struct json_object *commands_to_run = report->accounts.commands;
+    size_t count = report->accounts_listed ? json_object_array_length(commands_to_run) : 0;
+
+    fprintf(file,
+            "Copied and verified revision %" PRIu64 ": %" PRIu64 " keys with %" PRIu64
+            " bytes, %" PRIu64 " leases.\n",
+            copy->keyspace.revision, copy->keyspace.count, copy->bytes, copy->leases);
+    if (!was_written(report))
+        fputs("etcd was not written to during the copy.\n", file);
+    if (copy->expired_leases > 0)
+        fprintf(
+            file,
+            "%" PRIu64
+            " of the leases ended during the copy. The restored cluster will delete their keys.\n",
+            copy->expired_leases);
+    if (count > 0)
+        fputs("\nUsers and roles are not copied. Create them after the restore:\n", file);
+    for (size_t i = 0; i < count; i++)
+        fprintf(file, "  %s\n",
+                json_object_get_string(json_object_array_get_idx(commands_to_run, i)));
+}
+
+static void print_report(const struct session *session, const struct report *report) {
+    if (session->output.json)
+        print_json(&session->output, report);
+    else
+        print_text(session->output.file, report);
+    if (was_written(report))
+        fprintf(session->errors,
+                "raftkvctl: warning: etcd was written to during the copy, and is now at revision "
+                "%" PRIu64 ". The backup lacks those changes. Stop all writers and repeat it.\n",
+                report->latest.revision);
+}
+
+static int copy_and_verify(struct remote *remote, struct target *target, FILE *errors,
+                           struct copy_result *ret) {
+    for (int attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+        int r;
+
+        if (attempt > 0)
+            fputs("raftkvctl: etcd has compacted the revision being copied; starting again.\n",
+                  errors);
+        r = copy_write(remote, target, errors, ret);
+        if (r == 0)
+            r = copy_verify(remote, target, &ret->keyspace);
+        if (r != ERROR_COMPACTED)
+            return r;
+    }
+    return failure_set(
+        &remote->failure, ERROR_COMPACTED,
+        "etcd compacted its history during each of %d attempts. Stop its writers first.",
+        ATTEMPTS_MAX);
+}
+
+static int fill(struct remote *remote, struct target *target, FILE *errors, struct report *report) {
+    int r = copy_and_verify(remote, target, errors, &report->copy);
+
+    if (r != 0)
+        return r;
+    progress_phase("reading users and roles");
+    report->accounts_listed = accounts_read(remote, &report->accounts) == 0;
+    if (!report->accounts_listed)
+        fprintf(errors, "raftkvctl: warning: cannot list users and roles: %s\n",
+                remote->failure.message);
+    r = keyspace_read(remote, &report->latest);
+    return r != 0 ? r : target_finish(target);
+}
+
+/* Returns an exit status. */
+static int save(const struct session *session, struct remote *remote, const char *path) {
+    struct report report = {
+        .accounts = {json_object_new_array(), json_object_new_array(), json_object_new_array()}};
+    struct target target;
+    int r = target_open(&target, path);
+
+    if (r == 0)
+        r = fill(remote, &target, session->errors, &report);
+    target_close(&target);
+    if (r == 0)
+        print_report(session, &report);
+    json_object_put(report.accounts.users);
+    json_object_put(report.accounts.roles);
+    json_object_put(report.accounts.commands);
+    if (r >= 0)
+        return r == 0 ? 0 : report_failure(session->errors, &remote->failure);
+    fprintf(session->errors, "raftkvctl: %s: %s\n", path, target_strerror(r));
+    return EXIT_STATUS_LOCAL;
+}
+
+/* $RAFTKV_USER and $RAFTKV_PASSWORD_FILE are for raftkv, and must not be sent to another server. */
+static int log_in_and_save(const struct session *session, struct remote *remote) {
+    const struct arguments *arguments = session->arguments;
+    bool has_file = arguments->given & OPTION_BIT(OPTION_PASSWORD_FILE);
+    char *password = NULL;
+    int status;
+
+    if (arguments->given & OPTION_BIT(OPTION_USER)) {
+        remote->user = arguments->login.user;
+        if (login_check_user_name(remote->user, "--password-file", session->errors) < 0)
+            return EXIT_STATUS_USAGE;
+        password = password_read(has_file ? arguments->password_file : NULL, remote->user,
+                                 session->errors);
+        if (!password)
+            return EXIT_STATUS_LOCAL;
+    }
+    remote->password = password;
+    status = save(session, remote, arguments->positional[1]);
+    password_free(remote->token);
+    password_free(password);
+    return status;
+}
+
+/* Returns what is wrong, or NULL. The URL is not repeated, because it may contain a password. */
+static const char *parse_arguments(const struct arguments *arguments, char **ret_address,
+                                   bool *ret_secure) {
+    const char *url = arguments->positional[0];
+    bool http = strncmp(url, "http://", 7) == 0, https = strncmp(url, "https://", 8) == 0;
+    char *address = xstrdup(http || https ? strchr(url, '/') + 2 : url),
+         *slash = strchr(address, '/');
+
+    if (slash && !slash[1])
+        *slash = 0;
+    *ret_address = address;
+    *ret_secure = https || arguments->cacert || arguments->cert;
+    if (!address_valid(address))
+        return "URL must name one member of etcd, as http://HOST:PORT or https://HOST:PORT.";
+    if (!arguments->cert != !arguments->key)
+        return "--cert and --key must be given together.";
+    if (http && *ret_secure)
+        return "--cacert, --cert and --key require an https URL.";
+    if (strcmp(arguments->positional[1], "-") == 0)
+        return "backup-etcd cannot write to standard output, because it verifies the file.";
+    return NULL;
+}
+
+int run_backup_etcd(struct session *session, const struct arguments *arguments) {
+    const struct tls_files files = {
+        .certificate = arguments->cert, .key = arguments->key, .authority = arguments->cacert};
+    struct remote remote = {.url = arguments->positional[0],
+                            .timeout_ms = arguments->timeout_ms,
+                            .has_certificate = arguments->cert != NULL};
+    _cleanup_free_ char *address = NULL;
+    bool secure;
+    const char *wrong = parse_arguments(arguments, &address, &secure);
+    SSL_CTX *tls;
+    int status;
+
+    if (wrong) {
+        fprintf(session->errors, "raftkvctl: %s\n", wrong);
+        return EXIT_STATUS_USAGE;
+    }
+    tls = secure ? grpc_tls_load(&files, &remote.failure) : NULL;
+    if (secure && !tls)
+        return report_failure(session->errors, &remote.failure);
+    remote.channel = channel_new(address, tls, arguments->timeout_ms);
+    status = log_in_and_save(session, &remote);
+    channel_free(remote.channel);
+    SSL_CTX_free(tls);
+    return status;
+}

@@ -1,0 +1,22 @@
+/* Writes etcd's keys and leases as a backup, and verifies it. */
+#pragma once
+
+#include <stdio.h>
+
+#include "client/etcd/keyspace.h"
+#include "client/output/backup_target.h"
+
+struct copy_result {
+    struct keyspace keyspace;
+    uint64_t bytes; /* of keys and values */
+    uint64_t size;  /* of the file */
+    uint64_t leases, expired_leases;
+};
+
+/*
+ * Replaces the contents of the target's temporary file with etcd's latest revision.
+ * ERROR_TOO_LARGE: data exceeds raftkv's limits, and has been listed on `errors`.
+ */
+int copy_write(struct remote *remote, struct target *target, FILE *errors, struct copy_result *ret);
+/* Compares the keys in the file on disk with a second reading of etcd. */
+int copy_verify(struct remote *remote, struct target *target, const struct keyspace *keyspace);

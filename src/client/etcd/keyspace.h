@@ -1,0 +1,23 @@
+/* Reads all keys of etcd at one revision, in pages of bounded size. */
+#pragma once
+
+#include "client/etcd/remote.h"
+#include "format/snapshot.h"
+
+struct keyspace {
+    uint64_t cluster_id, term, revision, count;
+};
+
+/* Describes the latest revision. */
+int keyspace_read(struct remote *remote, struct keyspace *ret);
+
+/* A result other than 0 ends the walk. */
+typedef int keyspace_visitor(void *data, const struct snapshot_record *record);
+/* Visits the keys in order, and shows the progress as `phase`. */
+int keyspace_walk(struct remote *remote, const struct keyspace *keyspace, const char *phase,
+                  keyspace_visitor *visit, void *data);
+
+/* Stores etcd's range_end for a prefix in *end. */
+void keyspace_prefix_end(struct bytes prefix, struct buffer *end);
+/* The start of a key, escaped for a message. The caller frees it. */
+char *keyspace_excerpt(const uint8_t *key, size_t size);

@@ -1,0 +1,208 @@
+#include "client/grpc/channel.h"
+
+#include <errno.h>
+#include <netdb.h>
+#include <netinet/tcp.h>
+#include <stdio.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/address.h"
+#include "base/check.h"
+
+enum { READ_SIZE = 64 * 1024 };
+
+struct channel {
+    const char *address;
+    SSL_CTX *context;
+    struct timeval timeout;
+    int fd;
+    struct grpc_session *session; /* NULL: not connected */
+    SSL *tls;
+    struct buffer unsent, decrypted;
+
+    bool complete;
+    unsigned code;
+    size_t received;
+    struct buffer response;
+    char error[256];
+};
+
+static int fail(struct channel *channel, int error, const char *text) {
+    snprintf(channel->error, sizeof channel->error, "%s", text ?: strerror(-error));
+    return error;
+}
+
+static int fail_socket(struct channel *channel) {
+    return fail(channel, errno == EAGAIN || errno == EINPROGRESS ? -ETIMEDOUT : -errno, NULL);
+}
+
+static int fail_tls(struct channel *channel) {
+    long verdict = SSL_get_verify_result(channel->tls);
+    const char *reason = grpc_tls_reason();
+
+    if (verdict == X509_V_OK)
+        snprintf(channel->error, sizeof channel->error, "TLS failed (%s)", reason);
+    else
+        snprintf(channel->error, sizeof channel->error, "its certificate is not trusted (%s)",
+                 X509_verify_cert_error_string(verdict));
+    return -EPROTO;
+}
+
+static void on_complete(void *data, const char *path, unsigned client, unsigned code,
+                        const uint8_t *message, size_t size) {
+    struct channel *channel = data;
+
+    (void)path, (void)client;
+    channel->complete = true;
+    channel->code = code;
+    if (code == GRPC_OK)
+        buffer_append(&channel->response, message, size);
+    else if (size > 0)
+        snprintf(channel->error, sizeof channel->error, "%.*s", (int)size, (const char *)message);
+    else
+        snprintf(channel->error, sizeof channel->error, "gRPC error %s", grpc_code_name(code));
+}
+
+/* Returns the socket. */
+static int connect_to(struct channel *channel, const struct addrinfo *address) {
+    int fd = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0), r;
+
+    if (fd < 0)
+        return fail_socket(channel);
+    setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &channel->timeout, sizeof channel->timeout);
+    setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &channel->timeout, sizeof channel->timeout);
+    setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
+    if (connect(fd, address->ai_addr, address->ai_addrlen) == 0)
+        return fd;
+    r = fail_socket(channel);
+    close(fd);
+    return r;
+}
+
+static void start_tls(struct channel *channel, char *host) {
+    channel->tls = grpc_tls_new(channel->context);
+    if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(channel->tls), host) == 1)
+        return;
+    check(SSL_set1_host(channel->tls, host) == 1);
+    SSL_set_tlsext_host_name(channel->tls, host);
+}
+
+static int open_connection(struct channel *channel) {
+    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+    struct addrinfo *addresses;
+    char host[ADDRESS_MAX + 1];
+    unsigned port;
+    int r;
+
+    check(address_split(channel->address, host, &port) == 0);
+    r = getaddrinfo(host_is_localhost(host) ? NULL : host, strrchr(channel->address, ':') + 1,
+                    &hints, &addresses);
+    if (r != 0)
+        return fail(channel, -EHOSTUNREACH, gai_strerror(r));
+    r = -EHOSTUNREACH;
+    for (const struct addrinfo *address = addresses; address && r < 0; address = address->ai_next)
+        r = connect_to(channel, address);
+    freeaddrinfo(addresses);
+    if (r < 0)
+        return r;
+    channel->fd = r;
+    channel->session = grpc_session_new(channel->address, on_complete, channel);
+    if (channel->context)
+        start_tls(channel, host);
+    return 0;
+}
+
+static void close_connection(struct channel *channel) {
+    if (channel->session)
+        close(channel->fd);
+    channel->session = grpc_session_free(channel->session);
+    SSL_free(TAKE(channel->tls));
+    channel->unsent.size = 0;
+}
+
+static int send_pending(struct channel *channel) {
+    _cleanup_(buffer_deinit) struct buffer output = BUFFER_NULL;
+    int r = grpc_flush(channel->session, channel->tls ? &channel->unsent : &output);
+
+    if (r < 0)
+        return fail(channel, r, "the server ended the session, or does not speak gRPC");
+    if (channel->tls && grpc_tls_send(channel->tls, &channel->unsent, &output) < 0)
+        return fail_tls(channel);
+    while (output.size > 0) {
+        ssize_t n = send(channel->fd, output.data, output.size, MSG_NOSIGNAL);
+
+        if (n < 0 && errno != EINTR)
+            return fail_socket(channel);
+        buffer_consume(&output, n > 0 ? (size_t)n : 0);
+    }
+    return 0;
+}
+
+static int receive_some(struct channel *channel) {
+    uint8_t data[READ_SIZE];
+    ssize_t n = recv(channel->fd, data, sizeof data, 0);
+    struct bytes input = {data, (size_t)n};
+
+    if (n < 0)
+        return errno == EINTR ? 0 : fail_socket(channel);
+    if (n == 0)
+        return fail(channel, -ECONNRESET, "the server closed the connection");
+    channel->received += input.size;
+    if (channel->received > CHANNEL_RESPONSE_MAX)
+        return fail(channel, -EMSGSIZE, "the response is too large");
+    if (channel->tls) {
+        channel->decrypted.size = 0;
+        if (grpc_tls_receive(channel->tls, data, input.size, &channel->decrypted) < 0)
+            return fail_tls(channel);
+        input = buffer_bytes(&channel->decrypted);
+    }
+    if (grpc_receive(channel->session, input.data, input.size) < 0)
+        return fail(channel, -EPROTO, "the server does not speak gRPC");
+    return 0;
+}
+
+int channel_call(struct channel *channel, const char *path, const char *token,
+                 const ProtobufCMessage *request, struct bytes *ret) {
+    int r = channel->session ? 0 : open_connection(channel);
+
+    if (r < 0)
+        return r;
+    channel->complete = false;
+    channel->received = channel->response.size = 0;
+    grpc_set_token(channel->session, token);
+    if (grpc_call(channel->session, path, 0, request) < 0)
+        r = fail(channel, -ECONNRESET, NULL);
+    while (r == 0 && !channel->complete) {
+        r = send_pending(channel);
+        if (r == 0 && !channel->complete)
+            r = receive_some(channel);
+    }
+    if (r < 0) {
+        close_connection(channel);
+        return r;
+    }
+    *ret = buffer_bytes(&channel->response);
+    return (int)channel->code;
+}
+
+const char *channel_error(const struct channel *channel) {
+    return channel->error;
+}
+
+struct channel *channel_new(const char *address, SSL_CTX *tls, uint32_t timeout_ms) {
+    struct channel *channel = xcalloc(1, sizeof *channel);
+
+    channel->address = address;
+    channel->context = tls;
+    channel->timeout = (struct timeval){timeout_ms / 1000, (long)(timeout_ms % 1000) * 1000};
+    return channel;
+}
+
+void channel_free(struct channel *channel) {
+    close_connection(channel);
+    buffer_deinit(&channel->unsent);
+    buffer_deinit(&channel->decrypted);
+    buffer_deinit(&channel->response);
+    free(channel);
+}

@@ -1,0 +1,23 @@
+/* Blocking unary calls over one connection, which is opened on demand. */
+#pragma once
+
+#include "client/grpc/grpc.h"
+#include "client/grpc/grpc_tls.h"
+
+enum { CHANNEL_RESPONSE_MAX = 32 * 1024 * 1024 };
+
+struct channel;
+
+/* Borrows a valid HOST:PORT and `tls`, which may be NULL. The timeout limits the server's silence.
+ */
+struct channel *channel_new(const char *address, SSL_CTX *tls, uint32_t timeout_ms);
+void channel_free(struct channel *channel);
+
+/*
+ * Returns a gRPC status code, and in *ret the encoded response, valid until the next call. A
+ * negative errno means that the connection failed; -EMSGSIZE: the response exceeds the limit.
+ */
+int channel_call(struct channel *channel, const char *path, const char *token,
+                 const ProtobufCMessage *request, struct bytes *ret);
+/* Describes why the last call failed. */
+const char *channel_error(const struct channel *channel);

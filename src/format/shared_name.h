@@ -1,0 +1,28 @@
+/* The names of the records that a state has besides its keys. Backups contain them too. */
+#pragma once
+
+#include "base/memory.h"
+
+/* The first byte of a name. A lease's id follows, big-endian, so that a walk finds leases in the
+ * order of their ids, and together what belongs to one. */
+enum shared_kind {
+    SHARED_ACCESS = 'E',  /* with the id 0: the revision at which users or roles changed last (8) */
+    SHARED_ANSWER = 'A',  /* and the number of the write, big-endian: StoredAnswer */
+    SHARED_CLOCK = 'T',   /* with the id 0: the lease clock at the last checkpoint (8) */
+    SHARED_COUNT = 'C',   /* with the id 0: how many leases there are (8) */
+    SHARED_DELETE = 'D',  /* with the revision of a delete of a range as the id: StoredDelete */
+    SHARED_HISTORY = 'H', /* with the id 0: StoredHistory */
+    SHARED_KEY = 'K',     /* and a key that ends with the lease: bytes of it and its value (8) */
+    SHARED_LEASE = 'L',   /* StoredLease */
+    SHARED_MEMBERS = 'M', /* with the id 0: StoredMembers */
+    SHARED_OPEN = 'O',    /* with the id 0, while roles exist but are not enforced: 1 (8) */
+    SHARED_PUT = 'P',     /* the same id, and a key that was put in the range since: nothing */
+    SHARED_ROLE = 'R',    /* with the id 0, and its name: AccessRole */
+    SHARED_USER = 'U',    /* the same: StoredUser */
+};
+
+/* Makes a name in the buffer, which holds it then. */
+struct bytes shared_name(enum shared_kind kind, uint64_t lease, struct bytes rest,
+                         struct buffer *memory);
+uint64_t shared_lease_of(struct bytes name);
+struct bytes shared_key_of(struct bytes name); /* of a record SHARED_KEY */
