@@ -1,0 +1,288 @@
+"""raftkvctl backup-etcd against the real etcd, and the commands of the guide to moving."""
+
+import contextlib
+import json
+import os
+import random
+import select
+import shutil
+import signal
+import socket
+import subprocess
+import threading
+from pathlib import Path
+
+import pytest
+from admin_client import ETCDCTL, READ, READWRITE, WRITE, etcdctl, fast_password
+from cluster import RAFTKVCTL, RAFTKVD, environment, free_port, run
+from documented import raftkvd
+from documents import blocks, commands, form, section
+from etcd_client import error_of
+from real_etcd import PROGRAM, RealEtcd
+from waiting import LIMIT, wait_until
+
+GUIDE = "docs/guide/move-from-etcd.md"
+ALL = {"key": b"\0", "range_end": b"\0"}
+MIB = 2**20
+PASSWORD = fast_password(1)[:20]
+FAST = ("--heartbeat-interval=10", "--election-timeout=100", "--bcrypt-cost=4")
+
+
+@pytest.fixture
+def old(directory):
+    with RealEtcd(directory, *FAST, f"--max-request-bytes={40 * MIB}") as server:
+        yield server
+
+
+@pytest.fixture
+def file(directory):
+    (directory / "saved").mkdir()
+    return directory / "saved/etcd.backup"
+
+
+def shell(script, directory, **variables):
+    folders = [str(Path(program).parent) for program in (RAFTKVCTL, RAFTKVD, ETCDCTL)]
+    variables["PATH"] = ":".join([*folders, os.environ["PATH"]])
+    result = run("bash", "-ec", script, variables=variables, cwd=directory)
+    assert result.returncode == 0, result.stdout + result.stderr
+    return result.stdout
+
+
+def save(url, file, *options, status=0, **keywords):
+    """Returns the report and standard error."""
+    result = run(RAFTKVCTL, "backup-etcd", "-ojson", url, file, *options, **keywords)
+    assert result.returncode == status, result.stderr
+    return json.loads(result.stdout or "null"), result.stderr
+
+
+def restore(node, file):
+    raftkvd(node, f"--restore={file}")
+    node.start()
+    return node
+
+
+def items(client):
+    return list(client.call("Range", **ALL).kvs)
+
+
+def fill(client, keys, **fields):
+    for at in range(0, len(keys), 128):
+        client.call("Txn", success=[{"request_put": {"key": key, **fields}} for key in keys[at : at + 128]])
+
+
+def enable_auth(client):
+    client.call("UserAdd", name="root", password=PASSWORD)
+    client.call("UserGrantRole", user="root", role="root")
+    client.call("AuthEnable")
+
+
+@contextlib.contextmanager
+def interrupted(server, client, action):
+    """Yields the URL of a proxy that runs `action` in the middle of the copy, and then disconnects once."""
+    fill(client, [b"page/%02d" % number for number in range(40)], value=b"v")
+    pending = [action]
+
+    def relay(near):
+        with near, socket.create_connection(tuple(server.etcd_address.split(":"))) as far:
+            while True:
+                source = select.select([near, far], [], [])[0][0]
+                data = source.recv(65536)
+                if pending and b"page/20" in data:
+                    return pending.pop()()
+                if not data:
+                    return None
+                (far if source is near else near).sendall(data)
+
+    def serve():
+        with contextlib.suppress(OSError):
+            while True:
+                relay(listener.accept()[0])
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        threading.Thread(target=serve, daemon=True).start()
+        yield f"http://127.0.0.1:{listener.getsockname()[1]}"
+        listener.shutdown(socket.SHUT_RDWR)
+    assert not pending
+
+
+def test_the_guide_moves_keys_revisions_and_leases(old, connect, make_node, directory):
+    before, node = connect(old), make_node()
+    leases = [before.call("LeaseGrant", ID=id_, TTL=900 + id_).ID for id_ in (0, 7, -5, 8)]
+    draw = random.Random(1)
+    keys = sorted({bytes(draw.choices(b"\0\1a\xfe\xff", k=draw.randint(1, 9))) for _ in range(12000)})
+    fill(before, [*keys, b"k" * 4096])
+    for number, lease in enumerate(leases[:3]):
+        fill(before, keys[number::40], value=b"leased", lease=lease)
+    header = before.call("DeleteRange", key=keys[5]).header
+
+    [block] = blocks(section(GUIDE, "## Move the data"), "console")
+    for _, command, shown in commands(block):
+        command = command.replace("http://192.0.2.1:2379", old.url)
+        output = shell(command.replace("raftkvd", f"raftkvd --config={node.configuration}"), directory)
+        assert not shown or form(output) == form(" ".join(shown))
+    node.start()
+    after = connect(node)
+    assert items(after) == items(before)
+    for lease in leases:
+        ours, theirs = (client.call("LeaseTimeToLive", ID=lease, keys=True) for client in (after, before))
+        assert (ours.grantedTTL, sorted(ours.keys)) == (theirs.grantedTTL, sorted(theirs.keys))
+    for client in (before, after):
+        client.call("DeleteRange", key=keys[0])
+        for lease in leases:
+            client.call("LeaseRevoke", ID=lease)
+    assert items(after) == items(before)
+
+    new = after.call("Put", key=b"new").header
+    assert new.revision > header.revision and new.raft_term > header.raft_term
+    for revision in (2, header.revision, header.revision + 1):
+        assert "compacted" in error_of(after.call, "Range", revision=revision, **ALL)[1]
+        watch = after.stream("Watch", {"create_request": {"start_revision": revision, **ALL}})
+        assert watch.receive().created and watch.receive().compact_revision > revision
+
+
+@pytest.mark.parametrize("steps", [1, 2], ids=["mirror", "raised revision"])
+def test_the_guide_leads_back(steps, old, connect, make_node, directory, file):
+    if steps == 2 and not (old.version >= (3, 5, 16) and Path(PROGRAM).with_name("etcdutl").exists()):
+        pytest.skip("needs etcd 3.5.16 with etcdutl: set RAFTKV_ETCD")
+    assert save(old.url, file)[0]["keys"] == 0
+    node = restore(make_node(), file)
+    ours = connect(node)
+    values = {b"\1\xff": b"\0", b"/registry/a": b"x" * MIB, b"empty": b""}
+    for key, value in values.items():
+        ours.call("Put", key=key, value=value)
+    last = ours.call("Put", key=b"lock", lease=ours.call("LeaseGrant", TTL=900).ID).header.revision
+    script = "".join(blocks(section(GUIDE, "## Go back"), "sh")[:steps])
+    script = script.replace("192.0.2.11:2379", node.etcd_address).replace("192.0.2.1:2379", old.etcd_address)
+    script = script.replace("etcdutl", str(Path(PROGRAM).with_name("etcdutl")))
+    assert "The copy is complete." in shell(script, directory)
+    assert {item.key: item.value for item in items(connect(old))} == values
+    if steps == 2:
+        shutil.move(directory / "restored.etcd", file.parent / "etcd")
+        with RealEtcd(file.parent, *FAST) as raised:
+            theirs = connect(raised)
+            assert {item.key: item.value for item in items(theirs)} == values
+            assert theirs.call("Put", key=b"k").header.revision > last
+            assert "compacted" in error_of(theirs.call, "Range", revision=last, **ALL)[1]
+
+
+def test_writes_and_ended_leases_are_reported(old, connect, make_node, file):
+    client = connect(old)
+    client.call("Put", key=b"z", lease=client.call("LeaseGrant", ID=9, TTL=9000).ID)
+
+    def write():
+        client.call("LeaseRevoke", ID=9)
+        client.call("Put", key=b"page/39", value=b"later")
+
+    with interrupted(old, client, write) as url:
+        expected = items(client)
+        report, errors = save(url, file)
+    assert report["written_meanwhile"] and "was written to" in errors
+    assert (report["keys"], report["expired_leases"]) == (41, 1)
+    after = connect(restore(make_node(), file))
+    wait_until("the key of the ended lease is deleted", lambda: items(after) == expected[:-1])
+
+
+def test_a_compaction_restarts_the_copy(old, connect, file):
+    client = connect(old)
+
+    def compact():
+        client.call("Compact", revision=client.call("Put", key=b"a").header.revision)
+
+    with interrupted(old, client, compact) as url:
+        report, errors = save(url, file)
+    assert "starting again" in errors and report["keys"] == 41 and not report["written_meanwhile"]
+
+
+def test_a_login_is_renewed_and_the_commands_create_the_users(old, connect, make_node, directory, file):
+    client = connect(old)
+    roles = {
+        "app": [(READWRITE, b"a '$(x)/", b"a '$(x)0"), (READ, b"b", b"f"), (WRITE, b"x", b"\0")],
+        "all": [(READ, b"\0", b"\0")],
+        "one": [(READ, b"-key", b"")],
+    }
+    for name in ("shop", "not\nvalid"):
+        client.call("UserAdd", name=name, password=PASSWORD)
+    for role, permissions in roles.items():
+        client.call("RoleAdd", name=role)
+        client.call("UserGrantRole", user="shop", role=role)
+        for kind, key, end in permissions:
+            client.call("RoleGrantPermission", name=role, perm=dict(permType=kind, key=key, range_end=end))
+    enable_auth(client)
+
+    def as_root(server):
+        token = connect(server).call("Authenticate", name="root", password=PASSWORD).token
+        return connect(server, token=token)
+
+    def invalidate_tokens():
+        as_root(old).call("UserChangePassword", name="root", password=PASSWORD)
+
+    for_raftkv = {"RAFTKV_USER": "root", "RAFTKV_PASSWORD_FILE": "-"}
+    assert "--user=root" in save(old.url, file, status=23, variables=for_raftkv, input=PASSWORD)[1]
+    save(old.url, file, "--user=root", "--password-file=-", input="wrong", status=23)
+    report, errors = save(old.url, file, "--user=shop", "--password-file=-", input=PASSWORD)
+    assert "cannot list users" in errors and "commands" not in report
+    with interrupted(old, as_root(old), invalidate_tokens) as url:
+        report, _ = save(url, file, "--user=root", "--password-file=-", input=PASSWORD)
+
+    node = restore(make_node(), file)
+    script = "\n".join(report["commands"]).replace("user password", f"user password --file=- <<< {PASSWORD}")
+    assert "# Invalid name" in script
+    shell(script, directory, RAFTKV_ENDPOINTS=node.client_address, RAFTKV_URL=f"http://{node.etcd_address}")
+    assert "user name is empty" in error_of(items, connect(node))[1]
+    ours, theirs = as_root(node), as_root(old)
+    assert sorted(ours.call("UserGet", name="shop").roles) == sorted(roles)
+    for role in roles:
+        assert ours.call("RoleGet", role=role).perm == theirs.call("RoleGet", role=role).perm
+
+
+@pytest.mark.parametrize("host", ["127.0.0.1", "localhost"])
+def test_tls_verifies_both_sides(host, directory, authority, file):
+    own = authority.sign(directory / "server", "server", hosts="IP:127.0.0.1")
+    user = authority.sign(directory / "root", "root", "clientAuth")
+    serving = [f"--cert-file={own}/tls.crt", f"--key-file={own}/tls.key", f"--trusted-ca-file={own}/ca.crt"]
+    options = [f"--cacert={user}/ca.crt", f"--cert={user}/tls.crt", f"--key={user}/tls.key"]
+    with RealEtcd(directory, *FAST, *serving, "--client-cert-auth", scheme="https") as server:
+        if host == "localhost":
+            assert "mismatch" in save(server.url.replace("127.0.0.1", host), file, *options, status=22)[1]
+            return
+        assert "not trusted" in save(server.url, file, *options[1:], status=22)[1]
+        assert "--cert" in save(server.url, file, options[0], status=22)[1]
+        assert "https" in save(server.etcd_address, file, status=22)[1]
+        for command in ("put k v", "user add root:secret", "user grant-role root root", "auth enable"):
+            etcdctl(server, *options, *command.split(), scheme="https")
+            report, _ = save(server.url, file, *options)
+            assert report["keys"] == 1
+            assert ("raftkvctl auth enable" in report["commands"]) == (command == "auth enable")
+
+
+def test_data_above_the_limits_is_named(old, connect, file):
+    client = connect(old)
+    client.call("LeaseGrant", ID=0xABC, TTL=900)
+    client.call("Put", key=b"k" * 4097)
+    client.call("Put", key=b"value", value=bytes(4 * MIB + 1))
+    for number in range(16):  # a page of these also exceeds the limit on a response
+        client.call("Put", key=b"a%d" % number, value=bytes(4 * MIB), lease=0xABC)
+    key, value, lease, _ = save(old.url, file, status=18)[1].splitlines()
+    assert "has 4097 bytes" in key and '"value" has 4194305 bytes' in value and "abc has 16 keys" in lease
+    assert not os.listdir(file.parent)
+
+
+def test_a_signal_or_a_failed_write_leaves_the_earlier_backup(old, connect, file):
+    file.write_text("earlier")
+    started = []
+    with interrupted(old, connect(old), lambda: wait_until("it runs", lambda: started)[0].terminate()) as url:
+        started.append(subprocess.Popen([RAFTKVCTL, "backup-etcd", url, file], env=environment()))
+        assert started[0].wait(LIMIT) == -signal.SIGTERM
+    result = run("prlimit", "--fsize=200", RAFTKVCTL, "backup-etcd", old.url, file)
+    assert result.returncode == 1 and f"{file}: File too large" in result.stderr
+    assert os.listdir(file.parent) == [file.name] and file.read_text() == "earlier"
+
+
+def test_invalid_arguments_are_explained(file):
+    address = f"127.0.0.1:{free_port()}"
+    assert "refused" in save(f"http://{address}/", file, status=22)[1]
+    assert "secret" not in save(f"http://root:secret@{address}", file, status=2)[1]
+    assert "together" in save(address, file, "--cert=c", status=2)[1]
+    assert "https" in save(f"http://{address}", file, "--cacert=c", status=2)[1]
+    assert "No such file" in save(address, file, f"--cacert={file}", status=11)[1]
+    assert "standard output" in save(address, "-", status=2)[1]
