@@ -22,7 +22,11 @@ that lets the cluster detect duplicates. Opening the session costs one extra wri
 keys. There is no session over D-Bus, or if the cluster cannot grant one. *put*, *delete* and *txn* then report an unknown outcome
 instead of retrying. Membership changes with an unknown outcome are never retried.
 
-On a terminal, long-running commands show their progress, and control characters in values are escaped. Control characters are always escaped in
+If standard error is a terminal, a command that takes more than two seconds shows a progress line there: how far it is, who holds
+the lock, or that it is waiting for a leader. The line is erased before any output, and stays hidden while output is flowing to
+the terminal or into a pipe.
+
+On a terminal, control characters in values are escaped. Control characters are always escaped in
 tables, JSON and messages. Output to a pipe is plain text in a stable format.
 
 # COMMANDS
@@ -682,6 +686,7 @@ is an error. An option that would have no effect causes a warning, or an error i
 
 *--timeout*=_SECONDS_
 	Time limit, from 0.001 to 3600. Default: 20. Units from *systemd.time*(7) are accepted: _500ms_, _5s_, _1min 30s_.
+	For *list*, the default applies to each page, and a given limit to the whole list.
 
 *--user*=_NAME_
 	Log in as this user, with a password. Default: $RAFTKV_USER. Over D-Bus, your Unix user ID identifies you instead.

@@ -67,20 +67,31 @@ static struct transport *new_transport(const struct arguments *arguments) {
     return transport;
 }
 
-/* A node does not report why a request is waiting, so ask on a second connection. */
+static bool knows_leader(const Raftkv__V1__StatusResponse *status) {
+    /* D-Bus reports the node only as one of the members. */
+    for (size_t i = 0; i < status->n_members; i++)
+        if (strcmp(status->members[i]->name, status->self->name) == 0)
+            return *status->members[i]->leader;
+    return *status->self->leader;
+}
+
+/* A node does not report why a request is waiting, so ask on a second connection. Status
+ * needs no authorization, so it never opens a polkit dialog. */
 static const char *probe_leader(void *transport) {
-    Raftkv__V1__VerifyLeaderRequest body = RAFTKV__V1__VERIFY_LEADER_REQUEST__INIT;
+    Raftkv__V1__StatusRequest body = RAFTKV__V1__STATUS_REQUEST__INIT;
     _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
     struct failure failure = {0};
     int r;
 
-    request.body_case = RAFTKV__V1__REQUEST__BODY_VERIFY_LEADER;
-    request.verify_leader = &body;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_STATUS;
+    request.status = &body;
     transport_set_deadline(transport, transport_now() + PROBE_TIMEOUT_MS);
     r = transport_call(transport, &request, &response, &failure);
     if (r == 0 && response->error)
         r = (int)response->error->code;
+    else if (r == 0 && response->status->self && !knows_leader(response->status))
+        r = ERROR_NO_LEADER;
     return r == ERROR_NO_LEADER ? "waiting for a leader" : NULL;
 }
 

@@ -2,6 +2,7 @@
 
 import os
 import pty
+import re
 import subprocess
 
 from cluster import assert_no_complaint, environment
@@ -40,6 +41,9 @@ class Terminal:
         assert_no_complaint(self.read())
         assert self.process.returncode == 0, self.text
         return self.text
+
+    def wait_for(self, pattern):
+        wait_until(f"the terminal shows {pattern}", lambda: re.search(pattern, self.read()))
 
     def __exit__(self, *_):
         if self.process.poll() is None:
