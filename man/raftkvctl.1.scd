@@ -569,7 +569,7 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	versions and leases. _URL_ is the client URL of one member. Needs no node, and does not change etcd.
 
 	The file is read back and compared with a second reading of etcd before it replaces _FILE_. The command warns if etcd was
-	written to meanwhile, and prints the commands that create its users and roles. Those for permissions that are not prefixes
+	written to meanwhile, and prints the commands that create its users and roles. Some of them
 	use etcdctl, and need the URL of raftkv's etcd port in the shell variable RAFTKV\_URL.
 
 	Keys, values and leases above raftkv's limits are listed, and the command fails with _TooLarge_. If etcd compacts the

@@ -58,7 +58,9 @@ static void print_text(FILE *file, const struct report *report) {
             " of the leases ended during the copy. The restored cluster will delete their keys.\n",
             copy->expired_leases);
     if (count > 0)
-        fputs("\nUsers and roles are not copied. Create them after the restore:\n", file);
+        fputs("\nUsers and roles are not copied. After the restore, set RAFTKV_URL to the URL of "
+              "raftkv's etcd port, and run:\n",
+              file);
     for (size_t i = 0; i < count; i++)
         fprintf(file, "  %s\n",
                 json_object_get_string(json_object_array_get_idx(commands_to_run, i)));

@@ -163,10 +163,9 @@ int accounts_read(struct remote *remote, const struct accounts *accounts) {
                         &etcd__auth_user_list_response__descriptor, &users);
     if (r != 0 || roles->n_roles + users->n_users == 0)
         return r;
-    /* Otherwise the first role would lock out the remaining commands. */
-    add_string(accounts->commands, "raftkvctl auth disable");
-    /* etcd lets users have this role even if it was never added. */
-    add_string(accounts->commands, "raftkvctl role set -- root administer");
+    /* Unlike "role set", this leaves access control off for the remaining commands. Users of etcd
+     * can have this role even if it was never added. */
+    add_string(accounts->commands, ETCDCTL " role add root");
     for (size_t i = 0; r == 0 && i < roles->n_roles; i++)
         r = add_role(remote, accounts, roles->roles[i]);
     for (size_t i = 0; r == 0 && i < users->n_users; i++)
