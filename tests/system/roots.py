@@ -20,7 +20,9 @@ FOR_TESTS = [
     "openssl", "protobuf-compiler", "python3-protobuf", "python3-pytest", "python3-pytest-xdist",
 ]  # fmt: skip
 # What raftkv and raftkv-client depend on; Debian 13's longer names provide these.
-DEPENDENCIES = ["libdb5.3", "libjson-c5", "libprotobuf-c1", "libraft0", "libssl3", "libuv1"]
+DEPENDENCIES = [
+    "libdb5.3", "libhttp-parser2.9", "libjson-c5", "libnghttp2-14", "libprotobuf-c1", "libraft0", "libssl3", "libuv1",
+]  # fmt: skip
 
 
 def codename():
