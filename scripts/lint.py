@@ -56,7 +56,8 @@ def clang_tidy(sources: list[str], headers: list[str], build: Path) -> str:
     as a fuzz target, clang-tidy takes the compiler options of a similar one."""
     pattern = "|".join(re.escape(name) for name in headers) or "none"
     command = ["clang-tidy", "-p", str(build), "--quiet", f"--header-filter=({pattern})$"]
-    command += [f"--extra-arg=-I{folder}" for folder in (REPOSITORY, REPOSITORY / "src", build / "proto")]
+    folders = (REPOSITORY, REPOSITORY / "src", build / "proto", build / "proto/etcd")
+    command += [f"--extra-arg=-I{folder}" for folder in folders]
     with ThreadPoolExecutor(os.cpu_count()) as pool:
         return "".join(pool.map(lambda name: run([*command, name]), sources))
 

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The core of the service uses no feature, and features share only authorization and the start of the history."""
+"""The service's core uses no feature. Features share only authorization and the start of the history."""
 
 import re
 import sys
