@@ -556,9 +556,11 @@ const char *requests_describe(const Raftkv__V1__Request *request) {
         snprintf(text, sizeof text, "set role %s, %zu permissions", request->set_role->role->name,
                  request->set_role->role->n_permissions);
         return text;
-    default:
+    case RAFTKV__V1__REQUEST__BODY_TRANSACTION:
         snprintf(text, sizeof text, "transaction, %zu compares, %zu operations, otherwise %zu",
                  transaction->n_compares, transaction->n_operations, transaction->n_otherwise);
         return text;
+    default:
+        return request_kind(request->body_case)->name;
     }
 }
