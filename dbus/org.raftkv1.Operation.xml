@@ -83,8 +83,8 @@
     <property name="Progress" type="(tt)" access="read"/>
 
     <!--
-        Unit: the unit of Progress: "entries" of the log, "bytes" of a snapshot, or "pages" flushed to disk; empty if
-        the progress is unknown.
+        Unit: the unit of Progress: "entries" of the log, or "bytes" of a snapshot or of a flush; empty if the progress
+        is unknown.
     -->
     <property name="Unit" type="s" access="read"/>
 

@@ -576,11 +576,11 @@ static void compact_nothing(void *data) {
     (void)data;
 }
 
-static bool tell_pages(void *data, uint64_t *ret_done, uint64_t *ret_total) {
+static bool report_flush(void *data, uint64_t *ret_done, uint64_t *ret_total) {
     (void)data;
-    *ret_done = world.pages_written;
-    *ret_total = world.pages;
-    return world.pages > 0;
+    *ret_done = world.flush_done;
+    *ret_total = world.flush_total;
+    return world.flush_total > 0;
 }
 
 /* ---- setup ---- */
@@ -623,7 +623,7 @@ int world_setup(void **state) {
     };
     world.node = (struct service_node){
         .compact = compact_nothing,
-        .compacting = tell_pages,
+        .compacting = report_flush,
         .common_protocol = common_protocol,
         .member_protocol = member_protocol,
         .state_failed = count_state_failure,

@@ -36,7 +36,7 @@ struct fake_checkpoint {
 struct world {
     struct host host;
     struct service_node node;
-    uint64_t pages_written, pages; /* of a compaction; 0: not known */
+    uint64_t flush_done, flush_total; /* bytes of a compaction; 0: not known */
     size_t state_failures;
     size_t measurements; /* begun */
     struct identity identity;
