@@ -391,8 +391,8 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	table shows snapshot transfers in progress.
 
 	On a terminal, or once the history has been compacted, a line shows its first revision, age and size. In JSON, these are
-	_compacted\_revision_, _history\_milliseconds_ and _history\_bytes_. They are 0 for a member of an earlier release and, with
-	*--bus*=, for all members but the one that is asked.
+	_compacted\_revision_, _history\_milliseconds_ and _history\_bytes_. They are 0 for a member of an earlier release and,
+	with *--bus*=, for all members but the one that is asked.
 
 	A missing leader or majority is reported on standard error, but the exit status is still 0. Over TCP, *status* also warns about
 	members that other machines can reach without TLS; in JSON they have _"unprotected": true_.
@@ -573,8 +573,8 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	use etcdctl, and need the URL of raftkv's etcd port in the shell variable RAFTKV\_URL.
 
 	Keys, values and leases above raftkv's limits are listed, and the command fails with _TooLarge_. If etcd compacts the
-	revision, the copy starts again, for five attempts in all. The timeout applies to each request. *--user*= and
-	*--password-file*= log in to etcd; their environment variables are ignored.
+	revision, the copy starts again, for five attempts in all. The timeout applies to each request. The options *--user*=
+	and *--password-file*= log in to etcd; their environment variables are ignored.
 
 	The JSON output has _cluster\_id_, _revision_, _keys_, _bytes_, _size_, _leases_, _expired\_leases_, _latest\_revision_,
 	_written\_meanwhile_ and, if they could be read, _users_, _roles_ and _commands_.
