@@ -370,6 +370,9 @@ _bf99188d87b34564a1bffce936d9e08d_
 _74c1e0b95a3d4f28b6e7d2019c58af43_
 	The node has too little disk space to receive a snapshot. RAFTKV_ALARM.
 
+_47fe0320c9c540dda070381378c7d641_
+	The node has space for a snapshot again.
+
 _c92d5f6e08b14a77a3f41e8b6d70259c_
 	The state of an earlier release is being migrated. RAFTKV_PATH.
 
@@ -425,7 +428,7 @@ RAFTKV_MILLISECONDS
 	The duration of a slow request.
 
 RAFTKV_ALARM
-	_no-space_, or empty when the alarm is cleared.
+	_no-space_ or _no-space-for-snapshot_; empty when _no-space_ is cleared.
 
 RAFTKV_CERTIFICATE_ENDS
 	When the certificate or CRL expires, in seconds since 1970.

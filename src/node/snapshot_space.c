@@ -39,7 +39,8 @@ void snapshot_space_check(struct node *node) {
     if (alarm)
         log_alarm(node, needed);
     else
-        journal(LOG_NOTICE, "The disk of %s has space for a snapshot again.", node->directory.path);
+        journal_with(LOG_NOTICE, (const char *[]){MESSAGE_SNAPSHOT_SPACE_AGAIN, NULL},
+                     "The disk of %s has space for a snapshot again.", node->directory.path);
 }
 
 void snapshot_space_exhausted(struct node *node) {
