@@ -160,6 +160,14 @@ def run_isolated(counts: Counts, directory: Path, folder: str, arguments: list[s
     pytest(counts, folder, arguments, wrapper, {"RAFTKV_BUILD": str(directory)})
 
 
+def run_clients(counts: Counts, directory: Path, arguments: list[str]) -> None:
+    sys.path.insert(0, str(REPOSITORY / "tests/clients"))
+    import kubernetes_programs
+
+    kubernetes_programs.fetch()  # here, because the tests have no network
+    run_isolated(counts, directory, "clients", ["-rfEs", *arguments])
+
+
 def pytest(counts, folder, arguments, wrapper=(), environment={}):
     with tempfile.TemporaryDirectory() as temporary:
         report = Path(temporary) / "junit.xml"
@@ -223,8 +231,10 @@ def run_suite(counts, suite, arguments):
         directory, libraft = build("build-test"), build_libraft("libraft-asserts") / "lib"
         for part in ("unit", "sim"):
             run_meson(counts, directory, part, LD_LIBRARY_PATH=str(libraft))
-    elif suite in ("etcd", "clients"):
+    elif suite == "etcd":
         run_isolated(counts, build("build-test"), suite, arguments)
+    elif suite == "clients":
+        run_clients(counts, build("build-test"), arguments)
     elif suite == "sanitize":
         directory = build("build-sanitize")
         run_meson(counts, directory, "unit")
