@@ -10,6 +10,7 @@
 #include "base/utf8.h"
 #include "base/varint.h"
 #include "proto/wire.h"
+#include "proto/encode.h"
 
 enum {
     FIELDS_OF_MESSAGE_MAX = 64, /* in one message type of ours */
@@ -205,10 +206,10 @@ int unpack_into(struct decode_memory memory, const ProtobufCMessageDescriptor *t
 }
 
 uint8_t *pack(const ProtobufCMessage *message, size_t room, size_t *ret_size) {
-    size_t size = protobuf_c_message_get_packed_size(message);
+    size_t size = encoded_size(message);
     uint8_t *data = xmalloc(room + size);
 
-    check(protobuf_c_message_pack(message, data + room) == size);
+    encode_into(message, data + room, size);
     *ret_size = size;
     return data;
 }

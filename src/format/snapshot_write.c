@@ -6,14 +6,15 @@
 #include "base/crc32c.h"
 #include "proto/bytes.h"
 #include "proto/unpack.h"
+#include "proto/encode.h"
 
 /* Concatenated protobuf messages decode as one, so each item is encoded as soon as it is read. */
 static void append(struct snapshot_writer *writer, const Raftkv__V1__SnapshotChunk *message,
                    struct buffer *chunk) {
-    size_t size = protobuf_c_message_get_packed_size(&message->base);
+    size_t size = encoded_size(&message->base);
     uint8_t *place = buffer_reserve(chunk, size);
 
-    check(protobuf_c_message_pack(&message->base, place) == size);
+    encode_into(&message->base, place, size);
     chunk->size += size;
     writer->size += size;
     writer->items++;

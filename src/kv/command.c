@@ -5,6 +5,7 @@
 #include "kv/history.h"
 #include "kv/kv.h"
 #include "proto/bytes.h"
+#include "proto/encode.h"
 
 /* Transactions nest, so the depth needs a limit. The size of an entry bounds the rest. */
 const Raftkv__V1__Command *command_decode(struct arena *arena, const uint8_t *data, size_t size) {
@@ -22,12 +23,16 @@ const Raftkv__V1__Command *command_decode(struct arena *arena, const uint8_t *da
 }
 
 static void encode(const Raftkv__V1__Command *command, uint8_t **ret_data, size_t *ret_size) {
-    size_t size = raftkv__v1__command__get_packed_size(command);
-    uint8_t *data = xmalloc(size);
+    *ret_data = pack(&command->base, 0, ret_size);
+}
 
-    raftkv__v1__command__pack(command, data);
-    *ret_data = data;
-    *ret_size = size;
+/* In protobuf, concatenating messages merges them. */
+static void append_fields(const Raftkv__V1__Command *command, uint8_t **data, size_t *size) {
+    size_t more = encoded_size(&command->base);
+
+    *data = xrealloc(*data, *size + more);
+    encode_into(&command->base, *data + *size, more);
+    *size += more;
 }
 
 void kv_encode_put(const uint8_t *key, size_t key_size, const uint8_t *value, size_t value_size,
@@ -109,15 +114,13 @@ void kv_encode_lease_checkpoint(uint64_t clock, uint64_t cluster_id,
     encode(&command, ret_data, ret_size);
 }
 
-/* Encoded messages one behind the other are one message. */
 void kv_encode_session(const struct kv_session_write *write, uint8_t **data, size_t *size) {
     Raftkv__V1__Command command = RAFTKV__V1__COMMAND__INIT;
 
     command.session = write->session;
     command.number = write->number;
     command.answered = write->answered;
-    *data = xrealloc(*data, *size + raftkv__v1__command__get_packed_size(&command));
-    *size += raftkv__v1__command__pack(&command, *data + *size);
+    append_fields(&command, data, size);
 }
 
 void kv_encode_asker(uint64_t user, uint64_t access, uint8_t **data, size_t *size) {
@@ -125,18 +128,15 @@ void kv_encode_asker(uint64_t user, uint64_t access, uint8_t **data, size_t *siz
 
     command.user = user;
     command.access = access;
-    *data = xrealloc(*data, *size + raftkv__v1__command__get_packed_size(&command));
-    *size += raftkv__v1__command__pack(&command, *data + *size);
+    append_fields(&command, data, size);
 }
 
 void kv_encode_rules(uint32_t protocol, uint32_t response_limit, uint8_t **data, size_t *size) {
-    enum { RULES_SIZE_MAX = 2 * (2 + 5) }; /* two tags and two 32-bit varints */
     Raftkv__V1__Command command = RAFTKV__V1__COMMAND__INIT;
 
     command.protocol = protocol;
     command.response_limit = response_limit;
-    *data = xrealloc(*data, *size + RULES_SIZE_MAX);
-    *size += raftkv__v1__command__pack(&command, *data + *size);
+    append_fields(&command, data, size);
 }
 
 void kv_encode_access(const Raftkv__V1__Command *command, uint8_t **ret_data, size_t *ret_size) {
@@ -173,8 +173,7 @@ void kv_encode_whole_ranges(uint8_t **data, size_t *size) {
     Raftkv__V1__Command command = RAFTKV__V1__COMMAND__INIT;
 
     command.whole_ranges = true;
-    *data = xrealloc(*data, *size + raftkv__v1__command__get_packed_size(&command));
-    *size += raftkv__v1__command__pack(&command, *data + *size);
+    append_fields(&command, data, size);
 }
 
 void kv_encode_compact(const Raftkv__V1__CompactCommand *compact, uint8_t **ret_data,

@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "proto/encode.h"
 
 enum {
     LINGER_MS = 2000,
@@ -283,7 +284,7 @@ static bool is_worth_sharing(const struct connection *c, size_t size) {
 }
 
 void connection_send(struct connection *c, const ProtobufCMessage *message) {
-    size_t size = protobuf_c_message_get_packed_size(message);
+    size_t size = encoded_size(message);
     size_t header_size = frame_header_size(c->reader.kind);
     uint8_t *frame;
 
@@ -294,7 +295,7 @@ void connection_send(struct connection *c, const ProtobufCMessage *message) {
         return;
     }
     frame = buffer_reserve(&c->output, header_size + size);
-    check(protobuf_c_message_pack(message, frame + header_size) == size);
+    encode_into(message, frame + header_size, size);
     frame_put_header(c->reader.kind, frame, size);
     c->output.size += header_size + size;
     count_unsent(c);

@@ -36,15 +36,6 @@ static void encode_entry(const struct raft_entry *entry, Raftkv__V1__Entry *ret)
     ret->data.len = entry->buf.len;
 }
 
-static uint8_t *pack_message(const Raftkv__V1__PeerMessage *peer, size_t *ret_size) {
-    size_t size = raftkv__v1__peer_message__get_packed_size(peer);
-    uint8_t *data = xmalloc(size);
-
-    check(raftkv__v1__peer_message__pack(peer, data) == size);
-    *ret_size = size;
-    return data;
-}
-
 static uint8_t *encode_append(const struct raft_append_entries *args, uint64_t access_revision,
                               size_t *ret_size) {
     Raftkv__V1__PeerMessage peer = RAFTKV__V1__PEER_MESSAGE__INIT;
@@ -69,7 +60,7 @@ static uint8_t *encode_append(const struct raft_append_entries *args, uint64_t a
     append.entries = pointers;
     peer.body_case = RAFTKV__V1__PEER_MESSAGE__BODY_APPEND_ENTRIES;
     peer.append_entries = &append;
-    return pack_message(&peer, ret_size);
+    return pack(&peer.base, 0, ret_size);
 }
 
 static uint8_t *encode_append_result(const struct raft_append_entries_result *args,
@@ -86,7 +77,7 @@ static uint8_t *encode_append_result(const struct raft_append_entries_result *ar
     result.capacity = args->capacity;
     peer.body_case = RAFTKV__V1__PEER_MESSAGE__BODY_APPEND_ENTRIES_RESULT;
     peer.append_entries_result = &result;
-    return pack_message(&peer, ret_size);
+    return pack(&peer.base, 0, ret_size);
 }
 
 static uint8_t *encode_vote(const struct raft_request_vote *args, size_t *ret_size) {
@@ -100,7 +91,7 @@ static uint8_t *encode_vote(const struct raft_request_vote *args, size_t *ret_si
     vote.pre_vote = args->pre_vote;
     peer.body_case = RAFTKV__V1__PEER_MESSAGE__BODY_REQUEST_VOTE;
     peer.request_vote = &vote;
-    return pack_message(&peer, ret_size);
+    return pack(&peer.base, 0, ret_size);
 }
 
 static uint8_t *encode_vote_result(const struct raft_request_vote_result *args, size_t *ret_size) {
@@ -113,7 +104,7 @@ static uint8_t *encode_vote_result(const struct raft_request_vote_result *args, 
     result.capacity = args->capacity;
     peer.body_case = RAFTKV__V1__PEER_MESSAGE__BODY_REQUEST_VOTE_RESULT;
     peer.request_vote_result = &result;
-    return pack_message(&peer, ret_size);
+    return pack(&peer.base, 0, ret_size);
 }
 
 static uint8_t *encode_timeout_now(const struct raft_timeout_now *args, size_t *ret_size) {
@@ -125,7 +116,7 @@ static uint8_t *encode_timeout_now(const struct raft_timeout_now *args, size_t *
     now.last_log_term = args->last_log_term;
     peer.body_case = RAFTKV__V1__PEER_MESSAGE__BODY_TIMEOUT_NOW;
     peer.timeout_now = &now;
-    return pack_message(&peer, ret_size);
+    return pack(&peer.base, 0, ret_size);
 }
 
 uint8_t *codec_encode(const struct raft_message *message, raft_index last_index,

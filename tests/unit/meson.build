@@ -186,7 +186,7 @@ foreach name : ['configuration', 'codec', 'guard', 'hazards', 'hazards_office']
     executable(
       'test_' + name,
       'test_' + name + '.c',
-      link_with: [raft_driver, lib_raft, lib_proto_generated, lib_base],
+      link_with: [raft_driver, lib_raft, lib_proto, lib_proto_generated, lib_base],
       dependencies: [dep_proto, libraft, libprotobuf_c, cmocka],
       include_directories: includes,
     ),
@@ -258,6 +258,18 @@ foreach name, sources : net_tests
     timeout: 120,
   )
 endforeach
+
+test(
+  'encode',
+  executable(
+    'test_encode',
+    'test_encode.c',
+    link_with: [lib_proto, lib_proto_generated, lib_base],
+    dependencies: [dep_proto, dep_etcd_proto, cmocka],
+    include_directories: includes,
+  ),
+  suite: 'unit',
+)
 
 test(
   'rpc-json',

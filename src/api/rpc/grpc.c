@@ -6,6 +6,7 @@
 #include "api/rpc/limits.h"
 #include "api/rpc/private.h"
 #include "base/check.h"
+#include "proto/encode.h"
 
 enum { PREFIX_SIZE = 5, STATUS_TEXT_MAX = 2048 };
 
@@ -100,9 +101,9 @@ static uint8_t *begin_message(struct rpc_call *call, size_t size, size_t now) {
 }
 
 static void send_message(struct rpc_call *call, const ProtobufCMessage *message) {
-    size_t size = protobuf_c_message_get_packed_size(message);
+    size_t size = encoded_size(message);
 
-    check(protobuf_c_message_pack(message, begin_message(call, size, size)) == size);
+    encode_into(message, begin_message(call, size, size), size);
 }
 
 static void begin_pieces(struct rpc_call *call, size_t size) {
@@ -112,12 +113,12 @@ static void begin_pieces(struct rpc_call *call, size_t size) {
 
 /* In protobuf, concatenating messages merges them. */
 static void send_piece(struct rpc_call *call, const ProtobufCMessage *piece, bool last) {
-    size_t size = protobuf_c_message_get_packed_size(piece);
+    size_t size = encoded_size(piece);
 
     check(last ? size == call->piece_bytes_left : size <= call->piece_bytes_left);
     call->piece_bytes_left -= size;
     if (size > 0)
-        protobuf_c_message_pack(piece, http_append(call->stream, size));
+        encode_into(piece, http_append(call->stream, size), size);
 }
 
 static void percent_encode(const char *text, char ret[static STATUS_TEXT_MAX]) {

@@ -8,6 +8,7 @@
 #include "service/core/counts.h"
 #include "service/core/operations.h"
 #include "service/core/response.h"
+#include "proto/encode.h"
 
 const struct stage stage_routing = {.name = "routing", .nothing_begun = true};
 
@@ -22,7 +23,7 @@ static ProtobufCMessage *only_body(const Raftkv__V1__Request *request) {
 static size_t measure_request(const Raftkv__V1__Request *request) {
     const ProtobufCMessage *body = only_body(request);
 
-    return protobuf_c_message_get_packed_size(body ? body : &request->base);
+    return encoded_size(body ? body : &request->base);
 }
 
 static void free_request(Raftkv__V1__Request *request) {

@@ -6,6 +6,7 @@
 #include "proto/reason.h"
 #include "service/core/core.h"
 #include "service/core/protocol.h"
+#include "proto/encode.h"
 
 enum {
     FLOW_RESERVED_MAX = 16 * 1024 * 1024,
@@ -173,7 +174,7 @@ bool flow_control_defers(struct call *call, const Raftkv__V1__Response *response
                 needs_reservation(call);
     if (!may_defer && call->reserved == 0)
         return false;
-    size = raftkv__v1__response__get_packed_size(response);
+    size = encoded_size(&response->base);
     update_estimate(call, size);
     /* The margin keeps a slightly larger response from being read twice. */
     if (!may_defer ||

@@ -5,6 +5,7 @@
 #include "proto/reason.h"
 #include "service/core/validate.h"
 #include "service/keys/continuation.h"
+#include "proto/encode.h"
 
 static int validate_value(const ProtobufCBinaryData *value, struct failure *failure) {
     if (value->len > VALUE_SIZE_MAX)
@@ -85,7 +86,7 @@ int validate_put(const Raftkv__V1__PutRequest *put, struct failure *failure) {
     if (r == 0)
         r = validate_condition(put->only_if, failure);
     if (r == 0 && put->only_if)
-        r = validate_size(raftkv__v1__put_request__get_packed_size(put) + put->key.len, failure);
+        r = validate_size(encoded_size(&put->base) + put->key.len, failure);
     return r;
 }
 

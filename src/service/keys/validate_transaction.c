@@ -6,6 +6,7 @@
 #include "proto/requests.h"
 #include "proto/transactions.h"
 #include "service/keys/validate_keys.h"
+#include "proto/encode.h"
 
 /* ---- parts ---- */
 
@@ -149,6 +150,6 @@ int validate_transaction(const Raftkv__V1__TransactionRequest *transaction,
         r = validate_count("The transaction", parts, "comparisons and operations on all levels",
                            TRANSACTION_PARTS_MAX, failure);
     if (r == 0)
-        r = validate_size(raftkv__v1__transaction_request__get_packed_size(transaction), failure);
+        r = validate_size(encoded_size(&transaction->base), failure);
     return r != 0 ? r : validate_writes(transaction, failure);
 }

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/limits.h"
+#include "proto/encode.h"
 
 void *etcd_message_new(struct arena *arena, const ProtobufCMessageDescriptor *type) {
     ProtobufCMessage *message = arena_take(arena, type->sizeof_message);
@@ -85,7 +86,7 @@ Raftkv__V1__Request *etcd_copy_request(const Raftkv__V1__Request *request) {
 size_t etcd_copy_size(const ProtobufCMessage *message, size_t items) {
     enum { ITEM_OVERHEAD = 160 };
 
-    return protobuf_c_message_get_packed_size(message) + items * ITEM_OVERHEAD;
+    return encoded_size(message) + items * ITEM_OVERHEAD;
 }
 
 /* ---- items ---- */

@@ -6,6 +6,7 @@
  *    the client has made room for it.
  */
 #include "api/etcd/kv/large_range.h"
+#include "proto/encode.h"
 
 struct transfer {
     struct etcd_large_range range;
@@ -60,7 +61,7 @@ static void take_page(struct etcd_call *call, const Raftkv__V1__ListResponse *pa
     if (!transfer->measuring && transfer->continuation.size == 0)
         rpc_begin_pieces(call->rpc, transfer->size);
     if (transfer->measuring)
-        transfer->size += protobuf_c_message_get_packed_size(piece);
+        transfer->size += encoded_size(piece);
     else
         rpc_send_piece(call->rpc, piece, last);
     transfer->items += page->n_items;

@@ -1,0 +1,152 @@
+#include "proto/encode.h"
+
+#include <endian.h>
+
+#include "base/check.h"
+#include "base/varint.h"
+#include "proto/wire.h"
+
+/* The last `size` bytes before `end` are written. Without `end`, they are only counted. */
+struct output {
+    uint8_t *end;
+    size_t size;
+};
+
+static inline void prepend(struct output *output, const void *data, size_t size) {
+    output->size += size;
+    if (output->end && size > 0)
+        memcpy(output->end - output->size, data, size);
+}
+
+static inline void prepend_varint(struct output *output, uint64_t number) {
+    output->size += (size_t)(63 - __builtin_clzll(number | 1)) / 7 + 1;
+    if (output->end)
+        varint_put(output->end - output->size, number);
+}
+
+/* For the types that raftkv's schemas use. */
+static inline size_t size_in_memory(ProtobufCType type) {
+    switch (type) {
+    case PROTOBUF_C_TYPE_BOOL:
+    case PROTOBUF_C_TYPE_ENUM:
+    case PROTOBUF_C_TYPE_INT32:
+    case PROTOBUF_C_TYPE_UINT32:
+        return sizeof(uint32_t);
+    case PROTOBUF_C_TYPE_BYTES:
+        return sizeof(ProtobufCBinaryData);
+    case PROTOBUF_C_TYPE_STRING:
+    case PROTOBUF_C_TYPE_MESSAGE:
+        return sizeof(void *);
+    default:
+        return sizeof(uint64_t);
+    }
+}
+
+static inline bool is_default(ProtobufCType type, const void *value) {
+    if (type == PROTOBUF_C_TYPE_STRING)
+        return !*(char *const *)value || !**(char *const *)value;
+    if (type == PROTOBUF_C_TYPE_BYTES)
+        return ((const ProtobufCBinaryData *)value)->len == 0;
+    return size_in_memory(type) == sizeof(uint32_t) ? *(const uint32_t *)value == 0
+                                                    : *(const uint64_t *)value == 0;
+}
+
+static void prepend_message(struct output *output, const ProtobufCMessage *message);
+
+static inline void prepend_value(struct output *output, ProtobufCType type, const void *value) {
+    const ProtobufCBinaryData *bytes = value;
+    size_t before = output->size;
+
+    switch (type) {
+    case PROTOBUF_C_TYPE_INT64:
+    case PROTOBUF_C_TYPE_UINT64:
+        prepend_varint(output, *(const uint64_t *)value);
+        return;
+    case PROTOBUF_C_TYPE_UINT32:
+        prepend_varint(output, *(const uint32_t *)value);
+        return;
+    case PROTOBUF_C_TYPE_ENUM:
+    case PROTOBUF_C_TYPE_INT32:
+        prepend_varint(output, (uint64_t)(int64_t)(*(const int32_t *)value));
+        return;
+    case PROTOBUF_C_TYPE_BOOL:
+        prepend_varint(output, *(const protobuf_c_boolean *)value != 0);
+        return;
+    case PROTOBUF_C_TYPE_FIXED64:
+        prepend(output, &(uint64_t){htole64(*(const uint64_t *)value)}, sizeof(uint64_t));
+        return;
+    case PROTOBUF_C_TYPE_BYTES:
+        prepend(output, bytes->data, bytes->len);
+        break;
+    case PROTOBUF_C_TYPE_STRING:
+        if (*(char *const *)value)
+            prepend(output, *(char *const *)value, strlen(*(char *const *)value));
+        break;
+    default:
+        check(type == PROTOBUF_C_TYPE_MESSAGE);
+        if (*(ProtobufCMessage *const *)value)
+            prepend_message(output, *(ProtobufCMessage *const *)value);
+    }
+    prepend_varint(output, output->size - before);
+}
+
+static void prepend_field(struct output *output, const ProtobufCFieldDescriptor *field,
+                          const void *value) {
+    prepend_value(output, field->type, value);
+    prepend_varint(output, (uint64_t)field->id << 3 | wire_type_of(field->type));
+}
+
+static void prepend_repeated(struct output *output, const ProtobufCFieldDescriptor *field,
+                             const char *values, size_t count) {
+    size_t step = size_in_memory(field->type), before = output->size;
+
+    if (!(field->flags & PROTOBUF_C_FIELD_FLAG_PACKED)) {
+        while (count-- > 0)
+            prepend_field(output, field, values + count * step);
+    } else if (count > 0) {
+        while (count-- > 0)
+            prepend_value(output, field->type, values + count * step);
+        prepend_varint(output, output->size - before);
+        prepend_varint(output, (uint64_t)field->id << 3 | PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED);
+    }
+}
+
+static void prepend_message(struct output *output, const ProtobufCMessage *message) {
+    const ProtobufCFieldDescriptor *first = message->descriptor->fields;
+    const char *base = (const char *)message;
+
+    for (size_t i = message->n_unknown_fields; i-- > 0;) {
+        const ProtobufCMessageUnknownField *unknown = &message->unknown_fields[i];
+
+        prepend(output, unknown->data, unknown->len);
+        prepend_varint(output, (uint64_t)unknown->tag << 3 | unknown->wire_type);
+    }
+    for (const ProtobufCFieldDescriptor *field = first + message->descriptor->n_fields;
+         field != first;) {
+        field--;
+        if (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) {
+            if (*(const uint32_t *)(base + field->quantifier_offset) == field->id &&
+                (field->type != PROTOBUF_C_TYPE_MESSAGE || *(void *const *)(base + field->offset)))
+                prepend_field(output, field, base + field->offset);
+        } else if (field->label == PROTOBUF_C_LABEL_REPEATED) {
+            prepend_repeated(output, field, *(char *const *)(base + field->offset),
+                             *(const size_t *)(base + field->quantifier_offset));
+        } else if (!is_default(field->type, base + field->offset)) {
+            prepend_field(output, field, base + field->offset);
+        }
+    }
+}
+
+size_t encoded_size(const ProtobufCMessage *message) {
+    struct output output = {0};
+
+    prepend_message(&output, message);
+    return output.size;
+}
+
+void encode_into(const ProtobufCMessage *message, uint8_t *to, size_t size) {
+    struct output output = {.end = to + size};
+
+    prepend_message(&output, message);
+    check(output.size == size);
+}

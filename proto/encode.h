@@ -1,0 +1,14 @@
+/*
+ * encode: from protobuf-c's structures to bytes, with the same result as protobuf-c. That library
+ * makes several calls for each absent field, and moves a nested message once for each level when
+ * its length turns out to need a second byte. This encoder writes backwards instead, so it knows
+ * each length when it gets there.
+ */
+#pragma once
+
+#include <protobuf-c/protobuf-c.h>
+
+size_t encoded_size(const ProtobufCMessage *message);
+
+/* `size` must be encoded_size(message). */
+void encode_into(const ProtobufCMessage *message, uint8_t *to, size_t size);
