@@ -53,17 +53,13 @@ static void encode_as_kv(const Raftkv__V1__Command *command, uint8_t **ret_data,
         kv_encode_delete_range(range->range, &(struct kv_step){range->keys, range->bytes}, ret_data,
                                ret_size);
         return;
-    case RAFTKV__V1__COMMAND__BODY_SET_ROLE:
-    case RAFTKV__V1__COMMAND__BODY_REMOVE_ROLE:
-    case RAFTKV__V1__COMMAND__BODY_SET_USER:
-    case RAFTKV__V1__COMMAND__BODY_REMOVE_USER:
-        kv_encode_access(command, ret_data, ret_size);
-        return;
-    default:
-        check(command->body_case == RAFTKV__V1__COMMAND__BODY_CONTINUE_DELETE);
+    case RAFTKV__V1__COMMAND__BODY_CONTINUE_DELETE:
         go_on = command->continue_delete;
         kv_encode_continue_delete(go_on->revision, &(struct kv_step){go_on->keys, go_on->bytes},
                                   ret_data, ret_size);
+        return;
+    default: /* kv writes the others as they are */
+        *ret_data = encode(command, ret_size);
     }
 }
 

@@ -65,7 +65,8 @@ static void look_at(const struct options *options, const struct option_key *key)
         check(member_name_valid(text));
         break;
     case OPTION_LISTEN:
-        check(strchr(text, ':'));
+        check(strchr(text, ':') ||
+              (!text[0] && (text == options->listen_etcd || text == options->listen_metrics)));
         break;
     case OPTION_ADVERTISE:
         check(address_valid(text) && !address_is_wildcard(text));
