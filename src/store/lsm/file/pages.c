@@ -24,7 +24,7 @@ enum {
 };
 
 struct open_file {
-    uint64_t number, last_used;
+    uint64_t number;
     DB *database;
     size_t content_size;    /* of one record */
     db_recno_t record;      /* the one read last; 0: none */
@@ -37,7 +37,7 @@ struct pages {
     DB_ENV *environment; /* opened on demand */
     struct open_file *open;
     size_t open_count, open_max;
-    uint64_t clock;
+    uint32_t evictions;
 
     struct page_output {
         struct file *file;
@@ -199,8 +199,15 @@ int pages_check_size(struct pages *pages, const struct file *file) {
     return 0;
 }
 
+/* Pseudo-random: a scan of the history visits its files in turn, so the least recently used one
+ * would always be the next that is needed. */
+static struct open_file *choose_victim(struct pages *pages) {
+    uint32_t fraction = ++pages->evictions * 0x9e3779b9U;
+
+    return &pages->open[(uint64_t)fraction * pages->open_count >> 32];
+}
+
 static int find_or_open(struct pages *pages, const struct file *file, struct open_file **ret) {
-    struct open_file *oldest = pages->open;
     uint32_t record_size = 0;
     DB *database = NULL;
     int r;
@@ -210,11 +217,9 @@ static int find_or_open(struct pages *pages, const struct file *file, struct ope
             *ret = &pages->open[i];
             return 0;
         }
-        if (pages->open[i].last_used < oldest->last_used)
-            oldest = &pages->open[i];
     }
     if (pages->open_count == pages->open_max)
-        close_file(pages, oldest);
+        close_file(pages, choose_victim(pages));
     r = open_database(pages, file, 0, &database);
     if (r != 0)
         return read_failed(pages, file, r);
@@ -255,7 +260,6 @@ int pages_read(struct pages *pages, const struct file *file, uint64_t offset, ui
 
     if (r != 0)
         return r;
-    open->last_used = ++pages->clock;
     while (size > 0) {
         size_t start = offset % open->content_size, part = MIN(size, open->content_size - start);
 
