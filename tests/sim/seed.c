@@ -2,6 +2,7 @@
 
 #include <signal.h>
 #include <stdio.h>
+#include <sys/param.h>
 #include <string.h>
 
 #include <db.h>
@@ -103,6 +104,17 @@ static unsigned first_voters(void) {
     return 3 + 2 * (unsigned)chance_below((machine_count - 3) / 2 + 1);
 }
 
+enum { LONG_HISTORY_BYTES = 128 * 1024 };
+
+/* A long history in the smallest files and chunks would have thousands of each, and every chunk
+ * seeks in every file. Such a seed takes a hundred times as long as others. */
+static void coarsen(struct machine *machine) {
+    machine->state_file_size = MAX(machine->state_file_size, 16 * 1024);
+    machine->state_table_size = MAX(machine->state_table_size, 16 * 1024);
+    if (machine->snapshot_chunk_bytes != 0)
+        machine->snapshot_chunk_bytes = MAX(machine->snapshot_chunk_bytes, 1024);
+}
+
 static void begin(void) {
     /* Values; then the files of the log have to be too. */
     bool large = chance_one_in(4) && !faults_want_cuts();
@@ -151,6 +163,8 @@ static void begin(void) {
         machines[i].delete_step_keys = step;
         machines[i].history_ms = history_ms;
         machines[i].history_bytes = history_bytes;
+        if (history_bytes == 0 || history_bytes > LONG_HISTORY_BYTES)
+            coarsen(&machines[i]);
         machines[i].joins = joins;
         machines[i].allow_join = allow_join;
     }
