@@ -48,12 +48,13 @@ static int sync_parent(int directory) {
 }
 
 int rotation_open(struct rotation *rotation, const char *directory) {
-    bool created = mkdir(directory, 0700) == 0;
+    bool created;
 
-    if (!created && errno != EEXIST)
-        return -errno;
     rotation->directory = directory;
     rotation->incomplete = xasprintf("%s/" INCOMPLETE, directory);
+    created = mkdir(directory, 0700) == 0;
+    if (!created && errno != EEXIST)
+        return -errno;
     rotation->fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (rotation->fd < 0)
         return -errno;
