@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "base/arena.h"
+#include "base/limits.h"
 
 enum { ROOM_FOR_PARTS = 384 }; /* of a small answer, beside the bytes that it came as */
 
@@ -30,11 +31,13 @@ void response_release(Raftkv__V1__Response *response) {
 
 Raftkv__V1__Response *response_unpack(const uint8_t *data, size_t size, const char **ret_reason) {
     struct memory *memory = memory_new(size + ROOM_FOR_PARTS);
+    struct unpack_limits limits = unpack_client_limits;
     ProtobufCMessage *decoded;
 
+    limits.size = CLIENT_FRAME_SIZE_MAX; /* an event may have two values of the largest size */
     if (unpack_into((struct decode_memory){.arena = &memory->parts},
-                    &raftkv__v1__response__descriptor, (struct bytes){data, size},
-                    &unpack_client_limits, &decoded, ret_reason) < 0) {
+                    &raftkv__v1__response__descriptor, (struct bytes){data, size}, &limits,
+                    &decoded, ret_reason) < 0) {
         response_release(&memory->response);
         return NULL;
     }

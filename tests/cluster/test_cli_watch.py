@@ -73,6 +73,16 @@ def test_a_change_is_a_line_as_soon_as_it_comes(cluster, directory):
             assert watching.end(SIGINT) == 0
 
 
+def test_an_event_with_two_of_the_largest_values_is_printed(cluster, directory):
+    sizes = [100_000, 4 << 20, 4 << 20, 1]
+    with cluster.nodes[0].client() as client:
+        first, *_ = [client.put(b"watch/large", b"v" * size).revision for size in sizes]
+    words = ["watch/large", "--previous", f"--from-revision={first}"]
+    with Watching(directory, addresses(cluster), *words) as watching:
+        printed = [[len(value) for value in line.split("\t")[3:]] for line in watching.lines(4)]
+    assert printed == [[size, previous] for size, previous in zip(sizes, [0, *sizes])]
+
+
 def test_a_watch_ends_when_nobody_reads_it(cluster):
     with cluster.nodes[0].client() as client:
         revision = client.put(b"watch/read", b"").revision
