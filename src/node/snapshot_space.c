@@ -15,7 +15,7 @@ static void log_alarm(const struct node *node, uint64_t needed) {
 
     journal_field(&event, "RAFTKV_ALARM=%s", alarm_name(ALARM_NO_SPACE_FOR_SNAPSHOT));
     journal_with(LOG_WARNING, event.fields,
-                 "This node could not catch up after an outage: a snapshot needs %" PRIu64
+                 "If this node falls behind, it cannot catch up: a snapshot needs %" PRIu64
                  " MiB, but the disk of %s has only %" PRIu64 " MiB free.",
                  needed / MEBIBYTE, node->directory.path, node->space.free / MEBIBYTE);
 }

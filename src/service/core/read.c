@@ -129,7 +129,7 @@ static void answer_unreadable(struct call *call, int error) {
 }
 
 void read_fail_revision(struct call *call, int result, uint64_t revision, uint64_t latest) {
-    char subject[48] = "A revision that the transaction reads";
+    char subject[48] = "A requested revision";
     struct failure failure;
 
     if (revision > 0)

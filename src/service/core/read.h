@@ -50,7 +50,7 @@ void read_start_at(struct call *call, bool stale, uint64_t min_revision, uint64_
 /* Only the leader can tell a future revision from one that this node lacks. If a stale read names
  * one, this routes the call again as a linearizable read and returns true. */
 bool read_needs_catching_up(struct call *call, uint64_t revision);
-/* Answers with ERROR_COMPACTED or KV_FUTURE_REVISION. `revision` is 0 for a transaction. */
+/* Answers with ERROR_COMPACTED or KV_FUTURE_REVISION. `revision` is 0 if it is not known. */
 void read_fail_revision(struct call *call, int result, uint64_t revision, uint64_t latest);
 /* Continues a call whose read index is applied. Follow it with read_submit(). */
 void call_read(struct call *call);

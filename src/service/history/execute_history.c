@@ -53,13 +53,6 @@ static void answer_history(struct read *read) {
     Raftkv__V1__HistoryResponse body = RAFTKV__V1__HISTORY_RESPONSE__INIT;
     Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
 
-    if (read->result != 0) {
-        call_fail_with(read->call, ERROR_COMPACTED,
-                       "Revision %" PRIu64 " has been compacted; the history starts at %" PRIu64
-                       ".",
-                       read->call->request->history->revision, versions->compacted_revision);
-        return;
-    }
     for (size_t i = 0; i < count; i++)
         events[i] = response_event(&versions->changes.events[i], KV_VALUE, &memory[i]);
     body.events = events;
