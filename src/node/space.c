@@ -28,6 +28,7 @@ enum {
     TABLE_MIN = MEBIBYTE,
     /* The frozen and the active table together weigh at most so many full ones. */
     TABLE_FACTOR = 3,
+    MERGE_BALLAST_MAX = 64 * MEBIBYTE, /* for merging all runs, once their files have full size */
 };
 
 static bool is_waiting(const struct node *node) {
@@ -130,6 +131,15 @@ void space_set_ballast(struct node *node, uint64_t size) {
     ballast_keep(node->directory.ballast, size / 4);
 }
 
+/* Beyond the basic size: for the largest flush, and for a merge of all runs. */
+static uint64_t extra_ballast(const struct node *node) {
+    uint64_t tables = has_plenty(&node->space) ? TABLE_FACTOR * node->limits.table_bytes : 0;
+    uint64_t merge = MIN(state_get_room(node->state).key_bytes / 16, MERGE_BALLAST_MAX);
+
+    return MAX(tables, bytes_to_end_lease(node) / MEBIBYTE * MEBIBYTE) +
+           merge / MEBIBYTE * MEBIBYTE;
+}
+
 /*
  * What it takes raises no alarm. While there is one it comes first: what the logs give back would
  * otherwise go to the programs that have filled the disk.
@@ -138,9 +148,7 @@ static uint64_t find_ballast(const struct node *node) {
     const struct space *space = &node->space;
     uint64_t size = ballast_size(node->directory.ballast);
     uint64_t left = space->alarm ? LOG_MIN : space->reserve + space->reserve / 4;
-    uint64_t for_flush = MAX(TABLE_FACTOR * node->limits.table_bytes, bytes_to_end_lease(node));
-    uint64_t full =
-        space->ballast.full + (space->ballast.full > 0 && has_plenty(space) ? for_flush : 0);
+    uint64_t full = space->ballast.full > 0 ? space->ballast.full + extra_ballast(node) : 0;
     uint64_t lacks = full > size ? full - size : 0;
 
     if (space->free == UINT64_MAX || space->free <= left)

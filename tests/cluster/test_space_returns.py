@@ -114,6 +114,19 @@ def test_scattered_deletes_make_room(node, size):
         node.stop()
 
 
+def test_deleting_a_range_of_long_keys_makes_room_on_a_disk_that_others_have_filled(node):
+    with own_disk(node, 200 * MIB) as disk:
+        node.start()
+        with node.client() as client:
+            for _ in range(200):
+                keys = [b"long/" + os.urandom(4000) for _ in range(100)]
+                wait_until("they fit", lambda: put_all(client, keys, 0))
+            disk.fill(leave=0)
+            client.call("delete", range={"prefix": b"long/"})
+            assert_fits(client, 10, 1, MIB)
+        node.stop()
+
+
 def test_a_disk_that_fills_up_before_small_keys_are_flushed_still_allows_deletes(node):
     with own_disk(node, 160 * MIB) as disk:
         node.start()

@@ -160,6 +160,7 @@ struct state_room {
     uint64_t unwritten;    /* of those, in tables */
     uint64_t reclaimable;  /* of those, about what merges could free */
     uint64_t shared_names; /* bytes of the names of shared records */
+    uint64_t key_bytes;    /* of the key files */
 };
 /* On any thread. */
 struct state_room state_get_room(const struct state *state);

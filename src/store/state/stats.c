@@ -29,6 +29,7 @@ void state_measure_files(struct state *state) {
     state->stats.runs = layout->run_count;
     state->maintenance.rows_in_runs = keys.rows;
     state->file_bytes = bytes;
+    state->key_bytes = keys.size;
     state->garbage_bytes = MIN(garbage, bytes);
     state_measure_tables(state);
 }
@@ -54,5 +55,5 @@ struct state_room state_get_room(const struct state *state) {
     uint64_t unwritten = state->table_bytes;
 
     return (struct state_room){state->file_bytes + unwritten, unwritten, state->garbage_bytes,
-                               state->shared_names};
+                               state->shared_names, state->key_bytes};
 }

@@ -1,6 +1,6 @@
 /*
  * Merging runs. The newest runs are merged when they fill a tier, and all runs when they hold too
- * much garbage. A merge proceeds in key order, one output file per step, and drops each input file
+ * much garbage. A merge proceeds in key order, in steps, and drops each input file
  * that it has passed. So it needs little space, survives a restart, and lets flushes and merges of
  * newer runs go first.
  */
@@ -13,7 +13,22 @@
 enum {
     READ_FILES_MAX = 4,   /* worth of input in one step */
     REUSED_FILES_MAX = 8, /* in one step */
+    FILES_WANTED = 128,   /* for all keys, until files have their full size */
+    FILE_PAGES_MIN = 16,  /* each file has two pages of overhead */
 };
+
+/* A merge needs space for part of one file of each run, so a small state gets small files. */
+static uint64_t output_file_weight(const struct merge_step *step) {
+    uint64_t share = step->layout->header.live_weight / FILES_WANTED;
+    uint64_t least = MAX(step->sizes.file / 8, FILE_PAGES_MIN * step->sizes.page);
+
+    return MIN(MAX(share, least), step->sizes.file);
+}
+
+/* How much one step writes. */
+static uint64_t output_weight(const struct merge_step *step) {
+    return MIN(MAX(step->scratch / 8, output_file_weight(step)), step->sizes.file);
+}
 
 static uint64_t run_weight(const struct sorted_run *run) {
     struct file_totals totals = {0};
@@ -51,16 +66,23 @@ static size_t choose_inputs(const struct merge_step *step) {
                                                                            : best;
 }
 
+static int next_file(struct merge_step *step, struct file_list *output) {
+    int r = step_finish_file(step, output, output->count);
+
+    if (r == 0)
+        step_begin_file(step, FILE_KEYS);
+    return r;
+}
+
 /* Moves an input file to the output without copying it. */
 static int reuse_file(struct merge_step *step, struct lsm_cursor *cursor, struct file *file,
                       struct file_list *output) {
     _cleanup_(saved_key_deinit) struct saved_key next = {0};
-    int r = step_finish_file(step, output, output->count);
+    int r = next_file(step, output);
 
     if (r != 0)
         return r;
     file_list_append(output, file);
-    step_begin_file(step, FILE_KEYS);
     saved_key_set_after(&next, &file->last.key);
     return lsm_cursor_seek(cursor, &next.key);
 }
@@ -69,13 +91,14 @@ static int reuse_file(struct merge_step *step, struct lsm_cursor *cursor, struct
 static int copy_rows(struct merge_step *step, struct lsm_cursor *cursor, struct file_list *output) {
     int r = lsm_cursor_seek(cursor, &cursor->low);
     uint64_t read_max = step->reader->bytes_read + READ_FILES_MAX * step->sizes.file;
-    uint64_t written = 0, reused = 0;
+    uint64_t file_weight = output_file_weight(step), written = 0, reused = 0;
+    uint64_t files = MAX(output_weight(step) / file_weight, 1);
 
-    while (r == 0 && written < step->sizes.file && reused < REUSED_FILES_MAX &&
+    while (r == 0 && written < files * file_weight && reused < REUSED_FILES_MAX &&
            step->reader->bytes_read < read_max) {
         struct file *file = lsm_cursor_whole_file(cursor);
 
-        if (file && file->weight >= step->sizes.file / 4) {
+        if (file && file->weight >= file_weight / 4) {
             reused++;
             r = reuse_file(step, cursor, file, output);
             continue;
@@ -83,7 +106,10 @@ static int copy_rows(struct merge_step *step, struct lsm_cursor *cursor, struct 
         if (DEFECT(MERGE_DROPS_TOMBSTONES))
             cursor->row.fresh = true;
         written += row_weight(&cursor->row);
-        r = step_add_current(step, &cursor->row);
+        if (step->writer.file->weight >= file_weight)
+            r = next_file(step, output);
+        if (r == 0)
+            r = step_add_current(step, &cursor->row);
         if (r == 0)
             r = lsm_cursor_next(cursor);
     }
@@ -126,16 +152,22 @@ static int continue_merge(struct merge_step *step, struct sorted_run *output) {
     return 0;
 }
 
+static uint64_t largest_file_weight(const struct sorted_run *run) {
+    uint64_t largest = 0;
+
+    for (size_t i = 0; i < run->files.count; i++)
+        largest = MAX(largest, run->files.items[i].file->weight);
+    return largest;
+}
+
 /* Until a merge ends, the consumed part of one file of each input exists twice. */
 static uint64_t scratch_for(const struct merge_step *step, size_t inputs) {
     const struct layout *layout = step->layout;
-    uint64_t total = 0, held = step->sizes.file;
+    uint64_t total = 0, held = output_weight(step);
 
     for (size_t i = layout->run_count - inputs; i < layout->run_count; i++) {
-        uint64_t weight = run_weight(&layout->runs[i]);
-
-        total += weight;
-        held += MIN(weight, step->sizes.file) / 2;
+        total += run_weight(&layout->runs[i]);
+        held += largest_file_weight(&layout->runs[i]) / 2;
     }
     return MIN(held, inputs == layout->run_count ? layout->header.live_weight : total);
 }
@@ -146,11 +178,14 @@ int merge_keys(struct merge_step *step) {
     struct sorted_run *output = find_output(layout);
 
     step->merges_all = false;
-    if (inputs > 0 && step_has_scratch(step, scratch_for(step, inputs))) {
+    /* Merging fewer runs first lowers the space that all of them need. */
+    while (inputs > 1 && !step_has_scratch(step, scratch_for(step, inputs)))
+        inputs--;
+    if (inputs > 1) {
         output = layout_insert_run(layout, layout->run_count - inputs);
         output->inputs = inputs;
     } else if (!output ||
-               !step_has_scratch(step, MIN(step->sizes.file, layout->header.live_weight))) {
+               !step_has_scratch(step, MIN(output_weight(step), layout->header.live_weight))) {
         return 0;
     }
     return continue_merge(step, output);
