@@ -207,6 +207,8 @@ def test_a_login_is_renewed_and_the_commands_create_the_users(old, connect, make
         client.call("UserGrantRole", user="shop", role=role)
         for kind, key, end in permissions:
             client.call("RoleGrantPermission", name=role, perm=dict(permType=kind, key=key, range_end=end))
+    client.call("RoleAdd", name="bad\nrole")
+    client.call("UserGrantRole", user="shop", role="bad\nrole")
     enable_auth(client)
 
     def as_root(server):
@@ -226,7 +228,7 @@ def test_a_login_is_renewed_and_the_commands_create_the_users(old, connect, make
 
     node = restore(make_node(), file)
     script = "\n".join(report["commands"]).replace("user password", f"user password --file=- <<< {PASSWORD}")
-    assert "# Invalid name" in script
+    assert "# Invalid name" in script and "is left out for the user shop" in script
     shell(script, directory, RAFTKV_ENDPOINTS=node.client_address, RAFTKV_URL=f"http://{node.etcd_address}")
     assert "user name is empty" in error_of(items, connect(node))[1]
     ours, theirs = as_root(node), as_root(old)

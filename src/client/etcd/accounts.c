@@ -125,11 +125,20 @@ static int add_role(struct remote *remote, const struct accounts *accounts, char
 
 /* ---- users ---- */
 
+static void add_omitted_role(const struct accounts *accounts, const char *user, const char *role) {
+    struct buffer line = BUFFER_NULL;
+
+    append_word(&line, "the role ", role, strlen(role));
+    append_word(&line, " is left out for the user ", user, strlen(user));
+    add_command(accounts, &line, check_name(role));
+}
+
 static int add_user(struct remote *remote, const struct accounts *accounts, char *name) {
     _cleanup_(remote_response_free) Etcd__AuthUserGetResponse *user = NULL;
     Etcd__AuthUserGetRequest request;
     const char *problem;
     struct buffer line;
+    size_t roles = 0;
     int r;
 
     add_string(accounts->users, name);
@@ -139,12 +148,16 @@ static int add_user(struct remote *remote, const struct accounts *accounts, char
                     &etcd__auth_user_get_response__descriptor, &user);
     if (r != 0)
         return r;
-    problem = user->n_roles > ROLES_OF_USER_MAX ? "Too many roles" : check_name(name);
     line = start_command("raftkvctl user set", name);
     for (size_t i = 0; i < user->n_roles; i++) {
+        if (!user_name_valid(user->roles[i])) {
+            add_omitted_role(accounts, name, user->roles[i]);
+            continue;
+        }
         append_word(&line, " ", user->roles[i], strlen(user->roles[i]));
-        problem = problem ?: check_name(user->roles[i]);
+        roles++;
     }
+    problem = roles > ROLES_OF_USER_MAX ? "Too many roles" : check_name(name);
     add_command(accounts, &line, problem);
     line = start_command("raftkvctl user password", name);
     add_command(accounts, &line, problem);
