@@ -345,12 +345,26 @@ static bool fits(const struct raftkv_pending *call, const Raftkv__V1__Response *
            response_fits(call->kind, call->awaits, response);
 }
 
+/* A node cannot tell a request that is newer than itself from one without a body, and reports the
+ * latter. Only the text distinguishes that from the other uses of the error code. */
+static void explain_unknown_request(const struct raftkv_pending *call, Raftkv__V1__Error *error) {
+    static const char no_body[] = "The request has no body ";
+
+    if ((int)error->code != ERROR_UNSUPPORTED || !request_kind(call->kind) ||
+        strncmp(error->message, no_body, strlen(no_body)) != 0)
+        return;
+    /* The parts of a response are in an arena, and are not freed one by one. */
+    error->message = too_old_message(call->needs_leader);
+}
+
 bool call_answered(struct raftkv_pending *call, Raftkv__V1__Response *response) {
     if (!fits(call, response))
         return false;
     call->client->failed = 0;
     call->client->answered_at = call->connection->heard;
     call->connection->useful = true;
+    if (response->error)
+        explain_unknown_request(call, response->error);
     if (!response->error && response->body_case == RAFTKV__V1__RESPONSE__BODY_PROGRESS)
         give_progress(call, response);
     else if (call->hooks->answered && call->hooks->answered(call, response))

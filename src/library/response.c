@@ -44,3 +44,12 @@ Raftkv__V1__Response *response_unpack(const uint8_t *data, size_t size, const ch
     memory->response = *(Raftkv__V1__Response *)decoded;
     return &memory->response;
 }
+
+char *too_old_message(bool needs_leader) {
+    static char of_node[] = "The node is too old for this request. Nothing was changed. Upgrade "
+                            "raftkv on it, then try again.";
+    static char of_either[] = "The node or its leader is too old for this request. Nothing was "
+                              "changed. Upgrade raftkv on all members, then try again.";
+
+    return needs_leader ? of_either : of_node;
+}

@@ -8,3 +8,7 @@
 Raftkv__V1__Response *response_unpack(const uint8_t *data, size_t size, const char **ret_reason);
 /* Takes NULL. */
 void response_release(Raftkv__V1__Response *response);
+
+/* The message for a request that the node, or a leader that it forwards to, does not know. It is
+ * static, and not const only because protobuf-c's strings are not. */
+char *too_old_message(bool needs_leader);

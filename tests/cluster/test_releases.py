@@ -265,6 +265,20 @@ def test_the_options_that_the_latest_release_knows_are_sent_to_it(released_clust
     assert ctl(node, "lock", "job", "--", "echo", "held").stdout.strip() == "held"
 
 
+def test_a_request_that_a_release_does_not_know_asks_for_an_upgrade(released_cluster):
+    cluster = released_cluster(LATEST)
+    leader, current = cluster.leader(), cluster.followers()[0]
+    restart_as(current, RAFTKVD)
+    make_leader(cluster, leader)
+    forwarded = ["verify", "compact 1", "auth disable"]
+    local = ["usage", "clients", "metrics", "history key"]
+    for node, commands in (leader, forwarded + local), (current, forwarded):
+        for command in commands:
+            result = ctl(node, *command.split())
+            assert result.returncode == 10 + raftkv.ERROR_CODE_UNSUPPORTED, (command, result)
+            assert "too old" in result.stderr and "Upgrade" in result.stderr, command
+
+
 def test_a_released_node_without_a_leader_still_gets_stale_reads_with_options(released_cluster):
     cluster = released_cluster(LATEST, 2)
     leader, (follower,) = cluster.leader(), cluster.followers()

@@ -116,6 +116,7 @@ static void a_node_without_options_is_asked_for_keys_without_them(void **state) 
     list.reverse = true;
     response = ask(transport, &request);
     assert_int_equal(response->error->code, ERROR_UNSUPPORTED);
+    assert_non_null(strstr(response->error->message, "too old"));
     raftkv__v1__response__free_unpacked(response, NULL);
     transport_free(transport);
     assert_int_equal(pthread_join(node.thread, NULL), 0);

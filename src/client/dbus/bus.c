@@ -9,6 +9,7 @@
 #include "client/dbus/bus.h"
 #include "client/dbus/bus_messages.h"
 #include "client/transport/transport.h"
+#include "library/response.h"
 #include "proto/requests.h"
 
 struct bus_transport {
@@ -98,6 +99,8 @@ static int interpret_error(const struct bus_transport *t, const sd_bus_error *er
         *ret = bus_error_response(ERROR_NOT_FOUND, absence);
         return 0;
     }
+    if (sd_bus_error_has_name(error, SD_BUS_ERROR_UNKNOWN_METHOD))
+        message = too_old_message(false);
     if (code != ERROR_OK) {
         *ret = bus_error_response(code, message);
         return 0;
