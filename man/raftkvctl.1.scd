@@ -662,6 +662,8 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 *help* [_COMMAND_]
 	Lists the commands and global options, or describes one command.
 
+The command names of etcdctl, such as *del*, *member list* and *snapshot save*, are not accepted. The error names the equivalent.
+
 # OPTIONS
 
 The global options below can appear before or after the command. A command's own options must follow it.

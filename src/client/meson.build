@@ -28,6 +28,7 @@ lib_client = static_library(
     'commands/watch.c',
     'commands/watch_command.c',
     'commands/writes.c',
+    'core/etcdctl_names.c',
     'core/option_rules.c',
     'core/options.c',
     'core/session.c',

@@ -30,7 +30,7 @@ static int run_help(const struct arguments *arguments) {
     const struct command *command = name ? command_find(commands, name) : NULL;
 
     if (name && !command) {
-        fprintf(stderr, "raftkvctl: Unknown command \"%s\". See \"raftkvctl help\".\n", name);
+        command_report_unknown(name, NULL);
         return EXIT_STATUS_USAGE;
     }
     help_print(stdout, commands, command);

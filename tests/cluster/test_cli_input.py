@@ -74,6 +74,39 @@ def test_a_harmless_option_gets_at_most_a_warning(ctl, line, warning):
     assert warning in result.stderr if warning else not result.stderr
 
 
+@pytest.mark.parametrize(
+    ("line", "ours"),
+    [
+        ("del k --prev-kv", "raftkvctl delete"),
+        ("help del", "raftkvctl delete"),
+        ("member list -w table", "raftkvctl members"),
+        ("member add b --peer-urls=http://b:2380", "raftkvctl add-voter"),
+        ("--timeout=1 member --debug remove 1f", "raftkvctl remove-server"),
+        ("member", "raftkvctl members"),
+        ("endpoint health", "raftkvctl health"),
+        ("endpoint status", "raftkvctl status"),
+        ("snapshot save file", "raftkvctl backup"),
+        ("snapshot restore file --data-dir=new", "raftkvd --restore"),
+        ("compaction 5", "raftkvctl compact"),
+        ("defrag", "needs no defragmentation"),
+        ("move-leader 1f", "raftkvctl transfer-leadership"),
+        ("alarm list", "raftkvctl status"),
+        ("lease timetolive 7", "raftkvctl lease show"),
+        ("user add alice:secret", "raftkvctl user set"),
+        ("unheard-of", "raftkvctl help"),
+    ],
+)
+def test_a_command_of_etcdctl_gets_a_pointer_to_ours(ctl, line, ours):
+    result = ctl(*line.split())
+    assert result.returncode == 2 and ours in result.stderr and "secret" not in result.stderr
+
+
+def test_commands_that_etcdctl_has_too_still_work(ctl):
+    for line in ("snapshot", "snapshot save --help", "lease list", "user list"):
+        result = ctl(*line.split())
+        assert result.returncode == 0 and not result.stderr, line
+
+
 def test_the_other_programs_check_their_options_too(ctl, tmp_path):
     result = run(RAFTKVD, "--config", "--verify", "nodeA", cwd=tmp_path)
     assert result.returncode == 2 and "--config requires a value" in result.stderr

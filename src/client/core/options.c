@@ -9,6 +9,7 @@
 #include "base/command_line.h"
 #include "base/limits.h"
 #include "base/memory.h"
+#include "client/core/etcdctl_names.h"
 #include "client/transport/transport.h"
 
 #define ENDPOINT_DEFAULT "127.0.0.1:4711"
@@ -134,6 +135,12 @@ const struct command *command_find(const struct command *commands, const char *n
         if (strcmp(commands->name, name) == 0)
             return commands;
     return NULL;
+}
+
+int command_report_unknown(const char *name, const char *action) {
+    if (etcdctl_name_report(stderr, name, action))
+        return -EINVAL;
+    return wrong("Unknown command \"%s\". See \"raftkvctl help\".", name);
 }
 
 uint64_t number_parse(const char *text) {
@@ -497,6 +504,15 @@ static int check_user(struct arguments *arguments) {
     return 0;
 }
 
+/* The first element of argv after `word` that is not an option, or NULL. */
+static const char *word_after(char **argv, const char *word) {
+    bool passed = false;
+
+    for (; *argv && (!passed || **argv == '-'); argv++)
+        passed |= *argv == word;
+    return *argv;
+}
+
 int arguments_parse(struct arguments *arguments, int argc, char **argv,
                     const struct command *commands) {
     struct command_line line = {.program = "raftkvctl",
@@ -519,12 +535,14 @@ int arguments_parse(struct arguments *arguments, int argc, char **argv,
         return wrong("No command given. See \"raftkvctl help\".");
     arguments->command = command_find(commands, name);
     if (!arguments->command)
-        return wrong("Unknown command \"%s\". See \"raftkvctl help\".", name);
-    if (parse_command(arguments, &line) < 0)
-        return -EINVAL;
-    if (arguments->help || arguments->version)
+        return command_report_unknown(name, word_after(argv, name));
+    r = parse_command(arguments, &line);
+    if (r == 0 && (arguments->help || arguments->version))
         return 0;
-    if (check_positional(arguments) < 0)
+    /* Also after an unknown option, which is probably etcdctl's too. */
+    if (etcdctl_name_report(stderr, name, arguments->positional[0]))
+        return -EINVAL;
+    if (r < 0 || check_positional(arguments) < 0)
         return -EINVAL;
     if (check_user(arguments) < 0)
         return -EINVAL;

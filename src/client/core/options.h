@@ -147,3 +147,5 @@ uint64_t number_parse(const char *text);
 void help_print(FILE *file, const struct command *commands, const struct command *command);
 /* NULL: there is none of this name. The table ends with a NULL name. */
 const struct command *command_find(const struct command *commands, const char *name);
+/* Prints the error for a name that was not found. `action` is the next word, or NULL. -EINVAL. */
+int command_report_unknown(const char *name, const char *action);
