@@ -155,7 +155,7 @@ unless it is a number.
 		Read the transaction from this file.
 
 *import* _FILE_
-	Writes the keys in _FILE_ ("-" for standard input) and prints how many. The input is the output of
+	Writes the keys in _FILE_ ("-" for standard input) and prints how many. The input is a raftkv backup or the output of
 	*raftkvctl list --output=json*, *etcdctl get -w json* or *consul kv export*; the format is detected automatically. Existing
 	keys are overwritten, and keys that are not in the input are unchanged. Keys that have a lease in the input, such as locks,
 	are skipped because they would never expire.
@@ -163,10 +163,16 @@ unless it is a number.
 	A regular file is validated before anything is written. From a pipe, keys that precede an error may already be written.
 	The timeout applies to each response. A batch with an unknown outcome is retried, even over D-Bus.
 
+	A backup is always verified first; from a pipe, it is copied to a temporary file in *$TMPDIR* or /var/tmp for that. Only keys
+	and values are imported, not revisions, leases, users or roles.
+
 	If an error, SIGINT, SIGTERM or SIGHUP stops the import, the command fails and reports what it wrote and how to resume.
 
+	*--prefix*=_PREFIX_
+		Import only the keys that start with _PREFIX_. The input must be a backup.
+
 	*--skip*=_NUMBER_
-		Skip this many keys at the start of the input, to resume an import.
+		Skip this many keys at the start of the input, to resume an import. With *--prefix*=, only the selected keys count.
 
 *history* _KEY_
 	Lists the retained puts and deletes of the key, newest first. The JSON output has _events_ (as for *watch*), _revision_,

@@ -47,6 +47,7 @@ lib_client = static_library(
     'grpc/channel.c',
     'grpc/grpc.c',
     'grpc/grpc_tls.c',
+    'input/backup_keys.c',
     'input/export.c',
     'input/json_read.c',
     'input/password.c',

@@ -36,7 +36,7 @@ def _header(cluster_id, index, term):
     return data + struct.pack("<I", crc32c(data))
 
 
-def _chunks(index, items):
+def _chunks(index, items, shared):
     """Encoded chunks, each with its checksum, which covers those before it too."""
     checksum = records = size = 0
     starts = range(0, max(len(items), 1), RECORDS_OF_A_CHUNK)
@@ -49,24 +49,31 @@ def _chunks(index, items):
                 create_revision=item.create_revision,
                 modify_revision=item.modify_revision,
                 version=item.version,
+                lease=item.lease,
             )
             records += 1
             size += len(item.key) + len(item.value)
-        chunk.total_records, chunk.total_bytes = records, size
         chunk.last = start == starts[-1]
+        for name, content in shared if chunk.last else ():
+            chunk.shared.add(name=name, data=content)
+            records += 1
+            size += len(name) + len(content)
+        chunk.total_records, chunk.total_bytes = records, size
         data = chunk.SerializeToString()
         checksum = crc32c(data, checksum)
         yield data + struct.pack("<I", checksum)
 
 
-def make_backup(items, index, term, cluster_id=0x1234):
-    """The bytes of a backup with these items (of an answer to a list, in their order)."""
+def make_backup(items, index, term, cluster_id=0x1234, shared=()):
+    """The bytes of a backup with these items (of an answer to a list, in their order), and
+    these shared records (pairs of name and data)."""
     items = list(items)
-    chunks = list(_chunks(index, items))
+    chunks = list(_chunks(index, items, shared))
     data = _header(cluster_id, index, term)
     data += b"".join(struct.pack("<I", len(chunk)) + chunk for chunk in chunks)
     size = sum(len(item.key) + len(item.value) for item in items)
-    data += struct.pack("<IQQQ", 0, len(chunks), len(items), size)
+    size += sum(len(name) + len(content) for name, content in shared)
+    data += struct.pack("<IQQQ", 0, len(chunks), len(items) + len(shared), size)
     return data + struct.pack("<I", crc32c(data))
 
 

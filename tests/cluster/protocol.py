@@ -1,6 +1,6 @@
 """The protocols of raftkv, as protoc makes them of proto/ for Python: `raftkv` for clients, `peer`
-for what nodes say to each other, `snapshot` for what a backup holds. Generated anew for each run,
-outside the source tree."""
+for what nodes say to each other, `snapshot` for what a backup holds, `command` for the log and the
+state. Generated anew for each run, outside the source tree."""
 
 import importlib
 import subprocess
@@ -19,10 +19,10 @@ def _generate():
         )
         sys.path.insert(0, directory)
         try:
-            modules = ("raftkv_pb2", "peer_pb2", "snapshot_pb2")
+            modules = ("raftkv_pb2", "peer_pb2", "snapshot_pb2", "command_pb2")
             return [importlib.import_module(name) for name in modules]
         finally:
             sys.path.remove(directory)
 
 
-raftkv, peer, snapshot = _generate()
+raftkv, peer, snapshot, command = _generate()

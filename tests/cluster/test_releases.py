@@ -135,6 +135,11 @@ def test_a_backup_of_a_released_node_restores_whole(released_cluster, directory,
     run(*node.command(), f"--restore={backup}", check=True)
     node.start()
     data.assert_is_on(node)
+    with data.log_in(node) as client:
+        client.call("delete", range=raftkv.KeyRange(prefix=b"key/"))
+        assert ctl(node, *login, "import", "--prefix=key/", backup).stdout == "imported 199 keys\n"
+        saved = {item.key: item.value for item in data.items if item.key.startswith(b"key/")}
+        assert {item.key: item.value for item in client.list_all(b"key/")} == saved
 
 
 @pytest.mark.parametrize("release", RELEASES)

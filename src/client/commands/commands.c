@@ -52,13 +52,13 @@ const struct command commands[] = {
      "Use double quotes around a word that contains spaces. See raftkvctl(1) for the "
      "JSON format.",
      OPTION_BIT(OPTION_FILE), 0, 0, run_transaction},
-    {"import", "FILE", "Import keys from a JSON file",
-     "Writes the keys in FILE (\"-\" for standard input), which is the output of \"raftkvctl list "
-     "--output=json\", \"etcdctl get -w json\" or \"consul kv export\". Existing keys are "
-     "overwritten, and keys that have a lease in the input are skipped. A regular file is "
-     "validated before anything is written. An import that stops early reports what it wrote and "
-     "how to resume with --skip.",
-     OPTION_BIT(OPTION_SKIP), 1, 1, run_import},
+    {"import", "FILE", "Import keys from a backup or a JSON file",
+     "Writes the keys in FILE (\"-\" for standard input), which is a raftkv backup or the output "
+     "of \"raftkvctl list --output=json\", \"etcdctl get -w json\" or \"consul kv export\". "
+     "--prefix selects keys from a backup. Existing keys are overwritten, and keys that have a "
+     "lease in the input are skipped. A backup or a regular file is validated before anything is "
+     "written. An import that stops early reports what it wrote and how to resume with --skip.",
+     OPTION_BIT(OPTION_PREFIX) | OPTION_BIT(OPTION_SKIP), 1, 1, run_import},
     {"watch", "[KEY...] [-- COMMAND...]", "Watch keys for changes",
      "Watches the given keys and the range selected by --prefix, --from and --to. Prints one line "
      "per change: revision, put or delete, key and value, separated by tabs. If a node fails, the "

@@ -1,7 +1,7 @@
 /*
- * import: writes the keys of an export (input/export.h) in transactions of many puts. Keys that
- * have a lease are left out: the lease ends with its owner, and without it they would stay for
- * good, such as those of locks.
+ * import: writes the keys of an export (input/export.h) or of a backup (input/backup_keys.h) in
+ * transactions of many puts. Keys that have a lease are left out: the lease ends with its owner,
+ * and without it they would stay for good, such as those of locks.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -12,6 +12,7 @@
 #include "base/limits.h"
 #include "client/commands/import_report.h"
 #include "client/commands/writes.h"
+#include "client/input/backup_keys.h"
 #include "client/input/export.h"
 
 /* A batch is sent when it has so many bytes of keys and values, or as many puts as a transaction
@@ -157,16 +158,58 @@ static int take_item(void *data, struct export_item *item, struct failure *failu
     return 0;
 }
 
-static int read_all(struct import *import, int fd, struct failure *failure) {
-    bool is_second_pass = import->size > 0 && !import->only_checks;
+static int read_export(struct import *import, struct failure *failure) {
+    show_progress(import);
+    return export_read(&import->source, import->skip, take_item, import, failure);
+}
+
+/* What can be read twice is checked to its end before anything is written. */
+static int import_export(struct import *import, off_t start, struct failure *failure) {
+    int fd = import->source.fd, r;
+
+    if (import->only_checks) {
+        r = read_export(import, failure);
+        if (r != 0)
+            return r;
+        if (lseek(fd, start, SEEK_SET) < 0)
+            return -errno;
+        import->only_checks = false;
+        source_deinit(&import->source);
+        source_init(&import->source, fd, NULL); /* the warnings have been printed */
+    }
+    return read_export(import, failure);
+}
+
+static void show_backup_progress(void *data, uint64_t bytes) {
+    const struct import *import = data;
+
+    progress_count(import->only_checks ? "checking the backup" : "searching the backup", bytes,
+                   import->size, "bytes");
+}
+
+static int import_backup(struct import *import, const char *prefix, struct failure *failure) {
+    _cleanup_(backup_keys_deinit) struct backup_keys keys = {
+        .prefix = {(const uint8_t *)prefix, strlen(prefix)},
+        .progress = show_backup_progress,
+        .take = take_item,
+        .data = import,
+    };
+    FILE *errors = import->session->errors;
     int r;
 
-    source_init(&import->source, fd, is_second_pass ? NULL : import->session->errors);
-    show_progress(import);
-    r = export_read(&import->source, import->skip, take_item, import, failure);
-    if (r == 0 && !import->only_checks)
-        r = batch_write(import, failure);
-    source_deinit(&import->source);
+    import->only_checks = true;
+    r = backup_keys_verify(&keys, &import->source, failure);
+    if (r != 0)
+        return r;
+    import->only_checks = false;
+    /* How many keys the tombstones hide is known only at the end. */
+    if (keys.tombstones_count == 0 && keys.stored > import->skip)
+        import->total = keys.stored - import->skip;
+    r = backup_keys_read(&keys, import->skip, failure);
+    if (r == 0 && keys.visible == 0 && *prefix)
+        fputs("raftkvctl: warning: The backup has no keys with this prefix.\n", errors);
+    else if (r == 0 && keys.visible < import->skip)
+        fputs("raftkvctl: warning: --skip exceeds the number of keys in the input.\n", errors);
     return r;
 }
 
@@ -177,7 +220,8 @@ static int report(struct import *import, const char *path, int r, const struct f
     if (status == 0 && r > 0)
         status = report_failure(errors, failure);
     else if (status == 0) {
-        fprintf(errors, "raftkvctl: %s: %s\n", path, strerror(-r));
+        fprintf(errors, "raftkvctl: %s: %s\n", path,
+                failure->code ? failure->message : strerror(-r));
         status = EXIT_STATUS_LOCAL;
     }
     fputs(import_report_text(), errors);
@@ -185,23 +229,30 @@ static int report(struct import *import, const char *path, int r, const struct f
 }
 
 static int import_from(struct import *import, const char *path, int fd) {
+    const char *prefix = import->session->arguments->prefix;
+    off_t start = lseek(fd, 0, SEEK_CUR);
     struct failure failure = {0};
     struct stat found;
-    int r = 0;
+    int r;
 
-    /* What can be read twice is checked to its end before anything is written. */
     if (fstat(fd, &found) == 0 && S_ISREG(found.st_mode)) {
-        off_t start = lseek(fd, 0, SEEK_CUR);
-
         import->only_checks = true;
         import->size = (uint64_t)found.st_size;
-        r = read_all(import, fd, &failure);
-        import->only_checks = false;
-        if (r == 0 && lseek(fd, start, SEEK_SET) < 0)
-            r = -errno;
     }
+    source_init(&import->source, fd, import->session->errors);
+    show_progress(import);
+    if (source_is_backup(&import->source))
+        r = import_backup(import, prefix ?: "", &failure);
+    else if (import->source.error)
+        r = -import->source.error;
+    else if (prefix)
+        r = failure_set(&failure, ERROR_INVALID_ARGUMENT,
+                        "--prefix requires a raftkv backup, and the input is not one.");
+    else
+        r = import_export(import, start, &failure);
     if (r == 0)
-        r = read_all(import, fd, &failure);
+        r = batch_write(import, &failure);
+    source_deinit(&import->source);
     if (r != 0)
         return report(import, path, r, &failure);
     output_import(&import->session->output, import->written - import->skip - import->leased,

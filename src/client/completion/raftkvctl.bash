@@ -35,7 +35,7 @@ _raftkvctl() {
         [get]='--raw --stale --min-revision= --revision= --consistent --prefix= --from= --to= --reverse --limit= --keys-only --count'
         [health]='--strict'
         [history]='--limit= --revision= --keys-only --stale'
-        [import]='--skip='
+        [import]='--prefix= --skip='
         [list]='--stale --min-revision= --revision= --consistent --from= --to= --reverse --limit= --keys-only --count'
         [lock]='--ttl= --nonblock'
         [members]='--stale --pending'

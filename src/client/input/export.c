@@ -29,8 +29,8 @@ static bool has(struct json_object *object, const char *name) {
 
 static int fail_format(struct failure *failure, struct place place) {
     return fail_at(failure, place,
-                   "Unknown format. Expected the output of \"raftkvctl list --output=json\", "
-                   "\"etcdctl get -w json\" or \"consul kv export\".");
+                   "Unknown format. Expected a raftkv backup, or the output of \"raftkvctl list "
+                   "--output=json\", \"etcdctl get -w json\" or \"consul kv export\".");
 }
 
 /* The format that an item's own members indicate. */
