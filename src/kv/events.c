@@ -20,6 +20,7 @@ struct slice {
     const struct kv_interest *interests, *interests_end;
     struct kv_changes *events;
     struct kv_position from, next;
+    uint64_t floor;    /* the oldest revision that the slice reads */
     uint64_t revision; /* of the last change */
     size_t work;
     bool ended; /* at `next` */
@@ -96,8 +97,7 @@ static const struct kv_interest *find_interest(const struct slice *slice, struct
 /* Reads the version that a revision wrote. */
 static int get_version(struct slice *slice, struct bytes key, uint64_t revision, bool with_value,
                        struct state_record *ret) {
-    int r =
-        state_get_at(slice->state, key, MAX(revision, state_floor(slice->state)), !with_value, ret);
+    int r = state_get_at(slice->state, key, MAX(revision, slice->floor), !with_value, ret);
 
     slice->work += LOOKUP_WORK;
     return r == 0 && ret->modify_revision != revision ? ERROR_NOT_FOUND : r;
@@ -230,6 +230,10 @@ static bool add_piece(void *data, struct change_place last, const uint8_t *chang
     return true;
 }
 
+void kv_pin_events(struct state *state, uint64_t revision) {
+    state_pin_changes(state, revision);
+}
+
 int kv_read_events(struct state *state, struct kv_position from, struct kv_interest *interests,
                    size_t count, struct kv_event_slice *result) {
     struct slice slice = {
@@ -238,6 +242,7 @@ int kv_read_events(struct state *state, struct kv_position from, struct kv_inter
         .interests_end = interests + merge_interests(interests, count),
         .events = &result->events,
         .from = from,
+        .floor = MIN(state_floor(state), from.revision - 1),
     };
     uint64_t term;
     int r;
@@ -246,8 +251,11 @@ int kv_read_events(struct state *state, struct kv_position from, struct kv_inter
     r = deletes_get(state, &slice.deletes);
     if (r != 0)
         return r;
-    r = state_walk_changes(state, (struct change_place){from.revision, from.number}, add_piece,
-                           &slice);
+    if (from.revision <= state_floor(state) && !result->with_pinned)
+        r = ERROR_COMPACTED;
+    else
+        r = state_walk_changes(state, (struct change_place){from.revision, from.number}, add_piece,
+                               &slice);
     if (!slice.ended)
         slice.next.revision = (r == ERROR_COMPACTED ? state_floor(state) : result->applied) + 1;
     result->next = slice.next;

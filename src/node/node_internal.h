@@ -332,6 +332,7 @@ struct node {
     struct space_look apply_look;
     struct kv_changes apply_changes; /* of that part, for watches */
     bool apply_wants_changes;
+    uint64_t apply_pin; /* for kv_pin_events() */
     struct kv_history apply_history; /* after that part */
     int apply_result;
     bool apply_held; /* while a merge is behind */

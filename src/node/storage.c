@@ -3,6 +3,7 @@
 #include <errno.h>
 
 #include "base/defect.h"
+#include "kv/events.h"
 #include "node/node_internal.h"
 
 enum { RETRY_MS = 500 }; /* what found no space is tried again so often */
@@ -77,6 +78,7 @@ void storage_persist(void *data, const struct member_write *write) {
 static void run_apply(struct job *job) {
     struct node *node = container_of(job, struct node, apply_job);
 
+    kv_pin_events(node->state, node->apply_pin);
     node->apply_result = kv_apply_some(
         node->state, node->apply_first + node->apply_done, node->apply_entries + node->apply_done,
         node->apply_count - node->apply_done, node->apply_weight_max,
@@ -164,6 +166,7 @@ static void submit_apply(struct node *node) {
     kv_changes_deinit(&node->apply_changes);
     node->apply_wants_changes =
         node->service && service_wants_changes(node->service, &node->apply_changes.wanted);
+    node->apply_pin = node->service ? service_pin_events(node->service) : 0;
     node->host->submit(node->host, LANE_STATE, &node->apply_job);
 }
 

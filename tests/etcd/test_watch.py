@@ -78,6 +78,23 @@ def test_a_revision_is_one_message_or_adjacent_fragments(etcd, count, fragment, 
     assert stream.receive().watch_id == -1
 
 
+def test_a_compaction_spares_a_watch_that_is_receiving_a_large_delete(make_cluster, connect):
+    node = make_cluster(1, PATIENT).leader()
+    client = connect(node)
+    keys = fill(client, b"gone/", 12_000, bytes(2000))
+    stream = watch(connect(node), prefix(b"gone/") | dict(prev_kv=True, fragment=True))
+    deleted = client.call("Txn", success=[dict(request_delete_range=prefix(b"gone/"))]).header.revision
+    client.call("Compact", revision=client.call("Put", key=b"gone/later").header.revision)
+
+    late = watch(client, prefix(b"gone/") | dict(start_revision=deleted)).receive()
+    assert late.canceled and late.compact_revision > deleted
+    events, _ = receive_joined(stream)
+    if len(events) == len(keys):
+        events += stream.receive().events
+    assert [event.kv.key for event in events] == keys + [b"gone/later"]
+    assert {len(event.prev_kv.value) for event in events[:-1]} == {2000}
+
+
 class Growth:
     """How far a node's resident memory has risen, at its peak."""
 

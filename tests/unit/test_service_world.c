@@ -277,6 +277,10 @@ static struct kv_item make_item(const void *key, size_t key_size) {
     return item;
 }
 
+void kv_pin_events(struct state *state, uint64_t revision) {
+    (void)state, (void)revision;
+}
+
 int kv_read_events(struct state *state, struct kv_position from, struct kv_interest *interests,
                    size_t count, struct kv_event_slice *result) {
     (void)state, (void)from, (void)interests, (void)count;

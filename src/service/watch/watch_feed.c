@@ -222,6 +222,9 @@ static void answer_watch(struct matching *matching, struct watch *watch) {
     watch->first_match = watch->last_match = 0;
     while (at && matching->bytes < FEED_BYTES_MAX && options->takes(options->data))
         at = answer_from(matching, watch, at);
+    /* The batch or one revision is too large. A client that is merely slow gets no grace. */
+    if (watch->stage == WATCH_LIVE && (has_stopped(matching, watch) || (at && watch->more)))
+        watch_grace_begin(watch);
     if (at)
         stop(matching, watch, kv_position_of(event_of(matching, at)));
     if (has_stopped(matching, watch))

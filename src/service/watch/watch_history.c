@@ -78,14 +78,15 @@ static void give(struct service *service, const struct history_job *history) {
     }
 }
 
-static void end_lost(struct service *service, uint64_t revision) {
+static void end_lost(struct service *service, const struct kv_event_slice *slice) {
     struct list *element = service->watches->behind.next;
 
     while (element != &service->watches->behind) {
         struct watch *watch = container_of(element, struct watch, link);
 
         element = element->next;
-        if (watch->next.revision < revision)
+        if (watch->next.revision < slice->next.revision &&
+            (slice->with_pinned || !watch_is_in_grace(watch)))
             watch_end_compacted(watch);
     }
 }
@@ -113,7 +114,7 @@ static void finish(struct service *service, const struct history_job *history) {
     if (history->result == 0)
         give(service, history);
     else if (history->result == ERROR_COMPACTED)
-        end_lost(service, history->slice.next.revision);
+        end_lost(service, &history->slice);
     else
         end_unreadable(service, history->result);
     watch_history_advance(service);
@@ -175,12 +176,16 @@ static void choose_members(struct watches *watches, struct history_job *history)
 
     history->from = first->next;
     history->from.key = copy_key(history, first->next.key);
+    history->slice.with_pinned = watch_is_in_grace(first);
     join(history, first);
     for (struct list *i = watches->behind.next; i != &watches->behind; i = i->next) {
         struct watch *watch = container_of(i, struct watch, link);
 
         if (history->count >= SLICE_RANGES || history->key_bytes >= SLICE_KEY_BYTES)
             break;
+        if (history->slice.with_pinned && !watch_is_in_grace(watch) &&
+            watch->next.revision < history->service->compacted_revision)
+            continue;
         if (watch != first && !kv_is_before(watch->next, first->next) &&
             watch->next.revision - first->next.revision < SLICE_REVISIONS)
             join(history, watch);

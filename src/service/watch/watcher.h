@@ -11,6 +11,7 @@ enum {
     WATCH_ANSWER_BYTES = 1024 * 1024, /* of changes in one answer; a single one may be larger */
     WATCH_PROGRESS_MS = 5000,         /* between two answers that only say how far a watch is */
     WATCH_NO_LEADER_MS = 3000,        /* until watchers are told; longer than a normal election */
+    WATCH_GRACE_MS = 10000, /* to receive a large batch, even if it is compacted meanwhile */
 };
 
 /*
@@ -55,3 +56,6 @@ struct watcher *watcher_free(struct watcher *watcher);
 
 /* Whether service_applied() has a use for the changes, and for which enum kv_event_part. */
 bool service_wants_changes(const struct service *service, unsigned *ret_parts);
+/* The revision that the caller must pass to kv_pin_events() in its next job on the state lane,
+ * before that applies anything. */
+uint64_t service_pin_events(struct service *service);

@@ -90,6 +90,8 @@ void watch_move_to(struct watch *watch, enum watch_stage stage) {
         lower(&watches->early_expiry, watch->expires_at);
     }
     list_remove(&watch->link);
+    if (stage == WATCH_LIVE || stage == WATCH_ENDED)
+        list_remove(&watch->grace.link);
     watch->watcher->live -= watch->stage == WATCH_LIVE;
     watch->watcher->live += stage == WATCH_LIVE;
     watch->stage = stage;
@@ -171,6 +173,7 @@ void watch_add(struct watch *watch) {
     if (!tsearch(watch, &watcher->by_id, compare_ids))
         abort(); /* no memory */
     list_init(&watch->link);
+    list_init(&watch->grace.link);
     list_append(&watcher->watches, &watch->of_watcher);
     watcher->count++;
     if (watcher->options.client)
@@ -348,6 +351,7 @@ void watches_init(struct service *service) {
     list_init(&watches->watchers);
     list_init(&watches->early);
     list_init(&watches->behind);
+    list_init(&watches->in_grace);
     list_init(&watches->suspended);
     list_init(&watches->live);
     list_init(&watches->ended);
@@ -479,6 +483,7 @@ void watches_tick(struct service *service) {
     }
     expire_early(service, now);
     watches_expire_suspended(service);
+    watch_grace_tick(service);
     watch_progress_answer(service);
     sweep(watches, SWEEP_RANGES);
 }
@@ -512,6 +517,7 @@ uint64_t watches_deadline(const struct service *service) {
     const struct watches *watches = service->watches;
     uint64_t deadline = watches->count > 0 ? watches->leader_check_at : UINT64_MAX;
 
+    lower(&deadline, watch_grace_deadline(service));
     if (!list_empty(&watches->early))
         lower(&deadline, watches->early_expiry);
     if (!list_empty(&watches->ended))
@@ -528,7 +534,7 @@ bool service_wants_changes(const struct service *service, unsigned *ret_parts) {
 }
 
 /* What live watches wanted of the batch they have to read from the history. */
-static void leave_behind(struct service *service, uint64_t first_index) {
+static void leave_behind(struct service *service, uint64_t first_index, bool with_grace) {
     struct list live, *element;
 
     list_init(&live);
@@ -538,6 +544,8 @@ static void leave_behind(struct service *service, uint64_t first_index) {
 
         if (watch->next.revision < first_index)
             watch_set_next(watch, (struct kv_position){.revision = first_index});
+        if (with_grace)
+            watch_grace_begin(watch);
         watch_settle(watch);
     }
 }
@@ -547,11 +555,12 @@ void watches_applied(struct service *service, const struct service_batch *batch)
     uint64_t last_index = batch->first_index + batch->count - 1;
     const struct watch_feed feed = {.changes = batch->changes, .end.revision = last_index + 1};
 
+    watches->before_batch = batch->first_index - 1;
     watches->newest = last_index;
     if (watches->count == 0)
         return;
     if (!batch->changes || batch->changes->too_many)
-        leave_behind(service, batch->first_index);
+        leave_behind(service, batch->first_index, true);
     else if (batch->changes->count > 0)
         watch_feed_give(service, &feed);
     settle_early(service);
@@ -563,7 +572,7 @@ void watches_state_replaced(struct service *service, uint64_t index) {
     uint64_t first_skipped = service->watches->newest + 1;
 
     service->watches->newest = index;
-    leave_behind(service, first_skipped);
+    leave_behind(service, first_skipped, false);
     settle_early(service);
     watch_history_advance(service);
 }

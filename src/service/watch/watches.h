@@ -6,6 +6,7 @@
  * watch_index.c   whose keys a change is about
  * watch_feed.c    gives changes to watches: of a batch that was just applied, or of the history
  * watch_history.c reads the history for those that are behind
+ * watch_grace.c   retains the history for those that a large batch has left behind
  *
  * A watch is in one list, by its stage:
  *
@@ -62,6 +63,12 @@ struct watch {
     unsigned parts;           /* enum kv_event_part */
     uint64_t slice;           /* the last slice of the history that was read for it */
     uint64_t suspended_until; /* WATCH_SUSPENDED: host time at which it fails */
+
+    struct {
+        struct list link;  /* in watches->in_grace, or empty */
+        uint64_t revision; /* the events after it are retained, */
+        uint64_t until;    /* until this host time */
+    } grace;
 
     /* While changes are given out (watch_feed.c): */
     uint32_t first_match, last_match; /* from 1; 0: none */
@@ -125,6 +132,12 @@ struct watches {
     /* watch_history.c */
     struct history_job *history_job; /* in flight; NULL: none */
     uint64_t slices;
+
+    /* watch_grace.c */
+    struct list in_grace;  /* oldest first */
+    uint64_t before_batch; /* the revision before the latest batch */
+    uint64_t pinned;       /* as last given to kv_pin_events() */
+    uint64_t pin_check_at; /* host time */
 };
 
 /* watches.c */
@@ -175,6 +188,14 @@ void watch_feed_give(struct service *service, const struct watch_feed *feed);
 /* Goes on with those that are behind, unless that is under way. */
 void watch_history_advance(struct service *service);
 void watch_history_deinit(struct service *service);
+
+/* ---- watch_grace.c ---- */
+
+/* For a live watch that has to read the batch being delivered from the history. */
+void watch_grace_begin(struct watch *watch);
+bool watch_is_in_grace(const struct watch *watch);
+void watch_grace_tick(struct service *service);
+uint64_t watch_grace_deadline(const struct service *service);
 
 /* ---- watch_suspend.c ---- */
 

@@ -30,6 +30,8 @@ int state_floor_for_bytes(struct state *state, uint64_t bytes, uint64_t *ret_flo
  * replaces the previous pin, cannot bring back a revision, and ends when the state is replaced.
  * Unlike a view it holds no memory. */
 void state_pin(struct state *state, uint64_t revision);
+/* A second, independent pin. state_walk_changes() also accepts the revisions after it. */
+void state_pin_changes(struct state *state, uint64_t revision);
 
 /* A state that was converted from an earlier format lacks some versions below this revision. The
  * state only stores the number; callers must not present such a revision as complete. */

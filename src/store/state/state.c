@@ -90,7 +90,7 @@ void state_unload(struct state *state) {
     state->maintenance.reader.pages = pages_free(state->maintenance.reader.pages);
     free(TAKE(state->path));
     state->has_commits = false;
-    state->pinned = 0;
+    state->pinned = state->pinned_changes = 0;
     saved_key_deinit(&state->absent);
 }
 
