@@ -131,6 +131,31 @@ def test_a_backup_is_an_operation_while_it_is_read_and_after(asked):
     assert operation["done"] == operation["total"] >= 1000
 
 
+def test_a_backup_whose_connection_has_closed_is_resumed_or_replaced(cluster):
+    node = cluster.leader()
+
+    def start_and_disconnect():
+        with node.client() as leaving:
+            return leaving.call("backup").token
+
+    with node.client() as client:
+        resumed, abandoned = start_and_disconnect(), start_and_disconnect()
+        client.call("backup", token=resumed)
+
+        def start():
+            try:
+                return client.call("backup").token
+            except Refused:
+                return None
+
+        new = wait_until("the node has noticed the disconnect", start)
+        assert start() is None
+        with pytest.raises(Refused):
+            client.call("backup", token=abandoned)
+        for token in (resumed, new):
+            client.call("backup", token=token, end=True)
+
+
 def test_a_backup_is_cancelled_through_any_door(cluster, asked):
     with asked.client() as client:
         for number in range(4):  # more than one chunk

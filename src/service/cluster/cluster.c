@@ -38,5 +38,6 @@ const struct feature cluster_feature = {
     .view_changed = view_changed,
     .applied = member_records_applied,
     .state_replaced = member_records_reload,
+    .client_closed = backups_client_closed,
     .add_statistics = alarms_add_statistics,
 };

@@ -44,6 +44,7 @@ void execute_change(struct call *call);
 
 /* execute_backup.c: an end before the last chunk. The reader is told why. */
 void backup_cancel(struct service *service, struct operation *operation);
+void backups_client_closed(struct service *service, struct service_client *client);
 
 /* joins.c */
 void joins_init(struct service *service);

@@ -82,6 +82,50 @@ static void end(struct call *call) {
     call_release(call);
 }
 
+void backups_client_closed(struct service *service, struct service_client *client) {
+    for (size_t i = 0; i < OPERATIONS_MAX; i++) {
+        struct operation *operation = &service->operations->places[i];
+
+        if (operation->reader != client)
+            continue;
+        operation->reader = NULL;
+        operation->reader_closed = service->host->now(service->host);
+    }
+}
+
+static struct operation *longest_abandoned(const struct service *service) {
+    struct operation *found = NULL;
+
+    for (size_t i = 0; i < OPERATIONS_MAX; i++) {
+        struct operation *operation = &service->operations->places[i];
+
+        if (operation->reader_closed != 0 &&
+            (!found || operation->reader_closed < found->reader_closed))
+            found = operation;
+    }
+    return found;
+}
+
+/* A backup outlives its connection, so that the client can resume it on another, but only until a
+ * new backup needs its place. Returns whether one was ended. */
+static bool end_abandoned(struct service *service) {
+    struct operation *operation;
+    struct failure failure;
+
+    while ((operation = longest_abandoned(service))) {
+        operation->reader_closed = 0;
+        if (operation->backup == 0 ||
+            service->node->backup_end(service->node->data, operation->backup, &failure) != 0)
+            continue; /* it has ended already */
+        failure_set(&failure, ERROR_UNAVAILABLE,
+                    "The backup was aborted: its client had disconnected, and another backup "
+                    "needed its place.");
+        fail_backup(service, operation, &failure);
+        return true;
+    }
+    return false;
+}
+
 /* ---- chunks ---- */
 
 /* A backup shows what the node has, as a read does: so not before it may answer reads. */
@@ -114,6 +158,8 @@ static void read_chunk(struct call *call) {
     struct failure failure, unused;
     int r = service->node->backup_read(service->node->data, &token, backup->sequence, &failure);
 
+    if (r == ERROR_BUSY && backup->token == 0 && end_abandoned(service))
+        r = service->node->backup_read(service->node->data, &token, backup->sequence, &failure);
     if (r == ERROR_NOT_FOUND)
         explain(operation, &failure);
     if (r != 0) {
@@ -131,6 +177,8 @@ static void read_chunk(struct call *call) {
         (void)service->node->backup_end(service->node->data, token, &unused);
         return;
     }
+    operation->reader = call->client;
+    operation->reader_closed = 0;
     call->stage = &stage_backup;
     list_append(&operation->reading, &call->link);
 }

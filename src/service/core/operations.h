@@ -18,6 +18,8 @@ struct operation {
     struct list waiting; /* calls that await its end */
     bool answering;      /* those calls */
     struct list reading; /* the call that waits for a chunk of the backup */
+    const struct service_client *reader; /* the connection that asked for the latest chunk, */
+    uint64_t reader_closed;              /* and the host time at which it closed; 0: it has not */
 
     char phase[64];
     uint64_t done, total;
