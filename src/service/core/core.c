@@ -32,3 +32,14 @@ void service_explain_outside(struct service *service, struct failure *failure) {
                 "or run this on a member: raftkvctl add-voter %s %s",
                 identity->name, identity->name, identity->peer_address);
 }
+
+int service_explain_unreadable(struct service *service, const char *advice,
+                               struct failure *failure) {
+    if (!service_is_outside(service))
+        return failure_set(failure, ERROR_UNAVAILABLE,
+                           "Member %s has not caught up since it started. %s",
+                           service->identity->name, advice);
+    service_explain_outside(service, failure);
+    failure->code = ERROR_UNAVAILABLE;
+    return ERROR_UNAVAILABLE;
+}

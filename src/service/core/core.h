@@ -86,3 +86,8 @@ struct service {
 /* Notifies the observer at the next tick, or by this host time. */
 void service_notice(struct service *service);
 void service_notice_at(struct service *service, uint64_t time);
+
+/* Why member_view.readable is false. The advice is for a node that is in a cluster. Returns
+ * ERROR_UNAVAILABLE. */
+int service_explain_unreadable(struct service *service, const char *advice,
+                               struct failure *failure);

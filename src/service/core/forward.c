@@ -7,6 +7,7 @@
 #include "base/defect.h"
 #include "base/memory.h"
 #include "proto/bytes.h"
+#include "proto/reason.h"
 #include "proto/versions.h"
 #include "service/core/core.h"
 #include "service/core/forward.h"
@@ -316,9 +317,20 @@ static void pass_failure_on(struct call *call, const Raftkv__V1__Error *error) {
     call_fail(call, &failure);
 }
 
+/* An older leader gives no reason. The request has passed the size limits here, so what exceeds a
+ * limit is its result. */
+static bool lacks_size_reason(const struct call *call, uint64_t from, const Raftkv__V1__Error *error) {
+    const struct service_node *node = call->service->node;
+
+    return error && error->code == RAFTKV__V1__ERROR_CODE__ERROR_CODE_TOO_LARGE &&
+           error->reason == REASON(NONE) &&
+           node->member_protocol(node->data, from) < PROTOCOL_OF_NESTED_TRANSACTIONS;
+}
+
 static void forwarded_call_answered(struct call *call, uint64_t from,
                                     const Raftkv__V1__Response *response) {
     Raftkv__V1__Response answer;
+    Raftkv__V1__Error error;
 
     take_back(call);
     if (!makes_sense(call->kind->answer, response)) {
@@ -340,6 +352,11 @@ static void forwarded_call_answered(struct call *call, uint64_t from,
         return;
     }
     answer = *response;
+    if (lacks_size_reason(call, from, response->error)) {
+        error = *response->error;
+        error.reason = REASON(RESULT_TOO_LARGE);
+        answer.error = &error;
+    }
     call_answer(call, &answer);
 }
 

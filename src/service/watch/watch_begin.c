@@ -107,10 +107,8 @@ static int check_revision(const struct watcher *watcher, uint64_t from_revision,
 
     member_get_view(service->member, &view);
     if (from_revision == 0 && !view.readable)
-        return failure_set(failure, ERROR_UNAVAILABLE,
-                           "Member %s has not caught up since its restart; specify a start "
-                           "revision, or use another member.",
-                           service->identity->name);
+        return service_explain_unreadable(
+            service, "Specify a start revision, or use another member.", failure);
     if (view.serving && from_revision > view.last_index + 1 && !watcher->options.allows_future &&
         member_hears_majority(service->member))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
