@@ -5,6 +5,7 @@ from cluster import RAFTKVD
 from etcd_client import error_of, fill, prefix
 from releases import LATEST, build_release
 from waiting import PATIENT, wait_until
+from writers import Writers
 
 NO_LEADER = (14, "etcdserver: no leader")
 WATCH = dict(create_request=dict(key=b"k"))
@@ -82,3 +83,34 @@ def test_plain_calls_work_beside_an_earlier_release(make_cluster, connect, new_l
     fill(client, b"wide/", 6, bytes(1_000_000))
     assert len(client.call("Range", **prefix(b"wide/")).kvs) == 6
     assert client.call("DeleteRange", **prefix(b"wide/")).deleted == 6
+    fill(client, b"many/", 10_001)
+    code, text = error_of(client.call, "Txn", success=[dict(request_delete_range=prefix(b"many/"))])
+    assert code == 8 and "10000" in text
+
+
+def test_a_follower_that_is_behind_an_earlier_release_answers_reads_itself(make_cluster, connect):
+    cluster = make_cluster(0, PATIENT)
+    cluster.program = build_release(LATEST) / "src/daemon/raftkvd"
+    cluster.start(2)
+    cluster.program = RAFTKVD
+    node = cluster.make_node()
+    node.start()
+    cluster.add(node)
+    cluster.wait_until_all_are_equal()
+    client = connect(node)
+    client.call("Range", key=b"k")
+    leader = cluster.leader()
+    node.pause()
+    Writers([leader], count=16, writes=100, repeat=1000).start().join()
+    with leader.client() as writer:
+        writer.put(b"k", b"latest")
+    read = client.stream("Range", dict(key=b"k"))
+    node.resume()
+    assert read.receive().kvs[0].value == b"latest"
+
+
+def test_a_node_outside_a_cluster_says_so(make_cluster, connect):
+    node = make_cluster(1).make_node()
+    node.start()
+    code, text = error_of(connect(node).call, "Range", key=b"k", serializable=True)
+    assert code == 14 and "is not in a cluster" in text

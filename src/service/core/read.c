@@ -115,7 +115,7 @@ static void run_batch(struct job *job) {
 static void answer_unreadable(struct call *call, int error) {
     struct service *service = call->service;
 
-    if (call->read_index > 0)
+    if (call->read_index > 0 && read_can_be_left_to_leader(call))
         read_leave_to_leader(call);
     else if (error == -ENOSPC)
         call_fail_with(call, ERROR_NO_SPACE,
@@ -360,10 +360,10 @@ void read_start(struct call *call, bool stale, uint64_t min_revision) {
     }
     member_get_view(service->member, &view);
     if (!view.readable) {
-        call_fail_with(call, ERROR_UNAVAILABLE,
-                       "Member %s has not caught up since its restart. Use a linearizable read, or "
-                       "try another member.",
-                       service->identity->name);
+        struct failure failure;
+
+        service_explain_unreadable(service, "Use a linearizable read, or try another member.", &failure);
+        call_fail(call, &failure);
         return;
     }
     read_enqueue(call);

@@ -40,3 +40,5 @@ bool read_index_look_again(struct service *service, uint64_t leader);
 void read_index_applied(struct service *service);
 /* Has the leader answer a read. */
 void read_leave_to_leader(struct call *call);
+/* False if the leader's release is too old for the request, which must then be answered here. */
+bool read_can_be_left_to_leader(const struct call *call);

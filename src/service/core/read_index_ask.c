@@ -12,7 +12,10 @@
  * answers can get lost with a link: the same question is repeated until it is answered, or until
  * there is another leader; then the reads look for that one.
  */
+#include <sys/param.h>
+
 #include "base/memory.h"
+#include "proto/versions.h"
 #include "service/core/core.h"
 #include "service/core/protocol.h"
 #include "service/core/read.h"
@@ -82,6 +85,16 @@ void read_index_ask(struct call *call) {
     ask(service, view.leader);
 }
 
+bool read_can_be_left_to_leader(const struct call *call) {
+    const struct service_node *node = call->service->node;
+    uint32_t needed = MAX(call->kind->protocol, request_newest_option(call->request).protocol);
+    struct member_view view;
+
+    member_get_view(call->service->member, &view);
+    return members_all_speak(call->service, needed) || view.state == MEMBER_LEADER ||
+           node->member_protocol(node->data, view.leader) >= needed;
+}
+
 void read_leave_to_leader(struct call *call) {
     call->stage = &stage_routing;
     call->read_index = 0;
@@ -107,7 +120,7 @@ void service_read_index_response(struct service *service, uint64_t from,
     while ((element = list_pop(&reads))) {
         struct call *call = container_of(element, struct call, link);
 
-        if (response->index > view.applied_index + BEHIND_MAX) {
+        if (response->index > view.applied_index + BEHIND_MAX && read_can_be_left_to_leader(call)) {
             read_leave_to_leader(call);
             continue;
         }
@@ -143,15 +156,22 @@ void read_index_applied(struct service *service) {
 static void give_up_applying(struct service *service) {
     uint64_t now = service->host->now(service->host);
     struct list *applying = &service->index_asked.applying;
+    struct list staying;
 
+    list_init(&staying);
     while (!list_empty(applying)) {
         struct call *call = container_of(applying->next, struct call, link);
 
         if (now - call->read_index_since < BEHIND_MS)
             break;
         list_remove(&call->link);
-        read_leave_to_leader(call);
+        if (read_can_be_left_to_leader(call))
+            read_leave_to_leader(call);
+        else
+            list_append(&staying, &call->link);
     }
+    list_move(&staying, applying);
+    list_move(applying, &staying);
 }
 
 bool read_index_look_again(struct service *service, uint64_t leader) {
