@@ -50,6 +50,19 @@ def test_a_transaction_returns_large_ranges_as_it_saw_them(etcd):
     assert etcd.call("DeleteRange", **prefix(b"many/")).deleted == len(keys) + 2
 
 
+def test_a_transaction_returns_many_ranges_of_large_values(etcd):
+    keys = fill(etcd, b"heavy/", 8, b"v" * MIB)
+    whole = prefix(b"heavy/")
+    ranges = [dict(whole, key=key, limit=1) for key in keys] + [dict(whole, key=keys[6]), prefix(b"none/")]
+    reads = [dict(request_range=fields) for fields in ranges]
+    expected = [etcd.call("Range", **fields) for fields in ranges]
+    for writes in [], [dict(request_delete_range=whole)]:
+        responses = etcd.call("Txn", success=reads + writes).responses
+        for got, wanted in zip((response.response_range for response in responses), expected):
+            assert (got.kvs == wanted.kvs, got.count, got.more) == (True, wanted.count, wanted.more)
+    assert responses[-1].response_delete_range.deleted == len(keys)
+
+
 @pytest.mark.parametrize("last_byte", [b"a", b"\xff"])
 def test_a_list_continues_after_the_longest_key(etcd, last_byte):
     key = b"long/".ljust(4096, last_byte)

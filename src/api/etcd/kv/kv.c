@@ -183,17 +183,6 @@ static void handle_delete(struct etcd_call *call) {
 
 /* ---- Txn ---- */
 
-static void on_txn(struct etcd_call *call, const Raftkv__V1__Response *native) {
-    static const Raftkv__V1__TransactionResponse failed = RAFTKV__V1__TRANSACTION_RESPONSE__INIT;
-
-    if (etcd_error_is(native, ERROR_COMPARE_FAILED)) /* only during an upgrade */
-        etcd_reply_txn(call, &failed);
-    else if (native->error)
-        fail_write(call, native);
-    else
-        etcd_reply_txn(call, native->transaction);
-}
-
 static bool are_serializable(Etcd__RequestOp *const *operations, size_t count) {
     for (size_t i = 0; i < count; i++)
         if (operations[i]->request_case != ETCD__REQUEST_OP__REQUEST_REQUEST_RANGE ||
@@ -202,21 +191,54 @@ static bool are_serializable(Etcd__RequestOp *const *operations, size_t count) {
     return true;
 }
 
-static void handle_txn(struct etcd_call *call) {
-    ARENA_ON_STACK(arena, SCRATCH_SIZE);
+static Raftkv__V1__TransactionRequest *native_txn(struct arena *arena,
+                                                  const struct etcd_call *call) {
     const Etcd__TxnRequest *txn = call->request;
     bool has_operations = txn->n_success + txn->n_failure > 0;
-    Raftkv__V1__TransactionRequest *native;
+    Raftkv__V1__TransactionRequest *native = etcd_native_txn(arena, txn);
 
-    if (refuses(call, etcd_validate_txn(txn)))
-        return;
-    native = etcd_native_txn(&arena, txn);
     native->always_respond =
         !has_operations || (txn->n_failure == 0 && etcd_is_upgraded(call->etcd));
     native->stale = has_operations && are_serializable(txn->success, txn->n_success) &&
                     are_serializable(txn->failure, txn->n_failure) &&
                     unapplied_revision(call->etcd) == 0;
-    etcd_try(call, NATIVE(TRANSACTION, transaction, native), on_txn);
+    return native;
+}
+
+static void finish_txn(struct etcd_call *call, const Raftkv__V1__Response *native, bool deferred) {
+    static const Raftkv__V1__TransactionResponse failed = RAFTKV__V1__TRANSACTION_RESPONSE__INIT;
+
+    if (etcd_error_is(native, ERROR_COMPARE_FAILED)) /* only during an upgrade */
+        etcd_reply_txn(call, &failed, false);
+    else if (native->error)
+        fail_write(call, native);
+    else
+        etcd_reply_txn(call, native->transaction, deferred);
+}
+
+static void on_deferred_txn(struct etcd_call *call, const Raftkv__V1__Response *native) {
+    finish_txn(call, native, true);
+}
+
+/* A first page has at least one item, so ranges with large values may not fit into one native
+ * response. Nothing has happened then, and the transaction is repeated without their items. */
+static void on_txn(struct etcd_call *call, const Raftkv__V1__Response *native) {
+    if (native->error && native->error->reason == REASON(RESULT_TOO_LARGE)) {
+        Raftkv__V1__TransactionRequest *again = native_txn(rpc_arena(call->rpc), call);
+
+        if (etcd_defer_ranges(call->request, again)) {
+            etcd_try(call, NATIVE(TRANSACTION, transaction, again), on_deferred_txn);
+            return;
+        }
+    }
+    finish_txn(call, native, false);
+}
+
+static void handle_txn(struct etcd_call *call) {
+    ARENA_ON_STACK(arena, SCRATCH_SIZE);
+
+    if (!refuses(call, etcd_validate_txn(call->request)))
+        etcd_try(call, NATIVE(TRANSACTION, transaction, native_txn(&arena, call)), on_txn);
 }
 
 /* ---- Compact ---- */

@@ -221,3 +221,70 @@ static Raftkv__V1__TransactionRequest *native_level(struct arena *arena,
 Raftkv__V1__TransactionRequest *etcd_native_txn(struct arena *arena, const Etcd__TxnRequest *txn) {
     return native_level(arena, txn, 1);
 }
+
+/* ---- deferred ranges ---- */
+
+bool etcd_write_overlaps(const Etcd__RequestOp *operation, const Etcd__RangeRequest *range) {
+    ProtobufCBinaryData key, end = {0};
+
+    if (operation->request_case == ETCD__REQUEST_OP__REQUEST_REQUEST_PUT) {
+        key = operation->request_put->key;
+    } else if (operation->request_case == ETCD__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE) {
+        key = operation->request_delete_range->key;
+        end = operation->request_delete_range->range_end;
+    } else {
+        return false;
+    }
+    return !etcd_ends_before(key, end, range->key) &&
+           !etcd_ends_before(range->key, range->range_end, key);
+}
+
+/* The most writes to the range that one run of the transaction can have. */
+static size_t count_writes(const Etcd__TxnRequest *txn, const Etcd__RangeRequest *range) {
+    size_t counts[2] = {0};
+
+    for (size_t i = 0; i < txn->n_success + txn->n_failure; i++) {
+        bool fails = i >= txn->n_success;
+        const Etcd__RequestOp *operation =
+            fails ? txn->failure[i - txn->n_success] : txn->success[i];
+
+        if (operation->request_case == ETCD__REQUEST_OP__REQUEST_REQUEST_TXN)
+            counts[fails] += count_writes(operation->request_txn, range);
+        else
+            counts[fails] += etcd_write_overlaps(operation, range);
+    }
+    return MAX(counts[0], counts[1]);
+}
+
+/* The history cannot show a range between two writes of one revision. */
+bool etcd_range_is_deferrable(const Etcd__TxnRequest *root, const Etcd__RangeRequest *range) {
+    return !etcd_range_is_get(range) && !range->keys_only && !range->count_only &&
+           (range->revision > 0 || count_writes(root, range) < 2);
+}
+
+static bool defer_level(const Etcd__TxnRequest *root, const Etcd__TxnRequest *txn,
+                        Raftkv__V1__TransactionRequest *native) {
+    bool deferred = false;
+
+    for (size_t i = 0; i < txn->n_success + txn->n_failure; i++) {
+        bool fails = i >= txn->n_success;
+        size_t at = fails ? i - txn->n_success : i;
+        const Etcd__RequestOp *operation = (fails ? txn->failure : txn->success)[at];
+        Raftkv__V1__TransactionOperation *made =
+            (fails ? native->otherwise : native->operations)[at];
+
+        if (operation->request_case == ETCD__REQUEST_OP__REQUEST_REQUEST_TXN) {
+            deferred |= defer_level(root, operation->request_txn, made->transaction);
+        } else if (operation->request_case == ETCD__REQUEST_OP__REQUEST_REQUEST_RANGE &&
+                   etcd_range_is_deferrable(root, operation->request_range)) {
+            made->list->keys_only = true;
+            made->list->limit = 1;
+            deferred = true;
+        }
+    }
+    return deferred;
+}
+
+bool etcd_defer_ranges(const Etcd__TxnRequest *txn, Raftkv__V1__TransactionRequest *native) {
+    return defer_level(txn, txn, native);
+}

@@ -19,3 +19,10 @@ Raftkv__V1__PutRequest *etcd_native_put(struct arena *arena, const Etcd__PutRequ
 Raftkv__V1__DeleteRequest *etcd_native_delete(struct arena *arena,
                                               const Etcd__DeleteRangeRequest *request);
 Raftkv__V1__TransactionRequest *etcd_native_txn(struct arena *arena, const Etcd__TxnRequest *txn);
+
+/* Whether the operation is a put or a delete that may change keys of the range. */
+bool etcd_write_overlaps(const Etcd__RequestOp *operation, const Etcd__RangeRequest *range);
+/* Whether the items of a range in the transaction `root` can be read after it, from the history. */
+bool etcd_range_is_deferrable(const Etcd__TxnRequest *root, const Etcd__RangeRequest *range);
+/* Makes each deferrable range return only its count and first key. Returns whether there is one. */
+bool etcd_defer_ranges(const Etcd__TxnRequest *txn, Raftkv__V1__TransactionRequest *native);

@@ -7,6 +7,7 @@
 struct step {
     const Etcd__RequestOp *request;
     Raftkv__V1__TransactionResult *result;
+    bool unread; /* a deferred range that needs its first page */
 };
 
 struct completion {
@@ -30,7 +31,7 @@ static bool is_list(struct step step) {
 
 static bool is_partial(struct step step) {
     if (is_list(step))
-        return etcd_list_is_partial(step.request->request_range, step.result->list);
+        return step.unread || etcd_list_is_partial(step.request->request_range, step.result->list);
     return step.result->body_case == RAFTKV__V1__TRANSACTION_RESULT__BODY_DELETE &&
            step.result->delete_->at_least;
 }
@@ -44,7 +45,7 @@ static bool find_steps(const Etcd__TxnRequest *txn,
     bool partial = false;
 
     for (size_t i = 0; i < MIN(count, transaction->n_results); i++) {
-        struct step step = {branch[i], transaction->results[i]};
+        struct step step = {.request = branch[i], .result = transaction->results[i]};
 
         if (step.result->body_case == RAFTKV__V1__TRANSACTION_RESULT__BODY_TRANSACTION) {
             partial |= find_steps(step.request->request_txn, step.result->transaction, completion);
@@ -58,18 +59,7 @@ static bool find_steps(const Etcd__TxnRequest *txn,
 }
 
 static bool changes_range(struct step step, const Etcd__RangeRequest *range) {
-    ProtobufCBinaryData key, end = {0};
-
-    if (!etcd_result_has_changes(step.result))
-        return false;
-    if (step.request->request_case == ETCD__REQUEST_OP__REQUEST_REQUEST_PUT) {
-        key = step.request->request_put->key;
-    } else {
-        key = step.request->request_delete_range->key;
-        end = step.request->request_delete_range->range_end;
-    }
-    return !etcd_ends_before(key, end, range->key) &&
-           !etcd_ends_before(range->key, range->range_end, key);
+    return etcd_result_has_changes(step.result) && etcd_write_overlaps(step.request, range);
 }
 
 /* The revision that shows the current step's range as the step saw it; 0 if there is none. */
@@ -102,9 +92,10 @@ static bool append_page(struct etcd_call *call, Raftkv__V1__ListResponse *list,
 static void advance(struct etcd_call *call);
 
 static void on_page(struct etcd_call *call, const Raftkv__V1__Response *response) {
-    const struct completion *completion = call->data;
+    struct completion *completion = call->data;
     struct step step = completion->steps[completion->current];
 
+    completion->steps[completion->current].unread = false;
     if (!is_list(step)) {
         step.result->delete_->deleted = response->list->total;
         step.result->delete_->at_least = false;
@@ -157,10 +148,23 @@ static void advance(struct etcd_call *call) {
         etcd_submit(call, NATIVE(LIST, list, list, .timeout_ms = ETCD_LONG_TIMEOUT_MS), on_page);
 }
 
-void etcd_reply_txn(struct etcd_call *call, const Raftkv__V1__TransactionResponse *transaction) {
+/* Drops the first keys of deferred ranges, which have no values. */
+static void restart_deferred(const Etcd__TxnRequest *txn, struct completion *completion) {
+    for (struct step *step = completion->steps; step < completion->steps + completion->count;
+         step++) {
+        if (!is_list(*step) || !etcd_range_is_deferrable(txn, step->request->request_range))
+            continue;
+        step->unread = step->result->list->n_items > 0;
+        step->result->list->n_items = 0;
+        step->result->list->continuation.len = 0;
+    }
+}
+
+void etcd_reply_txn(struct etcd_call *call, const Raftkv__V1__TransactionResponse *transaction,
+                    bool deferred) {
     struct completion *completion;
 
-    if (!find_steps(call->request, transaction, NULL)) {
+    if (!deferred && !find_steps(call->request, transaction, NULL)) {
         reply(call, transaction);
         return;
     }
@@ -173,5 +177,7 @@ void etcd_reply_txn(struct etcd_call *call, const Raftkv__V1__TransactionRespons
     call->data = completion = etcd_alloc(call, sizeof *completion);
     completion->transaction = etcd_copy(rpc_arena(call->rpc), &transaction->base);
     find_steps(call->request, completion->transaction, completion);
+    if (deferred)
+        restart_deferred(call->request, completion);
     advance(call);
 }
