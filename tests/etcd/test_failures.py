@@ -11,6 +11,11 @@ NO_LEADER = (14, "etcdserver: no leader")
 WATCH = dict(create_request=dict(key=b"k"))
 
 
+def open_watches(node):
+    with node.client() as client:
+        return {each.name: each.number for each in client.call("stats").statistics}["watches.open"]
+
+
 def test_without_a_leader(make_cluster, connect):
     cluster = make_cluster(2, ("[Raft]", "ElectionTimeoutSec=3s"))
     leader, (follower,) = cluster.leader(), cluster.followers()
@@ -53,6 +58,23 @@ def test_watches_and_lock_waiters_survive_the_leader(make_cluster, connect):
 
     follower.stop()
     assert error_of(watch.receive)[0] == error_of(waiters[1].receive)[0] == 14
+
+
+@pytest.mark.parametrize("removed", [False, True])
+def test_a_waiting_lock_is_answered_when_its_node_stops(make_cluster, connect, transport, removed):
+    cluster = make_cluster(2, PATIENT)
+    client, (node,) = connect(cluster.leader()), cluster.followers()
+    client.call("Lock", name=b"lock")
+    waiter = connect(node, transport).stream("Lock", dict(name=b"lock"))
+    wait_until("it waits", lambda: open_watches(node) == 1)
+    if removed:
+        cluster.change("remove_server", name=node.name)
+        cluster.nodes.remove(node)
+        cluster.outsiders.append(node)
+    else:
+        node.stop()
+    code, text = error_of(waiter.receive)
+    assert code == 14 and "watch" not in text
 
 
 @pytest.mark.parametrize("new_leads", [False, True])

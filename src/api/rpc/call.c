@@ -37,6 +37,10 @@ void *rpc_context(const struct rpc_call *call) {
     return call->context;
 }
 
+void rpc_set_open_ended(struct rpc_call *call) {
+    call->open_ended = true;
+}
+
 void rpc_set_data(struct rpc_call *call, void *data) {
     call->data = data;
 }

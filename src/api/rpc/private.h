@@ -33,8 +33,9 @@ struct rpc_call {
     struct http_stream *stream; /* NULL once the call has ended */
     void *context, *data;
     uint64_t timeout_ms;
-    bool started;  /* the method knows of it */
-    bool in_event; /* so it must not be freed yet */
+    bool started;    /* the method knows of it */
+    bool open_ended; /* see rpc_set_open_ended() */
+    bool in_event;   /* so it must not be freed yet */
 
     struct buffer input;
     struct json_scanner scanner;

@@ -156,7 +156,7 @@ static void on_timed_out(void *data) {
 static void on_draining(void *data) {
     struct rpc_call *call = data;
 
-    if (call->method->kind != RPC_UNARY || !call->started)
+    if (call->method->kind != RPC_UNARY || call->open_ended || !call->started)
         cancel(call, RPC_UNAVAILABLE, "The node is closing this connection.");
 }
 

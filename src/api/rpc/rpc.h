@@ -81,6 +81,9 @@ struct rpc_server *rpc_server_free(struct rpc_server *server);
 const struct rpc_method *rpc_method(const struct rpc_call *call);
 /* As passed to rpc_server_add(). */
 void *rpc_context(const struct rpc_call *call);
+/* A unary call may wait indefinitely from now on. Like a stream, it is cancelled when its
+ * connection is drained. */
+void rpc_set_open_ended(struct rpc_call *call);
 void rpc_set_data(struct rpc_call *call, void *data);
 void *rpc_data(const struct rpc_call *call);
 /* Memory that is freed when the call ends. The first few hundred bytes cost no allocation. */
