@@ -11,6 +11,8 @@ from admin_client import etcdctl
 from cluster import RAFTKVCTL, RAFTKVD, run
 from damage import FRAGILE, damage_unnoticed
 from etcd_client import Json, error_of
+from small_disks import needs_mounts
+from test_space import small_disks  # noqa: F401
 from waiting import LIMIT, PATIENT, wait_until
 
 HEALTHY = (200, {"health": "true", "reason": ""})
@@ -127,3 +129,15 @@ def test_a_member_that_differs_is_corrupt_until_the_alarm_is_disarmed(make_clust
     damaged.stop()
     assert etcdctl(leader, "alarm", "list").strip() == etcdctl(leader, "alarm", "disarm").strip() == alarm
     assert etcdctl(leader, "alarm", "list") == ""
+
+
+@needs_mounts
+def test_nospace_is_listed_only_while_writes_are_refused(small_disks, connect):  # noqa: F811
+    cluster, disks = small_disks
+    client, (first, second) = connect(cluster.leader()), cluster.followers()
+    disks[first.name].fill(leave=0)
+    wait_until("it is full", lambda: client.call("Put", key=b"k") and first.status().alarm == "no-space")
+    wait_until("no alarm is listed", lambda: not client.call("Alarm").alarms)
+    assert page(first, "/health")[1]["reason"] == "ALARM NOSPACE"
+    disks[second.name].fill(leave=0)
+    wait_until("both are listed", lambda: len(client.call("Alarm").alarms) == 2)

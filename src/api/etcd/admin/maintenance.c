@@ -72,13 +72,32 @@ static void handle_status(struct etcd_call *call) {
 
 /* ---- Alarm ---- */
 
-/* CORRUPT is replicated, so it is also known for members that are down. */
+/* The leader's rule: a voter is full, and those that respond and have space are no majority. */
+static bool refuses_writes(const Raftkv__V1__StatusResponse *status) {
+    size_t voters = 0, full = 0, with_space = 0;
+
+    for (size_t i = 0; i < status->n_members; i++) {
+        const Raftkv__V1__MemberStatus *member = status->members[i];
+
+        if (member->role != RAFTKV__V1__ROLE__ROLE_VOTER)
+            continue;
+        voters++;
+        if (etcd_has_alarm(member, NOSPACE))
+            full++;
+        else if (member->answers)
+            with_space++;
+    }
+    return full > 0 && with_space <= voters / 2;
+}
+
+/* To etcd's clients, NOSPACE in the list means that the cluster refuses writes.
+ * CORRUPT is replicated, so it is also known for members that are down. */
 static bool is_raised(const Raftkv__V1__StatusResponse *status,
                       const Raftkv__V1__MemberStatus *member, Etcd__AlarmType alarm) {
     const Raftkv__V1__MemberStatus *newest = status->self;
 
     if (alarm != CORRUPT)
-        return etcd_has_alarm(member, alarm);
+        return etcd_has_alarm(member, alarm) && refuses_writes(status);
     for (size_t i = 0; i < status->n_members; i++)
         if (status->members[i]->applied_index > newest->applied_index)
             newest = status->members[i];
