@@ -172,12 +172,28 @@ static void reset(struct http_stream *stream) {
     nghttp2_submit_rst_stream(session_of(stream->client), 0, stream->id, NGHTTP2_INTERNAL_ERROR);
 }
 
-/* After a complete response the rest of the request is not needed (RFC 9113, section 8.1). */
+static bool has_small_body(const struct http_stream *stream) {
+    const char *length = http_request_header(stream, "content-length");
+
+    return length && strtoull(length, NULL, 10) < HTTP_STREAM_WINDOW;
+}
+
+/*
+ * After a complete response the rest of the request is not needed (RFC 9113, section 8.1). But
+ * curl 7.88 discards the response if the stream is reset, so a small body is awaited and dropped.
+ */
 static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, void *data) {
+    int32_t id = frame->hd.stream_id;
+    struct http_stream *stream;
+
     (void)data;
-    if (frame->hd.stream_id != 0 && (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) &&
-        nghttp2_session_get_stream_remote_close(session, frame->hd.stream_id) == 0)
-        return nghttp2_submit_rst_stream(session, 0, frame->hd.stream_id, NGHTTP2_NO_ERROR);
+    if (id == 0 || !(frame->hd.flags & NGHTTP2_FLAG_END_STREAM) ||
+        nghttp2_session_get_stream_remote_close(session, id) != 0)
+        return 0;
+    stream = nghttp2_session_get_stream_user_data(session, id);
+    if (!stream || stream->failed || !has_small_body(stream))
+        return nghttp2_submit_rst_stream(session, 0, id, NGHTTP2_NO_ERROR);
+    http_await_body(stream, true);
     return 0;
 }
 

@@ -155,6 +155,16 @@ def test_slow_and_idle_clients_are_disconnected():
         server.wait_for_calls(0)
 
 
+def test_a_small_body_is_awaited_after_an_early_response():
+    with Server(timeout_ms=2000) as server:
+        client = Http2(server.connect())
+        length = [("content-length", "5")]
+        finished, stalled = (client.start("/test/missing", b"", end=False, headers=length) for _ in range(2))
+        assert client.outcome(finished)["grpc-status"] == "12"
+        client.h2.send_data(finished, framed(b""), end_stream=True)
+        assert client.wait(StreamReset).stream_id == stalled
+
+
 def test_streams_that_are_not_read_take_bounded_memory_and_block_no_others(server):
     server.connect(post(b"flood"))
     client = Http2(server.connect())
