@@ -118,22 +118,22 @@ administrator, here with the Unix user ID 1500. Then create that user's role, an
 
 ```
 $ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.Access SetUser 'a{sv}a{sv}' 3 name s alice roles as 1 admin account u 1500 0
-a{sv} 1 "revision" t 10
+a{sv} 3 "revision" t 10 "disabled" b false "revoked" b false
 $ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.Access SetRole 'a{sv}a{sv}' 2 name s admin administer b true 0
-a{sv} 1 "revision" t 11
+a{sv} 3 "revision" t 11 "disabled" b false "revoked" b false
 $ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.Access SetRole 'a{sv}a{sv}' 2 name s reader permissions 'aa{sv}' 1 2 range 'a{sv}' 1 prefix s config/ read b true 0
-a{sv} 1 "revision" t 12
+a{sv} 3 "revision" t 12 "disabled" b false "revoked" b false
 ```
 
 To disable access control again, remove them in reverse order:
 
 ```
 $ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.Access RemoveRole 'sa{sv}' reader 0
-a{sv} 1 "revision" t 13
+a{sv} 3 "revision" t 13 "disabled" b false "revoked" b false
 $ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.Access RemoveRole 'sa{sv}' admin 0
-a{sv} 1 "revision" t 14
+a{sv} 3 "revision" t 14 "disabled" b false "revoked" b false
 $ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.Access RemoveUser 'sa{sv}' alice 0
-a{sv} 1 "revision" t 15
+a{sv} 3 "revision" t 15 "disabled" b false "revoked" b false
 ```
 
 # SEE ALSO
