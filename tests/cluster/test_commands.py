@@ -6,7 +6,7 @@ import re
 import pytest
 from cluster import RAFTKVCTL, run
 
-LOCAL = {"certificate", "check", "help"}  # they ask no node
+LOCAL = {"backup-etcd", "certificate", "check", "help"}  # they ask no raftkv node
 # test_operations.py and test_cli_watch.py have them, over each door, and test_locks.py those that work over TCP only.
 ELSEWHERE = {"accept", "reject", "watch", "lock", "elect"}
 ELSEWHERE |= {"metrics", "clients"}  # test_metrics.py
@@ -85,6 +85,9 @@ def ask_everything(cluster, door, newcomer, directory):
     assert [user["name"] for user in ask("user", "list")["users"]] == ["ada"]
     door.ask("user", "remove", "ada")
     assert ask("role", "list")["roles"] == []
+    ask("auth", "status")
+    ask("usage", "commands/")
+    ask("verify")
     assert ask("whoami")["administers"]
     assert ask("health")["healthy"]
     assert ask("stats")["raft.term"]

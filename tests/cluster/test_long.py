@@ -332,6 +332,9 @@ def overwrite_and_record(name, cluster, long, writes, keys, value_size=VALUE_SIZ
     return disk.now(), disk.peak
 
 
+SHORT_HISTORY = "HistoryBytes=4M"  # the bounds below leave no room for the default
+
+
 def disk_use_max(keys, value_size, trailing_entries):
     """Three times the data, the trailing log, and 128 MiB."""
     live = keys * (value_size + 14)
@@ -341,7 +344,7 @@ def disk_use_max(keys, value_size, trailing_entries):
 
 @in_both_forms
 def test_overwrites_with_frequent_compactions_leave_little_on_the_disk(make_cluster, long):
-    cluster = make_cluster(settings=FREQUENT)
+    cluster = make_cluster(settings=[*FREQUENT, SHORT_HISTORY])
     end, peak = overwrite_and_record(
         "frequent compactions", cluster, long, 200000 if long else 20000, keys=1000
     )
@@ -356,17 +359,17 @@ def test_millions_of_overwrites_leave_no_more_than_the_data_and_the_trailing_log
 ):
     writes, keys = (10000000, 10000) if long else (20000, 1000)
     trailing_entries = 10240 if long else 1000
-    cluster = make_cluster(settings=PATIENT if long else FREQUENT)
+    cluster = make_cluster(settings=[*(PATIENT if long else FREQUENT), SHORT_HISTORY])
     end, _ = overwrite_and_record("many overwrites", cluster, long, writes, keys)
     assert end < disk_use_max(keys, VALUE_SIZE, trailing_entries)
 
 
 @in_both_forms
 def test_overwrites_of_large_values_never_take_more_either(make_cluster, long):
-    """As fast as a single node takes them: what is written while its checkpoints and compactions
-    are under way counts too. In pages of 8 KiB a value of 4 KiB takes the most beside its size."""
+    """As fast as a single node takes them: what is written while its merges and compactions
+    are under way counts too."""
     writes, keys = (300000, 10000) if long else (20000, 5000)
-    cluster = make_cluster(1)
+    cluster = make_cluster(1, ["[Raft]", SHORT_HISTORY])
     end, peak = overwrite_and_record("large values", cluster, long, writes, keys, 4096)
     assert max(end, peak) < disk_use_max(keys, 4096, 10240)
 

@@ -54,6 +54,8 @@ class SlowNode(FakeNode):
             response.list.items.extend(raftkv.KeyValue(key=key) for key in (b"a", b"b"))
         elif kind != "members":
             self.resume.wait()
+        if kind == "usage":
+            response.usage.total.SetInParent()
         return response
 
 
@@ -77,7 +79,7 @@ def test_slow_commands_show_progress_apart_from_their_output(start, tmp_path):
         node.resume.set()
         for terminal in terminals:
             assert not re.search(r"\d s\)", "".join(screen(terminal)))
-        assert screen(terminals[0])[-3:] == ["a", "b", ""]
+        assert [line.split(" ")[0] for line in screen(terminals[0])[-3:]] == ["a", "b", ""]
         for document in documents:
             assert len(json.loads("".join(screen(document)))["items"]) == 2
         assert redirected.wait() == "2\r\n" and not (tmp_path / "errors").read_text()
