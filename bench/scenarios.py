@@ -72,6 +72,8 @@ def retained_revisions(side: BenchSide) -> float:
 def small(options: Namespace) -> Rows:
     with running(options, 20000, 256) as sides:
         yield "puts/s, 256 B", medians(rounds(sides, Load("put", 64), options), throughput)
+        shared = Load("put", 64, pipeline=16)  # as the goroutines of a Go program do
+        yield "puts/s, 256 B, 4 connections", medians(rounds(sides, shared, options), throughput)
         yield "linearizable gets/s, 256 B", medians(rounds(sides, Load("get", 64), options), throughput)
         reachable = [side for side in sides if side.etcd_endpoints and not side.tls]
         yield "revisions of those puts that can still be read, %", each(reachable, retained_revisions)
