@@ -101,7 +101,7 @@ raftkv_sim_defects = executable(
   include_directories: includes,
 )
 
-# Each seed takes about a seventh of a second of a processor.
+# Each seed takes about 0.4 s of CPU time.
 foreach range : ['1..30', '31..200', '201..400']
   test(
     'seeds-' + range.replace('..', '-'),
