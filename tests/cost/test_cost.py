@@ -32,6 +32,7 @@ def count(program, work):
     """Instructions for one request."""
     options = ["--tool=callgrind", "--callgrind-out-file=/dev/null", "--toggle-collect=counted_work"]
     environment = {**os.environ, "GLIBC_TUNABLES": SAME_FUNCTIONS}
+    environment.pop("MALLOC_PERTURB_", None)  # meson sets it, which adds a memset to each allocation
     command = ["valgrind", *options, program, work]
     result = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=600)
     counted = re.search(r"Collected : (\d+)", result.stderr)
