@@ -112,7 +112,7 @@ static void prepend_repeated(struct output *output, const ProtobufCFieldDescript
 }
 
 static void prepend_message(struct output *output, const ProtobufCMessage *message) {
-    const ProtobufCFieldDescriptor *first = message->descriptor->fields;
+    const ProtobufCFieldDescriptor *fields = message->descriptor->fields;
     const char *base = (const char *)message;
 
     for (size_t i = message->n_unknown_fields; i-- > 0;) {
@@ -121,9 +121,9 @@ static void prepend_message(struct output *output, const ProtobufCMessage *messa
         prepend(output, unknown->data, unknown->len);
         prepend_varint(output, (uint64_t)unknown->tag << 3 | unknown->wire_type);
     }
-    for (const ProtobufCFieldDescriptor *field = first + message->descriptor->n_fields;
-         field != first;) {
-        field--;
+    for (size_t i = message->descriptor->n_fields; i-- > 0;) {
+        const ProtobufCFieldDescriptor *field = &fields[i];
+
         if (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) {
             if (*(const uint32_t *)(base + field->quantifier_offset) == field->id &&
                 (field->type != PROTOBUF_C_TYPE_MESSAGE || *(void *const *)(base + field->offset)))
