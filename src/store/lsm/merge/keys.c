@@ -92,7 +92,7 @@ static int copy_rows(struct merge_step *step, struct lsm_cursor *cursor, struct 
     int r = lsm_cursor_seek(cursor, &cursor->low);
     uint64_t read_max = step->reader->bytes_read + READ_FILES_MAX * step->sizes.file;
     uint64_t file_weight = output_file_weight(step), written = 0, reused = 0;
-    uint64_t files = MAX(output_weight(step) / file_weight, 1);
+    uint64_t files = output_weight(step) / file_weight;
 
     while (r == 0 && written < files * file_weight && reused < REUSED_FILES_MAX &&
            step->reader->bytes_read < read_max) {
