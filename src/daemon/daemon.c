@@ -103,7 +103,7 @@ static void fill_standard_descriptors(void) {
 void daemon_prepare(void) {
     fill_standard_descriptors();
     store_set_sync_failed(sync_failed);
-    lanes_size_pool();
+    lanes_share_memory();
     signal(SIGPIPE, SIG_IGN);
 }
 

@@ -14,7 +14,7 @@ struct daemon_start {
     bool bus_required;       /* otherwise a bus that can't be reached is a warning */
 };
 
-/* What the process needs before anything else is opened: signals, the thread pool, the hook for a
+/* What the process needs before anything else is opened: signals, malloc, the hook for a
  * failed sync. */
 void daemon_prepare(void);
 /* Runs the node until it is told to stop (SIGTERM, SIGINT). Returns the exit status. */

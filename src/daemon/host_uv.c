@@ -186,5 +186,6 @@ void host_uv_set_links(struct host_uv *host, struct links *links) {
 
 void host_uv_close(struct host_uv *host) {
     free(TAKE(host->peers));
+    lanes_close(&host->lanes);
     uv_close((uv_handle_t *)&host->wake, NULL);
 }

@@ -1,31 +1,29 @@
 /*
- * lanes: the serial queues of blocking work (see enum lane) on libuv's thread pool. Each lane has
- * at most one piece of work in the pool, which runs all jobs that had gathered when it was handed
- * over; so a flush carries everything that arrived during the flush before it.
+ * lanes: the serial queues of blocking work (see enum lane). Each has its own thread, which runs
+ * all jobs that had gathered when they were handed over; so a flush carries everything that arrived
+ * during the flush before it.
  *
  * All functions are called on the loop thread.
  */
 #pragma once
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 
 #include "base/host.h"
 
-/* Threads that the pool needs: nothing but the lanes uses it. */
-enum { LANE_POOL_THREADS = LANE_COUNT };
-
-/* Sets the size of the pool for the process, and has its threads share their memory. To be called
- * before anything else uses the pool. */
-void lanes_size_pool(void);
+/* Makes the lanes share one malloc arena. Call it before the process starts any thread. */
+void lanes_share_memory(void);
 
 struct lane_queue {
-    uv_work_t work;
-    uv_loop_t *loop;
-    bool busy;                /* work is in the pool */
-    struct job *running;      /* its jobs */
-    struct job *waiting;      /* for that work to end */
+    struct lanes *lanes;
+    uv_thread_t thread;
+    uv_sem_t work;            /* posted for each batch of jobs, and without one to end the thread */
+    struct job *running;      /* the batch; NULL: the lane is idle */
+    atomic_bool finished;     /* it has run, and its done() calls are due */
+    struct job *waiting;      /* for the next batch */
     struct job **waiting_end; /* where the next job is linked to */
     /* uv_hrtime() at which the job that runs now was begun (or the work handed over, before the
      * first one); 0: none. Written by the lane. */
@@ -33,11 +31,14 @@ struct lane_queue {
 };
 
 struct lanes {
+    uv_async_t finished; /* keeps the loop alive only while a lane is busy */
     struct lane_queue queues[LANE_COUNT];
 };
 
 /* `lanes` must stay where it is. */
 void lanes_init(struct lanes *lanes, uv_loop_t *loop);
+/* Ends the threads. The lanes must be idle. */
+void lanes_close(struct lanes *lanes);
 /* As struct host says of submit. */
 void lanes_submit(struct lanes *lanes, enum lane lane, struct job *job);
 /* No lane has anything to do, and the done() of every job was called. Not to be asked in a done().

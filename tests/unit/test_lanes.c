@@ -85,6 +85,8 @@ static int setup(void **state) {
 static int teardown(void **state) {
     struct fixture *f = *state;
 
+    lanes_close(&f->lanes);
+    uv_run(&f->loop, UV_RUN_DEFAULT);
     assert_int_equal(uv_loop_close(&f->loop), 0);
     free(f);
     return 0;
@@ -278,6 +280,5 @@ int main(void) {
         TEST(a_job_that_hangs_is_seen),
     };
 
-    lanes_size_pool();
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
