@@ -121,7 +121,8 @@ bool member_step(struct member *member, struct raft_event *event) {
         return false;
     }
     take_update(member, &update);
-    apply_advance(member);
+    if (member_is_leader(member)) /* others wait for member_flush() */
+        apply_advance(member);
     member_changed(member);
     return !member->failed;
 }
@@ -333,6 +334,7 @@ void member_flush(struct member *member) {
     confirm_advance(member);
     propose_flush(member);
     write_start(member);
+    apply_advance(member); /* after the write, because the leader waits only for that */
     send_flush(member);
 }
 
