@@ -122,11 +122,12 @@ static bool is_back(const struct member *member) {
 }
 
 void removing_advance(struct member *member) {
-    uint64_t now = member_now(member);
+    uint64_t now;
     bool linked, has_stopped;
 
     if (member->failed || member->stepping || member->removed.id == 0)
         return;
+    now = member_now(member);
     member->poll_at = now + POLL_MS;
     linked = member->host->linked(member->host, member->removed.id);
     has_stopped = member->removed_linked && !linked;
