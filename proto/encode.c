@@ -1,10 +1,17 @@
 #include "proto/encode.h"
 
 #include <endian.h>
+#include <sys/param.h>
 
 #include "base/check.h"
 #include "base/varint.h"
 #include "proto/wire.h"
+
+enum {
+    MASK_FIELDS = 64,
+    MANY_FIELDS = 12, /* from here on, skipping a oneof pays */
+    CACHED_TYPES = 64,
+};
 
 /* The last `size` bytes before `end` are written. Without `end`, they are only counted. */
 struct output {
@@ -111,9 +118,65 @@ static void prepend_repeated(struct output *output, const ProtobufCFieldDescript
     }
 }
 
+static inline void prepend_if_set(struct output *output, const ProtobufCFieldDescriptor *field,
+                                  const char *base) {
+    if (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) {
+        if (*(const uint32_t *)(base + field->quantifier_offset) == field->id &&
+            (field->type != PROTOBUF_C_TYPE_MESSAGE || *(void *const *)(base + field->offset)))
+            prepend_field(output, field, base + field->offset);
+    } else if (field->label == PROTOBUF_C_LABEL_REPEATED) {
+        prepend_repeated(output, field, *(char *const *)(base + field->offset),
+                         *(const size_t *)(base + field->quantifier_offset));
+    } else if (!is_default(field->type, base + field->offset)) {
+        prepend_field(output, field, base + field->offset);
+    }
+}
+
+/* The first oneof of a message type. */
+struct oneof {
+    const ProtobufCMessageDescriptor *type;
+    unsigned case_offset; /* 0: the type has none */
+    uint64_t others;      /* a bit for each field outside it */
+};
+
+static struct oneof find_oneof(const ProtobufCMessageDescriptor *type) {
+    struct oneof oneof = {.type = type};
+
+    for (size_t i = 0; i < MIN(type->n_fields, MASK_FIELDS); i++) {
+        const ProtobufCFieldDescriptor *field = &type->fields[i];
+        bool in_oneof = field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF;
+
+        if (in_oneof && oneof.case_offset == 0)
+            oneof.case_offset = field->quantifier_offset;
+        if (!in_oneof || field->quantifier_offset != oneof.case_offset)
+            oneof.others |= UINT64_C(1) << i;
+    }
+    return oneof;
+}
+
+/* A bit for each of the first MASK_FIELDS fields that may be set. A request has dozens of bodies,
+ * and looking at each would take longer than encoding the one that it has. */
+static uint64_t possible_fields(const ProtobufCMessage *message) {
+    static _Thread_local struct oneof cache[CACHED_TYPES];
+    const ProtobufCMessageDescriptor *type = message->descriptor;
+    const ProtobufCFieldDescriptor *body;
+    struct oneof *oneof;
+
+    if (type->n_fields < MANY_FIELDS)
+        return (UINT64_C(1) << type->n_fields) - 1;
+    oneof = &cache[(uintptr_t)type / sizeof *type % CACHED_TYPES];
+    if (oneof->type != type)
+        *oneof = find_oneof(type);
+    if (oneof->case_offset == 0)
+        return oneof->others;
+    body = wire_find_field(type, *(const uint32_t *)((const char *)message + oneof->case_offset));
+    if (!body || body - type->fields >= MASK_FIELDS)
+        return oneof->others;
+    return oneof->others | UINT64_C(1) << (body - type->fields);
+}
+
 static void prepend_message(struct output *output, const ProtobufCMessage *message) {
     const ProtobufCFieldDescriptor *fields = message->descriptor->fields;
-    const char *base = (const char *)message;
 
     for (size_t i = message->n_unknown_fields; i-- > 0;) {
         const ProtobufCMessageUnknownField *unknown = &message->unknown_fields[i];
@@ -121,19 +184,13 @@ static void prepend_message(struct output *output, const ProtobufCMessage *messa
         prepend(output, unknown->data, unknown->len);
         prepend_varint(output, (uint64_t)unknown->tag << 3 | unknown->wire_type);
     }
-    for (size_t i = message->descriptor->n_fields; i-- > 0;) {
-        const ProtobufCFieldDescriptor *field = &fields[i];
+    for (size_t i = message->descriptor->n_fields; i-- > MASK_FIELDS;)
+        prepend_if_set(output, &fields[i], (const char *)message);
+    for (uint64_t left = possible_fields(message); left != 0;) {
+        int last = 63 - __builtin_clzll(left);
 
-        if (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) {
-            if (*(const uint32_t *)(base + field->quantifier_offset) == field->id &&
-                (field->type != PROTOBUF_C_TYPE_MESSAGE || *(void *const *)(base + field->offset)))
-                prepend_field(output, field, base + field->offset);
-        } else if (field->label == PROTOBUF_C_LABEL_REPEATED) {
-            prepend_repeated(output, field, *(char *const *)(base + field->offset),
-                             *(const size_t *)(base + field->quantifier_offset));
-        } else if (!is_default(field->type, base + field->offset)) {
-            prepend_field(output, field, base + field->offset);
-        }
+        left ^= UINT64_C(1) << last;
+        prepend_if_set(output, &fields[last], (const char *)message);
     }
 }
 
