@@ -302,10 +302,10 @@ static int dispatch(struct node *node, uint64_t from, Raftkv__V1__PeerMessage *m
     return result;
 }
 
-/* Whether parts are taken out of it, which have to be on the heap then. */
-static bool is_taken_apart(const Raftkv__V1__PeerMessage *message) {
-    return message->body_case == RAFTKV__V1__PEER_MESSAGE__BODY_FORWARD_REQUEST ||
-           message->body_case == RAFTKV__V1__PEER_MESSAGE__BODY_SNAPSHOT_PART;
+/* Whether the receiver keeps parts of such a message, which must then be on the heap. */
+static bool is_taken_apart(unsigned body) {
+    return body == RAFTKV__V1__PEER_MESSAGE__BODY_FORWARD_REQUEST ||
+           body == RAFTKV__V1__PEER_MESSAGE__BODY_SNAPSHOT_PART;
 }
 
 int node_receive(struct node *node, uint64_t from, const uint8_t *data, size_t size,
@@ -315,11 +315,14 @@ int node_receive(struct node *node, uint64_t from, const uint8_t *data, size_t s
     ProtobufCMessage *base;
     int result;
 
-    if (unpack_into((struct decode_memory){&arena, .borrows = true}, type,
-                    (struct bytes){data, size}, &unpack_peer_limits, &base, ret_reason) < 0)
-        return -EBADMSG;
-    if (!is_taken_apart((Raftkv__V1__PeerMessage *)base))
-        return dispatch(node, from, (Raftkv__V1__PeerMessage *)base, ret_reason);
+    /* The first tag predicts the body, which usually saves decoding the message twice. */
+    if (size == 0 || !is_taken_apart(data[0] >> 3)) {
+        if (unpack_into((struct decode_memory){&arena, .borrows = true}, type,
+                        (struct bytes){data, size}, &unpack_peer_limits, &base, ret_reason) < 0)
+            return -EBADMSG;
+        if (!is_taken_apart(((Raftkv__V1__PeerMessage *)base)->body_case))
+            return dispatch(node, from, (Raftkv__V1__PeerMessage *)base, ret_reason);
+    }
     if (unpack(type, data, size, &unpack_peer_limits, &base, ret_reason) < 0)
         return -EBADMSG;
     result = dispatch(node, from, (Raftkv__V1__PeerMessage *)base, ret_reason);
