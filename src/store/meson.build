@@ -6,6 +6,7 @@ lib_store = static_library(
     'fs/directory.c',
     'fs/directory_tools.c',
     'fs/files.c',
+    'fs/gather.c',
     'fs/space.c',
     'fs/sync.c',
     'log/log.c',

@@ -15,6 +15,7 @@
 #include "base/memory.h"
 #include "store/fs/ballast.h"
 #include "store/fs/checksum.h"
+#include "store/fs/gather.h"
 
 static void print_and_exit(const char *reason) {
     fprintf(stderr, "%s\n", reason);
@@ -73,10 +74,16 @@ static int library_open(const char *path, int flags, ...) {
     return store_open(path, flags, mode);
 }
 
+static int library_seek(int fd, off_t offset, int whence) {
+    return gather_seek(offset) || lseek(fd, offset, whence) >= 0 ? 0 : errno;
+}
+
 /* Takes space from the ballast, and otherwise retries as the library does without a hook. */
 static ssize_t library_write(int fd, const void *data, size_t size) {
     int tries = 100;
 
+    if (gather_write(data, size))
+        return (ssize_t)size;
     for (size_t done = 0; done < size;) {
         ssize_t n = write(fd, (const char *)data + done, size - done);
 
@@ -95,6 +102,7 @@ static ssize_t library_write(int fd, const void *data, size_t size) {
 static void set_hooks(void) {
     db_env_set_func_fsync(library_sync);
     db_env_set_func_open(library_open);
+    db_env_set_func_seek(library_seek);
     db_env_set_func_write(library_write);
     db_env_set_func_malloc(xmalloc);
     db_env_set_func_realloc(xrealloc);

@@ -11,8 +11,8 @@
 #include <sys/types.h>
 
 /*
- * Hooks Berkeley DB's open, write and fsync, and puts xmalloc() in the place of its malloc, once
- * per process; the stores call it before they open an environment. Who replaces the hooks (a
+ * Hooks Berkeley DB's open, seek, write and fsync, and puts xmalloc() in the place of its malloc,
+ * once per process; the stores call it before they open an environment. Who replaces the hooks (a
  * simulator) calls it first and sets its own afterwards.
  */
 void store_sync_init(void);

@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/defect.h"
+#include "store/fs/gather.h"
 #include "store/fs/sync.h"
 
 enum {
@@ -43,6 +44,7 @@ struct pages {
         struct file *file;
         int descriptor;
         DB *database;
+        struct gather gather;
         uint8_t *record;
         size_t page_size, content_size, filled;
         db_recno_t records;
@@ -299,11 +301,15 @@ int pages_create(struct pages *pages, struct file *file, size_t page_size) {
 
 static int write_dirty_pages(struct pages *pages) {
     DB_MPOOLFILE *pool = pages->output.database->get_mpf(pages->output.database);
-    int r;
+    int r, written;
 
     store_skip_library_syncs(true);
+    gather_begin(&pages->output.gather, pages->output.descriptor);
     r = pool->sync(pool);
+    written = gather_end(&pages->output.gather);
     store_skip_library_syncs(false);
+    if (r == 0)
+        r = -written;
     return r == 0 ? 0 : write_failed(pages, r);
 }
 
@@ -325,7 +331,7 @@ static int put_record(struct pages *pages) {
         return write_dirty_pages(pages) ?: -ENOSPC;
     if (r != 0)
         return write_failed(pages, r);
-    if (record % BATCH_PAGES != 0)
+    if ((record + 1) % BATCH_PAGES != 0) /* page 0 holds no record */
         return 0;
     r = write_dirty_pages(pages);
     if (r == 0)
@@ -356,6 +362,7 @@ static void close_output(struct page_output *output) {
     store_skip_library_syncs(false);
     if (output->descriptor >= 0)
         close(output->descriptor);
+    buffer_deinit(&output->gather.data);
     free(output->record);
     *output = (struct page_output){0};
 }

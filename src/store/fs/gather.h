@@ -1,0 +1,25 @@
+/*
+ * gather: combines Berkeley DB's writes of adjacent pages. The library makes a seek and a write for
+ * each page, which costs the kernel about twice as much as one large write.
+ */
+#pragma once
+
+#include <sys/types.h>
+
+#include "base/memory.h"
+
+struct gather {
+    int fd;
+    off_t start, position; /* of the data, and of the library's next write */
+    struct buffer data;
+    int error;
+};
+
+/* Until gather_end(), all of the library's writes on this thread go to `fd` and seem to succeed. */
+void gather_begin(struct gather *gather, int fd);
+/* Writes the rest. After an error (a negative errno) the file must be discarded. */
+int gather_end(struct gather *gather);
+
+/* For the library's hooks. False: this thread is not gathering. */
+bool gather_seek(off_t offset);
+bool gather_write(const void *data, size_t size);
