@@ -206,6 +206,15 @@ static int apply_entry(struct writer *writer, const struct log_entry *entry,
     }
 }
 
+static void prefetch(struct state *state, const struct log_entry *entries, size_t count) {
+    struct bytes keys[STATE_PREFETCH_MAX];
+    size_t found = 0;
+
+    for (size_t i = 0; i < count && i < STATE_PREFETCH_MAX; i++)
+        found += command_peek_key((struct bytes){entries[i].data, entries[i].size}, &keys[found]);
+    state_prefetch(state, keys, found);
+}
+
 /* Returns how many entries were applied, in the open transaction. */
 static int apply_entries(struct state *state, struct recorder *recorder, uint64_t first_index,
                          const struct log_entry *entries, size_t count, uint64_t weight_max,
@@ -217,6 +226,8 @@ static int apply_entries(struct state *state, struct recorder *recorder, uint64_
     int r;
 
     do {
+        if (done % STATE_PREFETCH_MAX == 0)
+            prefetch(state, entries + done, count - done);
         writer.revision = first_index + done;
         r = apply_entry(&writer, &entries[done], &results[done]);
         results[done].changed = recorder->last.revision == writer.revision;

@@ -2,10 +2,12 @@
 #include "kv/command.h"
 
 #include "base/memory.h"
+#include "base/varint.h"
 #include "kv/history.h"
 #include "kv/kv.h"
 #include "proto/bytes.h"
 #include "proto/encode.h"
+#include "proto/wire.h"
 
 /* Transactions nest, so the depth needs a limit. The size of an entry bounds the rest. */
 const Raftkv__V1__Command *command_decode(struct arena *arena, const uint8_t *data, size_t size) {
@@ -20,6 +22,21 @@ const Raftkv__V1__Command *command_decode(struct arena *arena, const uint8_t *da
         return NULL;
     command = (const Raftkv__V1__Command *)message;
     return command->body_case != RAFTKV__V1__COMMAND__BODY__NOT_SET ? command : NULL;
+}
+
+static bool enter_first_field(struct bytes *message) {
+    struct bytes rest = *message;
+    uint64_t tag, size;
+
+    return varint_take(&rest, &tag) && tag == (1 << 3 | PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED) &&
+           varint_take(&rest, &size) && wire_take_bytes(&rest, size, message);
+}
+
+bool command_peek_key(struct bytes command, struct bytes *ret) {
+    if (!enter_first_field(&command))
+        return false;
+    *ret = command;
+    return enter_first_field(ret);
 }
 
 static void encode(const Raftkv__V1__Command *command, uint8_t **ret_data, size_t *ret_size) {

@@ -11,3 +11,7 @@
  * of this version: every member sees that alike.
  */
 const Raftkv__V1__Command *command_decode(struct arena *arena, const uint8_t *data, size_t size);
+
+/* Finds the key of a plain put without decoding the command. It is only a hint: the bytes may
+ * still be invalid. */
+bool command_peek_key(struct bytes command, struct bytes *ret);

@@ -26,8 +26,9 @@ static struct lsm_source *add_source(struct lsm_cursor *cursor) {
     return source;
 }
 
-void lsm_cursor_add_table(struct lsm_cursor *cursor, const struct table *table, uint32_t savepoint,
+void lsm_cursor_add_table(struct lsm_cursor *cursor, struct table *table, uint32_t savepoint,
                           bool with_old) {
+    table_sort(table);
     add_source(cursor)->in_table = (struct table_cursor){table, savepoint, .with_old = with_old};
 }
 

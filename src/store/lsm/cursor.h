@@ -26,7 +26,7 @@ struct lsm_cursor {
     size_t heap_count;
 };
 
-void lsm_cursor_add_table(struct lsm_cursor *cursor, const struct table *table, uint32_t savepoint,
+void lsm_cursor_add_table(struct lsm_cursor *cursor, struct table *table, uint32_t savepoint,
                           bool with_old);
 void lsm_cursor_add_run(struct lsm_cursor *cursor, const struct sorted_run *run);
 void lsm_cursor_add_file(struct lsm_cursor *cursor, struct file_entry *entry);

@@ -27,6 +27,10 @@ bool row_cache_find(struct row_cache *cache, const struct row_key *key, uint32_t
     return true;
 }
 
+void row_cache_prefetch(struct row_cache *cache, uint32_t hash, unsigned depth) {
+    block_cache_prefetch(cache->blocks, file_number(cache), hash, depth);
+}
+
 /* Replaces `block`, which may be NULL. It is reused if it has the right size and no reader. */
 static void store(struct row_cache *cache, struct block *block, const struct row *row,
                   uint32_t hash) {

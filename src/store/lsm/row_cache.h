@@ -15,6 +15,8 @@ struct row_cache {
 /* `hash` is the key's row_key_hash(). */
 bool row_cache_find(struct row_cache *cache, const struct row_key *key, uint32_t hash,
                     struct found_row *found);
+/* See block_cache_prefetch(). */
+void row_cache_prefetch(struct row_cache *cache, uint32_t hash, unsigned depth);
 /* Copies a row that was read. */
 void row_cache_add(struct row_cache *cache, const struct row *row, uint32_t hash);
 /* Must be called for each row that is written, including tombstones. */

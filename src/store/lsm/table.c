@@ -4,6 +4,7 @@
 
 #include "base/arena.h"
 #include "base/check.h"
+#include "store/lsm/file/prefetch.h"
 
 enum {
     LEVELS_MAX = 12,
@@ -11,6 +12,8 @@ enum {
     /* A node that finds no free slot within this distance is only in the skip list. So keys that
      * were chosen for their equal hashes cost little more than others. */
     PROBES_MAX = 8,
+    /* New nodes join the skip list in batches, during which it stays in the CPU's cache. */
+    UNSORTED_MAX = 2048,
 };
 
 struct version {
@@ -25,6 +28,7 @@ struct table_node {
     struct version **versions; /* oldest first */
     uint32_t count, capacity;
     struct row_key key;
+    uint8_t levels;
     struct table_node *next[]; /* on each of its levels; the key's bytes follow */
 };
 
@@ -48,6 +52,7 @@ struct table {
     struct arena node_memory, version_memory; /* separate, so that a search touches few pages */
     size_t keys, bytes;
     struct table_node *head; /* before all nodes, on all levels */
+    struct buffer unsorted;  /* struct table_node *; in the hash table only */
     uint64_t random;
     struct slot *slots;
     size_t slot_count; /* a power of two, at least twice the keys */
@@ -80,6 +85,7 @@ struct table *table_unref(struct table *table) {
         return NULL;
     arena_deinit(&table->node_memory);
     arena_deinit(&table->version_memory);
+    buffer_deinit(&table->unsorted);
     buffer_deinit(&table->own_values);
     buffer_deinit(&table->inherited_values);
     buffer_deinit(&table->ended);
@@ -115,6 +121,21 @@ static struct table_node *descend(const struct table *table, const struct row_ke
     return node;
 }
 
+void table_sort(struct table *table) {
+    struct table_node **nodes = (struct table_node **)table->unsorted.data, *path[LEVELS_MAX];
+
+    if (table->unsorted.size == 0) /* other lanes may be reading */
+        return;
+    for (size_t i = 0; i < table->unsorted.size / sizeof *nodes; i++) {
+        descend(table, &nodes[i]->key, path);
+        for (size_t level = 0; level < nodes[i]->levels; level++) {
+            nodes[i]->next[level] = path[level]->next[level];
+            path[level]->next[level] = nodes[i];
+        }
+    }
+    table->unsorted.size = 0;
+}
+
 /* The slot of the key, or the empty one that it would get. NULL: all are taken. */
 static struct slot *probe(const struct table *table, const struct row_key *key, uint32_t hash) {
     for (size_t i = 0; i < PROBES_MAX; i++) {
@@ -126,14 +147,16 @@ static struct slot *probe(const struct table *table, const struct row_key *key, 
     return NULL;
 }
 
-static void give_slot(struct table *table, struct table_node *node, uint32_t hash) {
+static bool give_slot(struct table *table, struct table_node *node, uint32_t hash) {
     struct slot *slot = probe(table, &node->key, hash);
 
     if (slot)
         *slot = (struct slot){node, hash};
+    return slot;
 }
 
 static void grow_slots(struct table *table) {
+    table_sort(table);
     free(table->slots);
     table->slot_count *= 4;
     table->slots = xcalloc(table->slot_count, sizeof *table->slots);
@@ -152,6 +175,19 @@ static struct table_node *find_node(const struct table *table, const struct row_
     return node && row_key_compare(&node->key, key) == 0 ? node : NULL;
 }
 
+void table_prefetch(const struct table *table, uint32_t hash, unsigned depth) {
+    const struct slot *slot = &table->slots[hash & (table->slot_count - 1)];
+
+    if (depth == 0)
+        prefetch_bytes(slot, sizeof *slot);
+    else if (!slot->node)
+        return;
+    else if (depth == 1)
+        prefetch_bytes(slot->node, 2 * sizeof *slot->node);
+    else if (slot->hash == hash && slot->node->count > 0)
+        prefetch_bytes(slot->node->versions[slot->node->count - 1], sizeof(struct version));
+}
+
 /* ---- changes ---- */
 
 static void *take(struct table *table, struct arena *memory, size_t size) {
@@ -160,8 +196,8 @@ static void *take(struct table *table, struct arena *memory, size_t size) {
 }
 
 /* Each level has a quarter of the nodes of the one below. */
-static size_t choose_levels(struct table *table) {
-    size_t levels = 1;
+static uint8_t choose_levels(struct table *table) {
+    uint8_t levels = 1;
 
     table->random = table->random * 6364136223846793005ULL + 1442695040888963407ULL;
     for (uint64_t bits = table->random; levels < LEVELS_MAX && bits >> 62 == 0; bits <<= 2)
@@ -170,27 +206,23 @@ static size_t choose_levels(struct table *table) {
 }
 
 struct table_node *table_node_for(struct table *table, const struct row_key *key, uint32_t hash) {
-    struct table_node *path[LEVELS_MAX], *node = find_node(table, key, hash);
-    size_t levels;
+    struct table_node *node = find_node(table, key, hash);
+    uint8_t levels;
 
     if (node)
         return node;
     levels = choose_levels(table);
     node = take(table, &table->node_memory,
                 sizeof *node + levels * sizeof(struct table_node *) + key->bytes.size);
-    *node = (struct table_node){.key = *key};
+    *node = (struct table_node){.key = *key, .levels = levels};
     node->key.bytes.data = (const uint8_t *)&node->next[levels];
     if (key->bytes.size > 0)
         memcpy(&node->next[levels], key->bytes.data, key->bytes.size);
-    descend(table, key, path);
-    for (size_t level = 0; level < levels; level++) {
-        node->next[level] = path[level]->next[level];
-        path[level]->next[level] = node;
-    }
+    buffer_append(&table->unsorted, &node, sizeof node);
     if (++table->keys > table->slot_count / 2)
         grow_slots(table);
-    else
-        give_slot(table, node, hash);
+    else if (!give_slot(table, node, hash) || table->unsorted.size == UNSORTED_MAX * sizeof node)
+        table_sort(table);
     return node;
 }
 
@@ -338,17 +370,14 @@ static bool is_at_row(const struct table_cursor *cursor) {
 /* Nodes and versions lie in the order of their writes, so a walk misses the CPU's cache at each. */
 __attribute__((always_inline)) static inline void prefetch(const struct table_node *node,
                                                            bool with_old) {
-    enum { LINE = 64, BYTES = 6 * LINE };
+    enum { VERSION_BYTES = 320 };
 
     if (!node || node->count == 0)
         return;
-    if (node->next[0]) {
-        __builtin_prefetch(node->next[0]);
-        __builtin_prefetch((const char *)node->next[0] + LINE);
-    }
+    if (node->next[0])
+        prefetch_bytes(node->next[0], 2 * sizeof *node);
     __builtin_prefetch(&node->versions[with_old ? node->count - 1 : 0]->since);
-    for (size_t at = 0; at < BYTES; at += LINE)
-        __builtin_prefetch((const char *)node->versions[with_old ? 0 : node->count - 1] + at);
+    prefetch_bytes(node->versions[with_old ? 0 : node->count - 1], VERSION_BYTES);
 }
 
 bool table_cursor_step(struct table_cursor *cursor, bool backwards) {

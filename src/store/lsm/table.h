@@ -27,6 +27,8 @@ size_t table_bytes(const struct table *table);
 
 /* Finds or adds the node of a key. A new one has no version. `hash` is its row_key_hash(). */
 struct table_node *table_node_for(struct table *table, const struct row_key *key, uint32_t hash);
+/* Prefetches a key's slot (depth 0), its node (1) or its latest version (2). */
+void table_prefetch(const struct table *table, uint32_t hash, unsigned depth);
 /* Gives a node without versions the current row of an older table or run. */
 void table_inherit(struct table *table, struct table_node *node, const struct row *row);
 /* Copies a version, or with record NULL adds a tombstone. Returns the revision at which the
@@ -46,6 +48,9 @@ bool table_node_latest(const struct table_node *node, struct row *ret);
 /* The first row of that key or name with a number of at least key->number. */
 bool table_get(const struct table *table, uint32_t savepoint, const struct row_key *key,
                uint32_t hash, struct row *ret);
+
+/* Must be called before a cursor is used, and before the table is frozen. */
+void table_sort(struct table *table);
 
 /* Set the first three members. */
 struct table_cursor {

@@ -65,6 +65,7 @@ static void freeze(struct state *state) {
     struct maintenance *maintenance = &state->maintenance;
     struct table *table = state->tables[STATE_ACTIVE];
 
+    table_sort(table);
     state->tables[STATE_FROZEN] = table;
     state->tables[STATE_ACTIVE] = table_new(table_next_value_id(table), state->sizes.large_value);
     state->has_commits = false;

@@ -91,6 +91,10 @@ int state_get(struct state *state, const void *key, size_t key_size, struct stat
 int state_get_header(struct state *state, const void *key, size_t key_size,
                      struct state_record *ret);
 
+/* Loads into the CPU's cache what writes of these keys will need, so that the misses overlap. */
+enum { STATE_PREFETCH_MAX = 16 };
+void state_prefetch(struct state *state, const struct bytes *keys, size_t count);
+
 /*
  * What the state machine keeps beside the users' keys, the same on all members: leases, and what
  * sessions were answered. Names are bytes in an order (1 to SHARED_NAME_MAX), data has at most

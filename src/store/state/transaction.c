@@ -2,6 +2,7 @@
 #include "store/state/state_internal.h"
 
 #include "base/check.h"
+#include "store/lsm/file/prefetch.h"
 
 static struct state_savepoint savepoint(const struct state *state) {
     return (struct state_savepoint){state->header, table_savepoint(state->tables[STATE_ACTIVE])};
@@ -27,6 +28,20 @@ int state_begin(struct state *state) {
     state->pending_configuration.size = 0;
     state->in_transaction = true;
     return 0;
+}
+
+void state_prefetch(struct state *state, const struct bytes *keys, size_t count) {
+    uint32_t hashes[STATE_PREFETCH_MAX];
+
+    check(count <= STATE_PREFETCH_MAX);
+    for (size_t i = 0; i < count; i++)
+        hashes[i] = row_key_hash(&(struct row_key){SPACE_KEYS, keys[i], ROW_CURRENT});
+    for (unsigned depth = 0; depth < PREFETCH_DEPTHS; depth++) {
+        for (size_t i = 0; i < count; i++) {
+            table_prefetch(state->tables[STATE_ACTIVE], hashes[i], depth);
+            row_cache_prefetch(&state->rows, hashes[i], depth);
+        }
+    }
 }
 
 /* Finds the key's node, and brings its current row into the table if it is not there yet. That row

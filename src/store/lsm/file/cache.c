@@ -1,5 +1,7 @@
 #include "store/lsm/file/cache.h"
 
+#include "store/lsm/file/prefetch.h"
+
 enum { BYTES_PER_BUCKET = 512, BUCKETS_PER_REFUSAL = 4, LARGEST_SHARE = 8 };
 
 void block_cache_init(struct block_cache *cache, size_t memory_max) {
@@ -60,6 +62,24 @@ struct block *block_cache_peek(struct block_cache *cache, uint64_t file_number, 
     while (block && (block->file_number != file_number || block->address.offset != offset))
         block = block->next_in_bucket;
     return block;
+}
+
+void block_cache_prefetch(struct block_cache *cache, uint64_t file_number, uint64_t offset,
+                          unsigned depth) {
+    struct block **bucket = bucket_of(cache, file_number, offset);
+
+    if (depth == 0) {
+        prefetch_bytes(bucket, sizeof(struct block *));
+    } else if (*bucket && depth == 1) {
+        prefetch_bytes(*bucket, sizeof **bucket);
+    } else if (*bucket) {
+        bool found = (*bucket)->file_number == file_number && (*bucket)->address.offset == offset;
+
+        if (found)
+            prefetch_bytes(*bucket, (*bucket)->memory);
+        else if ((*bucket)->next_in_bucket)
+            prefetch_bytes((*bucket)->next_in_bucket, 2 * sizeof **bucket);
+    }
 }
 
 struct block *block_cache_find(struct block_cache *cache, uint64_t file_number, uint64_t offset) {

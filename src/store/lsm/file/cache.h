@@ -27,3 +27,7 @@ void block_cache_add(struct block_cache *cache, struct block *block);
 /* Neither takes a reference nor counts as a use. */
 struct block *block_cache_peek(struct block_cache *cache, uint64_t file_number, uint64_t offset);
 void block_cache_remove(struct block_cache *cache, struct block *block);
+
+/* Prefetches a small block's bucket (depth 0), its header (1) or its data (2). */
+void block_cache_prefetch(struct block_cache *cache, uint64_t file_number, uint64_t offset,
+                          unsigned depth);

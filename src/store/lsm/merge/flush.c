@@ -38,11 +38,12 @@ static int flush_rows(struct merge_step *step, const struct table *table, enum f
     return r != 0 ? r : step_finish_file(step, list, list->count);
 }
 
-int flush_table(struct merge_step *step, const struct table *table) {
+int flush_table(struct merge_step *step, struct table *table) {
     struct layout *layout = step->layout;
     struct file_list keys = {0};
     int r = flush_values(step, table);
 
+    table_sort(table);
     if (r == 0)
         r = flush_rows(step, table, FILE_HISTORY, &layout->history);
     if (r == 0)

@@ -5,7 +5,7 @@
 #include "store/lsm/table.h"
 
 /* Writes a frozen table as a new run, a history file and a value file. */
-int flush_table(struct merge_step *step, const struct table *table);
+int flush_table(struct merge_step *step, struct table *table);
 
 /* Each of these writes about one file, if a merge of its kind is due. */
 int merge_keys(struct merge_step *step);
