@@ -26,8 +26,8 @@ enum {
     MEBIBYTE = 1024 * 1024,
     LOG_MIN = 8 * MEBIBYTE, /* a file of the log, which goes as a whole */
     TABLE_MIN = MEBIBYTE,
-    /* The frozen and the active table together weigh at most so many full ones. */
-    TABLE_FACTOR = 3,
+    /* The frozen and the active table together weigh at most so many times the basic limit. */
+    TABLE_FACTOR = 5,
     MERGE_BALLAST_MAX = 64 * MEBIBYTE, /* for merging all runs, once their files have full size */
 };
 
@@ -115,6 +115,9 @@ static bool has_plenty(const struct space *space) {
 uint64_t space_for_table(const struct node *node) {
     uint64_t share = node->space.free / 128, limit = node->limits.table_bytes;
 
+    /* Each flush rewrites the small values of hot keys, so fewer flushes are worth more memory. */
+    if (has_plenty(&node->space))
+        limit += MIN(2 * node->merge.backlog.copied, limit);
     if (share < TABLE_MIN)
         share = TABLE_MIN;
     return share < limit ? share : limit;

@@ -223,7 +223,7 @@ def test_a_full_table_is_merged_when_a_large_disk_is_full_all_at_once(make_clust
     node.start()
     disk = Disk(node.process, node.data)
     ballast = disk.filler.parent / "ballast"
-    wait_until("space is set aside", lambda: ballast.exists() and ballast.stat().st_size == 56 * MIB)
+    wait_until("space is set aside", lambda: ballast.exists() and ballast.stat().st_size == 72 * MIB)
     with node.client() as client:
         for number in range(23):
             client.put(b"large/%d" % number, bytes(MIB))

@@ -50,7 +50,7 @@ struct undo {
 struct table {
     unsigned references;
     struct arena node_memory, version_memory; /* separate, so that a search touches few pages */
-    size_t keys, bytes;
+    size_t keys, bytes, inherited_bytes;
     struct table_node *head; /* before all nodes, on all levels */
     struct buffer unsorted;  /* struct table_node *; in the hash table only */
     uint64_t random;
@@ -102,6 +102,10 @@ size_t table_keys(const struct table *table) {
 
 size_t table_bytes(const struct table *table) {
     return table->bytes + 2 * table->keys * sizeof *table->slots;
+}
+
+size_t table_inherited_bytes(const struct table *table) {
+    return table->inherited_bytes;
 }
 
 /* ---- finding nodes ---- */
@@ -238,6 +242,7 @@ static void append(struct table *table, struct table_node *node, const struct ve
     struct undo undo = {node, table->ended.size};
 
     *version = *from;
+    table->inherited_bytes += from->inherited ? size : 0;
     version->sequence = table->sequence++;
     version->record.value = copies ? (const uint8_t *)(version + 1) : NULL;
     if (size > 0)

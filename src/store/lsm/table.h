@@ -19,9 +19,11 @@ struct table *table_ref(struct table *table);
 /* Takes NULL; returns NULL. */
 struct table *table_unref(struct table *table);
 
-/* Both include what was undone. */
+/* These include what was undone. */
 size_t table_keys(const struct table *table);
 size_t table_bytes(const struct table *table);
+/* The part that is values copied by table_inherit(). */
+size_t table_inherited_bytes(const struct table *table);
 
 /* ---- changes ---- */
 

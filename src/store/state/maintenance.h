@@ -11,6 +11,7 @@
 struct state_backlog {
     uint64_t durable_index; /* the applied index of the files */
     uint64_t weight;        /* of commits in the active table, see state_weight(); 0: none */
+    uint64_t copied;        /* of that weight: small values that were overwritten or deleted */
     unsigned merge_steps;   /* to take between two flushes, for merges to keep up */
 };
 struct state_backlog state_get_backlog(const struct state *state);
