@@ -20,6 +20,8 @@ enum {
     SCRATCH_RETRY_MS = 2000,   /* of a merge that lacks space */
     STUCK_TABLES = 32,         /* worth of changes may gather while a flush waits for space */
     SCRATCH_TABLES = 3,        /* with less scratch space, flushes wait for merges */
+    EARLY_PERCENT_MAX = 50,    /* by which a table is flushed early to get out of step, ... */
+    DRIFT_PERCENT = 10,        /* ... and to stay so */
     TRIM_WEIGHT = 1024 * 1024, /* after a table this large, a pause returns memory to the system */
 };
 
@@ -167,6 +169,21 @@ static uint64_t find_scratch(const struct node *node) {
     return node->space.free + ballast_available(node->directory.ballast) / 4 * 3;
 }
 
+static uint64_t flush_weight(const struct node *node) {
+    uint64_t full = space_for_table(node);
+
+    return full - full * node->merge.early_percent / 100;
+}
+
+/* All members apply the same entries, and would all slow down for a flush at the same time. A pause
+ * or a log compaction puts them in step again, so the next table is then cut much shorter. */
+static void stagger_next_flush(struct node *node) {
+    bool in_step = node->merge.backlog.weight < flush_weight(node);
+
+    node->merge.early_percent =
+        (unsigned)(node->host->random(node->host) % (in_step ? EARLY_PERCENT_MAX : DRIFT_PERCENT));
+}
+
 static uint64_t flush_due_at(const struct node *node) {
     const struct merge *merge = &node->merge;
 
@@ -174,7 +191,7 @@ static uint64_t flush_due_at(const struct node *node) {
         return retry_deadline(&merge->retry);
     if (merge->backlog.weight == 0)
         return UINT64_MAX;
-    if (merge->backlog.weight >= space_for_table(node) || node->compaction.awaits_merge ||
+    if (merge->backlog.weight >= flush_weight(node) || node->compaction.awaits_merge ||
         state_wants_flush(node->state))
         return 0;
     return MIN(quiet_at(merge), merge->first_applied_at + (is_tight(node) ? TIGHT_AGE_MS : AGE_MS));
@@ -203,6 +220,8 @@ static bool merges_go_first(const struct node *node) {
 static void start_step(struct node *node, bool flush, uint64_t now) {
     struct merge *merge = &node->merge;
 
+    if (flush)
+        stagger_next_flush(node);
     merge->under_way = true;
     merge->options =
         (struct state_step_options){flush, current_mode(node, now), flush ? 0 : find_scratch(node)};

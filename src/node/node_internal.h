@@ -286,8 +286,9 @@ struct merge {
     uint64_t scratch_retry_at;    /* of a merge; 0: none lacks space */
     enum merge_mode checked_mode; /* of the last merge step */
     unsigned steps_since_flush;
-    uint64_t microseconds; /* of all steps */
-    bool has_grown;        /* the memory, since it was last given back */
+    unsigned early_percent; /* the active table is flushed when it lacks this much of being full */
+    uint64_t microseconds;  /* of all steps */
+    bool has_grown;         /* the memory, since it was last given back */
 
     bool under_way, running; /* a step is; it has been prepared */
     struct state_step_options options;
@@ -332,7 +333,7 @@ struct node {
     struct space_look apply_look;
     struct kv_changes apply_changes; /* of that part, for watches */
     bool apply_wants_changes;
-    uint64_t apply_pin; /* for kv_pin_events() */
+    uint64_t apply_pin;              /* for kv_pin_events() */
     struct kv_history apply_history; /* after that part */
     int apply_result;
     bool apply_held; /* while a merge is behind */
