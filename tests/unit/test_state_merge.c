@@ -310,7 +310,22 @@ static void each_step_can_run_out_of_space_at_each_call(void **fixture) {
             assert_int_equal(disk_bytes(), stats().bytes);
             assert_int_equal(count_keys(test.state, (struct state_scan){0}), 125);
         }
-    assert_true(failures > 50);
+    assert_true(failures > 20);
+}
+
+static int count_writes(const struct system_call *call) {
+    test.calls += system_call_writes(call);
+    return SYSTEM_CALL_IS_MADE;
+}
+
+static void a_flush_writes_its_pages_together(void **fixture) {
+    (void)fixture;
+    for (unsigned i = 0; i < 55; i++)
+        write_key(i, 2000);
+    system_call_hook = count_writes;
+    assert_int_equal(state_flush(test.state), 0);
+    assert_true(disk_bytes() > 14 * 8192);
+    assert_in_range(test.calls, 1, 8); /* for two files and the manifest */
 }
 
 static void *run_step(void *state) {
@@ -368,6 +383,7 @@ int main(void) {
         TEST(small_flushes_do_not_pile_up_files),
         TEST(open_files_are_limited),
         TEST(each_step_can_run_out_of_space_at_each_call),
+        TEST(a_flush_writes_its_pages_together),
         TEST(steps_run_beside_transactions_and_reads),
         TEST(keys_with_equal_hashes_are_all_found),
     };
