@@ -19,7 +19,7 @@
 
 #define DIRECTORY DISK_PREFIX "1/state"
 
-enum { VALUE_SIZE = 200, CACHE_SIZE = 160 * 1024, WORKLOADS = 2 };
+enum { VALUE_SIZE = 200, CACHE_SIZE = 160 * 1024, WORKLOADS = 3 };
 
 static unsigned crashes_in_merges;
 
