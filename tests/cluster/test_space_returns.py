@@ -75,8 +75,8 @@ def test_a_large_delete_on_a_full_disk_makes_room_across_a_restart(node, deleted
 @pytest.mark.parametrize(
     "count, key_size, size, disk_size",
     [
-        pytest.param(5000, 4000, 0, 200, id="long keys"),
-        pytest.param(16_000, 4000, 0, 480, id="64 MB of keys", marks=pytest.mark.long),
+        pytest.param(5000, 4000, 0, 224, id="long keys"),
+        pytest.param(16_000, 4000, 0, 560, id="64 MB of keys", marks=pytest.mark.long),
         pytest.param(100_000, 20, 500, 224, id="small values", marks=pytest.mark.long),
     ],
 )
