@@ -1,7 +1,6 @@
 #include "proto/encode.h"
 
 #include <endian.h>
-#include <sys/param.h>
 
 #include "base/check.h"
 #include "base/varint.h"
@@ -118,8 +117,8 @@ static void prepend_repeated(struct output *output, const ProtobufCFieldDescript
     }
 }
 
-static inline void prepend_if_set(struct output *output, const ProtobufCFieldDescriptor *field,
-                                  const char *base) {
+__attribute__((always_inline)) static inline void
+prepend_if_set(struct output *output, const ProtobufCFieldDescriptor *field, const char *base) {
     if (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) {
         if (*(const uint32_t *)(base + field->quantifier_offset) == field->id &&
             (field->type != PROTOBUF_C_TYPE_MESSAGE || *(void *const *)(base + field->offset)))
@@ -142,7 +141,7 @@ struct oneof {
 static struct oneof find_oneof(const ProtobufCMessageDescriptor *type) {
     struct oneof oneof = {.type = type};
 
-    for (size_t i = 0; i < MIN(type->n_fields, MASK_FIELDS); i++) {
+    for (size_t i = 0; i < type->n_fields; i++) {
         const ProtobufCFieldDescriptor *field = &type->fields[i];
         bool in_oneof = field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF;
 
@@ -154,29 +153,25 @@ static struct oneof find_oneof(const ProtobufCMessageDescriptor *type) {
     return oneof;
 }
 
-/* A bit for each of the first MASK_FIELDS fields that may be set. A request has dozens of bodies,
+/* A bit for each field that may be set. A request has dozens of bodies,
  * and looking at each would take longer than encoding the one that it has. */
 static uint64_t possible_fields(const ProtobufCMessage *message) {
     static _Thread_local struct oneof cache[CACHED_TYPES];
     const ProtobufCMessageDescriptor *type = message->descriptor;
+    struct oneof *oneof = &cache[(uintptr_t)type / sizeof *type % CACHED_TYPES];
     const ProtobufCFieldDescriptor *body;
-    struct oneof *oneof;
 
-    if (type->n_fields < MANY_FIELDS)
-        return (UINT64_C(1) << type->n_fields) - 1;
-    oneof = &cache[(uintptr_t)type / sizeof *type % CACHED_TYPES];
     if (oneof->type != type)
         *oneof = find_oneof(type);
     if (oneof->case_offset == 0)
         return oneof->others;
     body = wire_find_field(type, *(const uint32_t *)((const char *)message + oneof->case_offset));
-    if (!body || body - type->fields >= MASK_FIELDS)
-        return oneof->others;
-    return oneof->others | UINT64_C(1) << (body - type->fields);
+    return oneof->others | (body ? UINT64_C(1) << (body - type->fields) : 0);
 }
 
 static void prepend_message(struct output *output, const ProtobufCMessage *message) {
     const ProtobufCFieldDescriptor *fields = message->descriptor->fields;
+    size_t count = message->descriptor->n_fields;
 
     for (size_t i = message->n_unknown_fields; i-- > 0;) {
         const ProtobufCMessageUnknownField *unknown = &message->unknown_fields[i];
@@ -184,8 +179,11 @@ static void prepend_message(struct output *output, const ProtobufCMessage *messa
         prepend(output, unknown->data, unknown->len);
         prepend_varint(output, (uint64_t)unknown->tag << 3 | unknown->wire_type);
     }
-    for (size_t i = message->descriptor->n_fields; i-- > MASK_FIELDS;)
-        prepend_if_set(output, &fields[i], (const char *)message);
+    if (count < MANY_FIELDS || count > MASK_FIELDS) {
+        for (size_t i = count; i-- > 0;)
+            prepend_if_set(output, &fields[i], (const char *)message);
+        return;
+    }
     for (uint64_t left = possible_fields(message); left != 0;) {
         int last = 63 - __builtin_clzll(left);
 
