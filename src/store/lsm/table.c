@@ -375,7 +375,7 @@ static bool is_at_row(const struct table_cursor *cursor) {
 /* Nodes and versions lie in the order of their writes, so a walk misses the CPU's cache at each. */
 __attribute__((always_inline)) static inline void prefetch(const struct table_node *node,
                                                            bool with_old) {
-    enum { VERSION_BYTES = 320 };
+    enum { VERSION_BYTES = 384 };
 
     if (!node || node->count == 0)
         return;

@@ -71,7 +71,7 @@ void block_cache_prefetch(struct block_cache *cache, uint64_t file_number, uint6
     if (depth == 0) {
         prefetch_bytes(bucket, sizeof(struct block *));
     } else if (*bucket && depth == 1) {
-        prefetch_bytes(*bucket, sizeof **bucket);
+        prefetch_bytes(*bucket, 2 * sizeof **bucket);
     } else if (*bucket) {
         bool found = (*bucket)->file_number == file_number && (*bucket)->address.offset == offset;
 
