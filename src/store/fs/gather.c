@@ -11,8 +11,8 @@ static void write_gathered(struct gather *gather) {
     gather->data.size = 0;
 }
 
-void gather_begin(struct gather *gather, int fd) {
-    *gather = (struct gather){.fd = fd, .data = gather->data};
+void gather_begin(struct gather *gather) {
+    *gather = (struct gather){.fd = -1, .data = gather->data};
     current = gather;
 }
 
@@ -28,13 +28,14 @@ bool gather_seek(off_t offset) {
     return current;
 }
 
-bool gather_write(const void *data, size_t size) {
+bool gather_write(int fd, const void *data, size_t size) {
     struct gather *gather = current;
 
     if (!gather)
         return false;
-    if (gather->position != gather->start + (off_t)gather->data.size) {
+    if (fd != gather->fd || gather->position != gather->start + (off_t)gather->data.size) {
         write_gathered(gather);
+        gather->fd = fd;
         gather->start = gather->position;
     }
     buffer_append(&gather->data, data, size);

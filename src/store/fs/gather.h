@@ -15,11 +15,12 @@ struct gather {
     int error;
 };
 
-/* Until gather_end(), all of the library's writes on this thread go to `fd` and seem to succeed. */
-void gather_begin(struct gather *gather, int fd);
+/* Until gather_end(), the library's writes on this thread are deferred and seem to succeed. Their
+ * file must stay open. */
+void gather_begin(struct gather *gather);
 /* Writes the rest. After an error (a negative errno) the file must be discarded. */
 int gather_end(struct gather *gather);
 
 /* For the library's hooks. False: this thread is not gathering. */
 bool gather_seek(off_t offset);
-bool gather_write(const void *data, size_t size);
+bool gather_write(int fd, const void *data, size_t size);

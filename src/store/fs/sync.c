@@ -82,7 +82,7 @@ static int library_seek(int fd, off_t offset, int whence) {
 static ssize_t library_write(int fd, const void *data, size_t size) {
     int tries = 100;
 
-    if (gather_write(data, size))
+    if (gather_write(fd, data, size))
         return (ssize_t)size;
     for (size_t done = 0; done < size;) {
         ssize_t n = write(fd, (const char *)data + done, size - done);

@@ -304,7 +304,7 @@ static int write_dirty_pages(struct pages *pages) {
     int r, written;
 
     store_skip_library_syncs(true);
-    gather_begin(&pages->output.gather, pages->output.descriptor);
+    gather_begin(&pages->output.gather);
     r = pool->sync(pool);
     written = gather_end(&pages->output.gather);
     store_skip_library_syncs(false);
