@@ -12,7 +12,7 @@ import sys
 from pathlib import Path
 
 CACHE = Path(os.environ.get("RAFTKV_CACHE", "/var/cache/raftkv-tests"))
-MIRROR = "http://deb.debian.org/debian"
+FIND_MIRROR = Path(__file__).resolve().parents[2] / "scripts/debian-mirror"
 # What a small server has.
 INCLUDED = ["systemd-sysv", "dbus", "iproute2", "polkitd", "procps"]
 # What the cluster tests need, which run on a host too (test_cluster_suite.py).
@@ -48,12 +48,13 @@ def _in_root(root, script, *arguments):
 
 
 def _prepare(suite, root):
-    _run("debootstrap", "--variant=minbase", suite, root, MIRROR)
+    mirror = subprocess.check_output([FIND_MIRROR], text=True).strip()
+    _run("debootstrap", "--variant=minbase", suite, root, mirror)
     release = []
     if suite == "bookworm":
         release = ["-t", "bookworm-backports"]
         backports = root / "etc/apt/sources.list.d/backports.list"
-        backports.write_text(f"deb {MIRROR} bookworm-backports main\n")
+        backports.write_text(f"deb {mirror} bookworm-backports main\n")
     for name in ("resolv.conf", "hosts"):
         shutil.copyfile(f"/etc/{name}", root / "etc" / name)
     install = 'apt-get -qq -y --no-install-recommends "$@"'
