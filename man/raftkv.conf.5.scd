@@ -102,7 +102,8 @@ Changes require a restart, unless the description of the key mentions a reload (
 
 *StateCacheBytes*=
 	The size of the cache for the state. Under write load, recent writes use about as much memory
-	again, up to roughly 64M, and twice that while small values are being overwritten. Takes a size from 1M to 64G. Default: _16M_.
+	again, up to roughly 64M, and twice that while small values are being overwritten.
+	Takes a size from 1M to 64G. Default: _16M_.
 
 *EntryCacheBytes*=
 	The size of the cache of recent log entries, which is used for replication to followers. Takes a size from 1M to 64G.
