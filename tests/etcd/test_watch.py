@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 from etcd_client import Json, fill, prefix
-from waiting import PATIENT, SANITIZED
+from waiting import PATIENT, SANITIZED, wait_until
 
 MIB = 1024 * 1024
 
@@ -93,6 +93,26 @@ def test_a_compaction_spares_a_watch_that_is_receiving_a_large_delete(make_clust
         events += stream.receive().events
     assert [event.kv.key for event in events] == keys + [b"gone/later"]
     assert {len(event.prev_kv.value) for event in events[:-1]} == {2000}
+
+
+def test_a_watcher_that_does_not_read_keeps_compacted_history_only_for_a_while(make_cluster, connect):
+    def state_bytes():
+        with node.client() as native:
+            return next(s.number for s in native.call("stats").statistics if s.name == "state.bytes")
+
+    node = make_cluster(1, PATIENT).leader()
+    client = connect(node)
+    keys = fill(client, b"gone/", 600, bytes(100_000))
+    assert state_bytes() > 32 * MIB
+    unread = watch(connect(node), prefix(b"gone/") | dict(prev_kv=True, fragment=True))
+    client.call("Txn", success=[dict(request_delete_range=prefix(b"gone/"))])
+    client.call("Compact", revision=client.call("Put", key=b"later").header.revision)
+
+    wait_until("the space has returned", lambda: state_bytes() < 4 * MIB)
+    seen = []
+    while not (response := unread.receive()).canceled:
+        seen += [event.kv.key for event in response.events]
+    assert response.compact_revision > 0 and seen == keys[: len(seen)] != keys
 
 
 class Growth:
