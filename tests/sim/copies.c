@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "raft/configuration.h"
-#include "raft/effects.h"
+#include "raft/member_internal.h"
 #include "network.h"
 
 static struct {
@@ -47,14 +47,25 @@ static bool is_reached_by_all(const struct machine *machine) {
     return true;
 }
 
-/* The copy of a sole voter leads what it has by itself. What is applied is on the disk, too. */
+static bool is_member_with_other_voters(const struct raft_configuration *configuration,
+                                        uint64_t id) {
+    unsigned voters = 0;
+    bool found = false;
+
+    for (unsigned i = 0; i < configuration->n; i++) {
+        voters += configuration->servers[i].role == RAFT_VOTER;
+        found |= configuration->servers[i].id == id;
+    }
+    return found && voters > 1;
+}
+
+/* The copy of a sole voter leads by itself. Its disk holds the newest configuration or the applied
+ * one. */
 bool copies_need_others(const struct machine *machine) {
     const struct member *member = node_member(machine->node);
     uint64_t id = node_identity(machine->node)->member_id;
-    struct configuration newest;
 
-    member_peers(member, &newest);
-    return configuration_voters(&newest) > 1 && configuration_find(&newest, id) &&
+    return is_member_with_other_voters(&member->raft.configuration, id) &&
            configuration_voters(member_configuration(member)) > 1 &&
            configuration_find(member_configuration(member), id);
 }
