@@ -60,6 +60,12 @@ static const struct configuration *committed_configuration(void) {
     return leader ? member_configuration(node_member(leader->node)) : NULL;
 }
 
+unsigned admin_voters(void) {
+    const struct configuration *configuration = committed_configuration();
+
+    return configuration ? (unsigned)configuration_voters(configuration) : 0;
+}
+
 bool admin_addresses_are_current(void) {
     const struct configuration *configuration = committed_configuration();
 

@@ -11,6 +11,8 @@
 void admin_start(unsigned voters, bool changes);
 /* The first voters are there. */
 bool admin_formed(void);
+/* In the leader's committed configuration; 0 without a leader. */
+unsigned admin_voters(void);
 /* Only finishes what must be finished: a wiped disk's member is replaced. */
 void admin_stop(void);
 bool admin_settled(void);

@@ -178,6 +178,20 @@ static void begin(void) {
     faults_start();
 }
 
+/* Several members may be left to add, and each may need a snapshot in very small chunks. So each
+ * new voter gets the full time. */
+static bool settle_members(uint64_t limit) {
+    for (unsigned i = 0; i < machine_count; i++) {
+        unsigned voters = admin_voters();
+
+        if (run_while(not_settled, limit))
+            return true;
+        if (admin_voters() <= voters)
+            break;
+    }
+    return false;
+}
+
 /* Once faults have stopped, the cluster comes together within a bounded time. */
 static void converge(void) {
     const uint64_t limit = SETTLE_S * (uint64_t)SECOND;
@@ -186,7 +200,7 @@ static void converge(void) {
     admin_stop();
     rights_stop();
     verifier_stop();
-    must(run_while(not_settled, limit), "members can't be changed after all faults have stopped");
+    must(settle_members(limit), "members can't be changed after all faults have stopped");
     clients_stop();
     must(run_while(clients_busy, limit), "requests stay without an answer");
     must(run_while(not_written, limit), "no write succeeds after all faults have stopped");
