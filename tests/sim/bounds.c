@@ -1,5 +1,7 @@
 #include "bounds.h"
 
+#include <sys/param.h>
+
 #include "base/limits.h"
 #include "node/node_internal.h"
 #include "raft/member_internal.h"
@@ -79,8 +81,18 @@ static void look_at_states(const struct machine *machine, const struct node *nod
          view = view->next)
         snapshots++;
     within(machine, "snapshots", snapshots, STREAMS_MAX + BACKUPS_MAX);
-    if (node->merge.scratch_retry_at == 0 && !node->space.alarm)
-        within(machine, "runs", node->state->stats.runs, 64);
+}
+
+/* Runs accumulate while merges lack space. Afterwards they may only decrease, apart from the output
+ * of a merge and the flushes that go on meanwhile. */
+static void look_at_runs(const struct machine *machine, const struct node *node) {
+    enum { RUNS_MAX = 64, MARGIN = 8 };
+    static uint64_t allowed[MACHINES_MAX + 1];
+    uint64_t runs = node->state->stats.runs, *limit = &allowed[machine->number];
+
+    if (node->merge.scratch_retry_at != 0 || node->space.alarm || runs + MARGIN < *limit)
+        *limit = runs + MARGIN;
+    within(machine, "runs", runs, MAX(*limit, RUNS_MAX));
 }
 
 static void look_at_service(const struct machine *machine, const struct service *service) {
@@ -96,5 +108,6 @@ void bounds_look(const struct machine *machine) {
 
     look_at_member(machine, node->member);
     look_at_states(machine, node);
+    look_at_runs(machine, node);
     look_at_service(machine, node->service);
 }
