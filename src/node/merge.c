@@ -200,8 +200,6 @@ static uint64_t flush_due_at(const struct node *node) {
 static uint64_t merge_due_at(const struct node *node, uint64_t now) {
     const struct merge *merge = &node->merge;
 
-    if (node->stopping)
-        return UINT64_MAX;
     if (state_wants_merge(node->state) || current_mode(node, now) > merge->checked_mode)
         return 0;
     if (merge->scratch_retry_at != 0)
@@ -239,7 +237,8 @@ void merge_advance(struct node *node) {
     if (merge->under_way || node->install.under_way)
         return;
     flush_at = flush_due_at(node);
-    merge_at = merge_due_at(node, now);
+    /* A stopping node merges only to keep up with its flushes. */
+    merge_at = node->stopping && flush_at > now ? UINT64_MAX : merge_due_at(node, now);
     if (merge_at <= now && (flush_at > now || merges_go_first(node)))
         start_step(node, false, now);
     else if (flush_at <= now)

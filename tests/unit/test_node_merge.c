@@ -1,5 +1,6 @@
 /* When a node flushes what it has applied, and what waits for that. */
 #include "node_world.h"
+#include "store/state/state_internal.h"
 
 enum { VALUE_SIZE = 1000, PUTS_MAX = 20000 };
 
@@ -111,6 +112,24 @@ static void an_idle_node_takes_no_steps(void **state) {
     world.nodes[1].lanes[LANE_MERGE].held = false;
 }
 
+/* A follower goes on applying until its stop is complete. */
+static void a_stopping_node_merges_only_to_keep_up_with_flushes(void **state) {
+    struct node *node = world_node(1);
+
+    (void)state;
+    node->stopping = true;
+    for (unsigned i = 0; i < 40; i++) {
+        world_fill(i, 1, 1);
+        assert_true(world_run(all_is_flushed, 2000));
+    }
+    assert_in_range(node->state->stats.runs, 1, 10);
+    assert_true(state_wants_merge(node->state));
+    world.nodes[1].lanes[LANE_MERGE].held = true;
+    assert_false(world_run(takes_a_step, 5000));
+    world.nodes[1].lanes[LANE_MERGE].held = false;
+    node->stopping = false;
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
 
 int main(void) {
@@ -118,6 +137,7 @@ int main(void) {
         TEST(writes_are_flushed_when_they_pause),
         TEST(writes_that_never_pause_are_flushed_too),
         TEST(an_idle_node_takes_no_steps),
+        TEST(a_stopping_node_merges_only_to_keep_up_with_flushes),
         TEST(a_compaction_flushes_at_once),
         TEST(what_was_not_flushed_comes_back_from_the_log),
         TEST(writes_wait_and_memory_is_bounded_while_the_disk_takes_no_pages),
