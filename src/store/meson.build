@@ -7,6 +7,7 @@ lib_store = static_library(
     'fs/directory_tools.c',
     'fs/files.c',
     'fs/gather.c',
+    'fs/hooks.c',
     'fs/space.c',
     'fs/sync.c',
     'log/log.c',

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "store/fs/files.h"
+#include "store/fs/hooks.h"
 #include "store/fs/sync.h"
 #include "upgrade/old_files.h"
 #include "upgrade/old_journal.h"
@@ -163,7 +164,7 @@ int old_state_open(struct old_state *old, const char *directory, struct failure 
     if (r != 0)
         return failure_set(failure, ERROR_INTERNAL, "Can't read %s/current: %s.", directory,
                            strerror(-r));
-    store_sync_init();
+    store_hooks_init();
     old->scratch = xasprintf("%s/" OLD_SCRATCH, directory);
     /* If `current` is an old copy, another directory is the state, and must not be removed. */
     if (access(old->path, F_OK) < 0)

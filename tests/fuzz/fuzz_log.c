@@ -19,6 +19,7 @@
 #include "fuzz.h"
 #include "store/log/log_files.h"
 #include "store/log/log_internal.h"
+#include "store/fs/hooks.h"
 #include "store/fs/sync.h"
 
 enum { MEMBER = 4711, FILE_SIZE = 64 * 1024, FILES_MAX = 3, OPENING_RUN = 1000, CHANGES_MAX = 7 };
@@ -314,7 +315,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     uint16_t made_up;
 
     all_right = (flags & 0x1f) == 0;
-    store_sync_init();
+    store_hooks_init();
     changes = take_part(&input, (size_t)(flags % 8) * 5);
     made_up = (uint16_t)take_number(&input, 2);
     check(log_file_prepare(writer.directory, 1, FILE_SIZE) == 0);

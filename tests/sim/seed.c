@@ -19,7 +19,7 @@
 #include "rights.h"
 #include "sessions.h"
 #include "store/log/log.h"
-#include "store/fs/sync.h"
+#include "store/fs/hooks.h"
 #include "strays.h"
 #include "verifier.h"
 #include "watchers.h"
@@ -270,7 +270,7 @@ void seed_run(uint64_t seed, unsigned seconds, bool trace, struct figures *ret) 
     journal_set_sink(journal_line, NULL, "console");
     signal(SIGABRT, on_signal);
     signal(SIGSEGV, on_signal);
-    store_sync_init();
+    store_hooks_init();
     verifier_start(seed);
     begin();
     rights_start(seed);

@@ -14,7 +14,7 @@
 #include "base/defect.h"
 #include "network.h"
 #include "oracle.h"
-#include "store/fs/sync.h"
+#include "store/fs/hooks.h"
 
 enum { ROUNDS = 21, ELECTION_TIMEOUT = SECOND, HEARTBEAT = 100 * MS };
 
@@ -139,7 +139,7 @@ int main(int argc, char **argv) {
     };
     int failed;
 
-    store_sync_init();
+    store_hooks_init();
     world_init(1, false);
     oracle_init();
     network_options.delay_high = 5 * (uint64_t)MS;

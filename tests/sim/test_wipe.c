@@ -17,7 +17,7 @@
 #include "machine.h"
 #include "node/node_internal.h"
 #include "oracle.h"
-#include "store/fs/sync.h"
+#include "store/fs/hooks.h"
 
 enum { LIMIT = 60 };
 
@@ -110,7 +110,7 @@ int main(void) {
 
     int failed;
 
-    store_sync_init();
+    store_hooks_init();
     failed = cmocka_run_group_tests(tests, begin, NULL);
     /* Nodes that crash leave the memory of Berkeley DB behind: nothing may look for leaks. */
     fflush(NULL);

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
+#include "store/fs/hooks.h"
 #include "store/fs/sync.h"
 
 /* Bytes that may still be written before the disk is full; -1: no limit. */
@@ -53,7 +54,7 @@ static ssize_t limited_write(int fd, const void *data, size_t size) {
 static int failing_setup(void **state) {
     space = -1;
     file = 0;
-    store_sync_init();
+    store_hooks_init();
     db_env_set_func_write(limited_write);
     return test_log_setup(state);
 }

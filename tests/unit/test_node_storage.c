@@ -7,7 +7,7 @@
 #include <errno.h>
 
 #include "node/node_internal.h"
-#include "store/fs/sync.h"
+#include "store/fs/hooks.h"
 #include "store/state/state_internal.h"
 
 static bool full;
@@ -22,7 +22,7 @@ static ssize_t limited_write(int fd, const void *data, size_t size) {
 
 static int setup(void **state) {
     full = false;
-    store_sync_init();
+    store_hooks_init();
     db_env_set_func_write(limited_write);
     return test_log_setup(state);
 }

@@ -1,11 +1,8 @@
 #include "store/fs/sync.h"
 
-#include <db.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <pthread.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -14,8 +11,6 @@
 #include "base/crc32c.h"
 #include "base/memory.h"
 #include "store/fs/ballast.h"
-#include "store/fs/checksum.h"
-#include "store/fs/gather.h"
 
 static void print_and_exit(const char *reason) {
     fprintf(stderr, "%s\n", reason);
@@ -23,7 +18,6 @@ static void print_and_exit(const char *reason) {
 }
 
 static void (*sync_failed)(const char *reason) = print_and_exit;
-static pthread_once_t once = PTHREAD_ONCE_INIT;
 
 static void end_by_failed_sync(void) {
     char reason[160];
@@ -41,18 +35,6 @@ static void sync_or_die(int (*sync_function)(int fd), int fd) {
             end_by_failed_sync();
 }
 
-static _Thread_local bool skips_library_syncs;
-
-void store_skip_library_syncs(bool skip) {
-    skips_library_syncs = skip;
-}
-
-static int library_sync(int fd) {
-    if (!skips_library_syncs)
-        store_sync_data(fd);
-    return 0;
-}
-
 int store_open(const char *path, int flags, mode_t mode) {
     for (;;) {
         int fd = open(path, flags | O_CLOEXEC, mode), error = errno;
@@ -64,60 +46,8 @@ int store_open(const char *path, int flags, mode_t mode) {
     }
 }
 
-static int library_open(const char *path, int flags, ...) {
-    va_list arguments;
-    mode_t mode;
-
-    va_start(arguments, flags);
-    mode = flags & O_CREAT ? (mode_t)va_arg(arguments, int) : 0;
-    va_end(arguments);
-    return store_open(path, flags, mode);
-}
-
-static int library_seek(int fd, off_t offset, int whence) {
-    return gather_seek(offset) || lseek(fd, offset, whence) >= 0 ? 0 : errno;
-}
-
-/* Takes space from the ballast, and otherwise retries as the library does without a hook. */
-static ssize_t library_write(int fd, const void *data, size_t size) {
-    int tries = 100;
-
-    if (gather_write(fd, data, size))
-        return (ssize_t)size;
-    for (size_t done = 0; done < size;) {
-        ssize_t n = write(fd, (const char *)data + done, size - done);
-
-        if (n >= 0)
-            done += (size_t)n;
-        else if (!store_finds_space(fd) &&
-                 ((errno != EINTR && errno != EAGAIN && errno != EBUSY && errno != EIO) ||
-                  --tries == 0))
-            return -1;
-    }
-    return (ssize_t)size;
-}
-
-/* Where the library finds no memory it may crash, or take a log that it can't read for one that
- * ends there. */
-static void set_hooks(void) {
-    db_env_set_func_fsync(library_sync);
-    db_env_set_func_open(library_open);
-    db_env_set_func_seek(library_seek);
-    db_env_set_func_write(library_write);
-    db_env_set_func_malloc(xmalloc);
-    db_env_set_func_realloc(xrealloc);
-}
-
-/* Only Berkeley DB calls it, which is no reason for the linker to take it in. */
-__attribute__((used)) static __typeof__(store_checksum) *const checksum = store_checksum;
-
-void store_sync_init(void) {
-    pthread_once(&once, set_hooks);
-}
-
 void store_set_sync_failed(void (*callback)(const char *reason)) {
     sync_failed = callback;
-    store_sync_init();
 }
 
 void store_sync(int fd) {

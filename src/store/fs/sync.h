@@ -11,21 +11,11 @@
 #include <sys/types.h>
 
 /*
- * Hooks Berkeley DB's open, seek, write and fsync, and puts xmalloc() in the place of its malloc,
- * once per process; the stores call it before they open an environment. Who replaces the hooks (a
- * simulator) calls it first and sets its own afterwards.
- */
-void store_sync_init(void);
-
-/*
  * Sets the function that ends the process after a failed sync. Berkeley DB would otherwise retry,
  * and the retry can succeed although the kernel has dropped the pages. The default prints the
  * reason and calls _exit(). Call it before any environment is opened.
  */
 void store_set_sync_failed(void (*callback)(const char *reason));
-
-/* While set, Berkeley DB's syncs on this thread do nothing. For files that the caller syncs. */
-void store_skip_library_syncs(bool skip);
 
 /* open() with O_CLOEXEC that takes space from the ballast if it has to. */
 int store_open(const char *path, int flags, mode_t mode);

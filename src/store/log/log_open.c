@@ -10,6 +10,7 @@
 #include "base/without_const.h"
 #include "store/log/log_files.h"
 #include "store/log/log_internal.h"
+#include "store/fs/hooks.h"
 #include "store/fs/sync.h"
 
 enum {
@@ -383,7 +384,7 @@ static struct log_store *new_log(const struct log_store_options *options) {
     struct log_store *log = xcalloc(1, sizeof *log);
 
     check(options->member_id != 0 && options->incarnation != 0);
-    store_sync_init();
+    store_hooks_init();
     log->directory = xstrdup(options->directory);
     log->member_id = options->member_id;
     log->run = options->incarnation;

@@ -13,6 +13,7 @@
 #include "base/crc32c.h"
 #include "base/defect.h"
 #include "store/fs/gather.h"
+#include "store/fs/hooks.h"
 #include "store/fs/sync.h"
 
 enum {
@@ -158,7 +159,7 @@ static int open_database(struct pages *pages, const struct file *file, size_t pa
 struct pages *pages_new(const char *directory, size_t open_files_max, struct file_error *error) {
     struct pages *pages = xcalloc(1, sizeof *pages);
 
-    store_sync_init();
+    store_hooks_init();
     pages->directory = xstrdup(directory);
     pages->error = error;
     pages->open = xcalloc(open_files_max, sizeof *pages->open);
