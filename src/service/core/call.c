@@ -13,17 +13,11 @@
 const struct stage stage_routing = {.name = "routing", .nothing_begun = true};
 
 /* protobuf-c looks at each of the forty bodies that a request may have. So the one that it has is
- * measured and freed by itself, where the rest is only numbers. NULL: it is not. */
+ * freed by itself, where the rest is only numbers. NULL: it is not. */
 static ProtobufCMessage *only_body(const Raftkv__V1__Request *request) {
     bool has_body = request->body_case != RAFTKV__V1__REQUEST__BODY__NOT_SET && request->put;
 
     return has_body && request->base.n_unknown_fields == 0 ? &request->put->base : NULL;
-}
-
-static size_t measure_request(const Raftkv__V1__Request *request) {
-    const ProtobufCMessage *body = only_body(request);
-
-    return encoded_size(body ? body : &request->base);
 }
 
 static void free_request(Raftkv__V1__Request *request) {
@@ -41,7 +35,7 @@ struct call *call_new(struct service *service, Raftkv__V1__Request *request, ser
     *call = (struct call){.service = service, .request = request, .reply = reply, .data = data};
     call->begun = service->host->now(service->host);
     call->begun_microseconds = service->host->microseconds(service->host);
-    call->bytes = sizeof *call + measure_request(request);
+    call->bytes = sizeof *call + encoded_size(&request->base);
     call->stage = &stage_routing;
     list_init(&call->link);
     list_append(&service->calls, &call->all);
