@@ -1,4 +1,6 @@
 /* When a node flushes what it has applied, and what waits for that. */
+#include <sys/param.h>
+
 #include "node_world.h"
 #include "store/state/state_internal.h"
 
@@ -130,6 +132,45 @@ static void a_stopping_node_merges_only_to_keep_up_with_flushes(void **state) {
     node->stopping = false;
 }
 
+/* The largest size that the table was allowed while the keys were written once. */
+static uint64_t table_size_while_writing(unsigned keys, size_t value_size) {
+    uint64_t largest = 0;
+
+    for (unsigned i = 0; i < keys; i++) {
+        world_fill(i, 1, value_size);
+        largest = MAX(largest, space_for_table(world_node(1)));
+    }
+    assert_true(world_run(all_is_flushed, 2000));
+    return largest;
+}
+
+static void the_table_grows_only_while_small_values_are_overwritten(void **state) {
+    enum { KEYS = 600, SMALL = 250 };
+    uint64_t usual = world_node(1)->limits.table_bytes;
+
+    (void)state;
+    assert_int_equal(table_size_while_writing(KEYS, SMALL), usual);
+    assert_in_range(table_size_while_writing(KEYS, SMALL), usual * 3 / 2, usual * 2);
+    assert_int_equal(space_for_table(world_node(1)), usual);
+}
+
+/* Members apply the same entries, so equal tables would make them all flush at the same time. */
+static void tables_are_flushed_at_varying_sizes(void **state) {
+    uint64_t shortest = UINT64_MAX, longest = 0;
+    unsigned key = 1000;
+
+    (void)state;
+    for (unsigned flushes = 0; flushes < 12; flushes++) {
+        uint64_t before = backlog().durable_index;
+
+        while (backlog().durable_index == before)
+            world_fill(key++, 1, VALUE_SIZE);
+        shortest = MIN(shortest, backlog().durable_index - before);
+        longest = MAX(longest, backlog().durable_index - before);
+    }
+    assert_in_range(shortest, longest / 2, longest * 95 / 100);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
 
 int main(void) {
@@ -138,6 +179,8 @@ int main(void) {
         TEST(writes_that_never_pause_are_flushed_too),
         TEST(an_idle_node_takes_no_steps),
         TEST(a_stopping_node_merges_only_to_keep_up_with_flushes),
+        TEST(the_table_grows_only_while_small_values_are_overwritten),
+        TEST(tables_are_flushed_at_varying_sizes),
         TEST(a_compaction_flushes_at_once),
         TEST(what_was_not_flushed_comes_back_from_the_log),
         TEST(writes_wait_and_memory_is_bounded_while_the_disk_takes_no_pages),
