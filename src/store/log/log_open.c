@@ -304,8 +304,8 @@ static void describe_cut(const struct opening *opening, struct log_recovery *rec
     recovery->cut_offset = opening->cut.offset;
     snprintf(recovery->cut_message, sizeof recovery->cut_message,
              "The log was truncated at %" PRIu32 "/%" PRIu32 " (%" PRIu32
-             " bytes): its last flush is incomplete or damaged. If this node is the only voter, "
-             "its last acknowledged writes may be lost.",
+             " bytes): its last flush is incomplete, which is harmless after a crash. If the disk "
+             "damaged it and this node is the only voter, acknowledged writes may be lost.",
              opening->cut.file, opening->cut.offset,
              opening->rest.nonzero_end - opening->cut.offset);
 }
