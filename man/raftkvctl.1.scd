@@ -196,7 +196,8 @@ unless it is a number.
 
 *compact* _REVISION_
 	Discards the history before _REVISION_ on all members. That revision can still be read and watched from. Fails with Compacted
-	if an earlier *compact* named this revision or a later one. See also *HistorySec*= in *raftkv.conf*(5).
+	if an earlier *compact* named this revision or a later one. Prints where the history now starts, which is later than
+	_REVISION_ if that had already expired. See also *HistorySec*= in *raftkv.conf*(5).
 
 	```
 	raftkvctl compact 2
