@@ -24,7 +24,10 @@ int kv_slice_rewind(struct kv_slice *slice, uint64_t revision, bool logged) {
         return KV_FUTURE_REVISION;
     if (revision == slice->revision)
         return 0;
-    r = kv_check_revision(slice->state, revision, logged);
+    if (slice->pinned) /* the store refuses what the pin does not cover */
+        r = revision >= state_complete_from(slice->state) ? 0 : ERROR_COMPACTED;
+    else
+        r = kv_check_revision(slice->state, revision, logged);
     if (r != 0)
         return r;
     slice->revision = revision;

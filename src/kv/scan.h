@@ -12,6 +12,7 @@ struct kv_slice {
     struct state *state;
     uint64_t revision;
     bool latest; /* nothing after `revision` has been written, not even in an open transaction */
+    bool pinned; /* may go back to a compacted revision that kv_pin() retains */
     /* The remaining work: 1 for each row and each 256 bytes. It depends on the layout of the
      * state, so commands use UINT64_MAX. Any amount above 0 ensures progress. */
     uint64_t work;

@@ -15,6 +15,7 @@
 #include "base/alarm.h"
 #include "base/host.h"
 #include "base/join_policy.h"
+#include "base/list.h"
 #include "proto/unpack.h"
 #include "raft/member.h"
 #include "service/flow.h"
@@ -58,6 +59,7 @@ struct service_caller {
     const char *door; /* "TCP", "D-Bus": for the list of operations; static */
     struct asker asker;
     struct service_client *client; /* its connection (core/clients.h); may be NULL */
+    bool holds_revision;           /* the revision that it reads, by service_hold_revision() */
     struct flow *flow;             /* NULL: the caller takes responses of any size at any time */
     service_reply reply;           /* the one answer */
     service_reply progress; /* NULL, or called before that with progress, if the request wants it */
@@ -72,6 +74,18 @@ struct call *service_handle_for(struct service *service, Raftkv__V1__Request *re
                                 const struct service_caller *caller);
 /* The caller is gone: reply will not be called. What was begun goes on. */
 void service_cancel(struct service *service, struct call *call);
+
+/* Embed it, zeroed. Release it before service_free(). */
+struct revision_hold {
+    struct list link;
+    uint64_t revision; /* 0: none */
+};
+/*
+ * Keeps a revision readable on this node despite compaction, for the reads of callers with
+ * `holds_revision`. A revision that is already compacted is ignored, and installing a snapshot
+ * removes it despite the hold. Revision 0 releases the hold.
+ */
+void service_hold_revision(struct service *service, struct revision_hold *hold, uint64_t revision);
 
 /* The local node's status, without asking anyone; free with ..._member_status_free_unpacked
  * semantics: strings are owned by the message. */

@@ -64,6 +64,11 @@ def fill(client, start, count, value=b"", **fields):
     return keys
 
 
+def state_bytes(node):
+    with node.client() as native:
+        return next(s.number for s in native.call("stats").statistics if s.name == "state.bytes")
+
+
 def as_json(message):
     return json_format.MessageToDict(message, preserving_proto_field_name=True)
 

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from etcd_client import Json, fill, prefix
+from etcd_client import Json, fill, prefix, state_bytes
 from waiting import PATIENT, SANITIZED, wait_until
 
 MIB = 1024 * 1024
@@ -96,19 +96,15 @@ def test_a_compaction_spares_a_watch_that_is_receiving_a_large_delete(make_clust
 
 
 def test_a_watcher_that_does_not_read_keeps_compacted_history_only_for_a_while(make_cluster, connect):
-    def state_bytes():
-        with node.client() as native:
-            return next(s.number for s in native.call("stats").statistics if s.name == "state.bytes")
-
     node = make_cluster(1, PATIENT).leader()
     client = connect(node)
     keys = fill(client, b"gone/", 600, bytes(100_000))
-    assert state_bytes() > 32 * MIB
+    assert state_bytes(node) > 32 * MIB
     unread = watch(connect(node), prefix(b"gone/") | dict(prev_kv=True, fragment=True))
     client.call("Txn", success=[dict(request_delete_range=prefix(b"gone/"))])
     client.call("Compact", revision=client.call("Put", key=b"later").header.revision)
 
-    wait_until("the space has returned", lambda: state_bytes() < 4 * MIB)
+    wait_until("the space has returned", lambda: state_bytes(node) < 4 * MIB)
     seen = []
     while not (response := unread.receive()).canceled:
         seen += [event.kv.key for event in response.events]

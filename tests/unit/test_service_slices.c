@@ -68,6 +68,25 @@ static void a_list_pins_its_revision_until_it_ends(void **state) {
     assert_int_equal(world.pinned, 0);
 }
 
+static uint64_t pin_after_holding(struct revision_hold *hold, uint64_t revision) {
+    service_hold_revision(world.service, hold, revision);
+    service_flush(world.service);
+    run_all();
+    return world.pinned;
+}
+
+static void the_oldest_hold_is_pinned_unless_it_came_after_its_compaction(void **state) {
+    struct revision_hold holds[3] = {0};
+
+    (void)state;
+    assert_int_equal(pin_after_holding(&holds[0], 9), 9);
+    assert_int_equal(pin_after_holding(&holds[1], 5), 5);
+    world.service->compacted_revision = 8;
+    assert_int_equal(pin_after_holding(&holds[2], 3), 5);
+    assert_int_equal(pin_after_holding(&holds[1], 0), 9);
+    assert_int_equal(pin_after_holding(&holds[0], 0), 0);
+}
+
 static void a_list_starts_again_on_a_replaced_state(void **state) {
     (void)state;
     ask(&callers[0], stale_list());
@@ -147,6 +166,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_get_waits_for_at_most_two_slices_of_eight_lists),
         TEST(a_list_pins_its_revision_until_it_ends),
+        TEST(the_oldest_hold_is_pinned_unless_it_came_after_its_compaction),
         TEST(a_list_starts_again_on_a_replaced_state),
         TEST(lists_stop_when_they_are_cancelled_or_time_out),
         TEST(partial_results_have_bounded_memory),

@@ -6,6 +6,7 @@
 #include "service/core/counts.h"
 #include "service/core/forward.h"
 #include "service/core/operations.h"
+#include "service/core/read.h"
 #include "service/core/route.h"
 #include "service/core/validate.h"
 
@@ -139,6 +140,7 @@ struct call *service_handle_for(struct service *service, Raftkv__V1__Request *re
     call->asked_by = caller->door;
     call->asker = caller->asker;
     call->flow = caller->flow;
+    call->holds_revision = caller->holds_revision;
     call->progress = caller->progress;
     call->client = caller->client;
     if (call->client)
@@ -164,4 +166,6 @@ void service_flush(struct service *service) {
     forward_answers_flush(service);
     flow_control_resume(service, dispatch);
     read_index_flush(service);
+    if (service->long_reads.holds_changed)
+        read_submit(service);
 }

@@ -76,6 +76,7 @@ struct call {
     uint64_t forward_id;
     uint64_t min_revision;     /* a read waits until this is applied */
     uint64_t revision;         /* at which to read; 0: the latest */
+    bool holds_revision;       /* as in struct service_caller */
     uint64_t read_index;       /* of the leader, for a read on another member; 0: none */
     uint64_t read_index_since; /* host time */
     bool leader_reads; /* this member is too far behind for the read, or can't read its state */

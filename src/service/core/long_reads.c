@@ -2,6 +2,7 @@
 
 #include <sys/param.h>
 
+#include "service/core/core.h"
 #include "service/core/read.h"
 
 enum {
@@ -13,6 +14,27 @@ enum {
 void long_reads_init(struct long_reads *reads, uint32_t slice_work) {
     *reads = (struct long_reads){.slice_work = slice_work ?: SLICE_WORK};
     list_init(&reads->waiting);
+    list_init(&reads->holds);
+}
+
+void service_hold_revision(struct service *service, struct revision_hold *hold, uint64_t revision) {
+    /* Overlapping holds on a compacted revision could keep an old pin in place indefinitely. */
+    if (revision == hold->revision || (revision != 0 && revision + 1 < service->compacted_revision))
+        return;
+    if (hold->revision != 0)
+        list_remove(&hold->link);
+    hold->revision = revision;
+    if (revision != 0)
+        list_append(&service->long_reads.holds, &hold->link);
+    service->long_reads.holds_changed = true;
+}
+
+static uint64_t oldest_held(const struct long_reads *reads) {
+    uint64_t oldest = UINT64_MAX;
+
+    for (struct list *each = reads->holds.next; each != &reads->holds; each = each->next)
+        oldest = MIN(oldest, container_of(each, struct revision_hold, link)->revision);
+    return oldest;
 }
 
 static void release_data(struct read *read) {
@@ -62,7 +84,8 @@ struct read *long_reads_next(struct long_reads *reads, uint64_t *ret_pin) {
     struct read *chosen = NULL;
 
     drop_ended(reads);
-    *ret_pin = UINT64_MAX;
+    *ret_pin = oldest_held(reads);
+    reads->holds_changed = false;
     for (struct list *each = reads->waiting.next; each != &reads->waiting; each = each->next) {
         struct read *read = container_of(each, struct read, link);
 

@@ -10,7 +10,9 @@ struct read;
 
 struct long_reads {
     struct list waiting;
-    size_t bytes; /* of their partial results */
+    struct list holds;  /* struct revision_hold */
+    bool holds_changed; /* since the pin was last computed */
+    size_t bytes;       /* of their partial results */
     uint64_t slice_work;
     uint64_t pinned; /* the revision that the last job has pinned; 0: none */
 };
@@ -21,7 +23,7 @@ void long_reads_deinit(struct long_reads *reads);
 /* Takes over a read, its data and its hold on the call. `first`: it was not a long read before. */
 void long_reads_add(struct long_reads *reads, const struct read *read, bool first);
 /* Drops the reads whose calls have ended, and removes the one to run next; NULL if there is none.
- * The caller frees it. *ret_pin is the oldest revision that any of them needs, or UINT64_MAX. */
+ * The caller frees it. *ret_pin is the oldest revision that a read or hold needs, or UINT64_MAX. */
 struct read *long_reads_next(struct long_reads *reads, uint64_t *ret_pin);
 
 /* Frees the reader's data and releases the call. */

@@ -58,6 +58,7 @@ static bool start_read(const struct read_batch *batch, struct read *read,
     read->current_revision = latest->revision;
     if (is_refused(batch, read))
         return false;
+    read->slice.pinned = read->call->holds_revision;
     if (read->call->revision > 0)
         read->result = kv_slice_rewind(&read->slice, read->call->revision, false);
     return read->result == 0 && read->call->handler->reader->run;
@@ -246,8 +247,9 @@ void read_submit(struct service *service) {
     if (service->read_batch)
         return;
     long_read = next_long_read(service, &pin);
-    /* A job without reads still releases the pin. */
-    if (!long_read && list_empty(&service->reads_ready) && service->long_reads.pinned == 0)
+    /* A job without reads still moves the pin. */
+    if (!long_read && list_empty(&service->reads_ready) &&
+        service->long_reads.pinned == (pin == UINT64_MAX ? 0 : pin))
         return;
     for (element = service->reads_ready.next;
          element != &service->reads_ready && count < READ_BATCH_MAX; element = element->next) {
@@ -362,7 +364,8 @@ void read_start(struct call *call, bool stale, uint64_t min_revision) {
     if (!view.readable) {
         struct failure failure;
 
-        service_explain_unreadable(service, "Use a linearizable read, or try another member.", &failure);
+        service_explain_unreadable(service, "Use a linearizable read, or try another member.",
+                                   &failure);
         call_fail(call, &failure);
         return;
     }

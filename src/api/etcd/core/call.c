@@ -14,6 +14,7 @@ static void release(struct etcd_call *call) {
     if (call->release)
         call->release(call);
     etcd_unreserve(call);
+    service_hold_revision(call->etcd->service, &call->hold, 0);
 }
 
 void etcd_finish(struct etcd_call *call) {
@@ -77,6 +78,21 @@ void etcd_call_cancelled(struct rpc_call *rpc) {
 
 /* ---- time ---- */
 
+void etcd_hold_revision(struct etcd_call *call, uint64_t revision) {
+    bool is_older = call->hold.revision == 0 || revision < call->hold.revision;
+
+    if (is_older && call->held_ms < ETCD_HOLD_MS)
+        service_hold_revision(call->etcd->service, &call->hold, revision);
+}
+
+static void age_hold(struct etcd_call *call) {
+    if (call->hold.revision == 0)
+        return;
+    call->held_ms += ETCD_TICK_MS;
+    if (call->held_ms >= ETCD_HOLD_MS)
+        service_hold_revision(call->etcd->service, &call->hold, 0);
+}
+
 /* The second limit is for requests with a long timeout; the others have expired by then. */
 static bool has_waited_too_long(const struct etcd_call *call) {
     if (call->requires_leader)
@@ -101,6 +117,7 @@ static void on_tick(uv_timer_t *timer) {
         struct etcd_call *call = container_of(element, struct etcd_call, link);
 
         list_append(&etcd->calls, element);
+        age_hold(call);
         call->leaderless_ms = has_leader ? 0 : call->leaderless_ms + ETCD_TICK_MS;
         if (has_waited_too_long(call))
             etcd_fail(call, RPC_UNAVAILABLE, ETCD_NO_LEADER);
@@ -205,6 +222,7 @@ static void submit(struct etcd_call *call, const Raftkv__V1__Request *request, e
         .door = ETCD_DOOR,
         .asker = call->asker,
         .client = rpc_service_client(call->rpc),
+        .holds_revision = call->reads_held,
         .flow = rpc_flow(call->rpc),
         .reply = on_response,
         .data = call,

@@ -32,13 +32,17 @@ struct etcd_call {
 
     /* Set once the call has changed something, so that no later error claims otherwise. */
     bool has_written;
+    /* Set once the call's revision has been accepted. Its reads may then use compacted history that
+     * etcd_hold_revision() retains. */
+    bool reads_held;
 
     /* Private. */
     struct list link; /* in etcd->calls */
     struct call *pending;
     etcd_done done;
     bool takes_errors, pending_writes, pending_needs_leader, requires_leader;
-    uint64_t leaderless_ms;
+    uint64_t leaderless_ms, held_ms;
+    struct revision_hold hold;
     size_t assembly_bytes;
     Etcd__ResponseHeader header;
 };
@@ -79,6 +83,8 @@ void *etcd_alloc(struct etcd_call *call, size_t size);
 bool etcd_reserve(struct etcd_call *call, size_t size);
 /* Releases all that the call has reserved. Its end does so too. */
 void etcd_unreserve(struct etcd_call *call);
+/* Retains this revision and later ones despite compaction, for at most ETCD_HOLD_MS in all. */
+void etcd_hold_revision(struct etcd_call *call, uint64_t revision);
 
 /* A pointer to a temporary native request: NATIVE(PUT, put, &put), NATIVE(..., .timeout_ms = 9). */
 #define NATIVE(KIND, member, ...)                                                              \

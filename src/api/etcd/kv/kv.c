@@ -87,6 +87,7 @@ static void handle_range(struct etcd_call *call) {
 
         list->stale = request->serializable;
         list->min_revision = min_revision;
+        etcd_hold_revision(call, list->revision ?: service_position(call->etcd->service).applied);
         etcd_submit(call, NATIVE(LIST, list, list, .timeout_ms = ETCD_LONG_TIMEOUT_MS), on_list);
     }
 }
@@ -149,7 +150,7 @@ static void on_deleted(struct etcd_call *call, const Raftkv__V1__Response *nativ
     ARENA_ON_STACK(arena, SCRATCH_SIZE);
     Raftkv__V1__ListRequest *list;
 
-    call->has_written = true;
+    call->has_written = call->reads_held = true;
     if (!native->delete_->at_least) {
         reply_deleted(call, native->delete_);
         return;
@@ -167,6 +168,7 @@ static void on_delete_attempted(struct etcd_call *call, const Raftkv__V1__Respon
         Raftkv__V1__DeleteRequest *again = etcd_native_delete(rpc_arena(call->rpc), call->request);
 
         again->previous = false;
+        etcd_hold_revision(call, service_position(call->etcd->service).applied);
         etcd_submit(call, NATIVE(DELETE, delete_, again), on_deleted);
     } else {
         etcd_fail_native(call, native->error);

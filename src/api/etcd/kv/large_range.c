@@ -126,5 +126,7 @@ void etcd_send_large_range(struct etcd_call *call, const struct etcd_large_range
     transfer->measuring = !rpc_is_json(call->rpc);
     call->data = transfer;
     call->release = release;
+    call->reads_held = true;
+    etcd_hold_revision(call, range->list->revision);
     read_page(call);
 }

@@ -141,11 +141,14 @@ static void advance(struct etcd_call *call) {
         return;
     }
     list = next_page(&arena, completion);
-    if (list->revision == 0)
+    if (list->revision == 0) {
         etcd_fail(call, RPC_RESOURCE_EXHAUSTED,
                   "A large range was read between two writes to it. Read it before or after them.");
-    else
-        etcd_submit(call, NATIVE(LIST, list, list, .timeout_ms = ETCD_LONG_TIMEOUT_MS), on_page);
+        return;
+    }
+    call->reads_held = true;
+    etcd_hold_revision(call, list->revision);
+    etcd_submit(call, NATIVE(LIST, list, list, .timeout_ms = ETCD_LONG_TIMEOUT_MS), on_page);
 }
 
 /* Drops the first keys of deferred ranges, which have no values. */

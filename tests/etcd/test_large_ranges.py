@@ -1,0 +1,59 @@
+"""Responses that are read from the history while the client receives them, and compactions meanwhile."""
+
+import base64
+import http.client
+import json
+
+import pytest
+from etcd_client import EtcdError, Json, fill, prefix, state_bytes
+from waiting import PATIENT, wait_until
+
+MIB = 1024 * 1024
+VALUE = b"v" * 100_000
+
+
+@pytest.fixture
+def node(make_cluster):
+    return make_cluster(1, PATIENT).leader()
+
+
+def begin(client, method, **fields):
+    """Returns a response whose first part has been sent. The rest exceeds all buffers on its way."""
+    return client.stream(method, prefix(b"big/") | fields).connection.getresponse()
+
+
+def compact_everything(client):
+    client.call("DeleteRange", **prefix(b"big/"))
+    client.call("Compact", revision=client.call("Put", key=b"later").header.revision)
+
+
+@pytest.mark.parametrize(
+    ("method", "fields", "member"), [("Range", {}, "kvs"), ("DeleteRange", dict(prev_kv=True), "prev_kvs")]
+)
+def test_a_compaction_spares_a_response_that_is_being_sent(node, connect, method, fields, member):
+    client = connect(node)
+    keys = fill(client, b"big/", 600, VALUE)
+    revision = client.call("Range", key=b"k").header.revision
+    response = begin(connect(node, Json), method, **fields)
+    compact_everything(client)
+    with node.client() as native:
+        native.call("snapshot")  # flushes the state, which drops what is compacted
+
+    with pytest.raises(EtcdError, match="compacted"):
+        client.call("Range", key=keys[0], revision=revision)
+    items = json.load(response)[member]
+    assert [base64.b64decode(item["key"]) for item in items] == keys
+    assert {base64.b64decode(item["value"]) for item in items} == {VALUE}
+    wait_until("the space has returned", lambda: state_bytes(node) < 4 * MIB)
+
+
+def test_a_client_that_does_not_read_keeps_compacted_history_only_for_a_while(node, connect):
+    client = connect(node)
+    fill(client, b"big/", 600, VALUE)
+    response = begin(connect(node, Json), "Range")
+    compact_everything(client)
+    assert state_bytes(node) > 32 * MIB
+
+    wait_until("the space has returned", lambda: state_bytes(node) < 4 * MIB, limit=90)
+    with pytest.raises((http.client.IncompleteRead, ConnectionError)):
+        response.read()
