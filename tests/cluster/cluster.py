@@ -112,6 +112,7 @@ class Node:
         self.settings = settings
         self.program = RAFTKVD
         self.process = None
+        self.paused = False
         self.tls = None  # an SSLContext for its clients
         self.journal.touch()
         self.write_configuration()
@@ -210,10 +211,14 @@ class Node:
         self.process.wait(LIMIT)
 
     def pause(self):
+        self.paused = True
         self.send_signal(SIGSTOP)
 
     def resume(self):
-        self.send_signal(SIGCONT)
+        # In an exiting node, SIGCONT can cancel the stop that LeakSanitizer waits for, and it hangs.
+        if self.paused:
+            self.send_signal(SIGCONT)
+        self.paused = False
 
     def wipe(self):
         shutil.rmtree(self.data)
