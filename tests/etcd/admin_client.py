@@ -23,7 +23,6 @@ for _name in ("Status", "Alarm", "Defragment", "Snapshot", "Downgrade", "HashKV"
     define("etcdserverpb.Maintenance", _name, f"maintenance/{_name.lower()}")
 define("etcdserverpb.Maintenance", "Hash", "maintenance/hash", "HashKV")
 define("etcdserverpb.Maintenance", "MoveLeader", "maintenance/transfer-leadership")
-define("etcdserverpb.KV", "RangeStream", "")
 define("grpc.health.v1.Health", "Check", "", "HealthCheck")
 METHODS["Health.Check"] = METHODS.pop("Check")
 METHODS["Health.Watch"] = METHODS["Health.Check"]._replace(path="/grpc.health.v1.Health/Watch")

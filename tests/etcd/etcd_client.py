@@ -31,6 +31,7 @@ METHODS = {}
 
 def define(service, name, json_path, stem=None):
     """The messages are STEMRequest and STEMResponse, or the shared ones if those do not exist."""
+    assert name not in METHODS, f"{name} is already defined, and all test modules share METHODS"
     request = MESSAGES.get(f"{stem or name}Request", MESSAGES["Empty"])
     response = MESSAGES.get(f"{stem or name}Response", MESSAGES["HeaderResponse"])
     METHODS[name] = Method(f"/{service}/{name}", f"/v3/{json_path}", request, response)
@@ -46,6 +47,7 @@ for _name in ("Campaign", "Proclaim", "Leader", "Resign"):
     define("v3electionpb.Election", _name, f"election/{_name.lower()}")
 define("v3electionpb.Election", "Observe", "election/observe", "Leader")
 define("etcdserverpb.KV", "Compact", "kv/compaction", "Compaction")
+define("etcdserverpb.KV", "RangeStream", "", "Range")
 define("etcdserverpb.Watch", "Watch", "watch")
 
 

@@ -1,7 +1,7 @@
 """KV and Lease calls that the comparison with etcd cannot cover: large ones, and raftkv's own limits."""
 
 import pytest
-from etcd_client import define, error_of, fill, prefix
+from etcd_client import error_of, fill, prefix
 from waiting import wait_until
 
 MIB = 1024 * 1024
@@ -85,7 +85,6 @@ def test_what_cannot_be_honoured_is_refused(etcd):
     for _ in range(16):
         nested = dict(success=[dict(request_txn=nested)])
     assert error_of(etcd.call, "Txn", **nested) == (3, "etcdserver: too many operations in txn request")
-    define("etcdserverpb.KV", "RangeStream", None, "Range")
     code, text = error_of(etcd.call, "RangeStream", key=b"k")
     assert code == 12 and "raftkvctl list" in text
 
