@@ -45,6 +45,7 @@ struct request {
     uint64_t number;
     Raftkv__V1__Request *message;
     bool writes;
+    bool holds_revision;
     uint64_t page;  /* of a list: the keys that the answer may show */
     uint64_t floor; /* an answer shows at least this revision */
     uint64_t shown; /* a stale answer this one */
@@ -387,6 +388,7 @@ static void hand_in(struct request *request) {
     service_handle_for(service_of(request), requests_copy(request->message),
                        &(struct service_caller){.door = "",
                                                 .asker = request->asker,
+                                                .holds_revision = request->holds_revision,
                                                 .flow = &request->flow,
                                                 .reply = answered,
                                                 .data = request});
@@ -429,16 +431,27 @@ static struct request *new_request(struct machine *machine, struct client *clien
     return request;
 }
 
-void clients_ask(struct machine *machine, Raftkv__V1__Request *message, uint64_t timeout,
-                 void (*told)(void *data, const Raftkv__V1__Response *response), void *data) {
+static void ask(struct machine *machine, Raftkv__V1__Request *message, uint64_t timeout,
+                bool holds_revision, service_reply told, void *data) {
     struct request *request;
 
     message->id = ++all.operations;
     request = new_request(machine, NULL, message, timeout);
+    request->holds_revision = holds_revision;
     request->told = told;
     request->data = data;
     hand_in(request);
     machine_turn(machine);
+}
+
+void clients_ask(struct machine *machine, Raftkv__V1__Request *message, uint64_t timeout,
+                 void (*told)(void *data, const Raftkv__V1__Response *response), void *data) {
+    ask(machine, message, timeout, false, told, data);
+}
+
+void clients_ask_held(struct machine *machine, Raftkv__V1__Request *message, uint64_t timeout,
+                      void (*told)(void *data, const Raftkv__V1__Response *response), void *data) {
+    ask(machine, message, timeout, true, told, data);
 }
 
 static Raftkv__V1__Request *draw_message(struct client *client) {

@@ -22,6 +22,9 @@ struct machine *clients_choose_machine(void);
  * request. */
 void clients_ask(struct machine *machine, Raftkv__V1__Request *message, uint64_t timeout,
                  void (*told)(void *data, const Raftkv__V1__Response *response), void *data);
+/* The same for a read of a revision that the caller holds (service_hold_revision()). */
+void clients_ask_held(struct machine *machine, Raftkv__V1__Request *message, uint64_t timeout,
+                      void (*told)(void *data, const Raftkv__V1__Response *response), void *data);
 /* The machine has died, and with it the answers to what it was asked. */
 void clients_lose(struct machine *machine);
 /* The machine is paused: some requests wait for it, and are what it sees first when it goes on. */

@@ -15,6 +15,7 @@ static const char *const names[FIGURE_COUNT] = {
     [FIGURE_REFUSED] = "refused",
     [FIGURE_UNKNOWN] = "unknown",
     [FIGURE_READS] = "reads",
+    [FIGURE_HELD_READS] = "reads of held revisions after compaction",
     [FIGURE_TRANSACTIONS] = "transactions",
     [FIGURE_CONDITIONS] = "conditions that did not hold",
     [FIGURE_LEASES] = "leases",

@@ -14,6 +14,7 @@ enum figure {
     FIGURE_REFUSED,
     FIGURE_UNKNOWN,
     FIGURE_READS,
+    FIGURE_HELD_READS, /* of revisions that had been compacted */
     FIGURE_TRANSACTIONS,
     FIGURE_CONDITIONS,
     FIGURE_LEASES,

@@ -10,6 +10,7 @@
 #include "clients.h"
 #include "copies.h"
 #include "faults.h"
+#include "holds.h"
 #include "network.h"
 #include "old_disks.h"
 #include "node/node_internal.h"
@@ -349,6 +350,7 @@ static void bury(struct machine *machine) {
     watchers_lose(machine);
     admin_lose(machine);
     scrapes_lose(machine);
+    holds_lose(machine);
     faults->log_full = faults->state_full = false;
     network_fail_askings(machine);
     drain(machine);

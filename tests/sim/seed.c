@@ -12,6 +12,7 @@
 #include "clients.h"
 #include "copies.h"
 #include "faults.h"
+#include "holds.h"
 #include "machine.h"
 #include "network.h"
 #include "old_disks.h"
@@ -200,12 +201,14 @@ static void converge(void) {
     admin_stop();
     rights_stop();
     verifier_stop();
+    holds_stop();
     must(settle_members(limit), "members can't be changed after all faults have stopped");
     clients_stop();
     must(run_while(clients_busy, limit), "requests stay without an answer");
     must(run_while(not_written, limit), "no write succeeds after all faults have stopped");
     must(run_while(verifier_urls_missing, limit), "a member does not publish its etcd URL");
     must(run_while(disagree, limit), "the nodes do not come to the same state");
+    must(run_while(holds_remain, limit), "a revision stays pinned after all reads have ended");
     watchers_stop();
     must(run_while(watchers_behind, limit), "a watch is not sent the last changes");
     clients_check();
@@ -228,6 +231,7 @@ static void gather(struct figures *ret) {
                 [FIGURE_REFUSED] = clients->refused,
                 [FIGURE_UNKNOWN] = clients->unknown,
                 [FIGURE_READS] = clients->reads,
+                [FIGURE_HELD_READS] = holds_count(),
                 [FIGURE_TRANSACTIONS] = clients->transactions,
                 [FIGURE_CONDITIONS] = clients->conditions,
                 [FIGURE_LEASES] = sessions_count(),
@@ -274,6 +278,7 @@ void seed_run(uint64_t seed, unsigned seconds, bool trace, struct figures *ret) 
     verifier_start(seed);
     begin();
     rights_start(seed);
+    holds_start(seed);
     run_until(world_now() + seconds * (uint64_t)SECOND);
     converge();
     gather(ret);

@@ -2,6 +2,7 @@
 
 #include <sys/param.h>
 
+#include "base/defect.h"
 #include "service/core/core.h"
 #include "service/core/read.h"
 
@@ -84,7 +85,7 @@ struct read *long_reads_next(struct long_reads *reads, uint64_t *ret_pin) {
     struct read *chosen = NULL;
 
     drop_ended(reads);
-    *ret_pin = oldest_held(reads);
+    *ret_pin = DEFECT(HOLD_IGNORED) ? UINT64_MAX : oldest_held(reads);
     reads->holds_changed = false;
     for (struct list *each = reads->waiting.next; each != &reads->waiting; each = each->next) {
         struct read *read = container_of(each, struct read, link);
