@@ -30,6 +30,7 @@ def test_without_a_leader(make_cluster, connect):
     assert error_of(strict_watch.receive) == NO_LEADER
     assert error_of(strict.call, "Put", key=b"k") == NO_LEADER
     assert error_of(strict.stream("LeaseKeepAlive").receive) == NO_LEADER
+    assert error_of(plain.call, "LeaseLeases") == NO_LEADER
     assert plain.call("Range", key=b"k", serializable=True).count == 0
 
     follower.start()
