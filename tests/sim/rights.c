@@ -58,10 +58,12 @@ static bool take_change(const Raftkv__V1__Command *command) {
 bool rights_apply(uint64_t index, const Raftkv__V1__Command *command) {
     uint64_t last = all.count > 0 ? all.changes[all.count - 1].revision : 0;
 
+    if (command->access != 0 && command->access != last)
+        return false;
     if (command->body_case != RAFTKV__V1__COMMAND__BODY_SET_ROLE &&
         command->body_case != RAFTKV__V1__COMMAND__BODY_EDIT_ACCESS &&
         command->body_case != RAFTKV__V1__COMMAND__BODY_SET_USER)
-        return command->access == 0 || command->access == last;
+        return true;
     if (all.count == all.capacity) {
         all.capacity = all.capacity ? 2 * all.capacity : 64;
         all.changes = xrealloc(all.changes, all.capacity * sizeof *all.changes);
