@@ -77,6 +77,8 @@ struct member_view {
     uint64_t removed_index;
 };
 void member_get_view(const struct member *member, struct member_view *ret);
+/* MiB of its own disk that are left for writes, at most UINT16_MAX. */
+uint16_t member_capacity(const struct member *member);
 /* Raises member_view.access_revision, which a leader announces to its followers. */
 void member_note_access(struct member *member, uint64_t revision);
 /* While it is held it serves nothing, though it may lead: a sole voter elects itself at its start.

@@ -54,6 +54,10 @@ static uint64_t bytes_of_capacity(uint16_t capacity) {
     return capacity == UINT16_MAX ? UINT64_MAX : (uint64_t)capacity * 1024 * 1024;
 }
 
+uint16_t member_capacity(const struct member *member) {
+    return member->capacity;
+}
+
 uint64_t member_room(const struct member *member) {
     return member_is_leader(member) ? member->room : bytes_of_capacity(member->capacity);
 }

@@ -8,7 +8,8 @@ struct service_position {
     uint64_t term;
     uint64_t leader; /* its ID; 0: none is known */
     uint64_t applied;
-    bool readable; /* the node has caught up with what it showed before its restart */
+    unsigned free_mib; /* of its disk, left for writes; at most UINT16_MAX */
+    bool readable;     /* the node has caught up with what it showed before its restart */
 };
 
 struct service_position service_position(const struct service *service);

@@ -1,4 +1,4 @@
-"""Responses that are read from the history while the client receives them, and compactions meanwhile."""
+"""Responses that are read from the history while the client receives them, and what happens meanwhile."""
 
 import base64
 import http.client
@@ -6,6 +6,7 @@ import json
 
 import pytest
 from etcd_client import EtcdError, Json, fill, prefix, state_bytes
+from small_disks import needs_mounts, own_disk
 from waiting import PATIENT, wait_until
 
 MIB = 1024 * 1024
@@ -57,3 +58,25 @@ def test_a_client_that_does_not_read_keeps_compacted_history_only_for_a_while(no
     wait_until("the space has returned", lambda: state_bytes(node) < 4 * MIB, limit=90)
     with pytest.raises((http.client.IncompleteRead, ConnectionError)):
         response.read()
+
+
+@needs_mounts
+def test_compacted_history_is_released_when_half_of_the_free_space_is_gone(make_node, connect):
+    node = make_node(bootstrap=True, settings=["ReserveBytes=32M"])
+    with own_disk(node, 1024 * MIB) as disk:
+        node.start()
+        client = connect(node)
+        fill(client, b"big/", 600, VALUE)
+        response = begin(connect(node, Json), "Range")
+        compact_everything(client)
+        disk.fill(leave=disk.free() // 3)
+
+        def has_released():
+            with node.client() as native:
+                native.call("snapshot")
+            return state_bytes(node) < 4 * MIB
+
+        wait_until("the space has returned", has_released, limit=25)  # any hold ends after 30 s
+        with pytest.raises((http.client.IncompleteRead, ConnectionError)):
+            response.read()
+        node.stop()

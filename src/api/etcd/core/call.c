@@ -81,14 +81,18 @@ void etcd_call_cancelled(struct rpc_call *rpc) {
 void etcd_hold_revision(struct etcd_call *call, uint64_t revision) {
     bool is_older = call->hold.revision == 0 || revision < call->hold.revision;
 
-    if (is_older && call->held_ms < ETCD_HOLD_MS)
-        service_hold_revision(call->etcd->service, &call->hold, revision);
+    if (!is_older || call->held_ms >= ETCD_HOLD_MS)
+        return;
+    if (call->hold.revision == 0)
+        call->free_mib = service_position(call->etcd->service).free_mib;
+    service_hold_revision(call->etcd->service, &call->hold, revision);
 }
 
-static void age_hold(struct etcd_call *call) {
+/* A hold keeps the history from shrinking, so it ends before the disk refuses writes. */
+static void age_hold(struct etcd_call *call, unsigned free_mib) {
     if (call->hold.revision == 0)
         return;
-    call->held_ms += ETCD_TICK_MS;
+    call->held_ms += free_mib < call->free_mib / 2 ? ETCD_HOLD_MS : ETCD_TICK_MS;
     if (call->held_ms >= ETCD_HOLD_MS)
         service_hold_revision(call->etcd->service, &call->hold, 0);
 }
@@ -104,21 +108,21 @@ static bool has_waited_too_long(const struct etcd_call *call) {
 static void on_tick(uv_timer_t *timer) {
     struct etcd *etcd = timer->data;
     struct list calls, *element;
-    bool has_leader;
+    struct service_position position;
 
     if (list_empty(&etcd->calls)) {
         uv_timer_stop(timer);
         return;
     }
-    has_leader = service_position(etcd->service).leader != 0;
+    position = service_position(etcd->service);
     list_init(&calls);
     list_move(&calls, &etcd->calls);
     while ((element = list_pop(&calls))) {
         struct etcd_call *call = container_of(element, struct etcd_call, link);
 
         list_append(&etcd->calls, element);
-        age_hold(call);
-        call->leaderless_ms = has_leader ? 0 : call->leaderless_ms + ETCD_TICK_MS;
+        age_hold(call, position.free_mib);
+        call->leaderless_ms = position.leader != 0 ? 0 : call->leaderless_ms + ETCD_TICK_MS;
         if (has_waited_too_long(call))
             etcd_fail(call, RPC_UNAVAILABLE, ETCD_NO_LEADER);
         else if (call->tick)
