@@ -123,6 +123,7 @@ static void begin_stop(struct daemon *daemon, uint64_t timeout) {
     if (daemon->clients)
         client_door_drain(daemon->clients);
     etcd_port_drain(&daemon->etcd);
+    node_delay_stop(daemon->node, etcd_port_is_responding(&daemon->etcd));
 }
 
 static void clients_closed(void *data) {
@@ -217,6 +218,8 @@ static void stop_if_copy(struct daemon *daemon) {
 static void end_of_turn(struct daemon *daemon) {
     stop_if_removed(daemon);
     stop_if_copy(daemon);
+    if (daemon->phase == PHASE_DRAINING)
+        node_delay_stop(daemon->node, etcd_port_is_responding(&daemon->etcd));
     if (daemon->phase <= PHASE_DRAINING)
         node_flush(daemon->node);
     advance(daemon);

@@ -73,6 +73,10 @@ void etcd_port_drain(struct etcd_port *port) {
         http_server_drain(port->http);
 }
 
+bool etcd_port_is_responding(const struct etcd_port *port) {
+    return port->http && http_server_is_responding(port->http);
+}
+
 static void on_closed(void *data) {
     struct etcd_port *port = data;
 

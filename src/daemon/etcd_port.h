@@ -26,5 +26,7 @@ void etcd_port_reload(struct etcd_port *port, unsigned max_connections,
                       const struct secure_rules *rules);
 void etcd_port_add_statistics(const struct etcd_port *port, struct statistics *statistics);
 void etcd_port_drain(struct etcd_port *port);
+/* After etcd_port_drain(): whether a response is incomplete. */
+bool etcd_port_is_responding(const struct etcd_port *port);
 /* port->http becomes NULL once all connections have closed. */
 void etcd_port_close(struct etcd_port *port);

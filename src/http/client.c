@@ -82,11 +82,20 @@ void http_client_drain(struct http_client *client, const char *reason) {
         client->protocol->refuse_more(client);
     for (struct list *link = client->streams.next; link != &client->streams; link = link->next) {
         struct http_stream *stream = container_of(link, struct http_stream, link);
+        bool had_ended = stream->ended;
 
         if (stream->events && stream->events->draining)
             stream->events->draining(stream->data);
+        stream->awaited = stream->dispatched && !stream->failed && stream->ended == had_ended;
     }
     connection_touch(&client->connection);
+}
+
+bool http_client_is_responding(const struct http_client *client) {
+    for (struct list *link = client->streams.next; link != &client->streams; link = link->next)
+        if (container_of(link, struct http_stream, link)->awaited)
+            return true;
+    return false;
 }
 
 /* ---- slow and idle clients ---- */

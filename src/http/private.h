@@ -62,7 +62,8 @@ struct http_stream {
     uint64_t timeout_at, request_due; /* 0: none */
     bool dispatched, is_page, request_done, paused, woken;
     bool begun, ended;
-    bool failed; /* the request or the response is broken off */
+    bool failed;  /* the request or the response is broken off */
+    bool awaited; /* it was in flight when its connection was drained, and may complete */
 
     /* HTTP/2 only. */
     int32_t id;
@@ -116,6 +117,7 @@ static inline size_t http_queued(const struct http_stream *stream) {
 void http_client_accept(struct http_server *server, enum port_admission admission);
 /* Serves no further requests on the connection. The reason is static. */
 void http_client_drain(struct http_client *client, const char *reason);
+bool http_client_is_responding(const struct http_client *client);
 /* Sends what is ready, aborts the rest, and closes. */
 void http_client_finish(struct http_client *client);
 /* Closes at once, and logs why. */

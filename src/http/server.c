@@ -62,6 +62,13 @@ void http_server_drain(struct http_server *server) {
         http_client_drain(container_of(link, struct http_client, link), server->refusal);
 }
 
+bool http_server_is_responding(const struct http_server *server) {
+    for (struct list *link = server->clients.next; link != &server->clients; link = link->next)
+        if (http_client_is_responding(container_of(link, struct http_client, link)))
+            return true;
+    return false;
+}
+
 void http_server_close(struct http_server *server, void (*closed)(void *data), void *data) {
     struct list *link;
 

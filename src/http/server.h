@@ -39,6 +39,8 @@ struct port *http_server_port(struct http_server *server);
 
 /* Accepts no more requests, and closes each connection once its responses are complete. */
 void http_server_drain(struct http_server *server);
+/* Whether a request that http_server_drain() has left running still has a response to send. */
+bool http_server_is_responding(const struct http_server *server);
 /* Aborts the remaining requests before it returns. Calls `closed` from the loop, after freeing the
  * server. */
 void http_server_close(struct http_server *server, void (*closed)(void *data), void *data);

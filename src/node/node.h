@@ -109,5 +109,7 @@ int node_receive(struct node *node, uint64_t from, const uint8_t *message, size_
  * idle.
  */
 void node_stop(struct node *node, uint64_t timeout_ms, void (*stopped)(void *data), void *data);
+/* While `delayed`, a stopping node keeps serving the reads of held revisions, up to its timeout. */
+void node_delay_stop(struct node *node, bool delayed);
 /* Closes the environments. All lanes must be idle. Takes NULL; returns NULL. */
 struct node *node_close(struct node *node);

@@ -375,7 +375,7 @@ struct node {
     uint64_t peers_version;      /* of the peers that the host was told to dial */
 
     /* stop.c */
-    bool stopping;
+    bool stopping, stop_delayed;
     uint64_t stop_deadline;
     uint64_t farewell_until; /* host time; 0: the others have not been told */
     void (*stopped)(void *data);

@@ -65,6 +65,10 @@ void node_stop(struct node *node, uint64_t timeout_ms, void (*stopped)(void *dat
     }
 }
 
+void node_delay_stop(struct node *node, bool delayed) {
+    node->stop_delayed = delayed;
+}
+
 /*
  * What the others have forwarded and this node has not received would otherwise be lost unread, and
  * nobody could say what became of it.
@@ -78,7 +82,8 @@ static void say_farewell(struct node *node) {
 
 /* Nothing is under way any more, and the others have been told. */
 static bool is_finished(struct node *node) {
-    if ((node->transfer_under_way && can_be_succeeded(node)) || service_drain(node->service) > 0)
+    if ((node->transfer_under_way && can_be_succeeded(node)) || service_drain(node->service) > 0 ||
+        node->stop_delayed)
         return false;
     say_farewell(node);
     return node->host->now(node->host) >= node->farewell_until || doors_all_sent(node);

@@ -3,6 +3,7 @@
 import base64
 import http.client
 import json
+import signal
 
 import pytest
 from etcd_client import EtcdError, Json, fill, prefix, state_bytes
@@ -80,3 +81,29 @@ def test_compacted_history_is_released_when_half_of_the_free_space_is_gone(make_
         with pytest.raises((http.client.IncompleteRead, ConnectionError)):
             response.read()
         node.stop()
+
+
+@pytest.mark.parametrize("method", ["Range", "DeleteRange", "Txn"])
+def test_a_stopping_node_completes_a_response(make_cluster, connect, method):
+    node = make_cluster(1, ["StopTimeoutSec=10min", *PATIENT]).leader()
+    keys = fill(connect(node), b"big/", 200, VALUE)
+    request = {
+        "Range": prefix(b"big/"),
+        "DeleteRange": dict(prefix(b"big/"), prev_kv=True),
+        "Txn": dict(success=[dict(request_range=prefix(b"big/"))]),
+    }[method]
+    response = connect(node, Json).stream(method, request).connection.getresponse()
+    node.send_signal(signal.SIGTERM)
+    wait_until("the node is stopping", lambda: "Received SIGTERM" in node.said())
+
+    assert json.dumps(json.load(response)).count(base64.b64encode(VALUE).decode()) == len(keys)
+    node.wait_for_clean_exit()
+
+
+def test_a_client_that_does_not_read_delays_a_stop_only_until_the_timeout(make_cluster, connect):
+    node = make_cluster(1, ["StopTimeoutSec=1s", *PATIENT]).leader()
+    fill(connect(node), b"big/", 200, VALUE)
+    response = begin(connect(node, Json), "Range")
+    node.stop()
+    with pytest.raises((http.client.IncompleteRead, ConnectionError)):
+        response.read()

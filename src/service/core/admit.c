@@ -85,7 +85,7 @@ static void begin(struct call *call) {
     call->writes = request_writes(call->request);
     call->grows = call->writes && request_grows(call->request);
     call->needs_leader = request_needs_leader(call->request);
-    if (service->draining) {
+    if (call_is_too_late(call)) {
         call_refuse_stopping(call);
         return;
     }

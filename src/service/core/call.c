@@ -205,6 +205,10 @@ void call_expire(struct call *call) {
     call_fail(call, &failure);
 }
 
+bool call_is_too_late(const struct call *call) {
+    return call->service->draining && !call->holds_revision;
+}
+
 /* NotLeader makes the member that forwarded the call look for the next leader. */
 void call_refuse_stopping(struct call *call) {
     call_fail_with(call, call->from && call->needs_leader ? ERROR_NOT_LEADER : ERROR_UNAVAILABLE,

@@ -120,6 +120,9 @@ bool call_tries_again(struct call *call, bool outcome_unknown);
 uint64_t call_time_allowed(const struct call *call);
 /* Its deadline has come. */
 void call_expire(struct call *call);
+/* Whether a call cannot start because this node is stopping. A read of a held revision still can:
+ * it continues a response that is in flight. */
+bool call_is_too_late(const struct call *call);
 /* Refuses a call that has not started, because this node is stopping. */
 void call_refuse_stopping(struct call *call);
 /* The service goes down. */

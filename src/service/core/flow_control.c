@@ -192,16 +192,16 @@ static void resume_queues(struct list *queues, void (*dispatch)(struct call *cal
     while ((element = list_pop(&remaining))) {
         struct flow_queue *queue = container_of(element, struct flow_queue, link);
         struct call *call = container_of(queue->calls.next, struct call, link);
-        bool draining = call->service->draining;
+        bool too_late = call_is_too_late(call);
 
-        if (!draining && needs_reservation(call) && !try_reserve(call)) {
+        if (!too_late && needs_reservation(call) && !try_reserve(call)) {
             list_append(queues, element);
             continue;
         }
         list_append(&remaining, element);
         leave_queue(call);
         call->stage = &stage_routing;
-        (draining ? call_refuse_stopping : dispatch)(call);
+        (too_late ? call_refuse_stopping : dispatch)(call);
     }
 }
 
