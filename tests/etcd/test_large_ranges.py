@@ -85,7 +85,7 @@ def test_compacted_history_is_released_when_half_of_the_free_space_is_gone(make_
 
 @pytest.mark.parametrize("method", ["Range", "DeleteRange", "Txn"])
 def test_a_stopping_node_completes_a_response(make_cluster, connect, method):
-    node = make_cluster(1, ["StopTimeoutSec=10min", *PATIENT]).leader()
+    node = make_cluster(3, ["StopTimeoutSec=10min", *PATIENT]).leader()
     keys = fill(connect(node), b"big/", 200, VALUE)
     request = {
         "Range": prefix(b"big/"),
@@ -107,3 +107,13 @@ def test_a_client_that_does_not_read_delays_a_stop_only_until_the_timeout(make_c
     node.stop()
     with pytest.raises((http.client.IncompleteRead, ConnectionError)):
         response.read()
+
+
+def test_a_watcher_that_does_not_read_does_not_delay_a_stop(make_cluster, connect):
+    node = make_cluster(1, ["StopTimeoutSec=10min", *PATIENT]).leader()
+    watch = connect(node).stream("Watch", dict(create_request=prefix(b"big/")))
+    assert watch.receive().created
+    fill(connect(node), b"big/", 200, VALUE)
+    node.send_signal(signal.SIGTERM)
+    wait_until("the node has stopped", lambda: not node.is_running(), limit=90)  # a stall ends after 2 min
+    node.wait_for_clean_exit()
