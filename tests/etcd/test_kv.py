@@ -106,3 +106,16 @@ def test_pipelined_keep_alives_are_answered_in_order(etcd):
 def test_a_lease_expires(etcd):
     lease = etcd.call("LeaseGrant", TTL=1).ID
     wait_until("it is gone", lambda: etcd.call("LeaseTimeToLive", ID=lease).TTL == -1, interval=0.2)
+
+
+def test_a_follower_has_applied_a_compaction_when_it_responds(cluster, connect):
+    """It can get the leader's response before its own disk has the entry."""
+    client = connect(cluster.followers()[0])
+    for _ in range(100):
+        old = client.call("Put", key=b"compacted").header.revision
+        new = client.call("Put", key=b"compacted").header.revision
+        watch = client.stream("Watch")
+        client.call("Compact", revision=new)
+        watch.send(create_request=dict(key=b"compacted", start_revision=old))
+        assert watch.receive().created and watch.receive().compact_revision == new
+        watch.close()
