@@ -8,8 +8,8 @@ import pytest
 REPOSITORY = Path(__file__).resolve().parents[1]
 
 # The commit of each release, oldest first, and the protocol version that it speaks.
-RELEASES = {"ab75a3c": 1, "b138947": 3}
-OLDEST, *_, LATEST = RELEASES
+RELEASES = {"ab75a3c": 1, "b138947": 3, "25ad945d": 5}
+OLDEST, LAST_0_1, *_, LATEST = RELEASES
 EXIT_STATUS_NO_HISTORY = 77
 
 

@@ -146,7 +146,7 @@ enum {
     UNREACHED_MS = 30 * 1000,          /* until a node that could not be asked who it is is asked */
     UNREACHED_MAX_MS = 10 * 60 * 1000, /* again by itself; twice as long each time, up to this */
     PROTOCOL_MIN = 1,
-    PROTOCOL_MAX = 5,
+    PROTOCOL_MAX = 6,
     PROTOCOL_OF_TRANSACTIONS = 2, /* the first that knows them */
     PROTOCOL_OF_CONFIRMATIONS = 2,
     PROTOCOL_OF_NESTED_TRANSACTIONS = 5, /* and of chosen lease IDs and response limits */
@@ -156,6 +156,8 @@ enum {
     PROTOCOL_OF_MEMBER_RECORDS = 5, /* and of hashes */
     PROTOCOL_OF_HISTORY = 5,
     PROTOCOL_OF_LEASE_CHECKPOINTS = 4,
+    PROTOCOL_0_2 = 5, /* the newest that release 0.2.0 speaks */
+    PROTOCOL_0_3 = 6,
     FORMAT_VERSION = 1, /* of the data directory */
 };
 

@@ -18,7 +18,7 @@ static uint32_t protocol_of(struct bytes name) {
     case SHARED_CLOCK:
         return PROTOCOL_OF_LEASE_CHECKPOINTS;
     default:
-        return is_omitted(name) ? 0 : PROTOCOL_MAX;
+        return is_omitted(name) ? 0 : PROTOCOL_0_2;
     }
 }
 
@@ -28,7 +28,7 @@ static bool raise_protocol(void *data, struct bytes name, struct bytes content) 
     (void)content;
     if (*protocol < protocol_of(name))
         *protocol = protocol_of(name);
-    return *protocol < PROTOCOL_MAX;
+    return *protocol < PROTOCOL_0_2;
 }
 
 int kv_open_backup(struct snapshot **ret, struct state *state) {

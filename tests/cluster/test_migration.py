@@ -13,7 +13,7 @@ import pytest
 from client import Refused
 from cluster import RAFTKVD, Node, make_directory, run
 from protocol import raftkv
-from releases import LATEST, REPOSITORY, build_release
+from releases import LAST_0_1, REPOSITORY, build_release
 from small_disks import MIB, needs_mounts, own_disk
 from waiting import BUILD, LIMIT, wait_until
 from watching import Ended, Watch
@@ -23,7 +23,7 @@ EVERYTHING = [raftkv.KeyRange()]
 
 
 def released_daemon():
-    return build_release(LATEST) / "src/daemon/raftkvd"
+    return build_release(LAST_0_1) / "src/daemon/raftkvd"
 
 
 def puts(items):

@@ -9,7 +9,7 @@ from client import Refused
 from cluster import BUILD, RAFTKVCTL, RAFTKVD, run
 from google.protobuf.descriptor_pb2 import FileDescriptorSet
 from protocol import raftkv
-from releases import LATEST, OLDEST, RELEASES, REPOSITORY, build_release
+from releases import LAST_0_1, LATEST, OLDEST, RELEASES, REPOSITORY, build_release
 from waiting import PATIENT, SANITIZED, wait_until
 from watching import Watch, described
 from writers import Writers, assert_nothing_is_lost
@@ -210,7 +210,7 @@ def test_released_and_current_nodes_send_each_other_snapshots(make_cluster, rele
 
 
 def test_a_migrated_node_sends_its_history_with_its_state(released_cluster):
-    cluster = released_cluster(LATEST, 1, SHORT_LOG)
+    cluster = released_cluster(LAST_0_1, 1, SHORT_LOG)
     (first,) = cluster.nodes
     values = [b"watchable", b"readable", b"current"]
     revisions = [cluster.put(first, b"key", value).revision for value in values[:2]]
@@ -240,7 +240,7 @@ def test_no_option_reaches_a_node_that_would_ignore_it(released_cluster):
     current, latest = cluster.followers()
     cluster.put(leader, b"owner", b"alice")
     restart_as(current, RAFTKVD)
-    restart_as(latest, daemon_of(LATEST))
+    restart_as(latest, daemon_of(LAST_0_1))
     make_leader(cluster, leader)
     cluster.assert_serves()
     before = leader.contents()
@@ -263,7 +263,7 @@ def test_no_option_reaches_a_node_that_would_ignore_it(released_cluster):
 
 
 def test_the_options_that_the_latest_release_knows_are_sent_to_it(released_cluster):
-    (node,) = released_cluster(LATEST, 1).nodes
+    (node,) = released_cluster(LAST_0_1, 1).nodes
     statuses = [ctl(node, "put", "owner", "alice", "--if-absent").returncode for _ in range(2)]
     assert statuses == [0, 10 + raftkv.ERROR_CODE_COMPARE_FAILED]
     assert ctl(node, "list", "--count").stdout.strip() == "1"
@@ -271,7 +271,7 @@ def test_the_options_that_the_latest_release_knows_are_sent_to_it(released_clust
 
 
 def test_a_request_that_a_release_does_not_know_asks_for_an_upgrade(released_cluster):
-    cluster = released_cluster(LATEST)
+    cluster = released_cluster(LAST_0_1)
     leader, current = cluster.leader(), cluster.followers()[0]
     restart_as(current, RAFTKVD)
     make_leader(cluster, leader)
@@ -285,7 +285,7 @@ def test_a_request_that_a_release_does_not_know_asks_for_an_upgrade(released_clu
 
 
 def test_a_released_node_without_a_leader_still_gets_stale_reads_with_options(released_cluster):
-    cluster = released_cluster(LATEST, 2)
+    cluster = released_cluster(LAST_0_1, 2)
     leader, (follower,) = cluster.leader(), cluster.followers()
     cluster.put(leader, b"owner", b"alice")
     cluster.wait_until_all_are_equal()
@@ -341,7 +341,7 @@ def test_abidiff_finds_only_additions_to_the_library(directory):
 
 
 def test_a_mixed_cluster_bounds_its_history_and_reports_the_same_events(released_cluster):
-    cluster = released_cluster(LATEST, size=2)
+    cluster = released_cluster(LAST_0_1, size=2)
     old, new = cluster.nodes
     new.settings = (*new.settings, "[Raft]", "HistoryBytes=1M")
     new.write_configuration()

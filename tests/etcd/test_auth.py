@@ -6,7 +6,7 @@ from admin_client import READ, READWRITE, WRITE, etcdctl, fast_password
 from cluster import RAFTKVD
 from documents import blocks, commands, section
 from etcd_client import EtcdError, Json, error_of, prefix
-from releases import LATEST, build_release
+from releases import LAST_0_1, build_release
 from secured import says
 from waiting import PATIENT, wait_until
 
@@ -175,7 +175,7 @@ def test_a_client_certificate_names_the_user(secured):
 
 def test_logins_and_the_member_list_work_during_an_upgrade(make_cluster, connect):
     cluster = make_cluster(0, PATIENT)
-    cluster.program = build_release(LATEST) / "src/daemon/raftkvd"
+    cluster.program = build_release(LAST_0_1) / "src/daemon/raftkvd"
     old, new = cluster.start(2).nodes
     with old.client() as client:
         client.call("set_user", user=dict(name="alice", roles=["admin"]), password=PASSWORD)

@@ -3,7 +3,7 @@
 import pytest
 from cluster import RAFTKVD
 from etcd_client import error_of, fill, prefix
-from releases import LATEST, build_release
+from releases import LAST_0_1, build_release
 from waiting import PATIENT, wait_until
 from writers import Writers
 
@@ -81,7 +81,7 @@ def test_a_waiting_lock_is_answered_when_its_node_stops(make_cluster, connect, t
 @pytest.mark.parametrize("new_leads", [False, True])
 def test_plain_calls_work_beside_an_earlier_release(make_cluster, connect, new_leads):
     cluster = make_cluster(0, PATIENT)
-    cluster.program = build_release(LATEST) / "src/daemon/raftkvd"
+    cluster.program = build_release(LAST_0_1) / "src/daemon/raftkvd"
     cluster.start(1).program = RAFTKVD
     node = cluster.make_node()
     node.start()
@@ -113,7 +113,7 @@ def test_plain_calls_work_beside_an_earlier_release(make_cluster, connect, new_l
 
 def test_a_follower_that_is_behind_an_earlier_release_answers_reads_itself(make_cluster, connect):
     cluster = make_cluster(0, PATIENT)
-    cluster.program = build_release(LATEST) / "src/daemon/raftkvd"
+    cluster.program = build_release(LAST_0_1) / "src/daemon/raftkvd"
     cluster.start(2)
     cluster.program = RAFTKVD
     node = cluster.make_node()
