@@ -5,6 +5,8 @@
 /* The most severe first. docs/guide/monitoring.md describes them. */
 enum alarm {
     ALARM_DATA_DIFFERS,
+    ALARM_FILE_DAMAGED,
+    ALARM_DISK_SLOW,
     ALARM_NO_SPACE,
     ALARM_CERTIFICATE_ENDS,
     ALARM_NO_SPACE_FOR_SNAPSHOT,
