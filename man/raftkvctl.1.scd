@@ -397,7 +397,7 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	Shows each member's role, state, term and revision, how many log entries it lags behind, and whether it responds. A second
 	table shows snapshot transfers in progress.
 
-	On a terminal, or once the history has been compacted, a line shows its first revision, age and size. In JSON, these are
+	On a terminal, a line shows the first revision, age and size of the history. In JSON, these are
 	_compacted\_revision_, _history\_milliseconds_ and _history\_bytes_. They are 0 for a member of an earlier release and,
 	with *--bus*=, for all members but the one that is asked.
 

@@ -5,6 +5,7 @@ import json
 import pytest
 from client import Refused
 from cluster import RAFTKVCTL, run
+from terminal import Terminal
 from waiting import wait_until
 from watching import Ended, Watch, described
 
@@ -35,7 +36,9 @@ def test_the_commands_show_and_cut_the_history(cluster, ctl):
 
     assert ctl("compact", last).stdout == f"compacted to revision {last}\n"
     assert len(ctl("history", "shown").stdout.splitlines()) == 2
-    assert f"History: from revision {last}," in ctl("status").stdout
+    assert len(ctl("status").stdout.splitlines()) == 1 + len(cluster.nodes)
+    with Terminal(RAFTKVCTL, f"--endpoints={cluster.leader().client_address}", "status") as terminal:
+        assert f"History: from revision {last}," in terminal.wait()
     assert f"compact {last}." in cluster.leader().said()
     assert [ctl("compact", revision).returncode for revision in (last, 1 << 60, 0, "x")] == [21, 11, 2, 2]
 

@@ -9,5 +9,5 @@ void output_history_page(struct output_list *list, const Raftkv__V1__HistoryResp
                          bool is_last);
 /* JSON: {"revision", "compacted_revision"} */
 void output_compact(const struct output *output, const Raftkv__V1__CompactResponse *response);
-/* The line of status that says how far back a member's history reaches. */
+/* The line of status that says how far back the history of a member reaches. Terminal only. */
 void output_history_reach(const struct output *output, const Raftkv__V1__MemberStatus *member);
