@@ -229,8 +229,11 @@ unless it is a number.
 	reported and the watch continues.
 
 	A signal that ends the watch is passed on to the command and all its descendants, and *raftkvctl* waits for the command to
-	exit. If *raftkvctl* is killed, so are they. Processes that the command leaves in the background run until the watch ends.
-	They then get SIGTERM, and SIGKILL 2 s later.
+	exit. If *raftkvctl* is killed, so are they. Processes that the command leaves in the background when it exits normally
+	keep running, even after the watch ends. The command's process group is chosen as for *lock*.
+
+	*--kill-descendants*
+		When the command exits, kill all processes that it left running.
 
 	*--prefix*=_PREFIX_
 		Watch all keys that start with this prefix. An empty prefix selects every key.
@@ -349,16 +352,24 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	stopped with SIGSTOP. If the holder's key is deleted or its lease is revoked, the command is killed immediately. In all these
 	cases the exit status is 4. If *raftkvctl* is killed, so is the command, and the lock is free when the lease expires.
 
-	These signals reach all descendants of the command, whatever their process group or session. Descendants that are still running
-	when the command exits are killed before the lock is released; if *raftkvctl* received a signal, they first get 2 s to exit.
-	A helper process named *raftkv-job* tracks the descendants through _/proc_. It cannot kill processes of another user, such as
-	those started by *sudo*(8).
+	These signals reach all descendants of the command, whatever their process group or session. A helper process named
+	*raftkv-job* tracks them through _/proc_. It cannot kill processes of another user, such as those started by *sudo*(8).
+
+	When the command exits, the descendants in its process group are killed before the lock is released. Those that have left the
+	group, such as a daemon started with *setsid*(1), keep running. If *raftkvctl* received one of the four signals below, or a
+	signal killed the command, all descendants get 2 s to exit and are then killed. The exception is a SIGTERM that was not sent
+	through *raftkvctl*, as by *kill 0*: descendants in a session of their own survive that.
 
 	SIGTERM, SIGINT, SIGHUP and SIGQUIT are passed on to all descendants. SIGUSR1 and SIGUSR2 are passed on to the command, and to
-	its descendants in the process group of *raftkvctl*. Prompts, pagers, Ctrl-C and *nohup*(1) work as with *flock*(1). A command
-	that is suspended with Ctrl-Z keeps the lock. A suspended waiter lets the others go first.
+	the descendants in its process group. A suspended waiter lets the others go first.
 
-	As with *flock*(1), *kill 0* in the command also signals the calling script. To avoid that, start the command with *setsid*(1).
+	Without a terminal, the command runs in a new process group, so *kill 0* in it does not reach the calling script. That includes
+	a background job whose standard streams are all redirected. With a terminal, it stays in the group of *raftkvctl*, so that
+	prompts, pagers and Ctrl-C work as with *flock*(1); start it with *setsid*(1) to confine *kill 0*. A command that is suspended
+	with Ctrl-Z keeps the lock.
+
+	*--kill-descendants*
+		When the command exits, kill all processes that it left running, daemons included.
 
 	*--ttl*=_SECONDS_
 		Time to live of the lease: how long others must wait after the holder's machine fails. The default is 10 s. Below 5 s, a
@@ -378,6 +389,7 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 		The value that the candidate publishes, such as its address.
 
 	*--ttl*=_SECONDS_
+	*--kill-descendants*
 		As for *lock*.
 
 	*--nonblock*

@@ -1,4 +1,4 @@
-"""The commands that raftkvctl lock and watch run: their descendants, signals and terminal."""
+"""The commands that raftkvctl lock, elect and watch run: their descendants, signals and terminal."""
 
 import os
 import pty
@@ -7,7 +7,7 @@ from pathlib import Path
 from signal import SIGCONT, SIGHUP, SIGINT, SIGKILL, SIGSTOP, SIGTERM
 
 import pytest
-from cluster import RAFTKVCTL
+from cluster import RAFTKVCTL, run
 from test_locks import Program, ctl, endpoints, waits_for
 from waiting import wait_until
 
@@ -39,7 +39,12 @@ def watch(cluster, tmp_path):
     return [RAFTKVCTL, endpoints(cluster), "watch", tmp_path.name, f"--from-revision={revision}", "--"]
 
 
-@pytest.fixture(params=["lock", "watch"])
+@pytest.fixture
+def elect(cluster, tmp_path):
+    return [RAFTKVCTL, endpoints(cluster), "elect", tmp_path.name, "--value=v", "--ttl=60", "--"]
+
+
+@pytest.fixture(params=["lock", "elect", "watch"])
 def either(request):
     return request.getfixturevalue(request.param)
 
@@ -61,21 +66,70 @@ def test_a_child_that_raftkvctl_has_inherited_is_left_alone(lock, tmp_path):
         os.kill(inherited, SIGKILL)
 
 
-def test_background_processes_are_gone_when_the_lock_is_released(lock, tmp_path):
-    with Program(tmp_path, "job", *lock, "sh", "-c", f"{DAEMON} | head -n 1") as job:
-        assert job.wait() == 0 and "left running" in job.said()
-        assert state(job.said().split()[1]) == "X"
+def run_once(directory, words, script):
+    """Runs the script once, without a terminal, until raftkvctl exits. Returns the numbers it printed."""
+    with Program(directory, "job", "setsid", *words, "sh", "-c", f"echo $PPID; {script}") as job:
+        wait_for_state(int(job.lines(1)[0]), "X")
+        if "watch" in words:
+            job.end()
+        job.wait()
+        return [int(line) for line in job.said().splitlines()[1:] if line.isdigit()]
 
 
-def test_background_processes_run_until_the_watch_ends(cluster, watch, tmp_path):
-    ctl(cluster, "put", tmp_path.name, "again")
-    with Program(tmp_path, "job", *watch, "sh", "-c", f"{DAEMON} | head -n 1") as job:
-        (supervisor, first), (_, second) = (map(int, line.split()) for line in job.lines(2))
-        assert state(first) not in "XZ"
-        os.kill(first, SIGKILL)
-        wait_for_state(supervisor, "X")
-        assert job.end() == 0
-        wait_for_state(second, "XZ")
+def assert_survives(pid):
+    wait_for_state(pid, "SXZ")
+    assert state(pid) not in "XZ"
+    os.kill(pid, SIGKILL)
+
+
+def test_a_daemon_survives_the_command_although_it_detaches_only_afterwards(either, tmp_path):
+    detaches_late = "while [ -e /proc/$$ ]; do :; done; exec setsid sleep 600"
+    [daemon] = run_once(tmp_path, either, f"({detaches_late}) & echo $!; exit 3")
+    assert_survives(daemon)
+
+
+DETACHED = "echo $(setsid --fork sh -c 'echo $$; exec sleep 600 > /dev/null')"
+
+
+def test_an_option_kills_the_daemon(either, tmp_path):
+    [daemon] = run_once(tmp_path, [*either[:-1], "--kill-descendants", "--"], DETACHED)
+    assert state(daemon) == "X"
+
+
+def test_the_daemon_of_a_command_that_is_killed_is_killed_too(lock, tmp_path):
+    [daemon] = run_once(tmp_path, lock, f"{DETACHED}; kill -9 $$")
+    assert state(daemon) == "X"
+
+
+def test_the_rest_of_the_process_group_is_gone_when_the_lock_is_released(lock, tmp_path):
+    [helper] = run_once(tmp_path, lock, "sleep 600 & echo $!")
+    assert state(helper) == "X"
+
+
+def test_of_a_terminated_command_only_daemons_survive(lock, tmp_path):
+    in_other_group = "echo $(timeout 600 sh -c 'echo $$; exec sleep 600 > /dev/null' > fifo & head -n 1 fifo)"
+    os.mkfifo(tmp_path / "fifo")
+    daemon, helper = run_once(tmp_path, lock, f"trap 'kill 0' EXIT; {DETACHED}; {in_other_group}")
+    assert state(helper) == "X"
+    assert_survives(daemon)
+
+
+def test_a_lost_lock_kills_the_daemon(cluster, lock, tmp_path):
+    with Program(tmp_path, "job", *lock, "sh", "-c", f"{DETACHED}; sleep 600") as job:
+        daemon = int(job.lines(1)[0])
+        ctl(cluster, "delete", f"--prefix=locks/{tmp_path.name}/")
+        assert job.wait() == 4 and state(daemon) == "X"
+
+
+def test_kill_0_without_a_terminal_spares_the_calling_script(either, tmp_path):
+    script = ["sh", "-c", '"$@"; echo "went on after $?"', "sh"]
+    ends_the_watch = "kill $PPID" if "watch" in either else ":"
+    result = run("setsid", "--wait", *script, *either, "sh", "-c", f"trap '' TERM; kill 0; {ends_the_watch}")
+    assert (result.returncode, result.stdout) == (0, "went on after 0\n")
+
+
+def test_setsid_as_the_command_runs_under_the_lock(lock):
+    assert run("setsid", "--wait", *lock, "setsid", "sh", "-c", "exit 7").returncode == 7
 
 
 def test_orphans_do_not_stay_zombies(lock, tmp_path):
@@ -167,3 +221,9 @@ def test_ctrl_z_suspends_the_command_and_keeps_the_lock(cluster, lock, tmp_path)
         shell.type("\x1a", "Stopped")
         assert ctl(cluster, "lock", tmp_path.name, "--timeout=6", "--", "true").returncode == 5
         shell.type("fg\nit\n", "got it\r\n[0]")
+
+
+def test_kill_0_in_a_redirected_background_job_spares_the_calling_script(lock, tmp_path):
+    (tmp_path / "script").write_text("$LOCK sh -c 'kill 0'; exit 42")
+    with Shell(tmp_path, lock) as shell:
+        shell.type("sh script < /dev/null > /dev/null 2>&1 & wait $!\n", "[42]")

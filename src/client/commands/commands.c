@@ -68,7 +68,7 @@ const struct command commands[] = {
      "and RAFTKV_REVISION in its environment and the value on its standard input.",
      OPTION_BIT(OPTION_PREFIX) | OPTION_BIT(OPTION_FROM) | OPTION_BIT(OPTION_TO) |
          OPTION_BIT(OPTION_FROM_REVISION) | OPTION_BIT(OPTION_PREVIOUS) |
-         OPTION_BIT(OPTION_KEYS_ONLY),
+         OPTION_BIT(OPTION_KEYS_ONLY) | OPTION_BIT(OPTION_KILL_DESCENDANTS),
      0, INT_MAX, run_watch},
     {"history", "KEY", "Show the versions of a key",
      "Lists the puts and deletes of the key that the history still has, newest first.",
@@ -116,17 +116,17 @@ const struct command commands[] = {
      "Acquires the lock NAME, runs the command, and exits with the command's status. Waits "
      "indefinitely unless --timeout or --nonblock is given; the exit status is 5 if it gives up. "
      "If the lock is lost, the command and all its descendants are terminated, "
-     "and the exit status is 4.\n\n"
+     "and the exit status is 4. A daemon that the command starts survives its normal exit.\n\n"
      "The command's environment contains RAFTKV_LOCK_NAME, RAFTKV_LOCK_KEY and RAFTKV_LOCK_TOKEN, "
      "a fencing token that increases with each new holder. \"raftkvctl list locks/NAME/\" shows "
      "the holder and the waiters.",
-     OPTION_BIT(OPTION_TTL) | OPTION_BIT(OPTION_NONBLOCK), 1, INT_MAX, run_lock},
+     OPTION_BIT(OPTION_TTL) | OPTION_BIT(OPTION_NONBLOCK) | OPTION_BIT(OPTION_KILL_DESCENDANTS), 1, INT_MAX, run_lock},
     {"elect", "NAME [-- COMMAND...]", "Take part in an election, or show its winner",
      "With --value, waits until it is elected and then runs the command as lock does. Without a "
      "command, it stays elected until it receives a signal. --show and --follow observe the "
      "election without taking part.",
      OPTION_BIT(OPTION_VALUE) | OPTION_BIT(OPTION_TTL) | OPTION_BIT(OPTION_NONBLOCK) |
-         OPTION_BIT(OPTION_SHOW) | OPTION_BIT(OPTION_FOLLOW),
+         OPTION_BIT(OPTION_KILL_DESCENDANTS) | OPTION_BIT(OPTION_SHOW) | OPTION_BIT(OPTION_FOLLOW),
      1, INT_MAX, run_elect},
     {"status", "", "Show the state of every member",
      "Shows each member's role, state, term and revision, how far it lags behind the highest "

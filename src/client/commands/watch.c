@@ -124,6 +124,7 @@ int run_watch(struct session *session, const struct arguments *arguments) {
                     .output = session->output,
                     .keys_only = arguments->keys_only,
                     .previous = arguments->previous,
+                    .kill_descendants = arguments->kill_descendants,
                     .errors = session->errors},
     };
     struct follow follow = {

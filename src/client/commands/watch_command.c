@@ -99,18 +99,16 @@ static void report_failed(const struct run *run, int status) {
     fflush(command->errors);
 }
 
-/* Processes that the command left in the background may run until the watch ends. */
-static void wait_in_background(struct job *job) {
-    job_detach(job);
-    while (job->has_children && !job_front_is_gone(job))
-        job_wait(job, -1, LOOP_NEVER);
-    job_terminate(job);
+static void wait_for_descendants(struct job *job) {
+    uint64_t until = loop_now() + JOB_GRACE_MS;
+
+    while (job->has_children && loop_now() < until)
+        job_wait(job, -1, until);
 }
 
 /* Returns 0, or the errno with which the command could not be started. */
 static int supervise(struct job *job, void *data) {
     const struct run *run = data;
-    uint64_t until;
     int r;
 
     signal(SIGPIPE, SIG_DFL);
@@ -121,10 +119,10 @@ static int supervise(struct job *job, void *data) {
         job_wait(job, -1, LOOP_NEVER);
     if (job->command == 0) {
         report_failed(run, job->wait_status);
-        if (job->has_children && !job_signal_is_ending(job->received))
-            wait_in_background(job);
-        for (until = loop_now() + JOB_GRACE_MS; job->has_children && loop_now() < until;)
-            job_wait(job, -1, until);
+        if (job_was_interrupted(job))
+            wait_for_descendants(job);
+        else if (!run->command->kill_descendants)
+            return 0;
     }
     job_kill(job);
     return 0;

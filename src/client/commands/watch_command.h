@@ -8,7 +8,7 @@
 struct watch_command {
     char **words;         /* ends with NULL */
     struct output output; /* how an event is written as JSON to its standard input */
-    bool keys_only, previous;
+    bool keys_only, previous, kill_descendants;
     int signals;   /* a signalfd with SIGINT and SIGTERM, which are blocked here */
     sigset_t mask; /* of the command */
     FILE *errors;

@@ -31,20 +31,20 @@ _raftkvctl() {
         [clients]='--limit='
         [delete]='--if-revision= --previous --prefix= --from= --to='
         [demote-voter]='--expected-index= --force'
-        [elect]='--value= --ttl= --nonblock --show --follow'
+        [elect]='--value= --ttl= --nonblock --kill-descendants --show --follow'
         [get]='--raw --stale --min-revision= --revision= --consistent --prefix= --from= --to= --reverse --limit= --keys-only --count'
         [health]='--strict'
         [history]='--limit= --revision= --keys-only --stale'
         [import]='--prefix= --skip='
         [list]='--stale --min-revision= --revision= --consistent --from= --to= --reverse --limit= --keys-only --count'
-        [lock]='--ttl= --nonblock'
+        [lock]='--ttl= --nonblock --kill-descendants'
         [members]='--stale --pending'
         [put]='--file= --if-absent --if-revision= --if-value= --previous --lease='
         [remove-server]='--expected-index= --force'
         [txn]='--file='
         [usage]='--depth= --separator= --limit= --stale'
         [user]='--account= --file='
-        [watch]='--prefix= --from= --to= --from-revision= --previous --keys-only'
+        [watch]='--prefix= --from= --to= --from-revision= --previous --keys-only --kill-descendants'
     )
     local current=${COMP_WORDS[COMP_CWORD]} command= positional=0 word i words
 

@@ -111,5 +111,7 @@ int option_rules_check(const struct arguments *arguments, FILE *errors) {
     for (size_t i = 0; i < sizeof unused / sizeof *unused; i++)
         if (check_unused(&unused[i], arguments, given, errors) < 0)
             return -EINVAL;
+    if (arguments->command_at == arguments->positional_count)
+        return report(errors, given & BIT(KILL_DESCENDANTS), WARN, "no COMMAND to run");
     return 0;
 }

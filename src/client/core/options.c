@@ -91,6 +91,9 @@ static const struct command_option descriptions[OPTION_COUNT] = {
     [OPTION_TTL] = {"ttl", "SECONDS", .help = "Time to live of the holder's lease (default: 10)",
                     .repeat = REPEAT_OVERRIDES},
     [OPTION_NONBLOCK] = {"nonblock", NULL, .help = "Exit with status 5 instead of waiting"},
+    [OPTION_KILL_DESCENDANTS] = {"kill-descendants", NULL,
+                                 .help = "When the command exits, kill all that it left running",
+                                 .exact = true},
     [OPTION_VALUE] = {"value", "VALUE", .help = "Run as a candidate that publishes this value",
                       .repeat = REPEAT_OVERRIDES},
     [OPTION_SHOW] = {"show", NULL, .help = "Print the value of the elected candidate"},
@@ -401,6 +404,9 @@ static int take_option(struct arguments *arguments, enum option_id id, const cha
         return 0;
     case OPTION_NONBLOCK:
         arguments->nonblock = true;
+        return 0;
+    case OPTION_KILL_DESCENDANTS:
+        arguments->kill_descendants = true;
         return 0;
     case OPTION_FOLLOW:
         arguments->follow = true;

@@ -49,6 +49,7 @@ enum option_id {
     OPTION_LEASE,
     OPTION_TTL,
     OPTION_NONBLOCK,
+    OPTION_KILL_DESCENDANTS,
     OPTION_VALUE,
     OPTION_SHOW,
     OPTION_FOLLOW,
@@ -114,7 +115,7 @@ struct arguments {
     uint64_t lease;         /* 0: none */
     uint64_t ttl_ms;
     const char *value; /* of a candidate; NULL: not given */
-    bool nonblock, show, follow;
+    bool nonblock, kill_descendants, show, follow;
     char *addresses; /* of a certificate, all that were given, with commas; NULL: none */
     const char *authority, *directory;
     const char *cacert, *cert, *key; /* files for TLS to etcd */

@@ -9,14 +9,14 @@
 #include "base/cleanup.h"
 
 /* Fields of proc_pid_stat(5). */
-enum { STAT_PARENT = 4, STAT_GROUP = 5, STAT_THREADS = 20, STAT_START = 22 };
+enum { STAT_PARENT = 4, STAT_GROUP = 5, STAT_SESSION = 6, STAT_THREADS = 20, STAT_START = 22 };
 
 enum { KILL_PAUSE_MAX_MS = 128 };
 
 struct process {
-    pid_t pid, parent, group;
+    pid_t pid, parent, group, session;
     uint64_t start; /* clock ticks since boot */
-    bool stopped, dead;
+    bool busy, stopped, dead;
 };
 
 static bool process_read(pid_t pid, struct process *ret) {
@@ -38,7 +38,9 @@ static bool process_read(pid_t pid, struct process *ret) {
         .pid = pid,
         .parent = (pid_t)fields[STAT_PARENT],
         .group = (pid_t)fields[STAT_GROUP],
+        .session = (pid_t)fields[STAT_SESSION],
         .start = (uint64_t)fields[STAT_START],
+        .busy = state == 'R' || state == 'D',
         .stopped = state == 'T',
         .dead = state == 'Z' && fields[STAT_THREADS] <= 1, /* threads can outlive the first one */
     };
@@ -102,6 +104,8 @@ static size_t gather_children(struct process *list, size_t count, size_t found, 
 static bool is_selected(const struct descendants *which, const struct process *process) {
     return !process->dead && process->pid != which->except_process &&
            (which->only_group == 0 || process->group == which->only_group) &&
+           (which->only_session == 0 || process->session == which->only_session) &&
+           (!which->only_busy || process->busy) &&
            (which->except_group == 0 || process->group != which->except_group);
 }
 

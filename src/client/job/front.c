@@ -1,13 +1,16 @@
 /* The process that the shell sees: it relays signals, takes part in job control, and cleans up if
  * the supervisor cannot. */
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/wait.h>
+#include <termios.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "client/job/descendants.h"
 #include "client/job/job.h"
 #include "library/loop.h"
@@ -65,11 +68,11 @@ static void take_signals(struct job *job, pid_t supervisor) {
     }
 }
 
-/* Returns the supervisor's wait status, or 0 when it has detached. */
+/* Returns the supervisor's wait status. */
 static int wait_for_supervisor(struct job *job, pid_t supervisor) {
     struct pollfd entry = {.fd = job->signals, .events = POLLIN};
 
-    while (!job->shared->detached) {
+    for (;;) {
         uint64_t now = loop_now(), deadline = job->shared->deadline;
         pid_t child;
         int status;
@@ -84,7 +87,6 @@ static int wait_for_supervisor(struct job *job, pid_t supervisor) {
             if (child == supervisor)
                 return status;
     }
-    return 0;
 }
 
 /* An interactive shell that was killed has not given the terminal back. */
@@ -120,12 +122,25 @@ static int fork_and_wait(struct job *job, int (*supervise)(struct job *job, void
     return job_exit_status(status);
 }
 
+/* A background job whose standard streams are all redirected, as by nohup(1), has no use for its
+ * controlling terminal. In the foreground it may still prompt through /dev/tty. */
+static bool has_terminal(void) {
+    _cleanup_close_ int terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+
+    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
+        if (tcgetsid(fd) == getsid(0))
+            return true;
+    return terminal >= 0 && tcgetpgrp(terminal) == getpgrp();
+}
+
 int job_run(struct job *job, int (*supervise)(struct job *job, void *data), void *data) {
     sigset_t signals, before;
     int r;
 
     job->front = getpid();
     job->group = getpgrp();
+    job->session = getsid(0);
+    job->has_terminal = has_terminal();
     job->shared =
         mmap(NULL, sizeof *job->shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (job->shared == MAP_FAILED)
@@ -140,7 +155,7 @@ int job_run(struct job *job, int (*supervise)(struct job *job, void *data), void
 
     r = job->signals < 0 ? -errno : fork_and_wait(job, supervise, data);
 
-    signal(SIGCHLD, SIG_IGN); /* detached supervisors must not become zombies */
+    signal(SIGCHLD, SIG_IGN); /* processes that the command left must not become zombies */
     while (waitpid(-1, NULL, WNOHANG) > 0)
         continue;
     if (job->signals >= 0)

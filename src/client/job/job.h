@@ -1,16 +1,18 @@
 /*
- * job: runs a command so that none of its descendants outlives raftkvctl. It knows nothing of locks
- * or watches. May use base and the library's clock.
+ * job: runs a command so that it can be stopped together with all its descendants, even if
+ * raftkvctl is killed. It knows nothing of locks or watches. May use base and the library's clock.
  *
  *   front             the process that the user started (front.c)
  *     supervisor      runs the caller's function (supervisor.c)
- *       command       in the front's process group, so the terminal treats both alike
+ *       command       with a terminal in the front's process group, so that the terminal treats
+ *                     both alike; otherwise in a new one, so that "kill 0" spares the caller
  *
  * 1. The front forks the supervisor and relays signals to it.
  * 2. The supervisor forks the command and then starts a session of its own, where a signal to the
  *    whole process group cannot stop or kill it.
  * 3. It is a subreaper, so whatever the command starts remains its descendant.
  * 4. If either the front or the supervisor is killed, the other one kills those descendants.
+ * 5. Descendants that are left when the supervisor returns keep running.
  *
  * Times are those of loop_now().
  */
@@ -35,7 +37,6 @@ enum {
 struct job_shared {
     _Atomic uint64_t deadline;
     _Atomic bool suspended; /* the front is stopped by job control, together with the command */
-    _Atomic bool detached;
 };
 
 struct job {
@@ -45,12 +46,14 @@ struct job {
 
     int received; /* the last signal that was relayed, or 0; an ending one is not replaced by others
                    */
-    pid_t front, group;
+    pid_t front, group, session; /* the front, its process group and its session */
+    bool has_terminal;
     struct job_shared *shared;
     int signals; /* a signalfd */
 
     /* In the supervisor. */
-    pid_t command;   /* 0: not running */
+    pid_t command; /* 0: not running */
+    pid_t command_group;
     int wait_status; /* once it has exited */
     bool has_children;
 };
@@ -64,8 +67,8 @@ int job_exit_status(int wait_status);
 
 /* ---- in the front ---- */
 
-/* Runs the function in a new supervisor and returns its result, an exit status. Returns 0 early
- * when it calls job_detach(), and a negative errno when there can be no supervisor. */
+/* Runs the function in a new supervisor and returns its result, an exit status. Returns
+ * a negative errno when there can be no supervisor. */
 int job_run(struct job *job, int (*supervise)(struct job *job, void *data), void *data);
 
 /* ---- in the supervisor ---- */
@@ -85,6 +88,10 @@ void job_set_deadline(struct job *job, uint64_t deadline);
 void job_terminate(const struct job *job);
 /* Kills all descendants and waits for them. Warns if some cannot be killed. */
 void job_kill(struct job *job);
-/* Lets job_run() return while the supervisor stays. Closes the descriptors that it has inherited,
- * except the standard ones. */
-void job_detach(struct job *job);
+/* After the command has exited: whether a signal cut its work short. A SIGTERM that raftkvctl did
+ * not pass on does not count, because that is how a script with "trap 'kill 0' EXIT" ends. */
+bool job_was_interrupted(const struct job *job);
+/* After the command has exited: kills what it left in its process group or, if a signal ended it,
+ * in its session. Processes that are just starting get until `until` to leave. The rest, such as
+ * daemons, is no longer part of the job. */
+void job_release_daemons(struct job *job, uint64_t until);

@@ -11,6 +11,8 @@
 #include "client/job/job.h"
 #include "library/loop.h"
 
+enum { SETTLE_PAUSE_MS = 10 };
+
 int job_exit_status(int wait_status) {
     return WIFSIGNALED(wait_status) ? 128 + WTERMSIG(wait_status) : WEXITSTATUS(wait_status);
 }
@@ -43,13 +45,6 @@ void job_set_deadline(struct job *job, uint64_t deadline) {
         signal_front(job, SIGCHLD);
 }
 
-void job_detach(struct job *job) {
-    job->signals = dup2(job->signals, STDERR_FILENO + 1);
-    closefrom(STDERR_FILENO + 2);
-    job->shared->detached = true;
-    signal_front(job, SIGCHLD);
-}
-
 /* ---- starting the command ---- */
 
 /* Returns an errno. */
@@ -64,6 +59,40 @@ static int execute(const struct job *job, char **words, int input, int channel) 
     sigprocmask(SIG_SETMASK, &job->mask, NULL);
     execvp(words[0], words);
     return errno;
+}
+
+/*
+ * Moves the child into a new process group, and returns that or a negative errno. The child must
+ * not lead the group: setsid(2) would fail in it, and setsid(1) would fork and exit at once. So
+ * another process lends its id, which stays valid as long as the group has members.
+ */
+static pid_t move_to_new_group(pid_t child) {
+    pid_t leader = fork();
+    siginfo_t info;
+    int r;
+
+    if (leader < 0)
+        return -errno;
+    if (leader == 0)
+        _exit(setpgid(0, 0));
+    waitid(P_PID, (id_t)leader, &info, WEXITED | WNOWAIT);
+    r = setpgid(child, leader) < 0 ? -errno : leader;
+    waitpid(leader, NULL, 0);
+    return r;
+}
+
+/* Lets the child execute the command. Returns 0 or an errno. */
+static int launch(struct job *job, pid_t child, int channel) {
+    int error = 0;
+
+    job->command_group = job->has_terminal ? job->group : move_to_new_group(child);
+    if (job->command_group < 0)
+        return -job->command_group;
+    /* A process group of its own would not do: a parent in the same session keeps the kernel from
+     * treating the command's group as orphaned. */
+    setsid();
+    send(channel, "", 1, MSG_NOSIGNAL);
+    return read(channel, &error, sizeof error) > 0 ? error : 0;
 }
 
 int job_start(struct job *job, char **words, int input) {
@@ -82,15 +111,11 @@ int job_start(struct job *job, char **words, int input) {
     if (child < 0)
         error = errno;
     close(ends[1]);
-    if (child > 0) {
-        /* A process group of its own would not do: a parent in the same session keeps the kernel
-         * from treating the command's group as orphaned. */
-        setsid();
-        send(ends[0], "", 1, MSG_NOSIGNAL);
-        if (read(ends[0], &error, sizeof error) > 0)
-            waitpid(child, NULL, 0);
-    }
+    if (child > 0)
+        error = launch(job, child, ends[0]);
     close(ends[0]);
+    if (child > 0 && error)
+        waitpid(child, NULL, 0);
     if (error)
         return -error;
     job->command = child;
@@ -116,7 +141,7 @@ static void pass_on(const struct job *job, int number, bool sent_to_group) {
 
     /* SIGUSR1 and SIGUSR2 would kill helpers that do not expect them. */
     if (!job_signal_is_ending(number)) {
-        deliver(job, (struct descendants){.only_group = job->group}, number);
+        deliver(job, (struct descendants){.only_group = job->command_group}, number);
         return;
     }
     deliver(job, which, number);
@@ -187,4 +212,40 @@ void job_kill(struct job *job) {
     if (job->has_children)
         fprintf(job->errors, "raftkvctl: warning: cannot kill all processes of the command: %s.\n",
                 descendants_are_visible() ? "some belong to another user" : "/proc is not mounted");
+}
+
+/* ---- after the command has exited ---- */
+
+bool job_was_interrupted(const struct job *job) {
+    /* Ctrl-C can end the command before the front has relayed it. */
+    return job_signal_is_ending(job->received) ||
+           (WIFSIGNALED(job->wait_status) && WTERMSIG(job->wait_status) != SIGTERM);
+}
+
+/* A daemon usually calls setsid() only after its parent has exited. */
+static void wait_until_idle(struct descendants which, uint64_t until) {
+    which.only_busy = true;
+    /* One pass can miss the moment at which a process wakes another. */
+    for (int idle = 0; idle < 2 && loop_now() < until;) {
+        idle = descendants_signal(which, 0) > 0 ? 0 : idle + 1;
+        poll(NULL, 0, SETTLE_PAUSE_MS);
+    }
+}
+
+void job_release_daemons(struct job *job, uint64_t until) {
+    struct descendants rest = {.root = getpid()};
+
+    if (!job->has_children || !descendants_are_visible()) {
+        job_kill(job); /* for its warning */
+        return;
+    }
+    if (WIFSIGNALED(job->wait_status))
+        rest.only_session = job->session;
+    else
+        rest.only_group = job->command_group;
+    wait_until_idle(rest, until);
+    descendants_kill(rest);
+    reap(job);
+    job->has_children = false;
+    job_set_deadline(job, LOOP_NEVER);
 }

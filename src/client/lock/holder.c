@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/limits.h"
@@ -19,6 +18,7 @@ enum {
     OUTAGE_MS = 20000,   /* that a waiter outlasts, as raftkvctl(1) says */
     RECONNECT_MS = 1500, /* until the library notices that a node is back */
     CHECK_MS = 500,      /* for conditions that raise no event */
+    DETACH_MS = 1000,    /* for a daemon to leave the command's process group */
 };
 
 struct holder {
@@ -211,16 +211,13 @@ static int lose(struct holder *holder, const char *why) {
 /* After the command has exited. */
 static int finish(const struct holder *holder) {
     struct job *job = holder->job;
-    const struct descendants daemons = {.root = getpid(), .except_group = job->group};
 
-    /* Ctrl-C can end the command before the front has relayed it. */
-    if (job_signal_is_ending(job->received) || WIFSIGNALED(job->wait_status))
+    if (job_was_interrupted(job))
         end_processes(holder, loop_now() + JOB_GRACE_MS);
-    else if (job->has_children && descendants_signal(daemons, 0) > 0)
-        fprintf(job->errors,
-                "raftkvctl: warning: killing the background processes that %s left running.\n",
-                holder->claim.words[0]);
-    job_kill(job);
+    else if (holder->session->arguments->kill_descendants)
+        job_kill(job);
+    else
+        job_release_daemons(job, earlier(loop_now() + DETACH_MS, lease_time(holder, 4)));
     return job_exit_status(job->wait_status);
 }
 
