@@ -41,6 +41,8 @@ enum {
     BACKUP_VERSION_MAX = 63, /* characters of the software's version */
 };
 
+/* A backup's index and term are below this, so that a restored cluster cannot exhaust them. */
+#define BACKUP_NUMBER_LIMIT (UINT64_C(1) << 61)
 #define BACKUP_TAKEN_MAX UINT64_C(253402300799) /* the end of the year 9999 */
 
 struct backup_header {

@@ -118,6 +118,9 @@ int backup_header_decode(struct backup_header *ret, const void *data, size_t siz
     message = (const Raftkv__V1__BackupHeader *)base;
     if (!message->snapshot)
         r = bad_header(failure, "the snapshot header is missing.");
+    else if (message->snapshot->index >= BACKUP_NUMBER_LIMIT ||
+             message->snapshot->term >= BACKUP_NUMBER_LIMIT)
+        r = bad_header(failure, "the index or term is too high; both must be below 2^61.");
     else if (strlen(message->version) > BACKUP_VERSION_MAX)
         r = bad_header(failure, "the version string is too long.");
     else if (message->taken > BACKUP_TAKEN_MAX)

@@ -109,7 +109,8 @@ static int check_record(const Raftkv__V1__SnapshotChunk *message,
     if (item->value.len > VALUE_SIZE_MAX)
         return bad(failure, "A record's value is too large.");
     if (item->create_revision == 0 || item->create_revision > item->modify_revision ||
-        item->modify_revision > message->index || item->version == 0)
+        item->modify_revision > message->index || item->version == 0 ||
+        item->version > INT64_MAX)
         return bad(failure, "A record has an invalid revision or version.");
     /* Since then, clients can choose the ID of a lease. */
     if (item->lease >= item->modify_revision && message->protocol < PROTOCOL_OF_HISTORY)

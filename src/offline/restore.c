@@ -6,8 +6,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "raft/codec.h"
-
 /* The backup is read twice: to check it, and to take it. */
 struct reading {
     offline_progress progress;
@@ -52,12 +50,8 @@ static int check_backup(int backup, struct reading *reading, struct failure *fai
     if (r != 0)
         return r;
     reading->before = reading->size;
-    if (summary.header.snapshot.index >= CODEC_NUMBER_LIMIT / 2 ||
-        summary.header.snapshot.term >= CODEC_NUMBER_LIMIT / 2)
-        r = failure_set(failure, ERROR_INVALID_ARGUMENT,
-                        "The index or term of the backup is too high; both must be below 2^61.");
     backup_summary_deinit(&summary);
-    return r;
+    return 0;
 }
 
 static int fill(int backup, struct reading *reading, struct directory *directory,

@@ -95,7 +95,8 @@ static bool make_file(struct input *input, struct buffer *file) {
     check(whole == writer.reader.complete);
     backup_writer_deinit(&writer);
     /* The writer leaves it to the reader whether a header makes sense. */
-    return whole && header.snapshot.term > 0 &&
+    return whole && header.snapshot.term > 0 && header.snapshot.term < BACKUP_NUMBER_LIMIT &&
+           header.snapshot.index < BACKUP_NUMBER_LIMIT &&
            header.snapshot.configuration_index <= header.snapshot.index &&
            (header.snapshot.configuration_index == 0) == (header.snapshot.configuration_size == 0);
 }

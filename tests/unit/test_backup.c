@@ -152,6 +152,20 @@ static void the_failure_names_the_place(void **fixture) {
     state_close(state);
 }
 
+static void an_index_that_cannot_be_restored_fails_the_check(void **fixture) {
+    const struct backup_header header = {.snapshot = {.index = BACKUP_NUMBER_LIMIT, .term = 1}};
+    struct buffer file = BUFFER_NULL;
+    struct backup_writer writer;
+    struct failure failure;
+
+    (void)fixture;
+    backup_writer_begin(&writer, &header, &file);
+    assert_int_equal(check_bytes(file.data, file.size, &failure), ERROR_INVALID_ARGUMENT);
+    assert_non_null(strstr(failure.message, "below 2^61"));
+    backup_writer_deinit(&writer);
+    buffer_deinit(&file);
+}
+
 static void what_cannot_be_read_is_no_damage(void **fixture) {
     struct backup_summary summary;
     struct failure failure = {0};
@@ -288,6 +302,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(every_flipped_bit_is_noticed, setup, teardown),
         cmocka_unit_test_setup_teardown(a_backup_of_another_length_is_refused, setup, teardown),
         cmocka_unit_test_setup_teardown(the_failure_names_the_place, setup, teardown),
+        cmocka_unit_test(an_index_that_cannot_be_restored_fails_the_check),
         cmocka_unit_test_setup_teardown(what_cannot_be_read_is_no_damage, setup, teardown),
         cmocka_unit_test_setup_teardown(a_restored_state_equals_the_one_that_was_backed_up, setup,
                                         teardown),
