@@ -37,6 +37,8 @@ add_project_arguments(
 # What libFuzzer learns from, in every room. tests/fuzz says the rest.
 if get_option('fuzz')
   add_project_arguments('-fsanitize=fuzzer-no-link', '-fno-sanitize-recover=all', language: 'c')
+  # The depth of the stack depends on its random alignment, which would make runs with the same seed differ.
+  add_project_arguments('-fno-sanitize-coverage=stack-depth', language: 'c')
 endif
 
 libraft = dependency('raft', version: '>= 0.22', required: false)

@@ -65,6 +65,17 @@ static struct http_server *get_server(void) {
     return &server;
 }
 
+/* The clock stands still, so that an input always takes the same path. */
+uint64_t uv_now(const uv_loop_t *loop) {
+    (void)loop;
+    return 1;
+}
+
+int uv_timer_start(uv_timer_t *handle, uv_timer_cb cb, uint64_t timeout, uint64_t repeat) {
+    (void)handle, (void)cb, (void)timeout, (void)repeat;
+    return 0;
+}
+
 static void on_closed(struct connection *connection) {
     (void)connection;
 }

@@ -3,7 +3,7 @@
 
     run.py TARGET SEEDS NAME RUNS LONGEST [LIBFUZZER-OPTION...]
 
-The same sources and options make the same runs. An input that fails is kept, and named, in
+The same sources and a fixed number of RUNS make the same runs; -1 is no limit. An input that fails is kept, and named, in
 $RAFTKV_FUZZ_FINDINGS or the current directory; once the defect is fixed it belongs into
 tests/fuzz/regressions/NAME/. With $RAFTKV_FUZZ_CORPUS, NAME/ in that directory is read too and
 gathers what finds new code (for long runs); without it nothing is kept.
@@ -17,6 +17,9 @@ from pathlib import Path
 
 REGRESSIONS = Path(__file__).resolve().parent / "regressions"
 LIMITS = ["-timeout=20", "-rss_limit_mb=1024", "-malloc_limit_mb=64", "-print_final_stats=0"]
+# By default, libFuzzer copies the operands of comparisons into its inputs. They include addresses and the names of temporary
+# files, which differ between runs. It also rereads its corpus by the clock.
+REPRODUCIBLE = ["-seed=1", "-use_cmp=0", "-use_memmem=0", "-reload=0"]
 
 
 def main():
@@ -37,10 +40,12 @@ def main():
         if "RAFTKV_FUZZ_CORPUS" in os.environ:
             new = Path(os.environ["RAFTKV_FUZZ_CORPUS"]) / name
         new.mkdir(parents=True, exist_ok=True)
-        command = [target, *options, "-seed=1", f"-runs={runs}", new, corpus]
-        if known:
-            command.append(REGRESSIONS / name)
-        subprocess.run(command, check=True)
+        # A list, because the order of a directory depends on the file system.
+        inputs = Path(temporary) / "inputs"
+        inputs.write_text(",".join(map(str, [*sorted(corpus.iterdir()), *known])))
+        if int(runs) >= 0:
+            options += REPRODUCIBLE
+        subprocess.run([target, *options, f"-seed_inputs=@{inputs}", f"-runs={runs}", new], check=True)
 
 
 if __name__ == "__main__":
