@@ -9,15 +9,15 @@ import time
 import xml.etree.ElementTree as ElementTree
 from pathlib import Path
 
+import unrun
+
 REPOSITORY = Path(__file__).resolve().parent.parent
 BUILD_ROOT = Path(os.environ.get("RAFTKV_BUILD_ROOT", REPOSITORY))
-DEFAULT = ["lint", "cost", "cluster", "clients", "asserts", "clang", "fuzz", "sanitize", "system"]
-ON_DEMAND = ["unit", "sim", "etcd", "long"]
+DEFAULT = ["lint", "cost", "clients", "asserts", "clang", "fuzz", "sanitize", "system"]
+ON_DEMAND = ["unit", "sim", "cluster", "etcd", "long"]
+LONG_FOLDERS = ["cluster", "etcd", "clients"]
 # It waits most of the time, and those before it compute: when all suites run, it begins with them.
 BESIDE = "system"
-# Most of the cluster tests run with sanitizers, and with nodes that are units; when all suites run, cluster has only
-# those that neither allows.
-CLUSTER_IN_ALL = ["-k", "test_disk_errors or valgrind or abidiff"]
 
 BUILDS = {
     "build-test": ["--buildtype=debugoptimized"],
@@ -50,6 +50,7 @@ LIBRAFTS = {
 class Counts:
     def __init__(self):
         self.passed = self.failed = self.skipped = 0
+        self.meson_suites: dict[Path, set[str]] = {}  # those that ran, by build directory
 
     def add_junit(self, path):
         """Adds the test cases of a JUnit file. Returns whether there were any."""
@@ -120,6 +121,7 @@ def run_meson(counts, directory, suite, without=(), **environment):
     # The time limits in meson.build are those of a machine that has nothing else to do.
     command += ["--timeout-multiplier", "5", "--suite", suite, *(f"--no-suite={name}" for name in without)]
     result = subprocess.run(command, env={**os.environ, **environment})
+    counts.meson_suites.setdefault(directory, set()).add(suite)
     report = directory / "meson-logs" / "testlog.junit.xml"
     before = counts.failed
     found = counts.add_junit(report) if report.exists() else False
@@ -142,21 +144,18 @@ def run_fault_injection(counts: Counts, directory: Path) -> None:
     run_meson(counts, directory, "failing", RAFTKV_FAULT_OFFSET=offset)
 
 
-def run_pytest(counts, directory, arguments):
+def run_cluster(counts, directory, arguments):
+    """These tests wait most of the time, so several files run at once; those of one file share their nodes."""
+    arguments = ["-n", "4", "--dist", "loadfile", *arguments]
     pytest(counts, "cluster", arguments, environment={"RAFTKV_BUILD": str(directory)})
 
 
-def run_cluster(counts, directory, arguments):
-    """These tests wait most of the time, so several files run at once; those of one file share their nodes."""
-    run_pytest(counts, directory, ["-n", "4", "--dist", "loadfile", *arguments])
-
-
-def run_isolated(counts: Counts, directory: Path, folder: str, arguments: list[str]) -> None:
+def run_isolated(counts: Counts, directory: Path, folder: str, arguments: list[str], jobs: int = 3) -> None:
     """These tests start other projects' servers. Where it is permitted, they get a network of their own."""
     wrapper = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
     if subprocess.run([*wrapper, "true"], capture_output=True).returncode != 0:
         wrapper = []
-    arguments = ["-n", "3", "--dist", "loadfile", *arguments]
+    arguments = ["-n", str(jobs), "--dist", "loadfile", *arguments]
     pytest(counts, folder, arguments, wrapper, {"RAFTKV_BUILD": str(directory)})
 
 
@@ -172,7 +171,9 @@ def pytest(counts, folder, arguments, wrapper=(), environment={}):
     with tempfile.TemporaryDirectory() as temporary:
         report = Path(temporary) / "junit.xml"
         command = [*wrapper, "/usr/bin/python3", "-m", "pytest", "-q", "-p", "no:cacheprovider"]
-        command += [f"--junitxml={report}", f"tests/{folder}", *arguments]
+        command += ["-p", "tests.ledger", "--rootdir=.", f"--junitxml={report}", *arguments]
+        if not any(word.startswith("tests/") for word in arguments):
+            command.append(f"tests/{folder}")
         result = subprocess.run(command, cwd=REPOSITORY, env={**os.environ, **environment})
         before = counts.failed
         found = counts.add_junit(report) if report.exists() else False
@@ -195,6 +196,32 @@ def run_system(counts, arguments):
     pytest(counts, "system", arguments, wrapper)
     if reason:
         print(f"system: skipped, because {reason}")
+
+
+def ledger() -> Path:
+    return Path(os.environ["RAFTKV_LEDGER"])
+
+
+def run_deferred(counts: Counts) -> None:
+    """Repeats the tests that sanitizers skip, or whose bounds on memory and time they hide, without sanitizers."""
+    deferred = sorted(unrun.read_ledger(ledger(), "skipped", "deferred"))
+    if tests := [test for test in deferred if test.startswith("tests/cluster/")]:
+        run_cluster(counts, build("build-test"), tests)
+    if tests := [test for test in deferred if test.startswith("tests/etcd/")]:
+        run_isolated(counts, build("build-test"), "etcd", tests)
+
+
+def run_long(counts: Counts, arguments: list[str]) -> None:
+    directory = build("build-long")
+    run_meson(counts, directory, "failing", RAFTKV_EVERY_CALL="yes")
+    for folder in LONG_FOLDERS:
+        run_isolated(counts, directory, folder, ["-m", "long", *arguments], jobs=0)
+
+
+def check_all_tests_ran(counts: Counts) -> None:
+    for test in unrun.unrun(ledger(), LONG_FOLDERS, counts.meson_suites):
+        print(f"FAILED: no suite runs {test}")
+        counts.failed += 1
 
 
 def run_lint(counts, directory):
@@ -224,9 +251,7 @@ def run_suite(counts, suite, arguments):
     elif suite == "cluster":
         run_cluster(counts, build("build-test"), arguments)
     elif suite == "long":
-        directory = build("build-long")
-        run_meson(counts, directory, "failing", RAFTKV_EVERY_CALL="yes")
-        run_pytest(counts, directory, ["-m", "long", *arguments])
+        run_long(counts, arguments)
     elif suite == "asserts":
         directory, libraft = build("build-test"), build_libraft("libraft-asserts") / "lib"
         for part in ("unit", "sim"):
@@ -242,6 +267,7 @@ def run_suite(counts, suite, arguments):
         run_meson(counts, directory, "sim", without=["without-sanitizers"])
         run_cluster(counts, directory, arguments)
         run_isolated(counts, directory, "etcd", arguments)
+        run_deferred(counts)
     elif suite == "system":
         run_system(counts, arguments)
     elif suite == "clang":
@@ -262,18 +288,21 @@ def main():
         sys.exit(f"test: unknown suite {unknown[0]!r} (allowed: {', '.join(DEFAULT + ON_DEMAND)})")
     counts = Counts()
     begin = time.monotonic()
+    ledger_file = tempfile.NamedTemporaryFile(prefix="raftkv-ledger-")
+    os.environ.setdefault("RAFTKV_LEDGER", ledger_file.name)  # the suite that runs beside shares it
     beside = None if arguments else Beside(BESIDE, passed_on)
     for suite in arguments or DEFAULT:
         try:
             if beside and suite == BESIDE:
                 beside.end(counts)
             else:
-                in_all = CLUSTER_IN_ALL if suite == "cluster" and not arguments else []
-                run_suite(counts, suite, passed_on or in_all)
+                run_suite(counts, suite, passed_on)
         except subprocess.CalledProcessError as error:
             print(f"FAILED: {error}")
             counts.failed += 1
         print(f"==== {suite} has ended after {(time.monotonic() - begin) / 60:.1f} minutes in all ====", flush=True)
+    if not arguments and not passed_on:
+        check_all_tests_ran(counts)
     print(f"{counts.passed} passed, {counts.failed} failed, {counts.skipped} skipped", flush=True)
     sys.exit(1 if counts.failed else 0)
 

@@ -18,6 +18,6 @@ def build_release(commit, what="programs"):
     command = [REPOSITORY / "scripts/build-release", commit, what]
     result = subprocess.run(command, capture_output=True, text=True)
     if result.returncode == EXIT_STATUS_NO_HISTORY:
-        pytest.skip(result.stderr.strip())
+        pytest.skip(f"needs the Git history: {result.stderr.strip()}")
     assert result.returncode == 0, result.stderr[-4000:]
     return Path(result.stdout.strip())

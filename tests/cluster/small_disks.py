@@ -25,7 +25,7 @@ def why_not():
     return tried.stderr.strip() if tried.returncode else ""
 
 
-needs_mounts = pytest.mark.skipif(bool(why_not()), reason=f"no file system can be mounted: {why_not()}")
+needs_mounts = pytest.mark.skipif(bool(why_not()), reason=f"needs to mount a file system: {why_not()}")
 
 
 class Disk:

@@ -12,7 +12,7 @@ from cluster import free_port
 from client import Client, Refused
 from fake_member import checked_frame, receive_checked_frame
 from protocol import peer, raftkv
-from waiting import SANITIZED, wait_until
+from waiting import deferred_to_plain_build, wait_until
 
 MIB = 1 << 20
 VALUE_MAX = 4 * MIB
@@ -242,7 +242,7 @@ def test_a_client_that_never_reads_costs_bounded_memory_and_nobody_else(cluster)
                 assert client.put(b"small", b"%d" % number).revision
                 assert client.get(b"small") == b"%d" % number
         # A sanitizer keeps what was freed for a while.
-        assert node.memory() - before < (600 if SANITIZED else 200) * MIB
+        assert node.memory() - before < (600 if deferred_to_plain_build() else 200) * MIB
         for _ in range(20):
             cluster.assert_serves()
     with node.client() as client:

@@ -85,7 +85,7 @@ class Zsh(Completer):
 def completer(request, cluster, directory):
     shell = request.param.__name__.lower()
     if run("sh", "-c", f"command -v {shell}").returncode != 0:
-        pytest.skip(f"{shell} is not installed")
+        pytest.skip(f"needs {shell}")
     return request.param(cluster.nodes[0], directory)
 
 

@@ -439,7 +439,7 @@ def owners(directory):
     return {path.lstat().st_uid for path in [directory, *directory.rglob("*")]}
 
 
-@pytest.mark.skipif(os.getuid() != 0, reason="only root can become somebody else")
+@pytest.mark.skipif(os.getuid() != 0, reason="needs root")
 def test_restored_and_recovered_files_belong_to_the_user_of_the_service(make_node, directory):
     place = directory / "state"
     place.mkdir()

@@ -16,7 +16,7 @@ from cluster import RAFTKVCTL, environment
 from contenders import Contenders, Network
 from figures import Peak, disk_use, percentile, record
 from load import SteadyLoad, fill, overwrite
-from waiting import PATIENT, SANITIZED, wait_until
+from waiting import PATIENT, SANITIZED, deferred_to_plain_build, wait_until
 from writers import Writers, assert_nothing_is_lost
 
 MIB = 1 << 20
@@ -173,7 +173,7 @@ class Replacement:
         return True
 
     def assert_little_memory(self):
-        if SANITIZED:  # which keeps what was freed
+        if deferred_to_plain_build():
             return
         assert self.sender_growth < STREAM_MEMORY_MAX, f"the sender took {self.sender_growth}"
         assert self.receiver_growth < STREAM_MEMORY_MAX, f"the receiver took {self.receiver_growth}"
@@ -288,7 +288,7 @@ def test_a_backup_of_a_large_state_takes_little_memory(make_cluster, long, door)
         grew_mib=round(memory.growth() / MIB, 1), peak_mib=round(memory.peak() / MIB, 1),
     )  # fmt: skip
     # That of the state's cache, which was empty, is in it.
-    assert SANITIZED or memory.growth() < 32 * MIB
+    assert deferred_to_plain_build() or memory.growth() < 32 * MIB
 
 
 class DiskWatch:

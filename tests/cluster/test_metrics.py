@@ -13,7 +13,7 @@ from cluster import RAFTKVCTL, run
 from processes import AS_UNITS
 from scraping import fetch, listen, metrics_of, parse, scrape
 from secured import ask, reload, says
-from waiting import BUILD, LIMIT, PATIENT, SANITIZED, wait_until
+from waiting import BUILD, LIMIT, PATIENT, SANITIZED, deferred_to_plain_build, wait_until
 from watching import Watch
 
 needs_preload = pytest.mark.skipif(AS_UNITS or SANITIZED, reason="no library can be preloaded")
@@ -110,7 +110,8 @@ def test_scrapes_take_little_cpu_and_no_disk_io_and_ignore_slow_clients(make_nod
             stack.enter_context(socket.create_connection(("127.0.0.1", port))).sendall(b"GET /met")
         wait_until("the work of the start is over", scrapes_without_io)
     cpu = [scrape(port)["process_cpu_seconds_total"] for _ in range(51)]
-    assert SANITIZED or (cpu[-1] - cpu[0]) / 50 < 0.005  # half a percent at one scrape a second
+    # Half a percent at one scrape a second.
+    assert deferred_to_plain_build() or (cpu[-1] - cpu[0]) / 50 < 0.005
 
 
 @needs_preload

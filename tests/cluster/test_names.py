@@ -9,7 +9,7 @@ from cluster import RAFTKVCTL, run
 from processes import die_with_the_tests
 from waiting import wait_until
 
-pytestmark = pytest.mark.skipif(os.getuid() != 0, reason="only root can make a network of its own")
+pytestmark = pytest.mark.skipif(os.getuid() != 0, reason="needs root for a network namespace")
 
 # As Debian's installer writes it.
 HOSTS = """127.0.0.1 localhost
@@ -48,7 +48,7 @@ class Machine:
             preexec_fn=die_with_the_tests,
         )
         if self.process.stdout.readline() != b"ready\n":
-            pytest.skip("no network of its own with IPv6")
+            pytest.skip("needs a network namespace with IPv6")
         self.enter = ["nsenter", f"--target={self.process.pid}", "--mount", "--net"]
 
     def start(self, node, *settings):

@@ -102,7 +102,7 @@ def test_unknown_roles_and_wildcards_get_a_warning(make_node):
 
 def test_a_home_directory_that_cannot_be_searched_is_skipped(ctl, directory):
     if os.path.exists("/etc/raftkv/client/ca.crt"):
-        pytest.skip("clients on this machine use TLS")
+        pytest.skip("needs a machine without /etc/raftkv/client/ca.crt")
     home = directory / "home"
     home.symlink_to(home)  # unlike a mode of 0, a loop also stops root
     run(*ctl, "whoami", variables={"HOME": str(home), "RAFTKV_TLS": ""}, check=True)

@@ -55,7 +55,7 @@ def test_a_configuration_that_is_a_directory_is_named(make_node):
     assert str(node.configuration) in said and "cannot read" in said
 
 
-@pytest.mark.skipif(os.getuid() != 0, reason="only root can become somebody else")
+@pytest.mark.skipif(os.getuid() != 0, reason="needs root")
 def test_an_unreadable_configuration_is_named(make_node, directory):
     node = make_node()
     node.configuration.chmod(0)
@@ -149,7 +149,7 @@ def test_wrong_usage_is_said_and_exits_with_2(arguments):
 # As whom and with what it is started
 
 as_root = pytest.mark.skipif(
-    AS_UNITS or os.getuid() != 0, reason="only root with all its capabilities can become somebody else"
+    AS_UNITS or os.getuid() != 0, reason="needs root with all capabilities"
 )
 
 
@@ -240,7 +240,7 @@ def can_mount():
     return subprocess.run(["unshare", "-m", "true"], capture_output=True).returncode == 0
 
 
-@pytest.mark.skipif(not can_mount(), reason="no private mount namespaces here")
+@pytest.mark.skipif(not can_mount(), reason="needs a private mount namespace")
 @pytest.mark.parametrize("used", [False, True], ids=["new", "used before"])
 def test_a_read_only_data_directory_is_named(make_node, used):
     node = make_node(bootstrap=True)

@@ -25,6 +25,15 @@ LIMIT = int(os.environ.get("RAFTKV_WAIT_SECONDS", 300 if SANITIZED else 180))
 PATIENT = ("[Raft]", "ElectionTimeoutSec=5s")
 
 
+def deferred_to_plain_build():
+    """True under sanitizers, which distort memory use and CPU time. scripts/test then repeats the calling test without them."""
+    import ledger
+
+    if SANITIZED:
+        ledger.record_current("deferred")
+    return SANITIZED
+
+
 class GaveUp(AssertionError):
     pass
 

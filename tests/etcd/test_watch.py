@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 from etcd_client import Json, fill, prefix, state_bytes
-from waiting import PATIENT, SANITIZED, wait_until
+from waiting import PATIENT, deferred_to_plain_build, wait_until
 
 MIB = 1024 * 1024
 
@@ -122,7 +122,7 @@ class Growth:
     def assert_below(self, limit):
         peak = int((self.process / "status").read_text().split("VmHWM:")[1].split()[0]) * 1024
         print(f"memory grew by {(peak - self.before) // MIB} MiB")
-        assert SANITIZED or peak - self.before < limit  # the sanitizer holds on to freed memory
+        assert deferred_to_plain_build() or peak - self.before < limit
 
 
 @pytest.mark.parametrize("megabytes", [64, pytest.param(1000, marks=pytest.mark.long)])

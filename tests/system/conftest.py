@@ -28,7 +28,7 @@ def pytest_collection_modifyitems(config, items):
     if isolation.WORK not in os.environ:
         reason = isolation.why_not() or "run them with scripts/test system"
         for item in items:
-            item.add_marker(pytest.mark.skip(reason=reason))
+            item.add_marker(pytest.mark.skip(reason=f"needs booted hosts: {reason}"))
 
 
 @pytest.hookimpl(hookwrapper=True)

@@ -40,7 +40,7 @@ def released():
     return in_directory(build_release(LATEST, "packages"))
 
 
-@pytest.mark.skipif(not shutil.which("lintian"), reason="lintian is missing; scripts/deps system installs it")
+@pytest.mark.skipif(not shutil.which("lintian"), reason="needs lintian, which scripts/deps system installs")
 def test_lintian_finds_no_error_in_the_packages(packages):
     result = subprocess.run(
         ["lintian", "--fail-on=error", "--allow-root", *packages.files],

@@ -1,0 +1,73 @@
+"""Finds the tests that no suite runs, at the end of a full run of scripts/test."""
+
+import json
+import re
+import subprocess
+from pathlib import Path
+
+REPOSITORY = Path(__file__).resolve().parent.parent
+# A test may be skipped by every suite only for what the machine lacks, with a reason that starts so.
+MACHINE_LACKS = "needs "
+
+
+def read_ledger(path: Path, *events: str) -> dict[str, str]:
+    """Test -> reason, for the tests with one of these events (tests/ledger.py)."""
+    lines = map(json.loads, path.read_text().splitlines())
+    return {test: reason for event, test, reason in lines if event in events}
+
+
+def unrun_pytest_tests(ledger: Path, long_folders: list[str]) -> list[str]:
+    ran, skipped = read_ledger(ledger, "ran"), read_ledger(ledger, "skipped")
+    found = [
+        f"{test} ({skipped.get(test, 'never selected')})"
+        for test in read_ledger(ledger, "found")
+        if test not in ran and not skipped.get(test, "").startswith(MACHINE_LACKS)
+    ]
+    long = [test for test in read_ledger(ledger, "long") if Path(test).parts[1] not in long_folders]
+    return found + [f"{test} (the suite long does not run its folder)" for test in long]
+
+
+def introspect(build: Path, what: str) -> list[dict]:
+    return json.loads(subprocess.check_output(["meson", "introspect", f"--{what}", build]))
+
+
+def files_of_meson_tests(build: Path, suites: set[str]) -> tuple[set[Path], list[str]]:
+    """The scripts and sources of the tests that belong to these suites, and the names of the other tests."""
+    sources = {
+        target["filename"][0]: [name for part in target["target_sources"] for name in part.get("sources", [])]
+        for target in introspect(build, "targets")
+    }
+    files: set[Path] = set()
+    others = []
+    for test in introspect(build, "tests"):
+        if not suites & {suite.partition(":")[2] for suite in test["suite"]}:
+            others.append(f"{test['name']} (its meson suite is not run)")
+            continue
+        for word in test["cmd"]:
+            path = str((build / word).resolve())
+            files |= {Path(name).resolve() for name in sources.get(path, [path])}
+    return files, others
+
+
+def test_files() -> set[Path]:
+    """C files without an entry point are fixtures."""
+    paths = {path for name in ("test_*", "fuzz_*") for path in (REPOSITORY / "tests").rglob(name)}
+    entry_point = re.compile(r"^int (main|LLVMFuzzerTestOneInput)\(", re.MULTILINE)
+    return {
+        path
+        for path in paths
+        if path.suffix in (".py", ".sh") or (path.suffix == ".c" and entry_point.search(path.read_text()))
+    }
+
+
+def unrun(ledger: Path, long_folders: list[str], meson_suites: dict[Path, set[str]]) -> list[str]:
+    """meson_suites: the suites that ran in each build directory."""
+    tests = unrun_pytest_tests(ledger, long_folders)
+    collected = read_ledger(ledger, "found", "long")
+    files = test_files() - {REPOSITORY / test.partition("::")[0] for test in collected}
+    suites = set().union(*meson_suites.values())
+    for build in meson_suites:
+        covered, others = files_of_meson_tests(build, suites)
+        files -= covered
+        tests += others
+    return sorted({*tests, *(str(path.relative_to(REPOSITORY)) for path in files)})
