@@ -16,6 +16,7 @@ from writers import Writers, assert_nothing_is_lost
 
 SHORT_LOG = ("[Raft]", "SnapshotEntries=100", "TrailingEntries=20")
 HOUR_MS = 3600 * 1000
+CHOSEN_LEASE = 1 << 60
 LOGIN = {"user": "alice", "password": "correct horse"}
 
 
@@ -55,6 +56,7 @@ class Data:
 
     def __init__(self, node, release):
         self.has_leases_and_users = RELEASES[release] >= 3
+        self.has_old_versions = RELEASES[release] >= 5
         with node.client() as client:
             for number in range(300):
                 client.put(b"key/%d" % (number % 200), bytes([number % 256]) * (number * 37))
@@ -64,6 +66,9 @@ class Data:
                 (client.put(b"key/1", b"changed").revision, b"key/1", b"changed"),
                 (client.delete(b"key/2").revision, b"key/2", None),
             ]
+            if self.has_old_versions:
+                client.call("compact", revision=self.changes[0][0] - 1)
+                client.call("grant_lease", ttl_ms=HOUR_MS, lease=CHOSEN_LEASE)
             if self.has_leases_and_users:
                 self.add_lease_and_user(client)
             self.items = client.list_all()
@@ -94,11 +99,18 @@ class Data:
                 (lease,) = client.call("leases", lease=self.lease).leases
                 assert (lease.ttl_ms, list(lease.keys)) == (HOUR_MS, [b"leased"])
                 assert client.call("revoke_lease", lease=self.lease).deleted == 1
+            if self.has_old_versions:
+                assert client.call("leases", lease=CHOSEN_LEASE).leases[0].ttl_ms == HOUR_MS
 
     def assert_history_is_on(self, node):
         keys = [key for _, key, _ in self.changes]
         with Watch(self.log_in(node), keys, from_revision=self.changes[0][0]) as watch:
             assert described(watch.until(self.changes[-1][0])) == self.changes
+        if self.has_old_versions:
+            with self.log_in(node) as client:
+                assert client.get(b"key/1", revision=self.changes[0][0] - 1) == bytes([201]) * 201 * 37
+                with pytest.raises(Refused, match="COMPACTED"):
+                    client.get(b"key/1", revision=self.changes[0][0] - 2)
 
 
 @pytest.mark.parametrize("ending", ["stop", "kill"])
@@ -262,12 +274,16 @@ def test_no_option_reaches_a_node_that_would_ignore_it(released_cluster):
     assert leader.contents() == before
 
 
-def test_the_options_that_the_latest_release_knows_are_sent_to_it(released_cluster):
-    (node,) = released_cluster(LAST_0_1, 1).nodes
+@pytest.mark.parametrize("release", [LAST_0_1, LATEST])
+def test_the_options_that_a_release_knows_are_sent_to_it(released_cluster, release):
+    (node,) = released_cluster(release, 1).nodes
     statuses = [ctl(node, "put", "owner", "alice", "--if-absent").returncode for _ in range(2)]
     assert statuses == [0, 10 + raftkv.ERROR_CODE_COMPARE_FAILED]
     assert ctl(node, "list", "--count").stdout.strip() == "1"
     assert ctl(node, "lock", "job", "--", "echo", "held").stdout.strip() == "held"
+    if RELEASES[release] >= 5:
+        revision = node.status().applied_index
+        assert ctl(node, "get", "owner", f"--revision={revision}").stdout.strip() == "alice"
 
 
 def test_a_request_that_a_release_does_not_know_asks_for_an_upgrade(released_cluster):
