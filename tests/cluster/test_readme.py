@@ -56,11 +56,11 @@ def test_the_first_command_starts_a_node_and_can_be_repeated(directory):
     [(_, start, shown)], [(_, test, _)] = map(commands, blocks(section("README.md", "## Try it"), "console"))
     assert test == "scripts/test"
     port = free_port()
-    start += f" --built={BUILD} --ports={port},{free_port()}"
+    start += f" --built={BUILD} --ports={port},{free_port()},{free_port()}"
     with quickstart_shell(directory) as shell:
         printed = shell.run(start)
         assert [form(line.replace(f" --endpoints=127.0.0.1:{port}", "")) for line in printed] == list(map(form, shown))
-        put, get, stop = [line for line in printed if line.startswith(" ")]
+        put, get, etcdctl, stop = [line for line in printed if line.startswith(" ")]
         assert shell.run(put)[0].startswith("revision ")
         assert shell.run(start) == printed
         assert shell.run(stop)[0].startswith("raftkv has stopped.")
@@ -70,6 +70,7 @@ def test_the_first_command_starts_a_node_and_can_be_repeated(directory):
         assert shell.run(f"{stop}; echo $?") == ["0"]
         assert shell.run(start) == printed
         assert shell.run(get) == ["hello"]
+        assert shell.run(etcdctl) == ["greeting", "hello"]
     assert_no_complaint((directory / "build-quickstart/node.log").read_text())
 
 
