@@ -4,6 +4,7 @@ import re
 
 import pytest
 from admin_client import READ, READWRITE, WRITE, fast_password
+from client import Refused
 from documents import documented_rights
 from etcd_client import METHODS, EtcdError, Grpc, Json, prefix
 from releases import REPOSITORY
@@ -103,6 +104,38 @@ def test_each_method_is_for_the_users_in_the_table(cluster, tokens, connect, tra
         if method == "AuthDisable":
             root.call("AuthEnable")
     assert not wrong
+
+
+@pytest.mark.parametrize("scheme", ["Bearer ", "bearer  "])
+def test_a_token_may_have_the_bearer_scheme(cluster, tokens, connect, transport, scheme):
+    for user, allowed in ("reader", True), ("forger", False):
+        client = connect(cluster.leader(), transport, authorization=scheme + tokens[user])
+        assert is_allowed(client, "Range", dict(key=b"a/x")) == allowed
+
+
+@pytest.mark.parametrize("start, end", [(b"a/1", b"a/1"), (b"a/2", b"a/1"), (b"a/", b"a/"), (b"a/\0", b"a/")])
+def test_an_empty_range_needs_the_permission_for_its_start(cluster, tokens, connect, start, end):
+    both, other = (connect(cluster.followers()[0], token=tokens[user]) for user in ("both", "other"))
+    both.call("Txn", success=[dict(request_put=dict(key=key)) for key in (b"a/", b"a/0", b"a/1", b"a/2")])
+    keys, put = dict(key=start, range_end=end), dict(request_put=dict(key=start))
+    txn = dict(
+        compare=[dict(keys, target="VERSION", version=0)],
+        success=[dict(request_range=keys), dict(request_delete_range=keys), put],
+    )
+    assert both.call("Range", **keys).count == both.call("DeleteRange", **keys, prev_kv=True).deleted == 0
+    found, deleted, _ = both.call("Txn", **txn).responses
+    assert found.response_range.count == deleted.response_delete_range.deleted == 0
+    assert both.stream("Watch", dict(create_request=keys)).receive().cancel_reason.endswith("range is empty")
+    for method, fields in ("Range", keys), ("DeleteRange", keys), ("Txn", dict(compare=[keys])):
+        assert not is_allowed(other, method, fields)
+
+
+def test_a_native_range_may_start_after_the_users_prefix(cluster, tokens):
+    with cluster.leader().client() as client:
+        client.call("authenticate", user="reader", password=PASSWORD.encode())
+        assert not client.call("list", **{"prefix": b"a/", "from": b"c"}).items
+        with pytest.raises(Refused, match="may not read"):
+            client.call("list", **{"prefix": b"b/", "from": b"c"})
 
 
 def test_the_table_has_every_method():

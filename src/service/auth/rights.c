@@ -120,11 +120,25 @@ void look_at_key(struct look *look, enum kv_right right, ProtobufCBinaryData key
     buffer_deinit(&next);
 }
 
+/* A range that starts after its prefix has no keys, and its start may be in no permission. */
+static bool is_empty_part_of_permitted_prefix(const struct kv_user *user, enum kv_right right,
+                                              const struct kv_range *range) {
+    const struct kv_range whole = {.prefix = range->prefix};
+    _cleanup_free_ uint8_t *memory = NULL;
+    struct kv_span allowed;
+    bool partly;
+
+    return range_has_ended(&whole, range->from) &&
+           kv_user_may(user, right, &(struct kv_span){whole.prefix, range_end(&whole, &memory)},
+                       &partly, &allowed);
+}
+
 void look_at_range(struct look *look, enum kv_right right, const struct kv_range *range) {
     _cleanup_free_ uint8_t *memory = NULL;
     const struct kv_span wanted = {range_first(range), range_end(range, &memory)};
 
-    look_at(look, right, &wanted);
+    if (!is_empty_part_of_permitted_prefix(look->user, right, range))
+        look_at(look, right, &wanted);
 }
 
 void look_at_unknown(struct look *look) {

@@ -1,5 +1,7 @@
 #include "api/etcd/core/call.h"
 
+#include <strings.h>
+
 #include "base/check.h"
 #include "proto/requests.h"
 #include "service/auth/ticket.h"
@@ -132,6 +134,15 @@ static void on_tick(uv_timer_t *timer) {
 
 /* ---- starting ---- */
 
+static const char *without_scheme(const char *token) {
+    static const char scheme[] = "Bearer ";
+
+    if (strncasecmp(token, scheme, strlen(scheme)) != 0)
+        return token;
+    token += strlen(scheme);
+    return token + strspn(token, " ");
+}
+
 static void identify(struct etcd_call *call) {
     const char *token = rpc_metadata(call->rpc, "token");
 
@@ -139,7 +150,7 @@ static void identify(struct etcd_call *call) {
         token = rpc_metadata(call->rpc, "authorization");
     call->has_token = token && token[0];
     if (call->has_token)
-        ticket_identify(call->etcd->service, token, &call->asker);
+        ticket_identify(call->etcd->service, without_scheme(token), &call->asker);
 }
 
 struct etcd_call *etcd_call_open(struct rpc_call *rpc) {

@@ -155,6 +155,16 @@ static ProtobufCBinaryData successor(struct arena *arena, ProtobufCBinaryData ke
     return bytes_field(next, key.len + 1);
 }
 
+/* A prefix whose keys all come before `key`; empty if `key` has only zero bytes. */
+static ProtobufCBinaryData prefix_before(struct arena *arena, ProtobufCBinaryData key) {
+    while (key.len > 0 && key.data[key.len - 1] == 0)
+        key.len--;
+    key = etcd_copy_bytes(arena, key);
+    if (key.len > 0)
+        key.data[key.len - 1]--;
+    return key;
+}
+
 Raftkv__V1__KeyRange *etcd_range(struct arena *arena, ProtobufCBinaryData key,
                                  ProtobufCBinaryData end) {
     Raftkv__V1__KeyRange *range = NATIVE_NEW(arena, key_range);
@@ -165,9 +175,13 @@ Raftkv__V1__KeyRange *etcd_range(struct arena *arena, ProtobufCBinaryData key,
     if (range->from.len > 0 &&
         (range->to.len == 0 || etcd_compare_keys(range->from, range->to) < 0))
         return range;
-    /* Reversed bounds are invalid, so an empty range is one that starts after its prefix. */
-    range->prefix = bytes_field_of("a");
-    range->from = bytes_field_of("b");
+    /* Reversed bounds are invalid, so an empty range is one that starts after its prefix. It keeps
+     * its start, for which the user needs the permission. */
     range->to = bytes_field(NULL, 0);
+    range->prefix = prefix_before(arena, range->from);
+    if (range->prefix.len == 0) {
+        range->prefix = bytes_field_of("a");
+        range->from = bytes_field_of("b");
+    }
     return range;
 }
