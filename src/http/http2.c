@@ -2,6 +2,7 @@
  * HTTP/2 (RFC 9113) with libnghttp2. Each stream queues its output until the client's window allows
  * it. Input is throttled by the streams' windows only, so one stream never blocks another.
  */
+#include <dlfcn.h>
 #include <nghttp2/nghttp2.h>
 #include <stdio.h>
 
@@ -330,7 +331,24 @@ static void refuse_more(struct http_client *client) {
 
     nghttp2_submit_goaway(session, 0, nghttp2_session_get_last_proc_stream_id(session),
                           NGHTTP2_NO_ERROR, (const uint8_t *)client->refusal,
-                          strcspn(client->refusal, "\n"));
+                          strlen(client->refusal));
+}
+
+/*
+ * Releases after 1.70 end a connection with 5,000 queued frames, even if the node was built with an
+ * older one. The last read and the open streams still add frames after receive() has paused it.
+ */
+static void raise_queue_limit(nghttp2_option *option) {
+    enum { LIMIT = 3 * QUEUED_FRAMES_MAX };
+#if HAVE_NGHTTP2_QUEUE_OPTION
+    nghttp2_option_set_max_outbound_queue_size(option, LIMIT);
+#else
+    void (*set)(nghttp2_option *, size_t) =
+        dlsym(RTLD_DEFAULT, "nghttp2_option_set_max_outbound_queue_size");
+
+    if (set)
+        set(option, LIMIT);
+#endif
 }
 
 static void new_session(struct http2 *h) {
@@ -350,6 +368,7 @@ static void new_session(struct http2 *h) {
     nghttp2_option_set_no_http_messaging(option, 1);
     nghttp2_option_set_no_closed_streams(option, 1);
     nghttp2_option_set_stream_reset_rate_limit(option, HTTP_RESETS_BURST, HTTP_RESETS_PER_SECOND);
+    raise_queue_limit(option);
     check(nghttp2_session_server_new2(&h->session, callbacks, h, option) == 0);
     nghttp2_option_del(option);
     nghttp2_session_callbacks_del(callbacks);

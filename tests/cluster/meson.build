@@ -16,6 +16,7 @@ executable(
 )
 
 # For test_http.py and test_rpc.py.
+shared_module('queue-option', 'queue_option.c', name_prefix: '')
 executable(
   'rpc-server',
   'rpc_server.c',

@@ -1,0 +1,14 @@
+/* For LD_PRELOAD: the function that libnghttp2 has after 1.70. Writes its argument to the file
+ * $QUEUE_OPTION_FILE. */
+#include <stdio.h>
+#include <stdlib.h>
+
+void nghttp2_option_set_max_outbound_queue_size(void *option, size_t size);
+
+void nghttp2_option_set_max_outbound_queue_size(void *option, size_t size) {
+    FILE *file = fopen(getenv("QUEUE_OPTION_FILE"), "we");
+
+    (void)option;
+    if (!file || fprintf(file, "%zu", size) < 0 || fclose(file) != 0)
+        abort();
+}
