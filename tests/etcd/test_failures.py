@@ -1,8 +1,11 @@
 """Calls while the leader is lost, a node stops, or a member runs an earlier release."""
 
+import os
+
+import admin_client  # noqa: F401 (defines Snapshot)
 import pytest
 from cluster import RAFTKVD
-from etcd_client import error_of, fill, prefix
+from etcd_client import Json, error_of, fill, prefix
 from releases import LAST_0_1, build_release
 from waiting import PATIENT, wait_until
 from writers import Writers
@@ -130,6 +133,15 @@ def test_a_follower_that_is_behind_an_earlier_release_answers_reads_itself(make_
     read = client.stream("Range", dict(key=b"k"))
     node.resume()
     assert read.receive().kvs[0].value == b"latest"
+
+
+def test_a_busy_node_sends_clients_elsewhere(make_cluster, connect, transport):
+    node = make_cluster(1).leader()
+    fill(connect(node), b"k", 40, os.urandom(1_000_000))
+    for _ in range(2):  # the limit of backups; these are not read on
+        assert connect(node, Json).stream("Snapshot", {}).receive().blob
+    code, text = error_of(connect(node, transport).stream("Snapshot", {}).receive)
+    assert code == 14 and "backups" in text
 
 
 def test_a_node_outside_a_cluster_says_so(make_cluster, connect):

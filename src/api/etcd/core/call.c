@@ -71,7 +71,7 @@ void etcd_fail_assembly(struct etcd_call *call) {
                   "or use Range, which has no such limit.",
                   ETCD_ASSEMBLY_MAX);
 
-    etcd_fail(call, RPC_RESOURCE_EXHAUSTED, text);
+    etcd_fail(call, call->is_too_large ? RPC_RESOURCE_EXHAUSTED : RPC_UNAVAILABLE, text);
 }
 
 void etcd_call_cancelled(struct rpc_call *rpc) {
@@ -208,6 +208,7 @@ void *etcd_alloc(struct etcd_call *call, size_t size) {
 }
 
 bool etcd_reserve(struct etcd_call *call, size_t size) {
+    call->is_too_large = call->assembly_bytes + size > ETCD_ASSEMBLY_MAX;
     if (call->etcd->assembly_bytes + size > ETCD_ASSEMBLY_MAX)
         return false;
     call->etcd->assembly_bytes += size;

@@ -45,6 +45,7 @@ struct etcd_call {
     struct revision_hold hold;
     unsigned free_mib; /* on the disk, when the hold began */
     size_t assembly_bytes;
+    bool is_too_large; /* to be assembled even if no other response were */
     Etcd__ResponseHeader header;
 };
 

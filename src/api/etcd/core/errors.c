@@ -34,7 +34,9 @@ static const struct etcd_status by_code[ERROR_CODE_COUNT] = {
     [ERROR_NOT_LEADER] = {RPC_UNAVAILABLE, "etcdserver: leader changed"},
     [ERROR_TIMEOUT] = {RPC_UNAVAILABLE, TIMED_OUT},
     [ERROR_TOO_LARGE] = {RPC_INVALID_ARGUMENT, "etcdserver: request is too large"},
-    [ERROR_BUSY] = {RPC_RESOURCE_EXHAUSTED, "etcdserver: too many requests"},
+    /* No client retries etcd's "too many requests", and Go's recognizes that text under any code.
+     */
+    [ERROR_BUSY] = {RPC_UNAVAILABLE, NULL},
     [ERROR_NO_SPACE] = {RPC_RESOURCE_EXHAUSTED, "etcdserver: mvcc: database space exceeded"},
     [ERROR_COMPACTED] = {RPC_OUT_OF_RANGE, ETCD_COMPACTED},
     [ERROR_UNAVAILABLE] = {RPC_UNAVAILABLE, NULL},

@@ -73,7 +73,8 @@ static bool report_error(struct etcd_watch *watch) {
     struct etcd_status status = etcd_status_of(watch->error, &call->asker, call->has_token);
     enum error_code code = (enum error_code)watch->error->code;
 
-    if (status.code == RPC_UNAVAILABLE) {
+    /* A watch above a limit must not interrupt the others of its stream again and again. */
+    if (status.code == RPC_UNAVAILABLE && (code != ERROR_BUSY || stream->count == 1)) {
         etcd_fail(call, status.code, status.text);
         return false;
     }
