@@ -4,7 +4,8 @@
 
 enum {
     REVIEW_MS = 500,
-    GRACE_MS = 5000,          /* for the requests in flight of a client that is no longer trusted */
+    GRACE_MS = 5000, /* for the requests in flight of a client that is no longer trusted */
+    EXPLAIN_STOP_MS = 3000,
     WRITE_BYTES = 224 * 1024, /* in one turn; with the last frame it fits in 256 KiB */
 };
 
@@ -125,7 +126,7 @@ static void review_client(struct http_client *client, uint64_t now) {
     if (client->close_at != 0 && now >= client->close_at) {
         close_now(client);
     } else if (is_idle && now - client->idle_since >= idle_max) {
-        http_client_drain(client, "The connection was idle for too long.\n");
+        http_client_drain(client, "The connection was idle for too long.");
         http_client_finish(client);
     } else if (client->connection.owner_output > 0) {
         abort_stalled_streams(client, now);
@@ -211,7 +212,7 @@ static void on_distrusted(struct connection *connection, const char *reason) {
     log_closed(client, reason);
     client->close_at = http_now(client->server) + GRACE_MS;
     http_client_drain(client, "The node no longer trusts this connection. Reconnect with a valid "
-                              "certificate; the request had no effect.\n");
+                              "certificate; the request had no effect.");
 }
 
 /* A probe may close its side right after its request, and still wait for the response. */
@@ -243,6 +244,13 @@ static void on_closed(struct connection *connection) {
     free(client);
 }
 
+/* Patroni 3.0 repeats a refused call on the same node, and moves on only if the connection fails.
+ */
+static bool has_stopped_explaining(const struct http_server *server) {
+    return server->closed ||
+           (server->refusal && http_now(server) - server->draining_since >= EXPLAIN_STOP_MS);
+}
+
 void http_client_accept(struct http_server *server, enum port_admission admission) {
     static const struct connection_events events = {
         .frame = on_input,
@@ -260,7 +268,7 @@ void http_client_accept(struct http_server *server, enum port_admission admissio
     client->refusal = server->refusal;
     if (admission != PORT_ADMITTED)
         client->refusal =
-            "This port has reached its limit of connections; the request had no effect.\n";
+            "This port has reached its limit of connections; the request had no effect.";
     list_init(&client->streams);
     list_init(&client->waiting);
     list_append(&server->clients, &client->link);
@@ -269,7 +277,7 @@ void http_client_accept(struct http_server *server, enum port_admission admissio
         deadline_start(&server->port.network, &server->client_review, REVIEW_MS);
     connection_init(&client->connection, &server->port.network, &events, FRAME_NONE, 0);
     if (listener_accept(&server->port.listener, &client->connection.tcp) < 0 ||
-        admission == PORT_OVERRUN || server->closed ||
+        admission == PORT_OVERRUN || has_stopped_explaining(server) ||
         connection_start(&client->connection, CONNECTION_ACCEPTED, HTTP_STALL_TIMEOUT_MS / 1000) <
             0)
         close_now(client);

@@ -5,16 +5,19 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "http/framing.h"
 #include "http/private.h"
 
 enum { BACKLOG_MAX = 16 * 1024 };
 
 struct http1 {
     http_parser parser;
+    struct framing framing;
     struct http_client *client;
     struct http_stream *stream;
-    struct buffer backlog;     /* input after the current request */
-    struct buffer name, value; /* of the header being parsed */
+    struct buffer backlog;       /* input after the current request */
+    struct buffer name, value;   /* of the header being parsed */
+    unsigned transfer_encodings; /* headers of that name in the request */
     bool in_value;
     bool is_old;     /* HTTP/1.0 */
     bool chunked;    /* the response */
@@ -36,11 +39,25 @@ static int on_message_begin(http_parser *parser) {
     struct http1 *h = parser->data;
 
     h->stream = http_stream_new(h->client);
+    h->transfer_encodings = 0;
     buffer_append(&h->name, ":path", strlen(":path"));
     return 0;
 }
 
+static void refuse_malformed(struct http1 *h, const char *reason) {
+    char text[160];
+
+    if (!h->stream)
+        h->stream = http_stream_new(h->client);
+    snprintf(text, sizeof text, "Malformed request: %s.", reason);
+    http_stream_fail(h->stream, 400, text);
+}
+
 static void end_header(struct http1 *h) {
+    static const char encoding[] = "transfer-encoding";
+
+    h->transfer_encodings += h->name.size == strlen(encoding) &&
+                             strncasecmp((char *)h->name.data, encoding, h->name.size) == 0;
     while (h->value.size > 0 && isblank(h->value.data[h->value.size - 1]))
         h->value.size--;
     http_stream_add_header(h->stream, buffer_bytes(&h->name), buffer_bytes(&h->value));
@@ -70,6 +87,21 @@ static int on_value(http_parser *parser, const char *text, size_t size) {
     return collect(parser->data, true, text, size);
 }
 
+/* http-parser has already refused a Content-Length that is invalid, repeated, or beside chunks. */
+static void begin_body(struct http1 *h) {
+    const char *encoding = http_request_header(h->stream, "transfer-encoding");
+
+    if (!encoding)
+        framing_begin_body(&h->framing,
+                           h->parser.flags & F_CONTENTLENGTH ? h->parser.content_length : 0);
+    else if (h->is_old)
+        refuse_malformed(h, "HTTP/1.0 has no Transfer-Encoding");
+    else if (h->transfer_encodings > 1 || strcasecmp(encoding, "chunked") != 0)
+        refuse_malformed(h, "Transfer-Encoding may only be \"chunked\", and appear once");
+    else
+        framing_begin_chunks(&h->framing);
+}
+
 static int on_headers_complete(http_parser *parser) {
     struct http1 *h = parser->data;
     struct http_stream *stream = h->stream;
@@ -79,15 +111,24 @@ static int on_headers_complete(http_parser *parser) {
     stream->method = http_method_str(parser->method);
     parser->upgrade = 0; /* a server may ignore Upgrade */
     if (parser->http_major != 1)
-        http_stream_fail(stream, 505, "This port speaks HTTP/1.0, HTTP/1.1 and HTTP/2.\n");
+        http_stream_fail(stream, 505, "This port speaks HTTP/1.0, HTTP/1.1 and HTTP/2.");
     h->is_old = parser->http_minor == 0;
-    h->keep_alive = http_should_keep_alive(parser);
+    /* Handwritten probes end lines with LF alone, but a proxy may have read those differently. */
+    h->keep_alive = http_should_keep_alive(parser) && !h->framing.has_bare_lf;
+    begin_body(h);
     expect = http_request_header(stream, "expect");
     h->awaits_continue = !h->is_old && expect && strcasecmp(expect, "100-continue") == 0;
     http_dispatch(stream);
     if (h->awaits_continue && !stream->begun)
         put(h, "HTTP/1.1 100 Continue\r\n\r\n");
     h->awaits_continue = false;
+    return 0;
+}
+
+static int on_chunk_header(http_parser *parser) {
+    struct http1 *h = parser->data;
+
+    framing_begin_chunk(&h->framing, parser->content_length);
     return 0;
 }
 
@@ -101,6 +142,7 @@ static int on_body(http_parser *parser, const char *data, size_t size) {
 static int on_message_complete(http_parser *parser) {
     struct http1 *h = parser->data;
 
+    h->framing = (struct framing){0};
     http_stream_receive_end(h->stream);
     http_parser_pause(parser, 1);
     return 0;
@@ -114,20 +156,30 @@ static size_t parse(struct http1 *h, struct bytes input) {
         .on_header_field = on_name,
         .on_header_value = on_value,
         .on_headers_complete = on_headers_complete,
+        .on_chunk_header = on_chunk_header,
         .on_body = on_body,
         .on_message_complete = on_message_complete,
     };
-    size_t used = http_parser_execute(&h->parser, &settings, (const char *)input.data, input.size);
-    enum http_errno error = HTTP_PARSER_ERRNO(&h->parser);
-    char text[128];
+    struct bytes rest = input, piece;
 
-    if (error == HPE_OK || error == HPE_PAUSED)
-        return used;
-    if (!h->stream)
-        h->stream = http_stream_new(h->client);
-    snprintf(text, sizeof text, "Malformed request: %s.\n", http_errno_description(error));
-    http_stream_fail(h->stream, 400, text);
-    return input.size;
+    while (rest.size > 0 && HTTP_PARSER_ERRNO(&h->parser) != HPE_PAUSED) {
+        const char *error;
+
+        if (h->stream && h->stream->failed)
+            return input.size;
+        error = framing_take(&h->framing, &rest, &piece);
+        if (!error) {
+            enum http_errno result;
+
+            http_parser_execute(&h->parser, &settings, (const char *)piece.data, piece.size);
+            result = HTTP_PARSER_ERRNO(&h->parser);
+            error =
+                result == HPE_OK || result == HPE_PAUSED ? NULL : http_errno_description(result);
+        }
+        if (error)
+            refuse_malformed(h, error);
+    }
+    return input.size - rest.size;
 }
 
 /* Reading goes on while a response is pending, to notice a client that leaves. */

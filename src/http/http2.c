@@ -248,7 +248,7 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
         return 0;
     if (!nghttp2_check_header_name(name, name_size) ||
         !nghttp2_check_header_value(value, value_size))
-        http_stream_fail(stream, 400, "A header contains an invalid character.\n");
+        http_stream_fail(stream, 400, "A header contains an invalid character.");
     http_stream_add_header(stream, (struct bytes){name, name_size},
                            (struct bytes){value, value_size});
     /* Compression can expand a small frame to far more than is worth an explanation. */
@@ -259,7 +259,7 @@ static void end_request(struct http_stream *stream) {
     const char *length = http_request_header(stream, "content-length");
 
     if (length && strtoull(length, NULL, 10) != stream->received && !stream->ended)
-        http_stream_fail(stream, 400, "The body does not match Content-Length.\n");
+        http_stream_fail(stream, 400, "The body does not match Content-Length.");
     http_stream_receive_end(stream);
 }
 

@@ -17,13 +17,15 @@ struct http_server {
     size_t page_count;
     http_handler fallback;
     void *fallback_data;
+    http_refuser refuser; /* NULL: plain text */
 
     struct list clients; /* that have not ended */
     struct list timed;   /* streams with a timeout or an awaited request */
     struct deadline client_review, stream_review;
     uint64_t request_timeout_ms, stall_timeout_ms, idle_timeout_ms;
     struct complaints complaints;
-    const char *refusal;        /* set once it is draining */
+    const char *refusal; /* set once it is draining */
+    uint64_t draining_since;
     void (*closed)(void *data); /* set once it is closing */
     void *closed_data;
 };
@@ -139,6 +141,8 @@ void http_stream_receive_end(struct http_stream *stream);
 
 /* ---- response.c ---- */
 
+/* Responds with an error of the server's own. The text has no newline. */
+void http_refuse(struct http_stream *stream, unsigned status, const char *text);
 /* Takes the stream from its handler, if it has one. */
 void http_stream_cancel(struct http_stream *stream);
 /* The same, and responds with an error or breaks the response off. */

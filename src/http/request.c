@@ -160,7 +160,7 @@ void http_stream_receive(struct http_stream *stream, struct bytes piece) {
     }
     stream->discarded_bytes += piece.size;
     if (stream->discarded_bytes > HTTP_DISCARDED_BYTES_MAX)
-        http_stream_fail(stream, 413, "The request body is too large.\n");
+        http_stream_fail(stream, 413, "The request body is too large.");
 }
 
 void http_stream_receive_end(struct http_stream *stream) {

@@ -72,6 +72,18 @@ void http_refuse_method(struct http_stream *stream, const char *allowed) {
     http_respond_with(stream, 405, fields, (struct bytes){(uint8_t *)text, strlen(text)});
 }
 
+void http_refuse(struct http_stream *stream, unsigned status, const char *text) {
+    const struct http_server *server = stream->client->server;
+    _cleanup_free_ char *line = NULL;
+
+    if (server->refuser) {
+        server->refuser(stream, status, text);
+        return;
+    }
+    line = xasprintf("%s\n", text);
+    http_respond_text(stream, status, line);
+}
+
 void http_stream_cancel(struct http_stream *stream) {
     const struct http_stream_events *events = stream->events;
 
@@ -88,7 +100,7 @@ void http_stream_fail(struct http_stream *stream, unsigned status, const char *t
     if (stream->begun)
         http_abort(stream);
     else
-        http_respond_text(stream, status, text);
+        http_refuse(stream, status, text);
 }
 
 /* ---- backpressure ---- */

@@ -57,7 +57,9 @@ struct port *http_server_port(struct http_server *server) {
 }
 
 void http_server_drain(struct http_server *server) {
-    server->refusal = "This node is stopping; the request had no effect.\n";
+    if (!server->refusal)
+        server->draining_since = http_now(server);
+    server->refusal = "This node is stopping; the request had no effect.";
     for (struct list *link = server->clients.next; link != &server->clients; link = link->next)
         http_client_drain(container_of(link, struct http_client, link), server->refusal);
 }

@@ -25,14 +25,19 @@ struct http_server_options {
 /* Must respond, or call http_stream_attach() and respond later. */
 typedef void (*http_handler)(void *data, struct http_stream *stream);
 
+/* Must respond at once. The request had no effect, and its headers may be incomplete. */
+typedef void (*http_refuser)(struct http_stream *stream, unsigned status, const char *text);
+
 /* Returns 0, or an error code with a failure that names the address and the reason. */
 int http_server_open(struct http_server **ret, const struct http_server_options *options,
                      struct failure *failure);
-/* Serves GET and HEAD for exactly this path (static). A request body is discarded. */
+/* Serves GET, HEAD and OPTIONS for exactly this path (static). A request body is discarded. */
 void http_server_add_page(struct http_server *server, const char *path, http_handler handler,
                           void *data);
 /* Takes the requests for all other paths as soon as their headers arrive. The default is 404. */
 void http_server_set_fallback(struct http_server *server, http_handler handler, void *data);
+/* Replaces the plain text with which the server refuses a request by itself. */
+void http_server_set_refuser(struct http_server *server, http_refuser refuser);
 
 /* For its number, limit, TLS rules and counters. */
 struct port *http_server_port(struct http_server *server);

@@ -36,7 +36,7 @@ static void review(struct deadline *deadline) {
         struct http_stream *stream = container_of(link, struct http_stream, timed_link);
 
         if (expire(&stream->request_due, now))
-            http_stream_fail(stream, 408, "The request arrived too slowly.\n");
+            http_stream_fail(stream, 408, "The request arrived too slowly.");
         if (expire(&stream->timeout_at, now) && stream->events && stream->events->timed_out)
             stream->events->timed_out(stream->data);
         schedule(stream);

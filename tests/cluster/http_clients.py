@@ -15,6 +15,7 @@ from processes import die_with_the_tests
 from waiting import LIMIT, wait_until
 
 MIB = 1024 * 1024
+GRPC = "application/grpc"
 
 
 def varint(number):
@@ -48,10 +49,10 @@ class Http2:
     def flush(self):
         self.socket.sendall(self.h2.data_to_send())
 
-    def start(self, path, body=framed(b""), end=True, headers=(), method="POST", host="test"):
+    def start(self, path, body=framed(b""), end=True, headers=(), method="POST", host="test", kind=GRPC):
         stream = self.h2.get_next_available_stream_id()
         pseudo = [(":method", method), (":scheme", "http"), (":authority", host), (":path", path)]
-        self.h2.send_headers(stream, [*pseudo, ("content-type", "application/grpc"), *headers])
+        self.h2.send_headers(stream, [*pseudo, ("content-type", kind), *headers])
         self.h2.send_data(stream, body, end_stream=end)
         return stream
 
@@ -69,7 +70,7 @@ class Http2:
         """The headers and trailers."""
         response = self.wait(h2.events.ResponseReceived, stream)
         headers = dict(response.headers)
-        if not response.stream_ended and headers["content-type"] == "application/grpc":
+        if not response.stream_ended and headers["content-type"] == GRPC:
             headers.update(self.wait(h2.events.TrailersReceived, stream).headers)
         return headers
 
@@ -78,14 +79,14 @@ class Http2:
 
 
 class Server(ExitStack):
-    def __init__(self, **settings):
+    def __init__(self, variables=(), **settings):
         super().__init__()
         self.port = free_port()
         self.address = f"127.0.0.1:{self.port}"
         words = [f"{name}={value}" for name, value in settings.items()]
         self.process = subprocess.Popen(
             [BUILD / "tests/cluster/rpc-server", self.address, *words],
-            env=environment(),
+            env=environment() | dict(variables),
             preexec_fn=die_with_the_tests,
         )
         self.callback(self.stop)

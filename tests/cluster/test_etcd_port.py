@@ -1,5 +1,6 @@
 """ListenEtcd= in the daemon: TLS, reloads, the connection limit and the stop."""
 
+import json
 import socket
 import ssl
 
@@ -135,7 +136,8 @@ def test_connections_are_limited_and_told_of_a_stop(make_node, port):
     node.start()
     change(node, "MaxConnections=1")
     client = open_grpc(port)
-    assert b" 503 " in probe(port)
+    head, body = probe(port).split(b"\r\n\r\n")
+    assert b" 503 " in head and json.loads(body)["code"] == 14
     with connect(port) as connection:
         assert Http2(connection).wait(ConnectionTerminated).last_stream_id == 0
     change(node, "MaxConnections=2")

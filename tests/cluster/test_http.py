@@ -1,5 +1,6 @@
 """HTTP/1.1 and HTTP/2, and the limits on clients, with the methods of rpc_server.c."""
 
+import json
 import re
 import socket
 import subprocess
@@ -12,7 +13,7 @@ from h2.events import ConnectionTerminated, DataReceived, PingAckReceived, Strea
 from hyperframe.frame import Frame, GoAwayFrame, HeadersFrame, RstStreamFrame
 
 from http_clients import MIB, Http2, Server, field, framed, read_to_end
-from waiting import LIMIT, wait_until
+from waiting import BUILD, LIMIT, wait_until
 
 LAST = b"GET /counts HTTP/1.1\r\nConnection: close\r\n\r\n"
 
@@ -29,6 +30,12 @@ def post(name, body=b"{}", headers=b""):
 
 def statuses(connection):
     return [int(status) for status in re.findall(rb"HTTP/1\.[01] (\d+)", read_to_end(connection))]
+
+
+def refusal(connection):
+    """The HTTP status and the gRPC code in the JSON body."""
+    head, _, body = read_to_end(connection).partition(b"\r\n\r\n")
+    return int(head.split()[1]), json.loads(body)["code"]
 
 
 def frames(connection):
@@ -90,6 +97,54 @@ def test_malformed_requests_end_the_connection(server):
         assert statuses(server.connect(request + LAST)) == [status], request[:80]
 
 
+CHUNKED, CHUNKS = b"Transfer-Encoding: chunked\r\n", b"2\r\n{}\r\n0\r\n\r\n"
+
+
+@pytest.mark.parametrize("start, early", [(b"POST /v3/echo", 400), (b"GET /counts", 200)])
+def test_ambiguous_framing_ends_the_connection(server, start, early):
+    """A page is served before its body is read."""
+    line = start + b" HTTP/1.1\r\n"
+    for rest in [
+        b"Content-Length : 2\r\n\r\n{}",
+        b"Content-Length:\r\n 2\r\n\r\n{}",
+        b"Content-Length:\r\n\r\n",
+        b"Content-Length: +2\r\n\r\n{}",
+        b"Content-Length: 0 2\r\n\r\n{}",
+        b"Content-Length: 2\r\n" * 2 + b"\r\n{}",
+        b" Content-Length: 2\r\n\r\n{}",
+        b"A: b\r\n\rX",
+        b"A:\rXContent-Length: 2\r\n\r\n{}",
+        b"Transfer-Encoding : chunked\r\n\r\n" + CHUNKS,
+        b"Transfer-Encoding: gzip, chunked\r\n\r\n" + CHUNKS,
+        b"Transfer-Encoding: identity\r\n\r\n",
+        b"Transfer-Encoding:\r\n\r\n",
+        CHUNKED * 2 + b"\r\n" + CHUNKS,
+    ]:
+        assert refusal(server.connect(line + rest + LAST)) == (400, 3), rest
+    old = start + b" HTTP/1.0\r\nConnection: keep-alive\r\n" + CHUNKED + b"\r\n" + CHUNKS
+    assert statuses(server.connect(old + LAST)) == [400]
+    for body in [
+        b"2\r\n{}XX0\r\n\r\n",
+        b"2\r\n{}\n\n0\r\n\r\n",
+        b"2;a\nb\r\n{}\r\n0\r\n\r\n",
+        b"2\rX{}\r\n0\r\n\r\n",
+        b"2 2\r\n{}\r\n0\r\n\r\n",
+        b"2\r\n{}\r\n0\r\n\n",
+        b"2\r\n{}\r\n0\r\nA : b\r\n\r\n",
+    ]:
+        assert statuses(server.connect(line + CHUNKED + b"\r\n" + body + LAST)) == [early], body
+    valid = b"\r\n" + line + CHUNKED + b'\r\n2 ; a="b"\r\n{}\r\n00\r\nA: b\r\n\r\n'
+    assert statuses(server.connect(valid + LAST)) == [200, 200]
+    assert statuses(server.connect(start + b" HTTP/1.1\nA: b\n\n" + LAST)) == [200]
+
+
+def test_load_balancers_may_check_with_options(server):
+    for target, status in (b"/", 200), (b"*", 200), (b"/late", 200), (b"/v3/hold", 200), (b"/nothing", 404):
+        connection = server.connect(b"OPTIONS %s HTTP/1.0\r\n\r\n" % target)
+        connection.shutdown(socket.SHUT_WR)
+        assert statuses(connection) == [status], target
+
+
 def test_large_headers_cost_only_their_stream(server):
     client = Http2(server.connect())
     assert client.call("/test/echo", headers=[("a", "a" * 1000)] * 17)[":status"] == "431"
@@ -141,12 +196,13 @@ def test_resets_are_limited(server):
 
 def test_slow_and_idle_clients_are_disconnected():
     with Server(timeout_ms=2000) as server:
-        watch = server.connect(post(b"watch"))
-        expected = {b"": [], b"PR": [], b"GET /cou": [408], post(b"hold")[:-1]: [408], post(b"echo"): [200]}
+        watch, slow = server.connect(post(b"watch")), server.connect(post(b"hold")[:-1])
+        expected = {b"": [], b"PR": [], b"GET /cou": [408], post(b"echo"): [200]}
         connections = {request: server.connect(request) for request in expected}
         client = Http2(server.connect())
         unread = client.start("/test/flood")
-        assert client.call("/test/chat", b"\0\0", end=False)[":status"] == "408"
+        assert client.call("/test/chat", b"\0\0", end=False)["grpc-status"] == "14"
+        assert refusal(slow) == (408, 14)
         assert {request: statuses(connection) for request, connection in connections.items()} == expected
         client.wait(StreamReset, unread)
         assert client.wait(ConnectionTerminated).error_code == ErrorCodes.NO_ERROR
@@ -188,7 +244,7 @@ def test_unread_streams_are_reset_when_memory_is_short():
 def test_unread_pages_are_limited(server):
     client = Http2(server.connect())
     client.h2.update_settings({4: 0})  # INITIAL_WINDOW_SIZE
-    streams = [client.start("/counts", b"", method="GET") for _ in range(129)]
+    streams = [client.start("/counts", b"", method="GET", kind="text/plain") for _ in range(129)]
     assert [client.outcome(stream)[":status"] for stream in streams] == ["200"] * 128 + ["429"]
 
 
@@ -226,6 +282,8 @@ def test_draining_answers_what_has_started_and_refuses_the_rest(server):
     server.wait_for_calls(3)
     server.process.send_signal(SIGUSR2)
     wait_until("it drains", lambda: server.request("POST", "/v3/echo")[0] == 503)
+    for request in post(b"chat"), b"GET /counts HTTP/1.0\r\n\r\n", b"OPTIONS / HTTP/1.0\r\n\r\n":
+        assert refusal(server.connect(request)) == (503, 14)
     client.start("/test/echo")
     client.flush()
     server.process.send_signal(SIGUSR1)
@@ -238,3 +296,22 @@ def test_draining_answers_what_has_started_and_refuses_the_rest(server):
     }
     assert codes == {held: "0", chat: "14"}
     assert statuses(old) == [200]
+
+
+def test_a_long_stop_closes_new_connections(server):
+    def is_closed():
+        try:
+            return statuses(server.connect(LAST)) == []
+        except ConnectionError:
+            return True
+
+    server.process.send_signal(SIGUSR2)
+    wait_until("clients that repeat a refused call have to move on", is_closed)
+
+
+def test_the_frame_limit_of_a_newer_libnghttp2_is_raised(tmp_path):
+    file = tmp_path / "limit"
+    variables = {"LD_PRELOAD": BUILD / "tests/cluster/queue-option.so", "QUEUE_OPTION_FILE": file}
+    with Server(variables | {"ASAN_OPTIONS": "verify_asan_link_order=0"}) as server:
+        Http2(server.connect()).call("/test/echo")
+    assert int(file.read_text()) > 30000 + 2 * 10000  # the pause, and headers and trailers of each stream

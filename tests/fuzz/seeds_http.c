@@ -43,6 +43,9 @@ void seeds_of_http(void) {
         "http",
         LITERAL("\x10POST /v3beta/b HTTP/1.1\r\nExpect: 100-continue\r\nGrpc-Timeout: 1m\r\n"
                 "Transfer-Encoding: chunked\r\n\r\n3\r\n{}{\r\n1\r\n}\r\n0\r\na: b\r\n\r\n"));
+    write_seed("http", LITERAL("\x10OPTIONS * HTTP/1.1\r\n\r\nOPTIONS /p HTTP/1.1\r\n\r\n\r\n"
+                               "POST /v3/u HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n"
+                               "2 ;a=b\r\n{}\r\n0\r\n\r\nOPTIONS /v3/u HTTP/1.0\nA: b\n\n"));
     write_seed("rpc_message", LITERAL(TRANSACTION));
     write_seed(
         "rpc_message",

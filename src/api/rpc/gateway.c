@@ -115,13 +115,18 @@ static void put_status(struct buffer *to, enum rpc_code code, const char *text) 
     json_put(to, "}");
 }
 
-void gateway_refuse(struct http_stream *stream, enum rpc_code code, const char *text) {
+void gateway_refuse_with(struct http_stream *stream, unsigned status, enum rpc_code code,
+                         const char *text) {
     _cleanup_(buffer_deinit) struct buffer body = BUFFER_NULL;
 
     json_put(&body, "{\"error\":");
     json_put_string(&body, text);
     put_status(&body, code, text);
-    http_respond_with(stream, statuses[code], json_fields, buffer_bytes(&body));
+    http_respond_with(stream, status, json_fields, buffer_bytes(&body));
+}
+
+void gateway_refuse(struct http_stream *stream, enum rpc_code code, const char *text) {
+    gateway_refuse_with(stream, statuses[code], code, text);
 }
 
 static void put_stream_error(struct buffer *to, enum rpc_code code, const char *text) {

@@ -81,6 +81,9 @@ void grpc_refuse(struct http_stream *stream, enum rpc_code code, const char *tex
 uint64_t grpc_parse_timeout(const char *text);
 /* gateway.c: an error as the whole response. */
 void gateway_refuse(struct http_stream *stream, enum rpc_code code, const char *text);
+/* gateway.c: the same with an HTTP status other than that of the code. */
+void gateway_refuse_with(struct http_stream *stream, unsigned status, enum rpc_code code,
+                         const char *text);
 
 /* client.c: creates it at the first call. */
 struct rpc_client *rpc_client_get(struct http_client *http, struct service *service,

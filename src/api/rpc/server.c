@@ -60,6 +60,20 @@ static bool is_from_browser(const struct http_stream *stream) {
            http_request_header(stream, "referer");
 }
 
+/*
+ * Unavailable is the only code with which clients try another node. gRPC clients ignore the code
+ * unless the HTTP status is 200, and Patroni takes an error without one for the loss of its lock.
+ */
+static void on_refusal(struct http_stream *stream, unsigned status, const char *text) {
+    bool is_temporary = status == 408 || status == 429 || status == 503;
+
+    if (is_temporary && is_grpc(stream))
+        grpc_refuse(stream, RPC_UNAVAILABLE, text);
+    else
+        gateway_refuse_with(stream, status, is_temporary ? RPC_UNAVAILABLE : RPC_INVALID_ARGUMENT,
+                            text);
+}
+
 static void on_request(void *data, struct http_stream *stream) {
     const struct rpc_server *server = data;
     const char *path = http_request_path(stream);
@@ -81,6 +95,9 @@ static void on_request(void *data, struct http_stream *stream) {
         grpc_refuse(stream, RPC_UNIMPLEMENTED, text);
     } else if (!route) {
         gateway_refuse(stream, RPC_NOT_FOUND, "Not Found");
+    } else if (strcmp(http_request_method(stream), "OPTIONS") == 0) {
+        http_respond_with(stream, 200, (struct http_field[]){{"allow", "POST"}, {0}},
+                          (struct bytes){0});
     } else if (strcmp(http_request_method(stream), "POST") != 0) {
         http_refuse_method(stream, "POST");
     } else {
@@ -98,6 +115,7 @@ struct rpc_server *rpc_server_new(struct http_server *http, struct service *serv
     server->service = service;
     server->plain_passwords = plain_passwords;
     http_server_set_fallback(http, on_request, server);
+    http_server_set_refuser(http, on_refusal);
     return server;
 }
 

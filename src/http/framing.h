@@ -1,0 +1,37 @@
+/*
+ * framing: checks the lines of an HTTP/1 request before http-parser gets them. That library accepts
+ * lines that a proxy in front of the node may split into requests differently (RFC 9112, sections
+ * 2.2, 5 and 7.1).
+ */
+#pragma once
+
+#include "base/memory.h"
+
+enum framing_part {
+    FRAMING_REQUEST_LINE,
+    FRAMING_FIELD_NAME,
+    FRAMING_FIELD_VALUE,
+    FRAMING_CHUNK_SIZE,
+    FRAMING_CHUNK_SIZE_END, /* white space after the size */
+    FRAMING_CHUNK_EXTENSION,
+    FRAMING_CHUNK_END,
+};
+
+/* Zero-initialised before each request. */
+struct framing {
+    enum framing_part part;
+    uint64_t data_left; /* of the body or the chunk */
+    bool in_line, after_cr, is_chunked;
+    bool has_bare_lf; /* a line before the body did not end with CRLF */
+};
+
+/*
+ * Consumes the input up to the end of the next line, or of the data that was announced. Returns
+ * NULL and that piece in *ret, or a static description of the error. Parse each piece before taking
+ * the next one, and report what it announces with the functions below.
+ */
+const char *framing_take(struct framing *framing, struct bytes *input, struct bytes *ret);
+
+void framing_begin_body(struct framing *framing, uint64_t size);
+void framing_begin_chunks(struct framing *framing);
+void framing_begin_chunk(struct framing *framing, uint64_t size);
