@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "library/request.h"
+#include "proto/requests.h"
 
 enum { RENEWALS = 3, /* within a time to live */ RENEW_AGAIN_MS = 100 };
 
@@ -12,9 +13,10 @@ struct raftkv_session {
     struct raftkv_client *client;
     LIST_ENTRY(raftkv_session) entry; /* until it is freed by the program */
     bool freed;
-    bool eager;     /* see session_set_eager() */
-    bool refused;   /* a node has answered the grant with an error */
-    unsigned users; /* calls and locks that need it */
+    bool eager;       /* see session_set_eager() */
+    bool refused;     /* a node has answered the grant with an error */
+    bool unconfirmed; /* the grant failed with a message that was about the grant itself */
+    unsigned users;   /* calls and locks that need it */
 
     uint64_t ttl_ms;
     uint64_t lease;
@@ -81,6 +83,20 @@ static void on_write_sending(struct raftkv_pending *call) {
     call->answered = session->answered;
 }
 
+void session_explain_unsent(const struct raftkv_session *session,
+                            Raftkv__V1__Request__BodyCase kind, struct failure *failure) {
+    if (session->unconfirmed)
+        failure_set(failure, session->failure.code, "%s The %s request was not sent.",
+                    session->failure.message, request_kind(kind)->name);
+}
+
+static void fail_write(const struct raftkv_session *session, struct raftkv_pending *call) {
+    struct failure failure = session->failure;
+
+    session_explain_unsent(session, call->kind, &failure);
+    call_fail(call, &failure);
+}
+
 void session_take(struct raftkv_session *session, struct raftkv_pending *call) {
     static const struct call_hooks hooks = {.sending = on_write_sending, .freed = on_write_freed};
 
@@ -92,7 +108,7 @@ void session_take(struct raftkv_session *session, struct raftkv_pending *call) {
     session->users++;
     call_move(call, &session->waiting);
     if (session->state == RAFTKV_SESSION_ENDED)
-        call_fail(call, &session->failure);
+        fail_write(session, call);
     else
         number_writes(session);
 }
@@ -120,7 +136,7 @@ static void end(struct raftkv_session *session, const struct failure *failure) {
     session->failure = *failure;
     session->explained = failure_for_program(&session->failure);
     while ((call = TAILQ_FIRST(&session->waiting)))
-        call_fail(call, failure);
+        fail_write(session, call);
 }
 
 /* The lease lives for its whole time from before the request was sent that was just answered. Of
@@ -188,17 +204,30 @@ static void take_spare_renewed(void *data, Raftkv__V1__Response **response,
         take_renewal(session, *response, session->client->spare->sent_at);
 }
 
+/* A node's message may name the grant and say that it can still take effect. The program did not
+ * ask for a lease, and one that is not used expires by itself, so only the cause is reported. */
+static void fail_to_start(struct raftkv_session *session, const struct failure *failure) {
+    const char *grant = request_kind(RAFTKV__V1__REQUEST__BODY_GRANT_LEASE)->name;
+    struct failure reason = *failure;
+
+    session->unconfirmed = strstr(failure->message, grant) != NULL;
+    if (session->unconfirmed)
+        failure_set(&reason, failure->code, "%s",
+                    failure->code == ERROR_TIMEOUT
+                        ? "The cluster did not respond in time; it may have lost its majority."
+                        : "The cluster is unavailable: a node stopped, or the leader was lost.");
+    reason.outcome_unknown = false;
+    end(session, &reason);
+}
+
 static void take_granted(void *data, Raftkv__V1__Response **response,
                          const struct failure *failure) {
     struct raftkv_session *session = data;
 
     session->call = NULL;
     if (failure) {
-        struct failure reason = *failure;
-
-        reason.outcome_unknown = false; /* an unused lease expires by itself */
         session->refused = *response != NULL;
-        end(session, &reason);
+        fail_to_start(session, failure);
         return;
     }
     session->lease = (*response)->grant_lease->lease;

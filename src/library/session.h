@@ -9,6 +9,10 @@ struct raftkv_client *session_client(const struct raftkv_session *session);
 struct raftkv_pending *session_grant(const struct raftkv_session *session);
 /* Whether it failed to start because a node answered that call with an error. */
 bool session_was_refused(const struct raftkv_session *session);
+/* If the cluster did not confirm the session's start, replaces the failure with one which says that
+ * a write of this kind was not sent. */
+void session_explain_unsent(const struct raftkv_session *session,
+                            Raftkv__V1__Request__BodyCase kind, struct failure *failure);
 /* For a client that does nothing else: a renewal gets a sixth of the TTL and is then retried on a
  * new connection, without backing off. */
 void session_set_eager(struct raftkv_session *session);

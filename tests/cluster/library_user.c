@@ -398,6 +398,22 @@ static void run_count(char **words) {
     raftkv_session_free(session);
 }
 
+/* One write that waits for its session to start, and one after that has been decided. */
+static void run_early_writes(char **words) {
+    struct raftkv_request *put = raftkv_put(raftkv_text("early"), raftkv_text(""));
+    struct raftkv_request *delete = raftkv_delete(raftkv_text("early"));
+    struct raftkv_session *session;
+
+    raftkv_client_set_timeout(client, (uint32_t)atoi(words[0]));
+    session = raftkv_session_new(client, 10000, NULL, NULL);
+    raftkv_client_set_timeout(client, 120000);
+    raftkv_request_set_session(put, session);
+    call(put);
+    raftkv_request_set_session(delete, session);
+    call(delete);
+    raftkv_session_free(session);
+}
+
 /* Every request about leases. */
 static void run_leases(char **words) {
     struct raftkv_request *request;
@@ -550,11 +566,14 @@ int main(int argc, char **argv) {
         int words;
         void (*run)(char **words);
     } commands[] = {
-        {"put", 2, run_put},         {"get", 1, run_get},         {"calls", 0, run_calls},
-        {"follow", 0, run_follow},   {"many", 1, run_many},       {"watch", 1, run_watch},
-        {"mirror", 2, run_mirror},   {"count", 2, run_count},     {"leases", 0, run_leases},
-        {"locks", 0, run_locks},     {"encoded", 1, run_encoded}, {"everything", 0, run_everything},
-        {"threads", 1, run_threads}, {"tls", 3, run_tls},         {"history", 1, run_history},
+        {"put", 2, run_put},         {"get", 1, run_get},
+        {"calls", 0, run_calls},     {"follow", 0, run_follow},
+        {"many", 1, run_many},       {"watch", 1, run_watch},
+        {"mirror", 2, run_mirror},   {"count", 2, run_count},
+        {"leases", 0, run_leases},   {"locks", 0, run_locks},
+        {"encoded", 1, run_encoded}, {"everything", 0, run_everything},
+        {"threads", 1, run_threads}, {"tls", 3, run_tls},
+        {"history", 1, run_history}, {"early-writes", 1, run_early_writes},
     };
 
     must(argc > 2 && raftkv_client_new(&client, argv[1]) == 0);

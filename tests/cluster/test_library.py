@@ -247,6 +247,27 @@ def test_requests_about_leases(cluster: Cluster) -> None:
     assert use(addresses(cluster.nodes), "leases") == ["ok"]
 
 
+def test_a_write_without_a_session_does_not_blame_a_lease(make_cluster: Callable[..., Cluster]) -> None:
+    cluster = make_cluster(2, ("[Raft]", "ElectionTimeoutSec=1min"))
+    leader, [follower] = cluster.leader(), cluster.followers()
+    follower.pause()  # the leader still accepts writes, but cannot commit them
+
+    def error_of(words: str) -> str:
+        options = [f"--endpoints={leader.client_address}", "--timeout=3"]
+        result = run(RAFTKVCTL, *options, *words.split(), input="put k v" if words == "txn" else "")
+        assert result.returncode != 0
+        return result.stderr
+
+    with ThreadPoolExecutor(5) as pool:
+        library = pool.submit(use, leader.client_address, "early-writes", "3000")
+        lock = pool.submit(error_of, "lock name -- true")
+        errors = [*pool.map(error_of, ["put k v", "delete k", "txn"]), *library.result()]
+    for kind, error in zip(["put", "delete", "transaction", "put", "delete"], errors, strict=True):
+        assert f"The {kind} request was not sent." in error
+    for error in [*errors, lock.result()]:
+        assert "lease" not in error and "take effect" not in error and "unknown" not in error
+
+
 def test_writes_of_a_session_take_effect_once_while_nodes_fail(make_cluster: Callable[[], Cluster]) -> None:
     cluster = make_cluster()
     with Watching(addresses(cluster.nodes), "count", "counted", "10000") as counting:

@@ -18,8 +18,8 @@ static bool can_do_without(const struct raftkv_session *lease) {
            code != ERROR_TIMEOUT;
 }
 
-/* Starts a session, or sets `plain`. Returns an exit status. */
-static int begin(struct writes *writes) {
+/* Starts a session for the request, or sets `plain`. Returns an exit status. */
+static int begin(struct writes *writes, const Request *request) {
     struct session *session = writes->session;
     struct raftkv_client *client;
     struct raftkv_pending *grant;
@@ -37,6 +37,7 @@ static int begin(struct writes *writes) {
     if (r == 0 || writes->plain)
         return 0;
     r = transport_tcp_result(client, raftkv_client_failure(client), &failure);
+    session_explain_unsent(writes->lease, request->body_case, &failure);
     return report_call(session, r, NULL, &failure);
 }
 
@@ -70,7 +71,7 @@ int writes_call(struct writes *writes, Request *request, Response **ret) {
     if (writes->lease && raftkv_session_get_state(writes->lease) != RAFTKV_SESSION_ALIVE)
         writes_end(writes);
     if (!writes->plain && !writes->lease) {
-        status = begin(writes);
+        status = begin(writes, request);
         if (status != 0)
             return status;
     }
