@@ -197,6 +197,30 @@ def test_an_ambiguous_export_is_refused(ctl, export, message):
     assert ctl("get", "k").stdout == "v\n"
 
 
+@pytest.mark.parametrize("source", ["pipe", "file"])
+@pytest.mark.parametrize("order", [1, -1], ids=["last", "first"])
+@pytest.mark.parametrize("program", ["raftkv", "etcd"])
+def test_a_keys_only_export_among_others_empties_no_value(ctl, tmp_path, program, order, source):
+    keys_only = json.dumps({"kvs": [etcd_item(b"k")]})
+    if program == "raftkv":
+        keys_only = ctl("list", "k", "--keys-only", "--output=json").stdout
+    complete = json.dumps({"kvs": [etcd_item(b"other", value=encoded(b"value"))]})
+    text = "\n".join([complete, keys_only][::order])
+    (tmp_path / "export").write_text(text)
+    result = ctl("import", "-" if source == "pipe" else tmp_path / "export", input=text)
+    assert result.returncode == 11 and "--keys-only" in result.stderr
+    assert ctl("get", "k").stdout == "v\n"
+
+
+def test_empty_values_of_etcd_may_fill_whole_batches(cluster, ctl):
+    items = [etcd_item(b"empty/%d" % number) for number in range(2000)]
+    items.append(etcd_item(b"empty/not", value=encoded(b"x")))
+    exports = [{"kvs": items}, {"kvs": [etcd_item(b"lock", lease=7)]}]
+    result = ctl("import", "-", input="".join(map(json.dumps, exports)))
+    assert result.stdout == "imported 2001 keys, left out 1 with a lease\n"
+    assert sorted(stored(cluster, b"empty/").values()) == [b""] * 2000 + [b"x"]
+
+
 @contextmanager
 def unfinished_import(endpoint, text, number):
     """An import whose input stays open, and which does not ignore the given signal."""

@@ -34,7 +34,6 @@ struct import {
     bool is_typed;     /* the input is a terminal */
     bool only_checks;  /* nothing is written yet */
     uint64_t skip;     /* keys to leave out, from the beginning */
-    bool has_values;   /* the input is known not to be a list of keys only */
     uint64_t written;  /* keys, those that were left out included */
     uint64_t leased;   /* keys that were left out because they have a lease */
     uint64_t revision; /* of the last transaction */
@@ -113,13 +112,9 @@ static int batch_send(struct import *import) {
 }
 
 /* -ECANCELED: the request failed, which has been reported. */
-static int batch_write(struct import *import, struct failure *failure) {
+static int batch_write(struct import *import) {
     struct batch *batch = &import->batch;
 
-    if (batch->count > 0 && !import->has_values)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "This etcd export has no values, as if made with --keys-only. If the "
-                           "values really are empty, add \"value\":\"\" to the first key.");
     import->status = batch->count > 0 ? batch_send(import) : 0;
     if (import->status != 0)
         return -ECANCELED;
@@ -137,7 +132,7 @@ static int take_item(void *data, struct export_item *item, struct failure *failu
     Raftkv__V1__PutRequest put = RAFTKV__V1__PUT_REQUEST__INIT;
     int r;
 
-    import->has_values |= !item->maybe_keys_only;
+    (void)failure;
     if (import->only_checks) {
         import->total++;
         show_progress(import);
@@ -150,7 +145,7 @@ static int take_item(void *data, struct export_item *item, struct failure *failu
     }
     put.key = item->key;
     put.value = item->value;
-    r = batch_has_room(&import->batch, &put) ? 0 : batch_write(import, failure);
+    r = batch_has_room(&import->batch, &put) ? 0 : batch_write(import);
     if (r != 0)
         return r;
     batch_add(&import->batch, &put);
@@ -251,7 +246,7 @@ static int import_from(struct import *import, const char *path, int fd) {
     else
         r = import_export(import, start, &failure);
     if (r == 0)
-        r = batch_write(import, &failure);
+        r = batch_write(import);
     source_deinit(&import->source);
     if (r != 0)
         return report(import, path, r, &failure);

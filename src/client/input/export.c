@@ -7,15 +7,21 @@
 
 enum format { FORMAT_RAFTKV, FORMAT_ETCD, FORMAT_CONSUL };
 
+enum { HELD_BYTES_MAX = 64 * 1024 * 1024 };
+
 struct reader {
     struct source *source;
     export_taker *take;
     void *data;
     uint64_t skip, count;
     enum format format; /* of the last item */
+    /* etcd omits empty values, but with --keys-only it omits all. So the items of each export are
+     * held back until one has a value. */
     bool has_values;
-    bool warned;    /* about an item; once is enough */
-    bool truncated; /* the last export is from etcd and has "more" */
+    struct buffer held; /* of struct export_item */
+    size_t held_bytes;  /* including their keys */
+    bool warned;        /* about an item; once is enough */
+    bool truncated;     /* the last export is from etcd and has "more" */
 };
 
 static void item_deinit(struct export_item *item) {
@@ -111,6 +117,63 @@ static int fill_item(enum format format, struct place place, struct json_object 
     return 0;
 }
 
+/* ---- items without a value ---- */
+
+static int fail_keys_only(struct failure *failure, struct place place) {
+    return fail_at(failure, place,
+                   "This etcd export has no values, as if made with --keys-only. If the values "
+                   "really are empty, add \"value\":\"\" to its first key.");
+}
+
+static struct export_item *held_items(const struct reader *reader, size_t *ret_count) {
+    *ret_count = reader->held.size / sizeof(struct export_item);
+    return (void *)reader->held.data;
+}
+
+/* Takes over the item's key. */
+static int hold(struct reader *reader, struct place place, struct export_item *item,
+                struct failure *failure) {
+    reader->held_bytes += sizeof *item + item->key.len;
+    if (reader->held_bytes > HELD_BYTES_MAX)
+        return fail_keys_only(failure, place);
+    buffer_append(&reader->held, item, sizeof *item);
+    *item = (struct export_item){0};
+    return 0;
+}
+
+static void drop_held(struct reader *reader) {
+    size_t count;
+    struct export_item *items = held_items(reader, &count);
+
+    for (size_t i = 0; i < count; i++)
+        item_deinit(&items[i]);
+    reader->held.size = reader->held_bytes = 0;
+}
+
+static int take_held(struct reader *reader, struct failure *failure) {
+    size_t count;
+    struct export_item *items = held_items(reader, &count);
+    int r = 0;
+
+    for (size_t i = 0; i < count && r == 0; i++)
+        r = reader->take(reader->data, &items[i], failure);
+    drop_held(reader);
+    return r;
+}
+
+/* At the end of an export. Keys with a lease are not imported, so their values do not matter. */
+static int settle_held(struct reader *reader, struct place start, struct failure *failure) {
+    size_t count;
+    const struct export_item *items = held_items(reader, &count);
+
+    for (size_t i = 0; i < count; i++)
+        if (!items[i].leased)
+            return fail_keys_only(failure, start);
+    return take_held(reader, failure);
+}
+
+/* ---- exports ---- */
+
 static int take_item(struct reader *reader, enum format format, struct place place,
                      struct json_object *object, struct failure *failure) {
     _cleanup_(item_deinit) struct export_item item = {0};
@@ -123,7 +186,10 @@ static int take_item(struct reader *reader, enum format format, struct place pla
     r = check_format(reader, place, object, failure);
     if (r == 0)
         r = fill_item(format, place, object, &item, failure);
-    item.maybe_keys_only = !reader->has_values;
+    if (r == 0 && !reader->has_values)
+        return hold(reader, place, &item, failure);
+    if (r == 0)
+        r = take_held(reader, failure);
     return r != 0 ? r : reader->take(reader->data, &item, failure);
 }
 
@@ -151,7 +217,7 @@ static int read_one(struct reader *reader, struct failure *failure) {
     uint64_t before = reader->count;
     bool has_items = false;
 
-    reader->truncated = false;
+    reader->truncated = reader->has_values = false;
     if (first == SOURCE_BROKEN)
         return -source->error;
     if (first == SOURCE_END)
@@ -161,6 +227,8 @@ static int read_one(struct reader *reader, struct failure *failure) {
     if (first != '{')
         return fail_format(failure, start);
     r = json_read(source, "items", &has_items, take_member, reader, failure);
+    if (r == 0)
+        r = settle_held(reader, start, failure);
     if (r != 0 || has_items || reader->count > before)
         return r;
     return fail_at(failure, start,
@@ -178,6 +246,8 @@ int export_read(struct source *source, uint64_t skip, export_taker *take, void *
     do
         r = read_one(&reader, failure);
     while (r == 0 && source_skip_blanks(source, true) != SOURCE_END);
+    drop_held(&reader);
+    buffer_deinit(&reader.held);
     if (r == 0 && reader.truncated)
         source_warn(source, source->place, "This export is incomplete: etcd has more keys.");
     if (r == 0 && reader.count < skip)

@@ -1,7 +1,7 @@
 /*
  * Reads the keys that "raftkvctl list --output=json", "etcdctl get -w json" or "consul kv export"
  * printed. All three use the members "key" and "value" but encode them differently, so input that
- * cannot be identified is refused.
+ * cannot be identified is refused. So is an export that was made with --keys-only.
  */
 #pragma once
 
@@ -11,8 +11,6 @@
 struct export_item {
     ProtobufCBinaryData key, value; /* malloc'd */
     bool leased;
-    /* No item so far has a value. etcd omits empty values, but with --keys-only it omits all. */
-    bool maybe_keys_only;
 };
 
 /* May take over the key and value, and then sets their pointers to NULL. A result other than 0
