@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/address.h"
 #include "base/check.h"
 #include "base/journal.h"
 #include "base/memory.h"
@@ -210,6 +211,30 @@ static int validate(const struct tls_credentials *credentials,
     return 0;
 }
 
+/* `advertised` is the value of the setting `key`: HOST:PORT or a URL. */
+static void review_address(const struct tls_credentials *credentials, const char *key,
+                           const char *advertised) {
+    static const char scheme[] = "https://";
+    bool is_url = strncmp(advertised, scheme, strlen(scheme)) == 0;
+    char host[ADDRESS_MAX + 1];
+    struct failure failure;
+    unsigned port;
+
+    /* An http:// URL does not split, and its clients see no certificate. */
+    if (credentials &&
+        address_split(advertised + (is_url ? strlen(scheme) : 0), host, &port) == 0 &&
+        tls_validate_host(credentials, host, &failure) != 0)
+        journal(LOG_WARNING, "%s Add the address, or change %s=.", failure.message, key);
+}
+
+/* Peers are not affected: they verify a member's name instead of its address. */
+static void review_addresses(const struct certificates *loaded, const struct options *options) {
+    review_address(loaded->credentials, "AdvertiseClients", options->advertise_clients);
+    if (options->listen_etcd[0])
+        review_address(loaded->etcd ?: loaded->credentials, "AdvertiseEtcd",
+                       options->advertise_etcd);
+}
+
 static int load_valid(const struct options *options, const char *file, enum tls_verdict tolerated,
                       struct certificates *ret, struct failure *failure) {
     int r = load(options, file, ret, failure);
@@ -218,6 +243,8 @@ static int load_valid(const struct options *options, const char *file, enum tls_
         r = validate(ret->credentials, NULL, options->name, tolerated, failure);
     if (r == 0 && ret->etcd)
         r = validate(ret->etcd, NULL, NULL, tolerated, failure);
+    if (r == 0)
+        review_addresses(ret, options);
     return r;
 }
 
@@ -255,7 +282,9 @@ int certificates_reread(const struct certificates *certificates, const struct op
         r = validate_change(&ret->credentials, certificates->credentials, options->name, failure);
     if (r == 0)
         r = validate_change(&ret->etcd, certificates->etcd, NULL, failure);
-    if (r != 0)
+    if (r == 0)
+        review_addresses(ret, options);
+    else
         certificates_release(ret);
     return r;
 }

@@ -35,6 +35,18 @@ static int check_node(const struct tls_credentials *credentials, const char *nod
     return 0;
 }
 
+static int check_user(const struct tls_credentials *credentials, struct failure *failure) {
+    char name[TLS_NAME_MAX + 1];
+
+    tls_common_name(sk_X509_value(credentials->chain, 0), name);
+    if (name[0])
+        return 0;
+    return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                       "%.300s: The certificate must have exactly one common name, that of the "
+                       "user. Nodes cannot tell whom this one identifies.",
+                       credentials->certificate_path);
+}
+
 /* Path validation ignores the signature of a root, but it reveals damage to the root's key. */
 static int check_roots(const struct tls_credentials *credentials, struct failure *failure) {
     for (int i = 0; i < sk_X509_num(credentials->trust.authorities); i++) {
@@ -96,6 +108,28 @@ static int check_dates(const char *file, STACK_OF(X509) * path, struct failure *
     return 0;
 }
 
+static int check_usages(const char *file, STACK_OF(X509) * path, int purpose,
+                        struct failure *failure) {
+    bool is_server = purpose == X509_PURPOSE_SSL_SERVER;
+
+    for (int i = 0; i < sk_X509_num(path); i++) {
+        X509 *certificate = sk_X509_value(path, i);
+
+        /* All bits are set for a certificate without this extension. */
+        if (X509_get_extended_key_usage(certificate) &
+            (is_server ? XKU_SSL_SERVER : XKU_SSL_CLIENT))
+            continue;
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "%.200s: The %s '%s' is not valid for %s: its extended key usage must "
+                           "include %s.",
+                           file, i == 0 ? "certificate" : "issuing CA",
+                           certificate_label(X509_get_subject_name(certificate)).text,
+                           is_server ? "servers" : "users",
+                           is_server ? "serverAuth" : "clientAuth");
+    }
+    return 0;
+}
+
 static enum tls_verdict check_path(const struct tls_credentials *credentials, int purpose,
                                    struct failure *failure) {
     _cleanup_(certificates_free) STACK_OF(X509) *path = NULL;
@@ -112,6 +146,8 @@ static enum tls_verdict check_path(const struct tls_credentials *credentials, in
         return TLS_VALID;
     if (check_dates(file, path, failure) != 0)
         return TLS_OUT_OF_DATE;
+    if (error == X509_V_ERR_INVALID_PURPOSE && check_usages(file, path, purpose, failure) != 0)
+        return TLS_UNUSABLE;
     if (error == TRUST_UNKNOWN_ISSUER) {
         const X509 *last = sk_X509_value(path, sk_X509_num(path) - 1);
 
@@ -144,7 +180,7 @@ enum tls_verdict tls_validate(const struct tls_credentials *credentials, const c
                               struct failure *failure) {
     enum tls_verdict verdict;
 
-    if ((node && check_node(credentials, node, failure) != 0) ||
+    if ((node ? check_node(credentials, node, failure) : check_user(credentials, failure)) != 0 ||
         check_roots(credentials, failure) != 0 || check_handshake(credentials, failure) != 0) {
         ERR_clear_error();
         return TLS_UNUSABLE;
@@ -162,6 +198,23 @@ enum tls_verdict tls_validate_server(const struct tls_credentials *credentials,
         verdict = check_path(credentials, X509_PURPOSE_SSL_SERVER, failure);
     ERR_clear_error();
     return verdict <= TLS_UNTRUSTED ? check_addresses(credentials, failure) : verdict;
+}
+
+int tls_validate_host(const struct tls_credentials *credentials, const char *host,
+                      struct failure *failure) {
+    _cleanup_(certificate_summary_deinit) struct certificate_summary summary;
+    X509 *own = sk_X509_value(credentials->chain, 0);
+    int r = X509_check_ip_asc(own, host, 0);
+
+    if (r == -2) /* not an IP address */
+        r = X509_check_host(own, host, 0, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL);
+    certificate_summarize(own, &summary);
+    if (r == 1 || !summary.identity.addresses[0])
+        return 0;
+    return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                       "%.150s: The certificate lacks the address %.100s, so clients that connect "
+                       "there reject it. It is valid for %.150s.",
+                       credentials->certificate_path, host, summary.identity.addresses);
 }
 
 /* ---- CRLs ---- */

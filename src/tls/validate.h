@@ -24,6 +24,11 @@ enum tls_verdict tls_validate(const struct tls_credentials *credentials, const c
 enum tls_verdict tls_validate_server(const struct tls_credentials *credentials,
                                      struct failure *failure);
 
+/* Whether a client that connects to this host name or IP address accepts the certificate's names.
+ * Returns 0 or ERROR_INVALID_ARGUMENT. Having no names at all is left to TLS_NO_ADDRESSES. */
+int tls_validate_host(const struct tls_credentials *credentials, const char *host,
+                      struct failure *failure);
+
 /* Calls warn() for each CRL whose issuer is unknown, and for each CRL of `previous` (may be NULL)
  * that is now missing or older. */
 void tls_review_crls(const struct tls_credentials *credentials,

@@ -74,6 +74,12 @@ def test_bad_files_get_one_message_and_the_node_keeps_working(node, secured, aut
         assert cause in checked.stderr and cause in installed.stderr and cause in reload(node)
         assert serial_number(node) == serial
 
+    authority.sign(files, node.name, hosts="DNS:localhost")
+    assert "lacks the address 127.0.0.1" in reload(node)
+    authority.sign(files, node.name)
+    reload(node)
+    serial = serial_number(node)
+
     authority.sign(files, node.name, hosts="email:a@example.org")
     assert "no subject alternative name" in reload(node)
     own.unlink()
@@ -130,6 +136,41 @@ def test_nodes_can_have_certificates_for_their_host_names(node, secured, authori
     assert ask(other, secured.user, "put", "key", "value").returncode == 0
     authority.sign(files, "db-1.example.com")
     assert "Only a node named db_1_example_com can use it." in check_config(other).stderr
+
+
+def test_a_user_certificate_that_nodes_cannot_use_is_not_installed(authority, directory):
+    files = authority.sign(directory / "two", "Users/CN=alice", "clientAuth")
+    refused = install(files, files / "tls.crt")
+    assert refused.returncode == 11 and "exactly one common name" in refused.stderr
+
+    servers = Authority(directory, "servers", authority, options=["-addext", "extendedKeyUsage=serverAuth"])
+    files = servers.sign(directory / "alice", "alice", "clientAuth")
+    for anchor in (servers, authority):
+        (files / "ca.crt").write_text(anchor.certificate.read_text())
+        refused = install(files, files / "tls.crt", servers.certificate)
+        assert refused.returncode == 11 and "CA 'servers' is not valid for users" in refused.stderr
+
+
+@pytest.mark.parametrize(
+    ("setting", "missing"),
+    [
+        ("AdvertiseClients=192.0.2.1:4711", "192.0.2.1"),
+        ("AdvertiseClients=[2001:db8::2]:4711", "2001:db8::2"),
+        ("AdvertiseClients=[2001:db8:0::1]:4711", None),
+        ("AdvertiseClients=db.example.org:4711", None),
+        ("AdvertiseClients=nodeA:4711", "nodeA"),
+        ("AdvertisePeers=192.0.2.1:4712", None),
+        ("AdvertiseEtcd=https://example.org:2379", "example.org"),
+        ("AdvertiseEtcd=http://example.org:2379", None),
+    ],
+)
+def test_check_config_warns_of_an_address_that_the_certificate_lacks(secured, authority, setting, missing):
+    node = secured.make_node()
+    append(node.configuration, f"ListenEtcd=127.0.0.1:2379\n{setting}\n")
+    authority.sign(secured.files(node), node.name, hosts="IP:127.0.0.1,IP:2001:db8::1,DNS:*.example.org")
+    checked = check_config(node)
+    assert checked.returncode == 0
+    assert re.findall(r"lacks the address (\S+),", checked.stderr) == ([missing] if missing else [])
 
 
 def test_show_reads_standard_input(authority):
