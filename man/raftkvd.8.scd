@@ -50,7 +50,8 @@ terminal and as a service.
 *--check-config*
 	Check the configuration and exit. Errors are reported with the file, the line and the allowed values. If there are
 	none, each key is printed with its value and origin (file and line, or _default_), followed by a line that confirms
-	that the configuration is valid.
+	that the configuration is valid. The TLS files are checked too. A certificate that lacks an address which the node advertises
+	to clients causes a warning.
 
 *--verify*
 	Read the entire data directory of a stopped node, print a summary or all problems found, and exit. The exit status is 0
@@ -107,8 +108,8 @@ leader. If it is then started again, it waits to be added.
 # SCHEDULED BACKUPS
 
 *raftkv-backup@*_NAME_*.timer* starts *raftkv-backup@*_NAME_*.service* daily, which runs *raftkvctl backup --keep*= for the node
-_NAME_ over the system bus. It needs no password or certificate. If the backup fails, or no leader confirms it, the unit fails and
-removes no older backup. Set the variables _KEEP_ (7) and _DIRECTORY_ with Environment= in a drop-in. Another directory must be
+_NAME_ over the system bus. It needs no password or certificate. If the backup fails, or no leader confirms it, the unit removes
+no older backup and tries again every two minutes, for at most 30 starts in two hours. Set the variables _KEEP_ (7) and _DIRECTORY_ with Environment= in a drop-in. Another directory must be
 writable by the user raftkv, and listed in ReadWritePaths=.
 
 # FILES

@@ -68,7 +68,9 @@ def test_a_node_is_restored_from_a_scheduled_backup(host, secure):
     host.run("raftkvctl", "put", "key", "lost")
     Node("nodeA", host).systemctl("stop")
     host.fails("systemctl", "start", SERVICE)
-    assert host.show(SERVICE, "ActiveState") == "failed" and backups(host) == kept
+    wait_until("the unit waits to try again", lambda: host.show(SERVICE, "SubState") == "auto-restart")
+    host.run("systemctl", "stop", SERVICE)
+    assert backups(host) == kept
 
     host.run("find", "/var/lib/raftkv/nodeA", "-mindepth", "1", "-delete")
     host.run("raftkvd", f"--restore={PLACE}/{kept[-1]}", "nodeA")
@@ -80,6 +82,12 @@ def test_a_node_is_restored_from_a_scheduled_backup(host, secure):
     drop_in(host, SERVICE, blocks(GUIDE, "ini")[0])
     host.run("systemctl", "start", SERVICE)
     assert len(backups(host, "/srv/backups/nodeA")) == 1
+
+    drop_in(host, SERVICE, blocks(GUIDE, "ini")[0] + "\nRestartSec=1\n")
+    Node("nodeA", host).systemctl("stop")
+    host.fails("systemctl", "start", SERVICE)
+    start(host)
+    wait_until("a later attempt succeeds", lambda: len(backups(host, "/srv/backups/nodeA")) == 2)
 
     host.run("apt-get", "-y", "purge", "raftkv")
     assert backups(host) == kept
