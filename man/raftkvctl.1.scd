@@ -160,6 +160,9 @@ unless it is a number.
 	keys are overwritten, and keys that are not in the input are unchanged. Keys that have a lease in the input, such as locks,
 	are skipped because they would never expire.
 
+	An export that was made with *--keys-only* is refused, also among others in the same input. *etcdctl* omits empty values, so
+	an export of etcd must have at least one key with a value.
+
 	A regular file is validated before anything is written. From a pipe, keys that precede an error may already be written.
 	The timeout applies to each response. A batch with an unknown outcome is retried, even over D-Bus.
 
@@ -707,7 +710,8 @@ is an error. An option that would have no effect causes a warning, or an error i
 
 *--timeout*=_SECONDS_
 	Time limit, from 0.001 to 3600. Default: 20. Units from *systemd.time*(7) are accepted: _500ms_, _5s_, _1min 30s_.
-	For *list*, the default applies to each page, and a given limit to the whole list.
+	For *list*, the default applies to each page, and a given limit to the whole list. Over D-Bus, a write that the node has
+	not confirmed after 20 s fails with an unknown outcome even if the limit is longer, because it cannot be sent again.
 
 *--user*=_NAME_
 	Log in as this user, with a password. Default: $RAFTKV_USER. Over D-Bus, your Unix user ID identifies you instead.

@@ -16,6 +16,9 @@
 #include "base/error.h"
 #include "proto/unpack.h"
 
+/* Ends the message of an error if the request may still take effect. */
+#define BUS_OUTCOME_UNKNOWN " The outcome is unknown: the write may or may not take effect."
+
 /* The polkit action that a caller other than root needs (dbus/org.raftkv1.policy). */
 enum bus_permission {
     BUS_PERMISSION_MANAGE,

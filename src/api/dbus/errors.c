@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "api/dbus/text.h"
+#include "dictionary/dictionary.h"
 
 #define ERROR_PREFIX "org.raftkv1.Error."
 
@@ -9,9 +10,7 @@ static int answer(sd_bus_message *call, enum error_code code, const char *messag
                   bool outcome_unknown, sd_bus_message **ret) {
     _cleanup_free_ char *name = xasprintf("%s%s", ERROR_PREFIX, error_name(code));
     _cleanup_free_ char *clean = text_clean(message);
-    _cleanup_free_ char *whole = xasprintf(
-        "%s%s", clean,
-        outcome_unknown ? " The outcome is unknown: the write may or may not take effect." : "");
+    _cleanup_free_ char *whole = xasprintf("%s%s", clean, outcome_unknown ? BUS_OUTCOME_UNKNOWN : "");
 
     return sd_bus_message_new_method_error(call, ret, &SD_BUS_ERROR_MAKE_CONST(name, whole));
 }

@@ -35,7 +35,8 @@ struct transfer {
     struct backup_header header;
     struct backup_writer writer;
     struct buffer buffer;
-    uint64_t size; /* written */
+    uint64_t size;   /* written */
+    bool unanswered; /* the last request got no response */
 };
 
 /* --timeout= is the time for one answer: a backup takes as long as it takes. Returns an exit
@@ -140,6 +141,7 @@ static int receive_all(struct transfer *transfer) {
         _cleanup_(response_free) Response *response = NULL;
 
         status = ask(transfer, false, &response);
+        transfer->unanswered = !response;
         if (status == 0) {
             last = response->backup->last;
             status = take(transfer, response->backup);
@@ -153,10 +155,13 @@ static int receive_all(struct transfer *transfer) {
 /* The node need not wait for more. It finds out by itself when this does not reach it, so a failure
  * is nobody's concern. */
 static void let_go(struct transfer *transfer) {
-    FILE *errors = transfer->session->errors, *nowhere = fopen("/dev/null", "we");
+    FILE *errors = transfer->session->errors, *nowhere;
     _cleanup_(response_free) Response *response = NULL;
 
-    if (transfer->token == 0 || !nowhere)
+    if (transfer->token == 0 || transfer->unanswered)
+        return;
+    nowhere = fopen("/dev/null", "we");
+    if (!nowhere)
         return;
     transfer->session->errors = nowhere;
     ask(transfer, true, &response);

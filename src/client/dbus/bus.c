@@ -5,12 +5,15 @@
 #include <string.h>
 #include <systemd/sd-bus.h>
 
+#include "base/limits.h"
 #include "base/memory.h"
 #include "client/dbus/bus.h"
 #include "client/dbus/bus_messages.h"
 #include "client/transport/transport.h"
 #include "library/response.h"
 #include "proto/requests.h"
+
+enum { CALL_AGAIN_MIN_MS = 100 }; /* less time is not worth another call */
 
 struct bus_transport {
     struct transport base;
@@ -39,19 +42,46 @@ static int open_address(const char *address, sd_bus **ret) {
     return 0;
 }
 
-int bus_connect(const char *address, sd_bus **ret, struct failure *failure) {
+/* The first call would also wait for this, but without its time limit. */
+static int wait_until_ready(sd_bus *bus, uint64_t deadline) {
+    while (sd_bus_is_ready(bus) <= 0) {
+        int r = sd_bus_process(bus, NULL);
+
+        if (r == 0 && transport_left(deadline) == 0)
+            return -ETIMEDOUT;
+        if (r == 0)
+            r = sd_bus_wait(bus, transport_left(deadline) * 1000);
+        if (r < 0 && r != -EINTR)
+            return r;
+    }
+    return 0;
+}
+
+int bus_connect(const char *address, uint64_t deadline, sd_bus **ret, struct failure *failure) {
+    _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;
     int r;
 
     if (strcmp(address, "system") == 0)
-        r = sd_bus_open_system(ret);
+        r = sd_bus_open_system(&bus);
     else if (strcmp(address, "session") == 0)
-        r = sd_bus_open_user(ret);
+        r = sd_bus_open_user(&bus);
     else
-        r = open_address(address, ret);
-    if (r < 0)
+        r = open_address(address, &bus);
+    if (r >= 0)
+        r = wait_until_ready(bus, deadline);
+    if (r < 0) {
         failure_set(failure, ERROR_UNAVAILABLE, "Cannot connect to the D-Bus bus %s: %s.", address,
                     strerror(-r));
-    return r < 0 ? r : 0;
+        return r;
+    }
+    *ret = TAKE(bus);
+    return 0;
+}
+
+bool bus_node_gave_up(enum error_code code, uint64_t sent_at) {
+    /* An error that comes much earlier has another cause, such as a node that is in no cluster. */
+    return (code == ERROR_NO_LEADER || code == ERROR_TIMEOUT) &&
+           transport_now() - sent_at > REQUEST_TIMEOUT_DEFAULT_MS / 2;
 }
 
 static bool is_any_of(const char *name, const char *const *names) {
@@ -132,11 +162,20 @@ static int show_operation(struct transport *base, const Raftkv__V1__Request *req
     return transport_call(base, &show, ret, failure);
 }
 
+/* Makes the following calls end at the deadline, including those that sd-bus makes by itself.
+ * Returns their timeout in microseconds, which is never 0: that would select the default. */
+static uint64_t limit_calls(const struct bus_transport *t) {
+    uint64_t timeout_us = transport_left(t->deadline) * 1000 + 1;
+
+    (void)sd_bus_set_method_call_timeout(t->bus, timeout_us);
+    return timeout_us;
+}
+
 /* Returns 0 if the node is too old to have the property. */
 static uint64_t read_property(struct bus_transport *t, const char *name) {
     uint64_t number = 0;
 
-    (void)sd_bus_set_method_call_timeout(t->bus, transport_left(t->deadline) * 1000 + 1);
+    limit_calls(t);
     (void)sd_bus_get_property_trivial(t->bus, t->destination, BUS_PATH, "org.raftkv1.Node", name,
                                       NULL, 't', &number);
     return number;
@@ -158,14 +197,14 @@ static void add_history(struct bus_transport *t, const Raftkv__V1__StatusRespons
     }
 }
 
-static int bus_call(struct transport *base, Raftkv__V1__Request *request,
+static int call_once(struct transport *base, Raftkv__V1__Request *request,
                     Raftkv__V1__Response **ret, struct failure *failure) {
     struct bus_transport *t = container_of(base, struct bus_transport, base);
     _cleanup_(sd_bus_message_unrefp) sd_bus_message *m = NULL, *reply = NULL;
     _cleanup_(sd_bus_error_free) sd_bus_error error = SD_BUS_ERROR_NULL;
     int r;
 
-    r = t->bus ? 0 : bus_connect(t->address, &t->bus, failure);
+    r = t->bus ? 0 : bus_connect(t->address, t->deadline, &t->bus, failure);
     if (r == 0)
         r = bus_call_new(t->bus, t->destination, request, t->without_options, &m, failure);
     if (r != 0)
@@ -175,12 +214,11 @@ static int bus_call(struct transport *base, Raftkv__V1__Request *request,
                     t->destination);
         return -ETIMEDOUT;
     }
-    r = bus_call_with_progress(t->bus, m, request, base, transport_left(t->deadline) * 1000, &error,
-                               &reply);
+    r = bus_call_with_progress(t->bus, m, request, base, limit_calls(t), &error, &reply);
     if (r < 0 && !t->without_options && bus_needs_no_options(request) &&
         sd_bus_error_has_name(&error, SD_BUS_ERROR_UNKNOWN_METHOD)) {
         t->without_options = true;
-        return bus_call(base, request, ret, failure);
+        return call_once(base, request, ret, failure);
     }
     if (r < 0)
         return interpret_error(t, &error, r, request, ret, failure);
@@ -199,6 +237,35 @@ static int bus_call(struct transport *base, Raftkv__V1__Request *request,
     return 0;
 }
 
+/* Operations get the longest time limit from the node, so their Timeout is a result. */
+static bool may_call_again(const struct bus_transport *t, const Raftkv__V1__Request *request,
+                           const Raftkv__V1__Error *error, uint64_t sent_at) {
+    return error && !error->outcome_unknown && !request_is_operation(request->body_case) &&
+           bus_node_gave_up((enum error_code)error->code, sent_at) &&
+           transport_left(t->deadline) > CALL_AGAIN_MIN_MS;
+}
+
+static int bus_call(struct transport *base, Raftkv__V1__Request *request,
+                    Raftkv__V1__Response **ret, struct failure *failure) {
+    struct bus_transport *t = container_of(base, struct bus_transport, base);
+    bool had_no_leader = false;
+
+    for (;;) {
+        uint64_t sent_at = transport_now();
+        int r = call_once(base, request, ret, failure);
+
+        if (r == ERROR_TIMEOUT && had_no_leader) {
+            failure_set(failure, ERROR_NO_LEADER, "%s found no leader in time.", t->destination);
+            failure->outcome_unknown = !request_may_repeat(request);
+            return failure->code;
+        }
+        if (r != 0 || !may_call_again(t, request, (*ret)->error, sent_at))
+            return r;
+        had_no_leader = (int)(*ret)->error->code == ERROR_NO_LEADER;
+        raftkv__v1__response__free_unpacked(TAKE(*ret), NULL);
+    }
+}
+
 static void bus_set_deadline(struct transport *base, uint64_t deadline) {
     container_of(base, struct bus_transport, base)->deadline = deadline;
 }
@@ -206,7 +273,7 @@ static void bus_set_deadline(struct transport *base, uint64_t deadline) {
 static void bus_free(struct transport *base) {
     struct bus_transport *t = container_of(base, struct bus_transport, base);
 
-    sd_bus_flush_close_unref(t->bus);
+    sd_bus_close_unref(t->bus); /* a flush would wait for a bus that hangs */
     free(t->address);
     free(t->node);
     free(t->destination);

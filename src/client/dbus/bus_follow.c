@@ -1,6 +1,7 @@
 /* Watches over D-Bus: an object of the node whose signals come to this connection
  * (dbus/org.raftkv1.Watch.xml). */
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/memory.h"
 #include "client/dbus/bus.h"
@@ -15,8 +16,10 @@
 enum {
     FIRST_TURN_MS = 2000, /* doubled when the node was not fast enough */
     DELAY_MS = 200,       /* between two tries */
-    SILENCE_MS = 5000,    /* then the node is asked whether it still answers, ... */
-    ANSWER_MS = 5000,     /* ... and has so long to say so */
+    /* After a quarter of the timeout without a signal, within these bounds, the node is pinged. */
+    SILENCE_MIN_MS = 250,
+    SILENCE_MAX_MS = 5000,
+    ANSWER_MS = 5000, /* for the reply to a ping */
 };
 
 struct bus_follow {
@@ -24,7 +27,7 @@ struct bus_follow {
     struct failure *failure;
     char *destination;
     struct position position;
-    uint64_t heard;   /* when the node answered last, or it began */
+    uint64_t give_up; /* when the watch fails, unless the node answers */
     uint64_t turn_ms; /* what it has for its first answer */
     bool slow;        /* it did not answer in time */
 
@@ -36,11 +39,20 @@ struct bus_follow {
 };
 
 static void end_try(struct bus_follow *f) {
-    f->bus = sd_bus_flush_close_unref(f->bus);
+    f->bus = sd_bus_close_unref(f->bus);
     free(TAKE(f->path));
     free(TAKE(f->owner));
     f->result = 0;
     f->follow->no_leader = false; /* a new watch reports it again */
+}
+
+static void restart_timeout(struct bus_follow *f) {
+    f->give_up = transport_now() + f->follow->timeout_ms;
+}
+
+/* In microseconds, and never 0, which would select the default of sd-bus. */
+static uint64_t call_timeout(const struct bus_follow *f, uint64_t limit_ms) {
+    return MIN(limit_ms, transport_left(f->give_up)) * 1000 + 1;
 }
 
 static int fail(struct bus_follow *f, const char *name, const char *message, uint64_t resume) {
@@ -132,15 +144,18 @@ static int on_owner_gone(sd_bus_message *message, void *userdata, sd_bus_error *
 static int ask(struct bus_follow *f, sd_bus_message *call, uint64_t timeout_ms,
                sd_bus_message **ret) {
     _cleanup_(sd_bus_error_free) sd_bus_error error = SD_BUS_ERROR_NULL;
-    int r = sd_bus_call(f->bus, call, timeout_ms * 1000, &error, ret);
+    uint64_t sent_at = transport_now();
+    int r = sd_bus_call(f->bus, call, call_timeout(f, timeout_ms), &error, ret);
 
     if (r == -ETIMEDOUT || sd_bus_error_has_name(&error, SD_BUS_ERROR_NO_REPLY)) {
         f->slow = true;
         return failure_set(f->failure, ERROR_TIMEOUT, "%s did not answer in time.", f->destination);
     }
-    return r < 0 ? fail(f, error.name ? error.name : "",
-                        error.message ? error.message : strerror(-r), 0)
-                 : 0;
+    if (r >= 0)
+        return 0;
+    r = fail(f, error.name ? error.name : "", error.message ? error.message : strerror(-r), 0);
+    f->slow = r > 0 && bus_node_gave_up((enum error_code)r, sent_at);
+    return r;
 }
 
 static int call_watch(struct bus_follow *f, const char *interface, const char *member,
@@ -186,6 +201,8 @@ static int listen_to_watch(struct bus_follow *f) {
     int r = sd_bus_add_filter(f->bus, NULL, on_message, f);
 
     if (r >= 0)
+        r = sd_bus_set_method_call_timeout(f->bus, call_timeout(f, f->turn_ms));
+    if (r >= 0)
         r = sd_bus_add_match(f->bus, NULL, gone, on_owner_gone, f);
     return r < 0 ? r : 0;
 }
@@ -204,26 +221,29 @@ static int start_watch(struct bus_follow *f) {
 
 /* Returns when it is over. */
 static int run(struct bus_follow *f) {
+    uint64_t silence_ms = MIN(MAX(f->follow->timeout_ms / 4, SILENCE_MIN_MS), SILENCE_MAX_MS);
+
     while (f->result == 0) {
         _cleanup_message_ sd_bus_message *pong = NULL;
         int r = sd_bus_process(f->bus, NULL);
 
+        restart_timeout(f); /* the command for an event may have taken long */
         if (r < 0)
             return r;
         if (r > 0)
             continue;
-        r = follow_wait(f->follow, sd_bus_get_fd(f->bus), transport_now() + SILENCE_MS);
+        r = follow_wait(f->follow, sd_bus_get_fd(f->bus), transport_now() + silence_ms);
+        restart_timeout(f);
         if (r == SILENT)
             r = call_watch(f, "org.freedesktop.DBus.Peer", "Ping", ANSWER_MS, &pong);
         if (r != 0)
             return r;
-        f->heard = transport_now();
     }
     return f->result;
 }
 
 static int try(struct bus_follow *f) {
-    int r = bus_connect(f->follow->bus, &f->bus, f->failure);
+    int r = bus_connect(f->follow->bus, f->give_up, &f->bus, f->failure);
 
     if (r < 0)
         return r;
@@ -243,22 +263,22 @@ static int try(struct bus_follow *f) {
 /* Whether the node may do better after such a failure. */
 static bool may_go_on(const struct bus_follow *f, int r) {
     return r != ENDED && r != ERROR_COMPACTED && (f->position.next > 0 || f->slow) &&
-           transport_left(f->heard + f->follow->timeout_ms) > 0;
+           transport_left(f->give_up) > DELAY_MS;
 }
 
 int follow_over_bus(struct follow *follow, struct failure *failure) {
     struct bus_follow f = {.follow = follow,
                            .failure = failure,
                            .destination = xasprintf(BUS_NAME_PREFIX "%s", follow->endpoints[0]),
-                           .heard = transport_now(),
                            .turn_ms = follow->timeout_ms};
     int r;
 
+    restart_timeout(&f);
     do {
         f.slow = false;
         r = try(&f);
         end_try(&f);
-        f.turn_ms *= 2;
+        f.turn_ms = MIN(2 * f.turn_ms, follow->timeout_ms);
         if (!may_go_on(&f, r))
             break;
         r = follow_wait(follow, -1, transport_now() + DELAY_MS);

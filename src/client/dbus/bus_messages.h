@@ -14,8 +14,12 @@
 #define BUS_PATH "/org/raftkv1"
 #define BUS_ERROR_PREFIX "org.raftkv1.Error."
 
-/* Opens "system", "session" or a D-Bus address. A negative errno with the failure. */
-int bus_connect(const char *address, sd_bus **ret, struct failure *failure);
+/* Connects to "system", "session" or a D-Bus address before the deadline (transport_now()).
+ * Returns 0, or a negative errno with the failure. */
+int bus_connect(const char *address, uint64_t deadline, sd_bus **ret, struct failure *failure);
+/* Whether a call that was sent at this time failed only because the node's own time limit expired.
+ * D-Bus does not tell the node the caller's timeout, so a caller with a longer one calls again. */
+bool bus_node_gave_up(enum error_code code, uint64_t sent_at);
 /* The error of that D-Bus name; of what an older node does not know ERROR_UNSUPPORTED. ERROR_OK: it
  * is none that a node gives. */
 enum error_code bus_error_code(const char *name);
@@ -60,5 +64,5 @@ int bus_read_members(sd_bus_message *m, Raftkv__V1__Response *response);
 int bus_read_pending(sd_bus_message *m, Raftkv__V1__Response *response);
 int bus_read_rejected(Raftkv__V1__Response *response);
 
-/* Makes a response that holds this error. */
+/* Makes a response that holds this error. The message tells whether its outcome is unknown. */
 Raftkv__V1__Response *bus_error_response(enum error_code code, const char *message);

@@ -22,11 +22,15 @@ static Response *response_new(void) {
 
 Response *bus_error_response(enum error_code code, const char *message) {
     Response *response = response_new();
+    const char *unknown = strstr(message, BUS_OUTCOME_UNKNOWN);
 
     response->error = xmalloc(sizeof *response->error);
     raftkv__v1__error__init(response->error);
     response->error->code = (Raftkv__V1__ErrorCode)code;
     response->error->message = xstrdup(message);
+    response->error->outcome_unknown = unknown != NULL;
+    if (unknown)
+        response->error->message[unknown - message] = 0;
     return response;
 }
 
