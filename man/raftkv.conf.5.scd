@@ -69,8 +69,9 @@ Changes require a restart, unless the description of the key mentions a reload (
 
 *Bootstrap*=
 	If _yes_, a node with an empty data directory creates a new cluster with itself as the only member. If _no_, it waits
-	to be added. Enable this only on the first node of a new cluster. It has no effect while the node has data, but creates
-	another cluster if the directory is emptied. Default: _no_.
+	to be added. Enable this only on the first node of a new cluster. It has no effect while the node has data. If the
+	directory is lost, the node creates a second cluster, and stops with exit status 4 as soon as a member of the original one
+	connects to it. Remove the setting once the cluster exists. Default: _no_.
 
 *Join*=
 	The peer addresses of a cluster to join if the data directory is empty: 1 to 16 _HOST:PORT_ entries, separated by

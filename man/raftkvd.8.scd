@@ -98,7 +98,7 @@ terminal and as a service.
 |  3
 :  the node was removed from the cluster; *raftkv@.service* does not restart it
 |  4
-:  the data directory is an outdated copy; *raftkv@.service* does not restart the node
+:  the node runs on an outdated copy or a second cluster; *raftkv@.service* does not restart it
 |  78
 :  invalid configuration
 
@@ -179,6 +179,9 @@ _60e466b18fff49d58b5b883c10d43d62_
 
 _8545f91c7d0f4acdb5af74442c3c4012_
 	The data directory is an outdated copy, and the node stops. RAFTKV_TERM, RAFTKV_MEMBER, RAFTKV_PEER.
+
+_82c7529cce924c62b1b74d910a613b7e_
+	The node has created a second cluster in place of a member of another, and stops. RAFTKV_TERM, RAFTKV_MEMBER, RAFTKV_PEER.
 
 _c6634ece5ccb4fd8a8e8374488421c03_
 	The node's certificate or a CA expires soon or has expired, or a CRL has expired. RAFTKV_CERTIFICATE_ENDS.

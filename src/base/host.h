@@ -51,6 +51,7 @@ struct identity {
 struct peer {
     uint64_t member_id;
     char address[ADDRESS_MAX + 1];
+    char name[MEMBER_NAME_MAX + 1]; /* empty: unknown */
 };
 
 /* The answer to host->identify: failure is NULL and identity set, or the other way round. Called

@@ -64,19 +64,19 @@ static int help(void) {
         printf("  %s=%s\n      %s%s\n", key->name, key->preset, key->sentence,
                key->reloads ? " (reload)" : "");
     }
-    fputs(
-        "\n"
-        "SIGHUP reloads the configuration. Keys marked (reload) take effect immediately; the "
-        "others\n"
-        "require a restart.\n\n"
-        "Exit status:\n"
-        "  0   success, or a clean shutdown\n"
-        "  1   failure, or --verify found damage; see the journal\n"
-        "  2   invalid command line\n"
-        "  3   the node was removed from the cluster; raftkv@.service does not restart it\n"
-        "  4   the data directory is an outdated copy; raftkv@.service does not restart the node\n"
-        "  78  invalid configuration\n",
-        stdout);
+    fputs("\n"
+          "SIGHUP reloads the configuration. Keys marked (reload) take effect immediately; the "
+          "others\n"
+          "require a restart.\n\n"
+          "Exit status:\n"
+          "  0   success, or a clean shutdown\n"
+          "  1   failure, or --verify found damage; see the journal\n"
+          "  2   invalid command line\n"
+          "  3   the node was removed from the cluster; raftkv@.service does not restart it\n"
+          "  4   the node runs on an outdated copy or a second cluster; raftkv@.service does not "
+          "restart it\n"
+          "  78  invalid configuration\n",
+          stdout);
     return EXIT_SUCCESS;
 }
 

@@ -206,10 +206,11 @@ static void stop_if_removed(struct daemon *daemon) {
 }
 
 /* At once: nobody may count on what it does. */
-static void stop_if_copy(struct daemon *daemon) {
-    if (daemon->phase != PHASE_RUNNING || !node_is_copy(daemon->node))
+static void stop_if_wrong_directory(struct daemon *daemon) {
+    if (daemon->phase != PHASE_RUNNING ||
+        !(node_is_copy(daemon->node) || node_is_second_cluster(daemon->node)))
         return;
-    daemon->status = EXIT_STATUS_COPY;
+    daemon->status = EXIT_STATUS_WRONG_DIRECTORY;
     begin_stop(daemon, 0);
 }
 
@@ -217,7 +218,7 @@ static void stop_if_copy(struct daemon *daemon) {
 
 static void end_of_turn(struct daemon *daemon) {
     stop_if_removed(daemon);
-    stop_if_copy(daemon);
+    stop_if_wrong_directory(daemon);
     if (daemon->phase == PHASE_DRAINING)
         node_delay_stop(daemon->node, etcd_port_is_responding(&daemon->etcd));
     if (daemon->phase <= PHASE_DRAINING)
@@ -299,6 +300,12 @@ static int peer_admit(void *data, const struct identity *from, uint64_t expected
     struct daemon *daemon = data;
 
     return node_admit(daemon->node, from, expected, failure);
+}
+
+static void peer_misdialled(void *data, const struct identity *from, const struct peer *expected) {
+    struct daemon *daemon = data;
+
+    node_misdialled(daemon->node, from, expected);
 }
 
 static void peer_announced(void *data, const struct identity *from, struct announce_reply *ret) {
@@ -440,7 +447,7 @@ static int open_node(struct daemon *daemon) {
     r = node_open(&daemon->node, &daemon->host.host, &options, &failure);
     start_timeout_end(&timeout);
     if (r == ERROR_ALREADY_EXISTS)
-        daemon->status = EXIT_STATUS_COPY;
+        daemon->status = EXIT_STATUS_WRONG_DIRECTORY;
     if (r != 0)
         return refuse(r, &failure);
     host_uv_set_node(&daemon->host, daemon->node);
@@ -461,6 +468,7 @@ static int open_links(struct daemon *daemon) {
                 .data = daemon,
                 .identity = peer_identity,
                 .admit = peer_admit,
+                .misdialled = peer_misdialled,
                 .announced = peer_announced,
                 .check_welcome = peer_check_welcome,
                 .receive = peer_receive,

@@ -8,6 +8,6 @@ enum {
     /* The cluster has removed this node: there is nothing to do for it until it is added again, so
        systemd does not restart it. */
     EXIT_STATUS_REMOVED = 3,
-    /* The data directory is an outdated copy: the node has run on another one since. */
-    EXIT_STATUS_COPY = 4,
+    /* The data directory must not be used: it is an outdated copy, or holds a second cluster. */
+    EXIT_STATUS_WRONG_DIRECTORY = 4,
 };

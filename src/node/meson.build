@@ -18,6 +18,7 @@ lib_node = static_library(
     'progress.c',
     'removal.c',
     'runs.c',
+    'second_cluster.c',
     'snapshot_space.c',
     'space.c',
     'staging.c',

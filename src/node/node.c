@@ -66,6 +66,7 @@ static void update_peers(struct node *node) {
             continue;
         peers[count] = (struct peer){.member_id = server->id};
         strcpy(peers[count].address, server->peer_address);
+        strcpy(peers[count].name, server->name);
         count++;
     }
     node->host->set_peers(node->host, peers, count);

@@ -69,6 +69,9 @@ bool node_is_removed(const struct node *node);
 /* Whether its data directory is a copy, and it has run on another one since; that is noted on the
  * disk. It can only be stopped then. */
 bool node_is_copy(const struct node *node);
+/* Whether it has created a cluster in place of a member of another one, and has recorded that on
+ * the disk. It can only be stopped then. */
+bool node_is_second_cluster(const struct node *node);
 
 /* The time asked for by host->wake_at() has come. */
 void node_tick(struct node *node);
@@ -83,6 +86,9 @@ void node_flush(struct node *node);
  */
 int node_admit(struct node *node, const struct identity *from, uint64_t expected,
                struct failure *failure);
+/* Precedes node_admit() if the dialler expects another member at this node's address. The expected
+ * name and address are empty if the dialler did not send them. */
+void node_misdialled(struct node *node, const struct identity *from, const struct peer *expected);
 /*
  * The node at the other end says who it is and where. A member whose addresses are not those of the
  * configuration is moved there, by the leader; one that is no member asks to become one. Fills in

@@ -263,6 +263,15 @@ struct copies {
     uint64_t examined_id, examined_run;
 };
 
+/* Whether Bootstrap= has created a cluster in place of a member of another (second_cluster.c). */
+struct second_cluster {
+    uint64_t new_until;   /* host time; 0 unless the cluster was created in this run */
+    uint64_t original_id; /* of the other cluster; 0: none was found */
+    bool recorded;        /* the attempt to write that to the disk has ended */
+    struct job job;
+    int result;
+};
+
 /* What somebody asked to know in numbers (measure.c). */
 struct measure {
     bool under_way;
@@ -358,6 +367,7 @@ struct node {
     struct answers answers;           /* answers.c */
     struct removal removal;           /* removal.c */
     struct copies copies;             /* copies.c */
+    struct second_cluster second;     /* second_cluster.c */
     struct runs runs;                 /* runs.c */
     struct {
         uint64_t snapshot_entries, snapshot_bytes, trailing_entries, trailing_bytes;
@@ -558,6 +568,10 @@ uint64_t copies_deadline(const struct node *node);
 int copies_check(struct node *node, const struct identity *from, struct failure *failure);
 /* This node runs on a copy, as this sentence says. */
 void copies_found(struct node *node, const char *why);
+
+/* second_cluster.c */
+/* Bootstrap= has just created this node's cluster. */
+void second_cluster_suspect(struct node *node);
 
 /* known.c */
 /* What is known of a member that said hello; NULL: nothing. */

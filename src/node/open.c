@@ -88,6 +88,7 @@ static int bootstrap(struct node *node, struct log_recovery *recovery, struct fa
             struct journal_event event = JOURNAL_EVENT(MESSAGE_CLUSTER_BEGUN);
 
             node->identity.cluster_id = cluster_id;
+            second_cluster_suspect(node);
             node_event(&event, node, 0, NULL);
             journal_with(LOG_NOTICE, event.fields,
                          "Created the new cluster %016llx with this node as its first member.",

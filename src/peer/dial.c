@@ -9,6 +9,7 @@
 #include "base/address.h"
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/without_const.h"
 #include "peer/hello.h"
 #include "net/lookup.h"
 
@@ -184,13 +185,16 @@ static void on_deadline(struct deadline *deadline) {
 static void say_hello(struct attempt *attempt) {
     const struct dial *dial = attempt->dial;
     Raftkv__V1__LinkFrame frame = RAFTKV__V1__LINK_FRAME__INIT;
-    Raftkv__V1__Hello hello = RAFTKV__V1__HELLO__INIT;
+    Raftkv__V1__Hello hello;
     Raftkv__V1__Identity identity;
 
+    raftkv__v1__hello__init(&hello);
     hello_put_identity(&identity, dial->options.self);
     hello.identity = &identity;
     hello.purpose = dial->options.purpose;
     hello.to_member_id = dial->options.expected;
+    hello.to_name = without_const(dial->options.expected_name ?: "");
+    hello.to_address = without_const(dial->options.expected_address ?: "");
     frame.body_case = RAFTKV__V1__LINK_FRAME__BODY_HELLO;
     frame.hello = &hello;
     connection_send(&attempt->connection, &frame.base);

@@ -17,6 +17,8 @@ struct dial_options {
     const struct identity *self;
     Raftkv__V1__LinkPurpose purpose;
     uint64_t expected;   /* member id, for purpose MEMBER */
+    /* Its name and address in the configuration, or NULL. They must outlive the dial. */
+    const char *expected_name, *expected_address;
     uint64_t timeout_ms; /* for its name, and again from there to the welcome */
 
     /* The welcome came; with the answer, for purpose ANNOUNCE, and otherwise NULL. Until the dial

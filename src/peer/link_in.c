@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/address.h"
 #include "base/check.h"
 #include "base/complaints.h"
 #include "peer/hello.h"
@@ -121,7 +122,19 @@ static void welcome(struct link_in *link, uint32_t protocol,
     connection_send(&link->connection, &frame.base);
 }
 
-static int admit(struct link_in *link, const struct identity *from, uint64_t expected,
+static void report_misdialled(const struct links_handler *handler, const struct identity *from,
+                              const Raftkv__V1__Hello *hello) {
+    struct peer expected = {.member_id = hello->to_member_id};
+
+    if (member_name_valid(hello->to_name))
+        strcpy(expected.name, hello->to_name);
+    if (address_valid(hello->to_address))
+        strcpy(expected.address, hello->to_address);
+    if (handler->misdialled)
+        handler->misdialled(handler->data, from, &expected);
+}
+
+static int admit(struct link_in *link, const struct identity *from, const Raftkv__V1__Hello *hello,
                  struct failure *failure) {
     struct links_handler *handler = &link->links->handler;
     const struct identity *self = handler->identity(handler->data);
@@ -131,7 +144,9 @@ static int admit(struct link_in *link, const struct identity *from, uint64_t exp
                            "'%s' has the same member id as the node that it connected to. Does it "
                            "run on a copy of that node's data directory?",
                            from->name);
-    return handler->admit(handler->data, from, expected, failure);
+    if (hello->to_member_id != 0 && hello->to_member_id != self->member_id)
+        report_misdialled(handler, from, hello);
+    return handler->admit(handler->data, from, hello->to_member_id, failure);
 }
 
 /* Answers a question that ends with the welcome. */
@@ -173,7 +188,7 @@ static void take_hello(struct link_in *link, const Raftkv__V1__Hello *hello) {
         r = failure_set(&failure, ERROR_UNSUPPORTED, "The hello has an unknown purpose: %d.",
                         (int)hello->purpose);
     if (r == 0)
-        r = admit(link, &from, hello->to_member_id, &failure);
+        r = admit(link, &from, hello, &failure);
     if (r != 0) {
         refuse(link, &failure);
         return;

@@ -240,6 +240,8 @@ static struct dial *start_dial(struct link_out *link, struct link_line *line) {
         .self = links->handler.identity(links->handler.data),
         .purpose = RAFTKV__V1__LINK_PURPOSE__LINK_PURPOSE_MEMBER,
         .expected = link->peer.member_id,
+        .expected_name = link->peer.name,
+        .expected_address = link->configured,
         .timeout_ms = HELLO_TIMEOUT_MS,
         .up = on_up,
         .turn = on_turn,

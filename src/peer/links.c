@@ -137,6 +137,7 @@ void links_set_peers(struct links *links, const struct peer *peers, size_t count
             continue;
         }
         link_out_set_learned(link, false);
+        strcpy(link->peer.name, peer->name);
         link_out_configure(link, peer->address);
     }
     for (size_t i = 0; i < count; i++)

@@ -24,6 +24,8 @@ struct links_handler {
     const struct identity *(*identity)(void *data);
     int (*admit)(void *data, const struct identity *from, uint64_t expected,
                  struct failure *failure);
+    /* May be NULL. */
+    void (*misdialled)(void *data, const struct identity *from, const struct peer *expected);
     void (*announced)(void *data, const struct identity *from, struct announce_reply *ret);
     int (*check_welcome)(void *data, const struct identity *from, uint64_t expected,
                          struct failure *failure);

@@ -111,6 +111,8 @@ void member_get_statistics(const struct member *member, struct member_statistics
 bool member_hears_majority(const struct member *member);
 /* The committed configuration (applied here). */
 const struct configuration *member_configuration(const struct member *member);
+/* The index of the newest configuration, committed or not. */
+uint64_t member_newest_configuration_index(const struct member *member);
 /* Leader only: how far a server has the log durably (match index), and when it last answered (host
  * time, 0: never). */
 bool member_progress(const struct member *member, uint64_t id, uint64_t *ret_match,

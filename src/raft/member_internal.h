@@ -228,8 +228,6 @@ bool member_is_leader(const struct member *member);
 bool member_leader_recent(const struct member *member);
 /* By the newest configuration, committed or not; NULL: it does not name this server. */
 const struct raft_server *member_newest_server(const struct member *member, uint64_t id);
-/* Of the newest configuration, committed or not. */
-uint64_t member_newest_configuration_index(const struct member *member);
 /* Whether the cluster has removed this member, and has not added it again. */
 bool member_awaits_adding(const struct member *member);
 

@@ -237,9 +237,10 @@ static void add_frame(struct buffer *stream, const Raftkv__V1__LinkFrame *frame)
 
 static void add_hello(struct buffer *stream, struct input *input) {
     Raftkv__V1__LinkFrame frame = RAFTKV__V1__LINK_FRAME__INIT;
-    Raftkv__V1__Hello hello = RAFTKV__V1__HELLO__INIT;
+    Raftkv__V1__Hello hello;
     Raftkv__V1__Identity identity;
 
+    raftkv__v1__hello__init(&hello);
     hello_put_identity(&identity, own_identity(NULL));
     identity.member_id = take_byte(input);
     identity.incarnation = take_byte(input);

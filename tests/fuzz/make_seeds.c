@@ -148,10 +148,11 @@ static void add_hello(struct buffer *stream) {
         .client_address = "127.0.0.1:4002",
     };
     Raftkv__V1__LinkFrame frame = RAFTKV__V1__LINK_FRAME__INIT;
-    Raftkv__V1__Hello hello = RAFTKV__V1__HELLO__INIT;
+    Raftkv__V1__Hello hello;
     Raftkv__V1__Welcome welcome = RAFTKV__V1__WELCOME__INIT;
     Raftkv__V1__Identity message;
 
+    raftkv__v1__hello__init(&hello);
     hello_put_identity(&message, &identity);
     hello.identity = welcome.identity = &message;
     hello.purpose = RAFTKV__V1__LINK_PURPOSE__LINK_PURPOSE_MEMBER;

@@ -37,6 +37,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_WINDOW_WITHOUT_LIMIT] = "window-without-limit",
     [DEFECT_ONE_LINK_DEPOSES] = "one-link-deposes",
     [DEFECT_COPY_TAKES_PART] = "copy-takes-part",
+    [DEFECT_SECOND_CLUSTER_SERVES] = "second-cluster-serves",
     [DEFECT_READ_INDEX_WITHOUT_ROUND] = "read-index-without-round",
     [DEFECT_RUNS_FORGOTTEN] = "runs-forgotten",
     [DEFECT_SCRAPE_WAITS_FOR_DISK] = "scrape-waits-for-disk",

@@ -13,6 +13,7 @@
 #include "oracle.h"
 #include "raft/member_internal.h"
 #include "scrapes.h"
+#include "second_clusters.h"
 #include "strays.h"
 
 enum fault {
@@ -39,6 +40,7 @@ enum fault {
     FAULT_LOSE,
     FAULT_REPEAT,
     FAULT_DELAY,
+    FAULT_BOOTSTRAP,
     FAULT_COPY,
     FAULT_OLD,
     FAULT_SPLIT,
@@ -54,7 +56,7 @@ static const char *const names[FAULT_COUNT] = {
     [FAULT_WRITE] = "write",   [FAULT_SYNC] = "sync",           [FAULT_MOVE] = "move",
     [FAULT_STOP] = "stop",     [FAULT_READ] = "read",           [FAULT_LOSE] = "lose",
     [FAULT_REPEAT] = "repeat", [FAULT_DELAY] = "delay",         [FAULT_COPY] = "copy",
-    [FAULT_OLD] = "old",       [FAULT_SPLIT] = "split",
+    [FAULT_OLD] = "old",       [FAULT_SPLIT] = "split", [FAULT_BOOTSTRAP] = "bootstrap",
 };
 
 static struct {
@@ -313,6 +315,7 @@ static void carry_out(enum fault fault) {
     struct machine *machine = &machines[chance_between(1, machine_count)];
 
     copies_stop();
+    second_clusters_stop();
     switch (fault) {
     case FAULT_CRASH:
         crash();
@@ -388,6 +391,9 @@ static void carry_out(enum fault fault) {
         break;
     case FAULT_DELAY:
         go_astray(STRAY_LATE);
+        break;
+    case FAULT_BOOTSTRAP:
+        second_clusters_start(machine);
         break;
     case FAULT_COPY:
         copies_start(any_machine());
@@ -470,7 +476,7 @@ void faults_start(void) {
         [FAULT_DAMAGE] = 10, [FAULT_FULL] = 5,      [FAULT_SHORT] = 3, [FAULT_WRITE] = 3,
         [FAULT_SYNC] = 5,    [FAULT_MOVE] = 5,      [FAULT_STOP] = 10, [FAULT_LOSE] = 10,
         [FAULT_REPEAT] = 10, [FAULT_DELAY] = 10,    [FAULT_READ] = 5,  [FAULT_COPY] = 5,
-        [FAULT_OLD] = 5,     [FAULT_SPLIT] = 10,
+        [FAULT_OLD] = 5,     [FAULT_SPLIT] = 10, [FAULT_BOOTSTRAP] = 4,
     };
 
     faults.pause = chance_latency(200 * MS, 10 * SECOND);
@@ -530,6 +536,7 @@ void faults_stop(void) {
     faults.stopped = true;
     record("faults stop");
     copies_stop();
+    second_clusters_stop();
     network_heal();
     network_options.break_one_in = 0;
     strays_stop();

@@ -18,6 +18,7 @@
 #include "verifier.h"
 #include "raft/member_internal.h"
 #include "scrapes.h"
+#include "second_clusters.h"
 #include "watchers.h"
 
 struct machine machines[MACHINES_MAX + 1];
@@ -32,6 +33,10 @@ bool machine_up(const struct machine *machine) {
 }
 
 struct machine *machine_of_address(const char *address) {
+    struct machine *spare = &machines[machine_count + 1];
+
+    if (spare->second_cluster && spare->node && strcmp(spare->address, address) == 0)
+        return spare;
     for (unsigned i = 1; i <= MACHINES_MAX; i++)
         if (strcmp(machines[i].address, address) == 0)
             return &machines[i];
@@ -213,7 +218,8 @@ static void lane_run(struct happening *happening) {
                       disk_faults(machine->disk)->sync_failed ? "a failed sync" : "a write");
         return;
     }
-    oracle_ran(machine, lane->running);
+    if (!machine->second_cluster)
+        oracle_ran(machine, lane->running);
     schedule_lane(machine, number, chance_latency(lane->latency_low, lane->latency_high),
                   lane_done);
 }
@@ -486,6 +492,7 @@ void machine_start(struct machine *machine) {
     int result;
 
     check(!machine->node);
+    second_clusters_make_way(machine);
     faults->write_failed = faults->read_failed = false;
     list_others(machine, join, sizeof join);
     machine->life++;
@@ -518,7 +525,8 @@ void machine_start(struct machine *machine) {
     note_disk_trouble(machine);
     record("%s starts: member %016" PRIx64 ", run %" PRIu64, machine->name,
            node_identity(machine->node)->member_id, node_identity(machine->node)->incarnation);
-    oracle_started(machine);
+    if (!machine->second_cluster)
+        oracle_started(machine);
     machine_turn(machine);
 }
 
@@ -531,6 +539,12 @@ void machine_turn(struct machine *machine) {
         machine_crash(machine, machine->dying_of);
         return;
     }
+    if (machine->second_cluster) {
+        second_clusters_look(machine);
+        return;
+    }
+    must(!node_is_second_cluster(machine->node), "%s takes its cluster for a second one",
+         machine->name);
     if (old_disks_found(machine)) {
         machine_wipe(machine);
         return;

@@ -9,6 +9,7 @@
 #include "node/node.h"
 #include "oracle.h"
 #include "net/frame.h"
+#include "second_clusters.h"
 #include "strays.h"
 
 enum {
@@ -358,6 +359,10 @@ static void on_hello(struct happening *happening) {
     } else {
         identity = node_identity(from->node);
         connection->member_id = identity->member_id;
+        if (connection->link->peer.member_id != node_identity(to->node)->member_id)
+            node_misdialled(to->node, identity, &connection->link->peer);
+        if (to->second_cluster && identity->cluster_id != 0)
+            second_clusters_check_call(to, &connection->link->peer);
         if (node_admit(to->node, identity, connection->link->peer.member_id,
                        &connection->failure) == 0)
             incoming_up(connection, identity);

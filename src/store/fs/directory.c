@@ -82,14 +82,14 @@ static int parse_unfinished(const char *text, enum directory_work *ret) {
     return *ret == DIRECTORY_FINISHED ? -EBADMSG : 0;
 }
 
-/* An identity that says nothing of it is that of a member that was never told. */
-static int parse_removed(const char *text, uint64_t *ret) {
+/* A key that is missing has the value 0. */
+static int parse_optional(const char *text, const char *key, uint64_t *ret) {
     char number[24];
 
     *ret = 0;
-    if (store_text_get(text, "removed", number, sizeof number) < 0)
+    if (store_text_get(text, key, number, sizeof number) < 0)
         return 0;
-    return store_text_get_number(text, "removed", ret);
+    return store_text_get_number(text, key, ret);
 }
 
 /* One that an older version has written has none. */
@@ -123,7 +123,8 @@ static int parse_identity(const char *text, struct directory *directory) {
         store_text_get_number(text, "cluster", &directory->cluster_id) < 0 ||
         store_text_get_number(text, "incarnation", &directory->incarnation) < 0 ||
         store_text_get_number(text, "bootstrapping", &bootstrapping) < 0 ||
-        parse_removed(text, &directory->removed_index) < 0 ||
+        parse_optional(text, "removed", &directory->removed_index) < 0 ||
+        parse_optional(text, "second_to", &directory->second_to) < 0 ||
         parse_runs(text, directory->runs) < 0 || parse_copy(text, &directory->copy) < 0)
         return -EBADMSG;
     if (directory->member_id == 0 || directory->incarnation == 0 ||
@@ -180,17 +181,20 @@ static char *format_runs(const struct directory *directory) {
     return count > 0 ? xasprintf("runs=%s\n", numbers) : xstrdup("");
 }
 
+static char *format_optional(const char *key, uint64_t value) {
+    return value ? xasprintf("%s=%" PRIu64 "\n", key, value) : xstrdup("");
+}
+
 int directory_write_identity(const struct directory *directory) {
     bool finished = directory->unfinished == DIRECTORY_FINISHED;
-    _cleanup_free_ char *removed =
-        directory->removed_index ? xasprintf("removed=%" PRIu64 "\n", directory->removed_index)
-                                 : xstrdup("");
+    _cleanup_free_ char *removed = format_optional("removed", directory->removed_index);
+    _cleanup_free_ char *second_to = format_optional("second_to", directory->second_to);
     _cleanup_free_ char *runs = format_runs(directory);
     _cleanup_free_ char *text =
         xasprintf("format=%d\nname=%s\nmember=%" PRIu64 "\ncluster=%" PRIu64
-                  "\nincarnation=%" PRIu64 "\nbootstrapping=%d\n%s%s%s%s%s%s",
+                  "\nincarnation=%" PRIu64 "\nbootstrapping=%d\n%s%s%s%s%s%s%s",
                   FORMAT_VERSION, directory->name, directory->member_id, directory->cluster_id,
-                  directory->incarnation, directory->bootstrapping, removed, runs,
+                  directory->incarnation, directory->bootstrapping, removed, second_to, runs,
                   directory->copy ? "copy=1\n" : "",
                   finished ? "" : "unfinished=", finished ? "" : works[directory->unfinished],
                   finished ? "" : "\n");
@@ -259,7 +263,20 @@ static int check_finished(const struct directory *directory, struct failure *fai
                        works[directory->unfinished]);
 }
 
+int directory_explain_second_cluster(const char *name, uint64_t original_id,
+                                     struct failure *failure) {
+    return failure_set(
+        failure, ERROR_ALREADY_EXISTS,
+        "Bootstrap=yes has created a second cluster in place of a member of cluster %016" PRIx64
+        ", whose data directory is lost or not mounted. To rejoin, remove Bootstrap=yes, move the "
+        "new data directory away, remove the member, and add it again. To keep the new cluster "
+        "instead, run `raftkvd --recover %s`.",
+        original_id, name);
+}
+
 static int check_original(const struct directory *directory, struct failure *failure) {
+    if (directory->second_to != 0)
+        return directory_explain_second_cluster(directory->name, directory->second_to, failure);
     if (!directory->copy)
         return 0;
     return failure_set(
@@ -366,6 +383,13 @@ int directory_set_copy(struct directory *directory) {
     struct directory changed = *directory;
 
     changed.copy = true;
+    return directory_replace_identity(directory, &changed);
+}
+
+int directory_set_second_cluster(struct directory *directory, uint64_t original_id) {
+    struct directory changed = *directory;
+
+    changed.second_to = original_id;
     return directory_replace_identity(directory, &changed);
 }
 

@@ -31,6 +31,8 @@ struct directory {
     bool copy;         /* another one has run since, and has confirmed what this one lacks */
     bool fresh;        /* this open created it */
     bool made;         /* directory_begin_restore() made it, where nothing was */
+    /* Not 0: its cluster was created in place of a member of the cluster with this id. */
+    uint64_t second_to;
     enum directory_work unfinished;
     char name[MEMBER_NAME_MAX + 1];
 };
@@ -39,7 +41,7 @@ struct directory {
  * Opens the data directory of the node `name`, creating what is missing (mode 0700), takes the
  * lock, and raises the incarnation durably. The random number `run`, not 0, is that of this start,
  * and the member id of a new directory. Refuses, changing nothing: a directory in use by another
- * process (ERROR_BUSY), a copy (ERROR_ALREADY_EXISTS), one of another node's name, with a newer
+ * process (ERROR_BUSY), a copy or a second cluster (ERROR_ALREADY_EXISTS), one of another node's name, with a newer
  * format, or with a file `identity` that is damaged, or with data but without `identity`, or one in
  * which a restore or a recovery was interrupted (all ERROR_INVALID_ARGUMENT), and what the file
  * system refuses (ERROR_INTERNAL with the reason: read-only, no permission, not a directory ...).
@@ -53,6 +55,11 @@ int directory_set_cluster(struct directory *directory, uint64_t cluster_id, bool
 int directory_set_removed(struct directory *directory, uint64_t configuration_index);
 /* As durably, that it is a copy: only directory_begin_recovery() takes that off. Negative errno. */
 int directory_set_copy(struct directory *directory);
+/* The same for a second cluster, created in place of a member of the cluster `original_id`. */
+int directory_set_second_cluster(struct directory *directory, uint64_t original_id);
+/* Explains that to the administrator of the node `name`. Returns ERROR_ALREADY_EXISTS. */
+int directory_explain_second_cluster(const char *name, uint64_t original_id,
+                                     struct failure *failure);
 void directory_deinit(struct directory *directory);
 
 /*

@@ -57,6 +57,7 @@ int directory_begin_recovery(struct directory *directory, uint64_t cluster_id) {
     changed.bootstrapping = false;
     changed.removed_index = 0;
     changed.copy = false;
+    changed.second_to = 0;
     return directory_replace_identity(directory, &changed);
 }
 

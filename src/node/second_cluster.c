@@ -1,0 +1,86 @@
+/*
+ * A node with Bootstrap=yes that has lost its disk cannot tell its start from the very first one,
+ * and creates a second cluster. The members of the original cluster keep connecting to its address,
+ * and expect its former member id. The node stops at the first such connection, and marks its data
+ * directory, because clients that list all members would otherwise write to two clusters.
+ *
+ * This applies only while the cluster has the configuration that Bootstrap= wrote. A restore, a
+ * recovery, a new member and a new address each replace that configuration.
+ */
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/defect.h"
+#include "node/node_internal.h"
+
+enum {
+    BOOTSTRAP_INDEX = 1,
+    NEW_MS = 10 * 60 * 1000, /* time for the other machines to boot after a power failure */
+};
+
+void second_cluster_suspect(struct node *node) {
+    node->second.new_until = node->host->now(node->host) + NEW_MS;
+}
+
+/*
+ * Addresses are reused and host names resolve wrongly, so the caller may have nothing to do with
+ * this node. An established cluster stops only if both the name and the address are its own. A new
+ * one has little to lose, and also stops for older members, which send neither.
+ */
+static bool replaces(const struct node *node, const struct identity *from,
+                     const struct peer *expected) {
+    bool is_new = node->host->now(node->host) < node->second.new_until;
+    struct configuration members;
+
+    if (from->cluster_id == 0 || from->cluster_id == node->identity.cluster_id ||
+        member_newest_configuration_index(node->member) != BOOTSTRAP_INDEX)
+        return false;
+    member_peers(node->member, &members);
+    /* A node that is being added starts with the first entry of its cluster, too. */
+    if (members.count != 1 || members.servers[0].id != node->identity.member_id)
+        return false;
+    if (from->protocol < PROTOCOL_0_3)
+        return is_new;
+    return strcmp(expected->name, node->identity.name) == 0 &&
+           (is_new || strcmp(expected->address, members.servers[0].peer_address) == 0);
+}
+
+static void run_record(struct job *job) {
+    struct node *node = container_of(job, struct node, second.job);
+
+    node->second.result = directory_set_second_cluster(&node->directory, node->second.original_id);
+}
+
+static void record_done(struct job *job) {
+    struct node *node = container_of(job, struct node, second.job);
+    int result = node->second.result;
+
+    /* Without space the node stops all the same, and finds out again after its next start. */
+    if (result < 0 && result != -ENOSPC && result != -EDQUOT)
+        node_fatal(node, "Cannot mark the data directory as that of a second cluster", result);
+    node->second.recorded = true;
+}
+
+void node_misdialled(struct node *node, const struct identity *from, const struct peer *expected) {
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_SECOND_CLUSTER);
+    struct second_cluster *second = &node->second;
+    struct failure why;
+
+    if (second->original_id != 0 || !replaces(node, from, expected) ||
+        DEFECT(SECOND_CLUSTER_SERVES))
+        return;
+    second->original_id = from->cluster_id;
+    member_hold(node->member, true);
+    directory_explain_second_cluster(node->identity.name, from->cluster_id, &why);
+    member_event_at(&event, node->member, from->name, from->peer_address);
+    journal_with(LOG_ERR, event.fields,
+                 "Stopping, because %s at %s expects member %016" PRIx64 " at this address. %s",
+                 from->name, from->peer_address, expected->member_id, why.message);
+    second->job = (struct job){.run = run_record, .done = record_done};
+    node->host->submit(node->host, LANE_LOG, &second->job);
+}
+
+bool node_is_second_cluster(const struct node *node) {
+    return node->second.recorded;
+}

@@ -1,0 +1,73 @@
+#include "second_clusters.h"
+
+#include <string.h>
+
+#include "admin.h"
+
+static struct {
+    struct machine *original; /* NULL: no second cluster runs */
+    bool unrelated;           /* it has a name of its own, and only reuses the address */
+    char spare_address[sizeof machines[0].address];
+} second;
+
+static struct machine *spare(void) {
+    return &machines[machine_count + 1];
+}
+
+void second_clusters_start(struct machine *original) {
+    struct machine *machine = spare();
+
+    if (!admin_formed() || !machine_up(original))
+        return;
+    machine_crash(original, "it boots without its disk");
+    if (!machine->disk)
+        machine_init(machine, machine_count + 1);
+    disk_wipe(machine->disk);
+    second.original = original;
+    second.unrelated = chance_one_in(4);
+    strcpy(second.spare_address, machine->address);
+    strcpy(machine->address, original->address);
+    strcpy(machine->name, second.unrelated ? "other" : original->name);
+    machine->bootstrap = machine->second_cluster = true;
+    machine_start(machine);
+}
+
+void second_clusters_stop(void) {
+    struct machine *machine = spare();
+
+    if (!second.original)
+        return;
+    second.original = NULL;
+    if (machine->node)
+        machine_crash(machine, "the second cluster is taken away");
+    strcpy(machine->address, second.spare_address);
+    machine->bootstrap = machine->second_cluster = false;
+}
+
+void second_clusters_make_way(const struct machine *original) {
+    if (second.original == original)
+        second_clusters_stop();
+}
+
+void second_clusters_check_call(const struct machine *machine, const struct peer *expected) {
+    struct member_view view;
+
+    member_get_view(node_member(machine->node), &view);
+    must(!view.serving || strcmp(expected->name, machine->name) != 0,
+         "%s serves a second cluster, although the first one has called it", machine->name);
+}
+
+void second_clusters_look(struct machine *machine) {
+    const struct node_options options = {.name = machine->name,
+                                         .data_directory = machine->directory};
+    struct failure failure;
+    struct node *node;
+
+    if (!node_is_second_cluster(machine->node))
+        return;
+    must(!second.unrelated, "an unrelated cluster stops at the address of %s",
+         second.original->name);
+    machine_crash(machine, "it is a second cluster");
+    must(node_open(&node, &machine->host, &options, &failure) == ERROR_ALREADY_EXISTS,
+         "the second cluster of %s is not refused after a power failure", machine->name);
+}
