@@ -34,6 +34,23 @@
     </method>
 
     <!--
+        GetHealth:
+        @state: "healthy"; "degraded" if a member has a problem; "unavailable" if writes fail
+        @tolerated_failures: how many more voters may fail before writes do
+        @problems: what is wrong, in words; empty if the cluster is healthy
+
+        Returns the health of the cluster as seen from this node. It queries all members like GetStatus, and has the same
+        limits.
+
+        Errors: org.raftkv1.Error.Busy, Unavailable, Internal.
+    -->
+    <method name="GetHealth">
+      <arg name="state" type="s" direction="out"/>
+      <arg name="tolerated_failures" type="u" direction="out"/>
+      <arg name="problems" type="as" direction="out"/>
+    </method>
+
+    <!--
         Snapshot:
         @index: the index of the last log entry included in the snapshot
         @milliseconds: the duration

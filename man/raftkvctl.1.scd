@@ -416,7 +416,9 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	_compacted\_revision_, _history\_milliseconds_ and _history\_bytes_. They are 0 for a member of an earlier release and,
 	with *--bus*=, for all members but the one that is asked.
 
-	A missing leader or majority is reported on standard error, but the exit status is still 0. Over TCP, *status* also warns about
+	On a terminal, the last lines give the cluster's health. In JSON, the object _health_ has the _state_ (_healthy_, _degraded_, or
+	_unavailable_ if writes fail), the number of _tolerated\_failures_ of voters, and the _problems_. In a pipe, the problems
+	of an unavailable cluster go to standard error. The exit status is still 0. Over TCP, *status* also warns about
 	members that other machines can reach without TLS; in JSON they have _"unprotected": true_.
 
 *health*
@@ -424,9 +426,13 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	with 15 (NoLeader) or 17 (Timeout), or with 1 if no node can be reached. Intended for scripts and load balancers. The default timeout is 5 s.
 	The JSON output has _healthy_, and either _leader_ and _term_ or _error_ and _message_.
 
+	If there is a leader, it also reports the cluster's health as *status* does, without changing the exit status. In JSON, that
+	adds _state_, _tolerated\_failures_ and _problems_. Unless the output is a terminal, problems go to standard error, and
+	members have only half a second to answer.
+
 	*--strict*
-		Also fail, with 22 (Unavailable), if the cluster is degraded: a member does not answer, has an alarm, has no contact
-		with the leader, or does not catch up within half of the timeout. The JSON output lists the reasons in _problems_.
+		Also fail, with 22 (Unavailable), unless it is safe to stop a member. The cluster must be healthy, all members must catch
+		up within half of the timeout, and the failure of a voter must be tolerated, which takes at least three voters.
 
 *members* [_MEMBER_]
 	Lists the committed membership and its configuration index, for use with *--expected-index*=. _MEMBER_ selects one member by

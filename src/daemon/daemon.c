@@ -30,6 +30,7 @@
 #include "node/node.h"
 #include "api/native/client_door.h"
 #include "peer/links.h"
+#include "service/cluster/readiness.h"
 #include "service/monitor/probes.h"
 #include "service/service.h"
 #include "store/fs/sync.h"
@@ -270,6 +271,10 @@ static void status_changed(void *data) {
         notify_status_changed(&daemon->notify);
 }
 
+static uint64_t job_age(void *data, enum lane lane) {
+    return lanes_job_age(data, lane) / 1000000;
+}
+
 /* A door that is not open has nothing to tell. */
 static void add_statistics(void *data, struct statistics *statistics) {
     struct daemon *daemon = data;
@@ -454,6 +459,7 @@ static int open_node(struct daemon *daemon) {
     service_set_observer(node_service(daemon->node), status_changed, daemon);
     service_set_verify_interval(node_service(daemon->node), daemon->options->verify_interval);
     service_set_doors(node_service(daemon->node), add_statistics, daemon);
+    service_set_job_age(node_service(daemon->node), job_age, &daemon->host.lanes);
     service_set_slow_threshold(node_service(daemon->node), daemon->options->slow_request);
     certificates_watch(&daemon->certificates, node_service(daemon->node));
     return 0;
@@ -521,7 +527,6 @@ static int open_metrics(struct daemon *daemon) {
     int r;
 
     port->service = node_service(daemon->node);
-    port->lanes = &daemon->host.lanes;
     if (daemon->etcd.http)
         metrics_port_add_pages(port, daemon->etcd.http);
     r = metrics_port_open(port, &daemon->loop, daemon->options->listen_metrics, &failure);

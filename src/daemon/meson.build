@@ -14,6 +14,7 @@ lib_whole = static_library(
   'whole',
   [
     'bus_loop.c', 'certificates.c', 'daemon.c', 'etcd_port.c', 'host_uv.c', 'metrics_port.c', 'notify.c', 'owner.c',
+    'probes.c',
     'process.c', 'reload.c', 'start_timeout.c',
   ],
   dependencies: [dep_proto, node_dependencies, libuv, libsystemd],

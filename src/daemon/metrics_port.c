@@ -1,15 +1,7 @@
 #include "daemon/metrics_port.h"
 
-#include <stdio.h>
-
+#include "daemon/probes.h"
 #include "service/monitor/probes.h"
-
-#define SECOND_NS UINT64_C(1000000000)
-
-/* How long a disk operation may run before a probe fails. The second is the unit's WatchdogSec=. */
-enum { READY_STALL_S = 5, LIVE_STALL_S = 30 };
-
-static const char disk_hangs[] = "a disk operation hangs";
 
 struct page_scrape {
     struct scrape scrape;
@@ -41,32 +33,9 @@ static void serve_metrics(void *data, struct http_stream *stream) {
     service_scrape(port->service, &page->scrape);
 }
 
-static void answer_probe(struct http_stream *stream, const char *problem) {
-    char text[128];
-
-    snprintf(text, sizeof text, "%s\n", problem ?: "ok");
-    http_respond_text(stream, problem ? 503 : 200, text);
-}
-
-static void serve_livez(void *data, struct http_stream *stream) {
-    const struct metrics_port *port = data;
-
-    answer_probe(stream, lanes_longest(port->lanes) > LIVE_STALL_S * SECOND_NS ? disk_hangs : NULL);
-}
-
-/* Requests do not wait for the other lanes. */
-static void serve_readyz(void *data, struct http_stream *stream) {
-    const struct metrics_port *port = data;
-    bool hangs = lanes_job_age(port->lanes, LANE_LOG) > READY_STALL_S * SECOND_NS ||
-                 lanes_job_age(port->lanes, LANE_STATE) > READY_STALL_S * SECOND_NS;
-
-    answer_probe(stream, hangs ? disk_hangs : service_why_not_ready(port->service));
-}
-
 void metrics_port_add_pages(struct metrics_port *port, struct http_server *server) {
     http_server_add_page(server, "/metrics", serve_metrics, port);
-    http_server_add_page(server, "/livez", serve_livez, port);
-    http_server_add_page(server, "/readyz", serve_readyz, port);
+    probes_add_pages(server, port->service);
 }
 
 int metrics_port_open(struct metrics_port *port, uv_loop_t *loop, const char *address,

@@ -4,16 +4,14 @@
  */
 #pragma once
 
-#include "daemon/lanes.h"
 #include "http/server.h"
 #include "service/service.h"
 
 enum { METRICS_CONNECTIONS_MAX = 1024 };
 
-/* Zero-initialised is closed. Set the first two members before use. */
+/* Zero-initialised is closed. Set `service` before use. */
 struct metrics_port {
     struct service *service;
-    struct lanes *lanes;
     struct http_server *http; /* NULL: not open, or closed */
 };
 

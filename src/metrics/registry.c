@@ -15,6 +15,11 @@ const struct metric metric_registry[STATISTIC_COUNT] = {
           "name", "cluster_id"),
     GAUGE(ALARM, NONE, "alarms.*", "raftkv_alarm", "1 while the alarm is raised, otherwise 0",
           "alarm"),
+    GAUGE(HEALTH, NONE, NULL, "raftkv_health",
+          "1 for the cluster's state as seen from this node, 0 for the other states", "state"),
+    GAUGE(TOLERATED_FAILURES, NONE, NULL, "raftkv_tolerated_failures",
+          "How many more voters may fail before writes do"),
+    GAUGE(READY, NONE, NULL, "raftkv_ready", "1 if /readyz passes, otherwise 0"),
 
     GAUGE(RAFT_HAS_LEADER, NONE, "raft.has_leader", "raftkv_has_leader",
           "1 if this node is in contact with a leader or is one, otherwise 0"),

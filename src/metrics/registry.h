@@ -5,6 +5,9 @@ enum statistic {
     STATISTIC_BUILD_INFO,  /* by version */
     STATISTIC_MEMBER_INFO, /* by name and cluster_id */
     STATISTIC_ALARM,       /* by alarm */
+    STATISTIC_HEALTH,      /* by state */
+    STATISTIC_TOLERATED_FAILURES,
+    STATISTIC_READY,
 
     STATISTIC_RAFT_HAS_LEADER,
     STATISTIC_RAFT_IS_LEADER,

@@ -156,6 +156,7 @@ void service_member_changed(struct service *service) {
 
     member_get_view(service->member, view);
     roles_update(service);
+    due_note(&service->due, view, now);
     read_index_applied(service);
     read_wake_behind(service);
     if (view->state == old.state && view->role == old.role && view->term == old.term &&

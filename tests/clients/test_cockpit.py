@@ -12,6 +12,7 @@ import cockpit_server
 import load
 from cluster import make_directory
 from cockpit_page import Page, chromium
+from waiting import BUILD, SANITIZED
 
 pytestmark = pytest.mark.skipif(not cockpit_server.can_run(), reason="needs root and a network namespace")
 
@@ -281,6 +282,25 @@ def test_an_alarm_names_its_member(page, cluster):
     page.screenshot("alarm")
     node.kill()
     cluster.change("remove_server", name=node.name)
+
+
+@pytest.mark.skipif(SANITIZED, reason="no library can be preloaded")
+def test_the_page_is_not_healthy_while_writes_hang(page, cluster):
+    leader = cluster.leader()
+    switch = leader.configuration.with_suffix(".hangs")
+    for node in cluster.followers():
+        node.stop()
+        node.start(LD_PRELOAD=BUILD / "tests/cluster/failing-disk.so", HANGING_DISK=switch)
+        cluster.wait_until_all_have_met()
+    page.shows("Healthy")
+    switch.touch()
+    try:
+        with cluster.leader().client() as client:
+            client.send("put", key=b"hangs", value=b"")
+            page.shows("Unavailable")
+    finally:
+        switch.unlink()
+    page.shows("Healthy")
 
 
 def test_the_page_survives_the_loss_of_the_leader_the_majority_and_all_nodes(page, cluster):

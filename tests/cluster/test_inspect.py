@@ -124,6 +124,8 @@ def test_the_periodic_comparison_names_the_member_that_differs(make_cluster):
     health = ctl(leader, "health", "--strict")
     assert health.returncode != 0 and damaged.name in health.stdout + health.stderr
     assert 'raftkv_alarm{alarm="data-differs"} 1' in ctl(damaged, "metrics").stdout
+    metrics = ctl(damaged, "metrics").stdout.splitlines()
+    assert "raftkv_ready 0" in metrics
 
     damaged.stop()
     damaged.start()

@@ -195,7 +195,8 @@ def test_strict_health_names_an_alarm(secured):
     node = secured.make_node(bootstrap=True)
     secured.authority.sign(secured.files(node), node.name, days=3650)  # by that measure the CA expires soon
     node.start()
-    wait_until("it fails", lambda: problems(node, bus=True) == "nodeA has the alarm certificate-ends")
+    problem = "nodeA has the alarm certificate-ends (certificate expires soon)"
+    wait_until("it fails", lambda: problems(node, bus=True) == problem)
     assert "(certificate expires soon)" in ask(node, secured.user, "health", "--strict").stderr
     assert node.bus.property(node.name, "Alarms") == [["certificate-ends", "certificate expires soon"]]
 

@@ -260,6 +260,18 @@ foreach name, sources : net_tests
 endforeach
 
 test(
+  'health',
+  executable(
+    'test_health',
+    'test_health.c',
+    link_with: [lib_proto, lib_proto_generated, lib_base],
+    dependencies: [dep_proto, cmocka],
+    include_directories: includes,
+  ),
+  suite: 'unit',
+)
+
+test(
   'encode',
   executable(
     'test_encode',

@@ -6,6 +6,7 @@
 
 #include "base/journal.h"
 #include "metrics/statistics.h"
+#include "service/cluster/readiness.h"
 #include "service/core/clients.h"
 #include "service/monitor/probes.h"
 
@@ -27,6 +28,7 @@ static const char *scrape_now(void) {
 
     service_scrape(world.service, &scrape);
     service_measured(world.service);
+    pass(SCRAPE_WAIT_MS); /* the other members do not answer */
     return scraped;
 }
 
@@ -122,6 +124,40 @@ static void readiness_names_what_is_missing(void **state) {
     assert_contains(service_why_not_ready(world.service), "stopping");
 }
 
+static void a_node_is_not_ready_while_an_entry_waits_for_five_seconds(void **state) {
+    (void)state;
+    follow(NODE_B);
+    world.view.last_index = world.view.applied_index + 1;
+    service_member_changed(world.service);
+    pass(4999);
+    assert_null(service_why_not_ready(world.service));
+    pass(1);
+    assert_contains(service_why_not_ready(world.service), "waiting");
+    assert_null(service_why_not_readable(world.service));
+}
+
+static void a_node_is_ready_while_it_keeps_up_with_a_growing_log(void **state) {
+    (void)state;
+    follow(NODE_B);
+    world.view.last_index = world.view.applied_index;
+    for (int i = 0; i < 200; i++) {
+        world.view.last_index++;
+        world.view.applied_index += i >= 40; /* 4 s later */
+        service_member_changed(world.service);
+        pass(100);
+        assert_null(service_why_not_ready(world.service));
+    }
+}
+
+static void a_scrape_shows_the_previous_health_while_members_are_silent(void **state) {
+    (void)state;
+    become_leader();
+    assert_null(strstr(scrape_now(), "raftkv_health{"));
+    pass(2000);
+    assert_contains(scrape_now(), "raftkv_health{state=\"unavailable\"} 1\n");
+    assert_int_equal(log_count, 0);
+}
+
 static void several_alarms_are_shown_with_the_most_severe_first(void **state) {
     Raftkv__V1__MemberStatus *status;
 
@@ -203,6 +239,9 @@ int main(void) {
         TEST(labels_are_escaped_and_never_name_a_user),
         TEST(a_scrape_waits_only_briefly_for_the_disk),
         TEST(readiness_names_what_is_missing),
+        TEST(a_node_is_not_ready_while_an_entry_waits_for_five_seconds),
+        TEST(a_node_is_ready_while_it_keeps_up_with_a_growing_log),
+        TEST(a_scrape_shows_the_previous_health_while_members_are_silent),
         TEST(several_alarms_are_shown_with_the_most_severe_first),
         TEST(the_rate_of_a_client_follows_its_recent_requests),
         TEST(a_slow_write_shows_where_its_time_went),

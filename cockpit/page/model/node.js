@@ -69,6 +69,19 @@ export class Node {
         return (await this.call("org.raftkv1.Node.GetStatus"))[0].map(toMember);
     }
 
+    // Resolves to null if the node is too old to have the method.
+    async health() {
+        try {
+            const [state, tolerated, problems] = await this.call("org.raftkv1.Node.GetHealth");
+
+            return { state, tolerated, problems };
+        } catch (error) {
+            if (error.code !== "UnknownMethod")
+                throw error;
+            return null;
+        }
+    }
+
     async configurationIndex() {
         return (await this.call("org.raftkv1.Cluster.GetConfigurationStale"))[1];
     }

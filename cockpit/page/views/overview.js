@@ -9,9 +9,13 @@ import { addMember, progress, promoteMember, removeMember, transferLeadership } 
 const ADVICE = {
     "certificate-ends": "A TLS certificate has expired or expires soon. Renew it.",
     "data-differs": "This member's data differs from that of the others. Run raftkvctl verify.",
+    "disk-slow": "The disk is slow or hangs. Check the storage, and the kernel log.",
+    "file-damaged": "A file in the data directory is damaged or missing. Read the journal, and replace the member.",
     "no-space": "The disk is full. Free some space, or delete keys.",
     "no-space-for-snapshot": "The disk has no room to receive a snapshot. Free some space.",
 };
+
+const HEALTH_KINDS = { healthy: "success", degraded: "warning", unavailable: "danger" };
 
 export const tab = "overview";
 
@@ -22,9 +26,9 @@ export async function load({ node }) {
             throw error;
         return 0;
     });
-    const [members, operations] = await Promise.all([node.members(), node.runningOperations()]);
+    const [members, health, operations] = await Promise.all([node.members(), node.health(), node.runningOperations()]);
 
-    return { index, members, operations };
+    return { index, members, health, operations };
 }
 
 // Other members report only their most severe alarm.
@@ -34,17 +38,19 @@ function alarms(status, members) {
             alert("danger", `Alarm on ${name}: ${kind}`, message && h("p", message), h("p", ADVICE[kind]))));
 }
 
-function health(status, members) {
-    if (!status.Leader)
-        return badge("danger", "Unavailable");
-    if (members.some(member => !member.responds || member.alarm))
-        return badge("warning", "Degraded");
-    return badge("success", "Healthy");
+function verdict(health) {
+    if (!health)
+        return h("span", { title: "Upgrade this node to see the cluster's health." }, badge("plain", "Unknown"));
+    return [
+        badge(HEALTH_KINDS[health.state] || "plain", capitalize(health.state)),
+        health.problems.map(problem => h("div.muted", problem)),
+    ];
 }
 
-function summary({ status, traffic }, members) {
+function summary({ status, traffic }, health) {
     return card("Cluster", h("span.muted", `ID ${hexId(status.ClusterID)}`), details({
-        Health: health(status, members),
+        Health: verdict(health),
+        "Tolerated failures": health ? String(health.tolerated) : NONE,
         Leader: status.Leader || "None",
         Term: status.Term,
         Revision: status.AppliedIndex,
@@ -83,7 +89,7 @@ export function render(session, data) {
 
     return [
         alarms(status, data.members),
-        summary(session, data.members),
+        summary(session, data.health),
         data.operations.length > 0 && card("In progress", null, data.operations.map(progress)),
         membersCard(session, data),
         h("div.columns",

@@ -11,6 +11,7 @@
 #include "api/dbus/objects.h"
 #include "api/dbus/text.h"
 #include "api/dbus/words.h"
+#include "proto/health.h"
 
 static void status_free(Raftkv__V1__MemberStatus **status) {
     raftkv__v1__member_status__free_unpacked(*status, NULL);
@@ -256,6 +257,22 @@ static int write_status(sd_bus_message *reply, const Raftkv__V1__Response *respo
     return sd_bus_message_close_container(reply);
 }
 
+/* ---- GetHealth ---- */
+
+static int write_health(sd_bus_message *reply, const Raftkv__V1__Response *response,
+                        struct failure *failure) {
+    const Raftkv__V1__Health *health = response->status->health;
+    int r = results_append(reply, "su", health_state_name(health->state),
+                           health->tolerated_failures);
+
+    (void)failure;
+    if (r >= 0)
+        r = sd_bus_message_open_container(reply, SD_BUS_TYPE_ARRAY, "s");
+    for (size_t i = 0; r >= 0 && i < health->n_problems; i++)
+        r = text_append_clean(reply, health->problems[i]);
+    return r < 0 ? r : sd_bus_message_close_container(reply);
+}
+
 /* ---- Snapshot ---- */
 
 static int read_snapshot(sd_bus_message *message, Raftkv__V1__Request *request) {
@@ -349,6 +366,11 @@ static const struct method methods[] = {
      .read = read_status,
      .body = RAFTKV__V1__RESPONSE__BODY_STATUS,
      .write = write_status},
+    {.member = "GetHealth",
+     .kind = METHOD_LOOK,
+     .read = read_status,
+     .body = RAFTKV__V1__RESPONSE__BODY_STATUS,
+     .write = write_health},
     {.member = "Snapshot",
      .kind = METHOD_OPERATION,
      .read = read_snapshot,
@@ -381,6 +403,10 @@ static const sd_bus_vtable vtable[] = {
     SD_BUS_METHOD_WITH_ARGS("GetStatus",
                             SD_BUS_NO_ARGS,
                             SD_BUS_RESULT("a(" STATUS_TYPES ")", members),
+                            handle, SD_BUS_VTABLE_UNPRIVILEGED),
+    SD_BUS_METHOD_WITH_ARGS("GetHealth",
+                            SD_BUS_NO_ARGS,
+                            SD_BUS_RESULT("s", state, "u", tolerated_failures, "as", problems),
                             handle, SD_BUS_VTABLE_UNPRIVILEGED),
     SD_BUS_METHOD_WITH_ARGS("Snapshot",
                             SD_BUS_NO_ARGS,

@@ -138,7 +138,8 @@ const struct command commands[] = {
      "Exits with 0 if a majority of the voters follows a leader, so that the cluster can serve "
      "reads and writes. Otherwise exits with the status of the error. Intended for scripts and "
      "load balancers. The default timeout is 5 seconds. With --strict, also fails with "
-     "Unavailable if a member does not answer, is behind, or has an alarm.",
+     "Unavailable unless it is safe to stop a member: the cluster must be healthy, and tolerate "
+     "the failure of a voter.",
      OPTION_BIT(OPTION_STRICT), 0, 0, run_health},
     {"members", "[MEMBER]", "List the members",
      "Lists the committed membership and its configuration index, for use with --expected-index. "

@@ -45,8 +45,8 @@ int run_user(struct session *session, const struct arguments *arguments);
 
 /* health.c */
 int run_health(struct session *session, const struct arguments *arguments);
-/* Says so when too few voters answer, or none leads. */
-void report_majority(FILE *file, const Raftkv__V1__StatusResponse *status);
+/* Names the problems on standard error, unless standard output is a terminal that shows them. */
+void report_health(const struct session *session, const Raftkv__V1__Health *health);
 
 /* monitor.c */
 int run_metrics(struct session *session, const struct arguments *arguments);

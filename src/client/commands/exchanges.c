@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "base/without_const.h"
 #include "client/commands/commands.h"
+#include "client/output/output_health.h"
 
 typedef Raftkv__V1__Request Request;
 typedef Raftkv__V1__Response Response;
@@ -85,9 +86,14 @@ static void report_unprotected(FILE *errors, const Raftkv__V1__StatusResponse *s
 }
 
 static int show_status(struct session *session, const Response *response) {
-    output_status(&session->output, response->status);
+    _cleanup_(health_free) Raftkv__V1__Health *health = health_of_status(response->status);
+
+    output_status(&session->output, response->status, health);
     fflush(session->output.file);
-    report_majority(session->errors, response->status);
+    /* A node that is in no cluster yet has no members, and that is no outage. */
+    if (health->state == RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_UNAVAILABLE &&
+        response->status->n_members > 0)
+        report_health(session, health);
     report_unprotected(session->errors, response->status);
     return 0;
 }

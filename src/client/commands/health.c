@@ -1,32 +1,137 @@
-/* health, for scripts and load balancers, and what status says of the cluster as a whole. */
-#include <string.h>
+/* health: whether a majority follows a leader, and the node's verdict on the cluster. */
+#include <sys/param.h>
+#include <time.h>
 
 #include "base/memory.h"
 #include "client/commands/commands.h"
-#include "client/commands/degraded.h"
 #include "client/output/json.h"
+#include "client/output/output_health.h"
 #include "client/output/text.h"
+#include "proto/health.h"
 
-static void output_healthy(const struct output *output,
-                           const Raftkv__V1__VerifyLeaderResponse *response) {
-    _cleanup_free_ char *leader =
-        text_escape((const uint8_t *)response->leader, strlen(response->leader));
-    struct json_object *object;
+#define HEALTHY RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_HEALTHY
+#define UNAVAILABLE RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_UNAVAILABLE
 
-    if (!output->json) {
-        fprintf(output->file, "healthy: a majority follows %s\n", leader);
-        return;
-    }
-    object = json_object_new_object();
-    json_add_boolean(object, "healthy", true);
-    json_add_string(object, "leader", response->leader);
-    json_add_number(object, "term", response->term);
-    json_print(output, object);
+enum {
+    POLL_MS = 50,
+    BRIEF_MS = 500, /* a silent member must not make a load balancer's check time out */
+};
+
+/* ---- asking ---- */
+
+static int ask_status(struct transport *transport, Raftkv__V1__Response **ret,
+                      struct failure *failure) {
+    Raftkv__V1__StatusRequest body = RAFTKV__V1__STATUS_REQUEST__INIT;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
+    int r;
+
+    body.cluster = true;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_STATUS;
+    request.status = &body;
+    r = transport_call(transport, &request, &response, failure);
+    if (r != 0)
+        return r;
+    if (response->error)
+        return failure_set(failure, (enum error_code)response->error->code, "%s",
+                           response->error->message);
+    *ret = TAKE(response);
+    return 0;
 }
 
-/* `error` is NULL if no node could be reached. `problems` may be NULL. */
+/* Returns NULL if there is no answer in time: the exit status does not depend on it. */
+static Raftkv__V1__Health *ask_once(const struct session *session, uint64_t deadline) {
+    _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
+    struct failure failure;
+
+    if (!session->output.terminal)
+        transport_set_deadline(session->transport, MIN(deadline, transport_now() + BRIEF_MS));
+    if (ask_status(session->transport, &response, &failure) != 0)
+        return NULL;
+    return health_of_status(response->status);
+}
+
+static uint64_t highest_commit_index(const Raftkv__V1__StatusResponse *status) {
+    uint64_t highest = 0;
+
+    for (size_t i = 0; i < status->n_members; i++)
+        highest = MAX(highest, status->members[i]->commit_index);
+    return highest;
+}
+
+/* Whether a member has a problem that may pass in a moment. */
+static bool is_catching_up(const Raftkv__V1__StatusResponse *status, uint64_t target) {
+    for (size_t i = 0; i < status->n_members; i++) {
+        const Raftkv__V1__MemberStatus *member = status->members[i];
+
+        if (member->answers && (member->applied_index < target || !member->leader[0] ||
+                                (member->not_ready[0] && !member->alarm[0])))
+            return true;
+    }
+    return false;
+}
+
+/*
+ * Before a member is stopped, the others must have all that is committed now, which is more than
+ * the node's verdict requires. They have until `give_up` for that. Returns as transport_call().
+ */
+static int ask_strictly(struct transport *transport, uint64_t give_up, Raftkv__V1__Health **ret,
+                        struct failure *failure) {
+    for (uint64_t target = 0;; nanosleep(&(struct timespec){.tv_nsec = POLL_MS * 1000000L}, NULL)) {
+        _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
+        int r = ask_status(transport, &response, failure);
+        bool catching_up;
+
+        if (r != 0)
+            return r;
+        target = target ?: highest_commit_index(response->status);
+        catching_up = is_catching_up(response->status, target);
+        if (catching_up && transport_now() + POLL_MS < give_up)
+            continue;
+        *ret = catching_up ? health_judge(response->status, target)
+                           : health_of_status(response->status);
+        return 0;
+    }
+}
+
+/* ---- answering ---- */
+
+void report_health(const struct session *session, const Raftkv__V1__Health *health) {
+    _cleanup_free_ char *sentence = health_sentence(health);
+
+    if (health->n_problems > 0 && (session->output.json || !session->output.terminal))
+        fprintf(session->errors, "raftkvctl: %s\n", sentence);
+}
+
+/* `health` may be NULL. Scripts rely on "healthy" wherever the cluster serves. */
+static void output_led(const struct output *output,
+                       const Raftkv__V1__VerifyLeaderResponse *response,
+                       const Raftkv__V1__Health *health) {
+    _cleanup_free_ char *leader = text_cell(response->leader);
+    struct json_object *object;
+
+    if (output->json) {
+        object = json_object_new_object();
+        json_add_boolean(object, "healthy", true);
+        json_add_string(object, "leader", response->leader);
+        json_add_number(object, "term", response->term);
+        if (health)
+            json_add_health(object, health);
+        json_print(output, object);
+        return;
+    }
+    fprintf(output->file, "%s: a majority follows %s\n",
+            health && (output->terminal || health->state == UNAVAILABLE)
+                ? health_state_name(health->state)
+                : "healthy",
+            leader);
+    if (health && output->terminal)
+        output_health(output, health);
+}
+
+/* `error` is NULL if no node could be reached. `health` may be NULL. */
 static void output_unhealthy(const struct output *output, const char *error, const char *message,
-                             struct json_object *problems) {
+                             const Raftkv__V1__Health *health) {
     struct json_object *object;
 
     if (!output->json)
@@ -35,88 +140,64 @@ static void output_unhealthy(const struct output *output, const char *error, con
     json_add_boolean(object, "healthy", false);
     json_object_object_add(object, "error", error ? json_object_new_string(error) : NULL);
     json_add_string(object, "message", message);
-    if (problems)
-        json_object_object_add(object, "problems", json_object_get(problems));
+    if (health)
+        json_add_health(object, health);
     json_print(output, object);
 }
 
-static int report_degraded(struct session *session, struct json_object *problems) {
+static int report_unsafe(struct session *session, const Raftkv__V1__Health *health) {
+    _cleanup_free_ char *message =
+        health->state == HEALTHY
+            ? xstrdup("The cluster is healthy, but tolerates no failure: it needs three voters "
+                      "before one can be stopped.")
+            : health_sentence(health);
     Raftkv__V1__Error error;
-    _cleanup_free_ char *message = xstrdup("The cluster is degraded:");
 
-    for (size_t i = 0, count = json_object_array_length(problems); i < count; i++) {
-        _cleanup_free_ char *start = message;
-
-        message = xasprintf("%s %s%c", start,
-                            json_object_get_string(json_object_array_get_idx(problems, i)),
-                            i + 1 < count ? ';' : '.');
-    }
-    output_unhealthy(&session->output, error_name(ERROR_UNAVAILABLE), message, problems);
+    output_unhealthy(&session->output, error_name(ERROR_UNAVAILABLE), message, health);
     raftkv__v1__error__init(&error);
     error.code = RAFTKV__V1__ERROR_CODE__ERROR_CODE_UNAVAILABLE;
     error.message = message;
     return report_error(session->errors, &error);
 }
 
-static void problems_free(struct json_object **problems) {
-    json_object_put(*problems);
-}
-
 int run_health(struct session *session, const struct arguments *arguments) {
     Raftkv__V1__VerifyLeaderRequest body = RAFTKV__V1__VERIFY_LEADER_REQUEST__INIT;
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
     _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
-    _cleanup_(problems_free) struct json_object *problems = json_object_new_array();
+    _cleanup_(health_free) Raftkv__V1__Health *health = NULL;
     uint32_t timeout_ms = arguments->timeout_given ? arguments->timeout_ms : HEALTH_TIMEOUT_MS;
-    uint64_t half_time = transport_now() + timeout_ms / 2;
+    uint64_t start = transport_now();
     struct failure failure = {0};
     int r;
 
     if (!arguments->timeout_given)
-        transport_set_deadline(session->transport, transport_now() + HEALTH_TIMEOUT_MS);
+        transport_set_deadline(session->transport, start + HEALTH_TIMEOUT_MS);
     request.body_case = RAFTKV__V1__REQUEST__BODY_VERIFY_LEADER;
     request.verify_leader = &body;
     progress_set_waiting(true);
     r = transport_call(session->transport, &request, &response, &failure);
-    if (r == 0 && !response->error && arguments->strict)
-        r = degraded_find(session->transport, half_time, problems, &failure);
+    if (r == 0 && response->error)
+        r = failure_set(&failure, (enum error_code)response->error->code, "%s",
+                        response->error->message);
+    else if (r == 0 && arguments->strict)
+        r = ask_strictly(session->transport, start + timeout_ms / 2, &health, &failure);
+    else if (r == 0)
+        health = ask_once(session, start + timeout_ms);
     progress_end();
-    if (json_object_array_length(problems) > 0)
-        return report_degraded(session, problems);
-    if (r == 0 && !response->error) {
-        output_healthy(&session->output, response->verify_leader);
-        return 0;
-    }
     if (r < 0) {
         output_unhealthy(&session->output, NULL, failure.message, NULL);
         fprintf(session->errors, "raftkvctl: no node could be reached: %s\n", failure.message);
         return EXIT_STATUS_LOCAL;
     }
-    if (r == 0)
-        failure_set(&failure, (enum error_code)response->error->code, "%s",
-                    response->error->message);
-    output_unhealthy(&session->output, error_name(failure.code), failure.message, NULL);
-    return report_failure(session->errors, &failure);
-}
-
-void report_majority(FILE *file, const Raftkv__V1__StatusResponse *status) {
-    unsigned voters = 0, answering = 0;
-    bool led = false;
-
-    for (size_t i = 0; i < status->n_members; i++) {
-        const Raftkv__V1__MemberStatus *member = status->members[i];
-
-        led |= member->answers && member->state == RAFTKV__V1__STATE__STATE_LEADER;
-        if (member->role != RAFTKV__V1__ROLE__ROLE_VOTER)
-            continue;
-        voters++;
-        answering += member->answers != 0;
+    if (r > 0) {
+        output_unhealthy(&session->output, error_name(failure.code), failure.message, NULL);
+        return report_failure(session->errors, &failure);
     }
-    if (voters > 0 && answering <= voters / 2)
-        fprintf(file,
-                "raftkvctl: %u of %u voters answer, so there is no majority: writes fail, and "
-                "only stale reads succeed.\n",
-                answering, voters);
-    else if (voters > 0 && !led)
-        fputs("raftkvctl: The cluster has no leader now.\n", file);
+    if (arguments->strict && (health->state != HEALTHY || health->tolerated_failures == 0))
+        return report_unsafe(session, health);
+    output_led(&session->output, response->verify_leader, health);
+    fflush(session->output.file);
+    if (health)
+        report_health(session, health);
+    return 0;
 }

@@ -61,7 +61,7 @@ static const struct command_option descriptions[OPTION_COUNT] = {
     [OPTION_KEEP] = {"keep", "NUMBER",
                      .help = "Treat FILE as a directory, and keep this many backups in it",
                      .repeat = REPEAT_OVERRIDES},
-    [OPTION_STRICT] = {"strict", NULL, .help = "Also fail if the cluster is degraded"},
+    [OPTION_STRICT] = {"strict", NULL, .help = "Also fail unless it is safe to stop a member"},
     [OPTION_IF_ABSENT] = {"if-absent", NULL, .help = "Only if the key does not exist"},
     [OPTION_IF_REVISION] = {"if-revision", "REVISION",
                             .help = "Only if the key was last modified at this revision"},

@@ -202,6 +202,7 @@ static int call_once(struct transport *base, Raftkv__V1__Request *request,
     struct bus_transport *t = container_of(base, struct bus_transport, base);
     _cleanup_(sd_bus_message_unrefp) sd_bus_message *m = NULL, *reply = NULL;
     _cleanup_(sd_bus_error_free) sd_bus_error error = SD_BUS_ERROR_NULL;
+    _cleanup_(bus_health_deinit) struct bus_health health = {0};
     int r;
 
     r = t->bus ? 0 : bus_connect(t->address, t->deadline, &t->bus, failure);
@@ -214,6 +215,8 @@ static int call_once(struct transport *base, Raftkv__V1__Request *request,
                     t->destination);
         return -ETIMEDOUT;
     }
+    if (request->body_case == RAFTKV__V1__REQUEST__BODY_STATUS)
+        bus_health_ask(&health, t->bus, t->destination, limit_calls(t));
     r = bus_call_with_progress(t->bus, m, request, base, limit_calls(t), &error, &reply);
     if (r < 0 && !t->without_options && bus_needs_no_options(request) &&
         sd_bus_error_has_name(&error, SD_BUS_ERROR_UNKNOWN_METHOD)) {
@@ -232,8 +235,10 @@ static int call_once(struct transport *base, Raftkv__V1__Request *request,
         failure->outcome_unknown = !request_may_repeat(request);
         return failure->code;
     }
-    if (request->body_case == RAFTKV__V1__REQUEST__BODY_STATUS)
+    if (request->body_case == RAFTKV__V1__REQUEST__BODY_STATUS) {
+        (*ret)->status->health = bus_health_await(&health, t->bus);
         add_history(t, (*ret)->status);
+    }
     return 0;
 }
 

@@ -57,6 +57,17 @@ int bus_call_with_progress(sd_bus *bus, sd_bus_message *m, const Raftkv__V1__Req
 /* bus_awaited.c: the reply of Await, into what the operation's caller was answered. */
 int bus_read_awaited(sd_bus_message *m, Raftkv__V1__Response *result);
 
+/* bus_health.c: a call of GetHealth that is in flight while another method is called. */
+struct bus_health {
+    sd_bus_slot *slot;
+    sd_bus_message *reply;
+};
+void bus_health_ask(struct bus_health *call, sd_bus *bus, const char *destination,
+                    uint64_t timeout_us);
+/* Returns NULL if the call has failed, as it does with an older node. The caller frees it. */
+Raftkv__V1__Health *bus_health_await(struct bus_health *call, sd_bus *bus);
+void bus_health_deinit(struct bus_health *call);
+
 /* bus_members.c: the replies of GetStatus (of which `node` was asked), GetConfiguration, GetPending
  * and Reject, into the response. */
 int bus_read_status(sd_bus_message *m, Raftkv__V1__Response *response, const char *node);

@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "base/without_const.h"
 #include "client/output/json.h"
+#include "client/output/output_health.h"
 #include "client/output/output_history.h"
 #include "client/output/text.h"
 
@@ -188,7 +189,8 @@ static void output_progress(const struct output *output, Raftkv__V1__MemberStatu
     table_free(table);
 }
 
-void output_status(const struct output *output, const Raftkv__V1__StatusResponse *response) {
+void output_status(const struct output *output, const Raftkv__V1__StatusResponse *response,
+                   const Raftkv__V1__Health *health) {
     static const char *const headers[] = {"NAME", "ROLE",    "STATE",   "TERM", "REVISION",
                                           "LAG",  "ADDRESS", "ANSWERS", NULL};
     struct table *table;
@@ -201,11 +203,14 @@ void output_status(const struct output *output, const Raftkv__V1__StatusResponse
     if (output->json) {
         struct json_object *object = json_object_new_object();
         struct json_object *array = json_object_new_array();
+        struct json_object *verdict = json_object_new_object();
 
         json_add_string(object, "node", response->self->name);
         for (size_t i = 0; i < count; i++)
             json_object_array_add(array, json_member_status(members[i]));
         json_object_object_add(object, "members", array);
+        json_add_health(verdict, health);
+        json_object_object_add(object, "health", verdict);
         json_print(output, object);
         return;
     }
@@ -216,6 +221,10 @@ void output_status(const struct output *output, const Raftkv__V1__StatusResponse
     table_free(table);
     output_history_reach(output, response->self);
     output_progress(output, members, count);
+    if (output->terminal) {
+        fputc('\n', output->file);
+        output_health(output, health);
+    }
     /* Over D-Bus no more than its name is known here. */
     if (response->self->peer_address[0] && response->self->cluster_id == 0 &&
         response->self->role == RAFTKV__V1__ROLE__ROLE_NONE) {

@@ -46,7 +46,8 @@
  *             "receiving": null or progress, "sending": [progress]}]}, where progress, of a state
  *             on its way from one member to another, is {"member", "bytes", "total_bytes",
  *             "milliseconds", "percent", "bytes_per_second"}: the other side, what has arrived,
- *             about how much there is, the time since it began, and what follows from these
+ *             about how much there is, the time since it began, and what follows from these;
+ *             also "health": {"state", "tolerated_failures", "problems": [text]}
  *   members  {"cluster_id", "configuration_index", "members": [{"name", "id", "role",
  *             "peer_address", "client_address", "leader", "promoting"}]}
  *   members --pending                        {"nodes": [{"name", "id", "peer_address",
@@ -57,8 +58,8 @@
  *   barrier                                  {"index"}
  *   verify-leader                            {"leader", "term"}
  *   health                                   {"healthy": true, "leader", "term"}, or {"healthy":
- *             false, "error" (its name; null: no node could be reached), "message",
- *             "problems": [text] (only for a degraded cluster)}
+ *             false, "error" (its name; null: no node could be reached), "message"}; and the
+ *             fields of "health" in status, if a majority follows a leader
  *   metrics                                  {"text"}
  *   clients  {"clients": [the fields of ClientConnection in raftkv.proto], "total"}
  *   stats    {NAME: number, or {"count", "mean", "maximum", "p50", "p90", "p99", "p999"}}
@@ -104,7 +105,8 @@ void output_get(const struct output *output, const Raftkv__V1__GetResponse *resp
 void output_delete(const struct output *output, const Raftkv__V1__DeleteResponse *response,
                    bool previous);
 void output_delete_range(const struct output *output, const Raftkv__V1__DeleteResponse *response);
-void output_status(const struct output *output, const Raftkv__V1__StatusResponse *response);
+void output_status(const struct output *output, const Raftkv__V1__StatusResponse *response,
+                   const Raftkv__V1__Health *health);
 void output_members(const struct output *output, const Raftkv__V1__MembersResponse *response);
 void output_pending(const struct output *output, const Raftkv__V1__PendingResponse *response);
 void output_rejected(const struct output *output, const char *name);

@@ -1,6 +1,7 @@
 #include "service/cluster/cluster.h"
 
 #include "base/memory.h"
+#include "metrics/statistics.h"
 #include "service/core/core.h"
 
 static void init(struct service *service, const struct service_options *options) {
@@ -23,6 +24,11 @@ static void view_changed(struct service *service) {
     member_records_check(service);
 }
 
+static void add_statistics(struct service *service, struct statistics *statistics) {
+    alarms_add_statistics(service, statistics);
+    statistics_add(statistics, STATISTIC_READY, NULL, !service_why_not_ready(service));
+}
+
 static const struct request_handler *const handlers[] = {
     backup_handlers,        join_handlers,   member_handlers,
     member_record_handlers, office_handlers, operation_handlers,
@@ -39,5 +45,5 @@ const struct feature cluster_feature = {
     .applied = member_records_applied,
     .state_replaced = member_records_reload,
     .client_closed = backups_client_closed,
-    .add_statistics = alarms_add_statistics,
+    .add_statistics = add_statistics,
 };

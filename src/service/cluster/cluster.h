@@ -1,12 +1,13 @@
 /*
- * service/cluster: administration: members, leadership, status, alarms, snapshots, backups and
- * operations. It never reads or writes a key; the member and the node do the work. May use the core
- * and auth.
+ * service/cluster: administration: members, leadership, status, readiness, alarms, snapshots,
+ * backups and operations. It never reads or writes a key; the member and the node do the work. May
+ * use the core and auth.
  */
 #pragma once
 
 #include "base/list.h"
 #include "service/cluster/member_records.h"
+#include "service/cluster/readiness.h"
 #include "service/core/feature.h"
 
 extern const struct feature cluster_feature;
@@ -28,6 +29,8 @@ struct cluster {
     size_t collections;        /* calls that wait for the status of all members */
     char *alarms[ALARM_COUNT]; /* their messages; NULL: not raised */
     bool unprotected;
+    service_job_age job_age;
+    void *job_age_data;
 };
 
 struct operation;

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/version.h"
 #include "proto/copy.h"
+#include "proto/health.h"
 #include "service/cluster/cluster.h"
 #include "service/core/core.h"
 #include "service/core/forward.h"
@@ -17,6 +18,7 @@ Raftkv__V1__MemberStatus *service_local_status(struct service *service) {
     const struct configuration *configuration = member_configuration(service->member);
     Raftkv__V1__MemberStatus *status = xmalloc(sizeof *status);
     const struct server *leader;
+    const char *not_ready = service_why_not_ready(service);
     struct member_view view;
 
     raftkv__v1__member_status__init(status);
@@ -40,6 +42,9 @@ Raftkv__V1__MemberStatus *service_local_status(struct service *service) {
     status->client_address = xstrdup(service->identity->client_address);
     status->cluster_id = service->identity->cluster_id;
     status->unprotected = service->cluster->unprotected;
+    if (not_ready)
+        status->not_ready = xstrdup(not_ready);
+    status->due_index = due_index(&service->due, service->host->now(service->host));
     if (service->node)
         service->node->fill_status(service->node->data, status);
     member_records_fill_status(service, status);
@@ -229,9 +234,11 @@ static void collection_finish(struct call *call) {
     status.protocol = PROTOCOL_MAX;
     status.n_members = collection->count;
     status.members = collection->members;
+    status.health = health_judge(&status, 0);
     response.body_case = RAFTKV__V1__RESPONSE__BODY_STATUS;
     response.status = &status;
     call_answer(call, &response);
+    raftkv__v1__health__free_unpacked(status.health, NULL);
     collection_free(collection);
 }
 

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "service/core/call.h"
+#include "service/core/due.h"
 #include "service/core/flow_control.h"
 #include "service/core/forward.h"
 #include "service/core/forward_answers.h"
@@ -32,6 +33,7 @@ struct service {
     uint64_t observe_at; /* UINT64_MAX: nothing to tell */
     struct member_view seen;
     uint64_t seen_configuration;
+    struct due due;
 
     bool draining;
     struct operations *operations;

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/param.h>
 
 #include "base/memory.h"
@@ -29,9 +30,16 @@ static uint64_t interval_of(const struct service *service) {
     return MAX(service->slow.threshold_ms / SAMPLES_PER_THRESHOLD, 1);
 }
 
+/* Each scrape causes one, and it waits for every member that is silent. */
+static bool is_own_status_request(const struct call *call) {
+    return call->request->body_case == RAFTKV__V1__REQUEST__BODY_STATUS && call->asked_by &&
+           strcmp(call->asked_by, DOOR_NODE) == 0;
+}
+
 static bool is_expected_to_be_slow(const struct call *call) {
     return !call->kind || (call->kind->flags & REQUEST_OPERATION) ||
-           request_awaits(call->request) || request_has_password(call->request);
+           request_awaits(call->request) || request_has_password(call->request) ||
+           is_own_status_request(call);
 }
 
 static struct call_profile *profile_of(struct call *call) {

@@ -59,11 +59,18 @@ static void answer_metrics(struct service *service) {
     free(body.text);
 }
 
+static void answer_metrics_if_complete(struct service *service) {
+    const struct monitor *monitor = service->monitor;
+
+    if (monitor->scrape_deadline != UINT64_MAX && !monitor->measuring && !monitor->health.call)
+        answer_metrics(service);
+}
+
 void service_measured(struct service *service) {
+    service->monitor->measuring = false;
     if (!list_empty(&service->monitor->stats_calls))
         answer_stats(service);
-    if (service->monitor->scrape_deadline != UINT64_MAX)
-        answer_metrics(service);
+    answer_metrics_if_complete(service);
 }
 
 uint64_t collect_deadline(const struct service *service) {
@@ -78,6 +85,8 @@ void collect_tick(struct service *service) {
 static void measure_briefly(struct service *service) {
     if (service->monitor->scrape_deadline == UINT64_MAX)
         service->monitor->scrape_deadline = service->host->now(service->host) + SCRAPE_WAIT_MS;
+    service->monitor->measuring = true;
+    health_refresh(service, answer_metrics_if_complete);
     service->node->measure(service->node->data);
 }
 

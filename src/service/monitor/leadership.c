@@ -1,30 +1,7 @@
-/* What the raft member knows of the leader and its peers: statistics, and readiness. */
+/* What the raft member knows of the leader and its peers, as statistics. */
 #include "metrics/statistics.h"
 #include "service/core/core.h"
 #include "service/monitor/monitor.h"
-
-/* Far more than a loaded node has in its pipeline. */
-enum { READY_LAG_MAX = 100000 };
-
-const char *service_why_not_ready(const struct service *service) {
-    struct member_view view;
-
-    member_get_view(service->member, &view);
-    if (service->draining)
-        return "the node is stopping";
-    if (view.installing)
-        return "the node is installing a snapshot";
-    if (view.leader == 0)
-        return view.role == MEMBER_NONE ? "the node is not a member of a cluster"
-                                        : "there is no leader";
-    if (view.role == MEMBER_NONE || !view.readable || !service->roles.known ||
-        (view.state == MEMBER_LEADER && !view.serving) ||
-        view.commit_index > view.applied_index + READY_LAG_MAX)
-        return "the node is catching up";
-    if (view.state != MEMBER_LEADER && !service->host->linked(service->host, view.leader))
-        return "there is no connection to the leader";
-    return NULL;
-}
 
 void leadership_view_changed(struct service *service) {
     if (service->seen.leader == 0 || service->seen.term == service->monitor->led_term)

@@ -21,6 +21,7 @@ static void init(struct service *service, const struct service_options *options)
 }
 
 static void deinit(struct service *service) {
+    raftkv__v1__health__free_unpacked(service->monitor->health.last, NULL);
     free(TAKE(service->monitor));
 }
 
@@ -40,6 +41,7 @@ static void add_statistics(struct service *service, struct statistics *statistic
     statistics_add(statistics, STATISTIC_BACKUP_REVISION, NULL, monitor->backup.revision);
     statistics_add(statistics, STATISTIC_BACKUP_BYTES, NULL, monitor->backup.size);
     leadership_add_statistics(service, statistics);
+    health_add_statistics(service, statistics);
     stats_add_requests(service, statistics);
     service->node->add_statistics(service->node->data, statistics);
     if (monitor->doors)
@@ -51,6 +53,7 @@ static const struct request_handler *const handlers[] = {client_handlers, collec
 const struct feature monitor_feature = {
     .handlers = handlers,
     .init = init,
+    .drain = health_drain,
     .deinit = deinit,
     .deadline = collect_deadline,
     .tick = collect_tick,

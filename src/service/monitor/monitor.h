@@ -1,6 +1,6 @@
 /*
- * service/monitor: statistics, metrics, readiness, the list of clients and the log of slow
- * requests. It only observes this node, and never contacts another one. May use the core and auth.
+ * service/monitor: statistics, metrics, the list of clients and the log of slow requests. It only
+ * observes, and asks other nodes for nothing but their status. May use the core and auth.
  */
 #pragma once
 
@@ -15,6 +15,13 @@ struct monitor {
     /* These wait for service_measured(); the last two only until scrape_deadline. */
     struct list stats_calls, metrics_calls, scrapes;
     uint64_t scrape_deadline; /* UINT64_MAX: none is waiting */
+    bool measuring;           /* for the metrics */
+    struct {
+        struct call *call;        /* the status request in flight, or NULL */
+        Raftkv__V1__Health *last; /* NULL: none has been answered */
+        uint64_t time;            /* of `last` */
+        void (*done)(struct service *service);
+    } health;
     service_doors doors;
     void *doors_data;
     uint64_t leader_changes, led_term; /* the last term in which a leader was known */
@@ -34,6 +41,12 @@ extern const struct request_handler collect_handlers[];
 /* collect.c */
 uint64_t collect_deadline(const struct service *service);
 void collect_tick(struct service *service);
+
+/* health.c */
+/* Asks all members for their status, unless that is in flight. Calls `done` after an answer. */
+void health_refresh(struct service *service, void (*done)(struct service *service));
+void health_drain(struct service *service);
+void health_add_statistics(const struct service *service, struct statistics *statistics);
 
 /* leadership.c */
 void leadership_view_changed(struct service *service);

@@ -5,7 +5,8 @@
 #include "base/list.h"
 #include "service/service.h"
 
-/* A scrape waits this long for the sizes of log and state, and then uses the previous ones. */
+/* A scrape waits this long for the sizes of log and state and for the cluster's health, and then
+ * uses the previous values. */
 enum { SCRAPE_WAIT_MS = 250 };
 
 /* Embed it. It must be finished or cancelled before service_free(). */
@@ -18,9 +19,6 @@ struct scrape {
 /* Requests the metrics in the Prometheus text format. Concurrent scrapes share the work. */
 void service_scrape(struct service *service, struct scrape *scrape);
 void service_cancel_scrape(struct scrape *scrape);
-
-/* Returns NULL if the node can serve reads and writes, or else a static reason. Sends nothing. */
-const char *service_why_not_ready(const struct service *service);
 
 /* Logs requests that take at least this long. 0, the initial value, logs none. */
 void service_set_slow_threshold(struct service *service, uint64_t milliseconds);

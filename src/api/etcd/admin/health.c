@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "api/etcd/admin/admin.h"
+#include "service/cluster/readiness.h"
 
 enum { CONFIRM_TIMEOUT_MS = 3000 };
 
@@ -21,11 +22,20 @@ static void serve_version(void *data, struct http_stream *stream) {
 
 /* An empty reason means that the member is healthy. */
 static void respond_health(struct http_stream *stream, const char *reason) {
-    char text[96];
+    char text[160];
 
     snprintf(text, sizeof text, "{\"health\":\"%s\",\"reason\":\"%s\"}", *reason ? "false" : "true",
              reason);
     respond_json(stream, *reason ? 503 : 200, text);
+}
+
+/* etcd reports a failed read like this. */
+static void respond_check(struct http_stream *stream, const char *failure) {
+    char reason[96] = "";
+
+    if (failure)
+        snprintf(reason, sizeof reason, "RANGE ERROR:%s", failure);
+    respond_health(stream, reason);
 }
 
 /* A request for /health that waits for the leader. */
@@ -69,15 +79,18 @@ static bool fails_for(const struct http_stream *stream, const Raftkv__V1__Member
 static void serve_health(void *data, struct http_stream *stream) {
     struct etcd *etcd = data;
     Raftkv__V1__MemberStatus *status = service_local_status(etcd->service);
+    const char *not_serving = service_why_not_serving(etcd->service);
 
     if (fails_for(stream, status, ETCD__ALARM_TYPE__CORRUPT))
         respond_health(stream, "ALARM CORRUPT");
     else if (fails_for(stream, status, ETCD__ALARM_TYPE__NOSPACE))
         respond_health(stream, "ALARM NOSPACE");
     else if (http_query_has(stream, "serializable", "true"))
-        respond_health(stream, "");
+        respond_check(stream, service_why_not_live(etcd->service));
     else if (!status->leader[0])
         respond_health(stream, NO_LEADER);
+    else if (not_serving)
+        respond_check(stream, not_serving);
     else
         confirm_leader(etcd, stream);
     raftkv__v1__member_status__free_unpacked(status, NULL);

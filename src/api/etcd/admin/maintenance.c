@@ -5,6 +5,7 @@
 #include "api/etcd/admin/admin.h"
 #include "base/without_const.h"
 #include "proto/bytes.h"
+#include "proto/health.h"
 
 #define NOSPACE ETCD__ALARM_TYPE__NOSPACE
 #define CORRUPT ETCD__ALARM_TYPE__CORRUPT
@@ -23,12 +24,7 @@ static bool contains(char *const *names, size_t count, const char *name) {
 }
 
 bool etcd_has_alarm(const Raftkv__V1__MemberStatus *member, Etcd__AlarmType alarm) {
-    const char *name = alarm_name(alarm == NOSPACE ? ALARM_NO_SPACE : ALARM_DATA_DIFFERS);
-
-    for (size_t i = 0; i < member->n_alarms; i++)
-        if (strcmp(member->alarms[i]->name, name) == 0)
-            return true;
-    return strcmp(member->alarm, name) == 0; /* older members send no list */
+    return health_has_alarm(member, alarm == NOSPACE ? ALARM_NO_SPACE : ALARM_DATA_DIFFERS);
 }
 
 const char *etcd_alarm_name(Etcd__AlarmType alarm) {
@@ -72,24 +68,6 @@ static void handle_status(struct etcd_call *call) {
 
 /* ---- Alarm ---- */
 
-/* The leader's rule: a voter is full, and those that respond and have space are no majority. */
-static bool refuses_writes(const Raftkv__V1__StatusResponse *status) {
-    size_t voters = 0, full = 0, with_space = 0;
-
-    for (size_t i = 0; i < status->n_members; i++) {
-        const Raftkv__V1__MemberStatus *member = status->members[i];
-
-        if (member->role != RAFTKV__V1__ROLE__ROLE_VOTER)
-            continue;
-        voters++;
-        if (etcd_has_alarm(member, NOSPACE))
-            full++;
-        else if (member->answers)
-            with_space++;
-    }
-    return full > 0 && with_space <= voters / 2;
-}
-
 /* To etcd's clients, NOSPACE in the list means that the cluster refuses writes.
  * CORRUPT is replicated, so it is also known for members that are down. */
 static bool is_raised(const Raftkv__V1__StatusResponse *status,
@@ -97,7 +75,7 @@ static bool is_raised(const Raftkv__V1__StatusResponse *status,
     const Raftkv__V1__MemberStatus *newest = status->self;
 
     if (alarm != CORRUPT)
-        return etcd_has_alarm(member, alarm) && refuses_writes(status);
+        return etcd_has_alarm(member, alarm) && health_lacks_space(status);
     for (size_t i = 0; i < status->n_members; i++)
         if (status->members[i]->applied_index > newest->applied_index)
             newest = status->members[i];

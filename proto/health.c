@@ -1,0 +1,184 @@
+#include "proto/health.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/memory.h"
+
+const char *health_state_name(Raftkv__V1__HealthState state) {
+    switch (state) {
+    case RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_HEALTHY:
+        return "healthy";
+    case RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_DEGRADED:
+        return "degraded";
+    case RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_UNAVAILABLE:
+        return "unavailable";
+    default:
+        return "unknown";
+    }
+}
+
+void health_add_problem(Raftkv__V1__Health *health, const char *format, ...) {
+    va_list arguments;
+    char *text;
+
+    va_start(arguments, format);
+    check(vasprintf(&text, format, arguments) >= 0);
+    va_end(arguments);
+    health->problems =
+        xrealloc(health->problems, (health->n_problems + 1) * sizeof *health->problems);
+    health->problems[health->n_problems++] = text;
+}
+
+bool health_has_alarm(const Raftkv__V1__MemberStatus *member, enum alarm alarm) {
+    for (size_t i = 0; i < member->n_alarms; i++)
+        if (strcmp(member->alarms[i]->name, alarm_name(alarm)) == 0)
+            return true;
+    return strcmp(member->alarm, alarm_name(alarm)) == 0; /* older members send no list */
+}
+
+static bool is_voter(const Raftkv__V1__MemberStatus *member) {
+    return member->role == RAFTKV__V1__ROLE__ROLE_VOTER;
+}
+
+bool health_lacks_space(const Raftkv__V1__StatusResponse *status) {
+    size_t voters = 0, full = 0, with_space = 0;
+
+    for (size_t i = 0; i < status->n_members; i++) {
+        const Raftkv__V1__MemberStatus *member = status->members[i];
+
+        if (!is_voter(member))
+            continue;
+        voters++;
+        if (health_has_alarm(member, ALARM_NO_SPACE))
+            full++;
+        else if (member->answers)
+            with_space++;
+    }
+    return full > 0 && with_space <= voters / 2;
+}
+
+/* What the members' answers amount to. The counts are of voters. */
+struct survey {
+    const Raftkv__V1__MemberStatus *leader; /* NULL: none answers */
+    uint64_t due_index;
+    size_t voters, answering, following, sound;
+};
+
+static bool follows(const struct survey *survey, const Raftkv__V1__MemberStatus *member) {
+    return survey->leader && member->answers && strcmp(member->leader, survey->leader->name) == 0;
+}
+
+/* Whether the cluster can rely on it. The other alarms only warn of trouble to come. */
+static bool is_sound(const struct survey *survey, const Raftkv__V1__MemberStatus *member) {
+    return follows(survey, member) && !member->not_ready[0] &&
+           member->applied_index >= survey->due_index &&
+           !health_has_alarm(member, ALARM_DATA_DIFFERS) &&
+           !health_has_alarm(member, ALARM_FILE_DAMAGED) &&
+           !health_has_alarm(member, ALARM_DISK_SLOW) && !health_has_alarm(member, ALARM_NO_SPACE);
+}
+
+/* A deposed leader may not know it yet. */
+static const Raftkv__V1__MemberStatus *find_leader(const Raftkv__V1__StatusResponse *status) {
+    const Raftkv__V1__MemberStatus *leader = NULL;
+
+    for (size_t i = 0; i < status->n_members; i++) {
+        const Raftkv__V1__MemberStatus *member = status->members[i];
+
+        if (member->answers && member->state == RAFTKV__V1__STATE__STATE_LEADER &&
+            (!leader || member->term > leader->term))
+            leader = member;
+    }
+    return leader;
+}
+
+static struct survey survey_members(const Raftkv__V1__StatusResponse *status, uint64_t min_index) {
+    struct survey survey = {.leader = find_leader(status), .due_index = min_index};
+
+    /* The log of a member without the leader may end in entries that will be discarded. */
+    for (size_t i = 0; i < status->n_members; i++)
+        if (follows(&survey, status->members[i]) &&
+            status->members[i]->due_index > survey.due_index)
+            survey.due_index = status->members[i]->due_index;
+    for (size_t i = 0; i < status->n_members; i++) {
+        const Raftkv__V1__MemberStatus *member = status->members[i];
+
+        if (!is_voter(member))
+            continue;
+        survey.voters++;
+        survey.answering += member->answers != 0;
+        survey.following += follows(&survey, member);
+        survey.sound += is_sound(&survey, member);
+    }
+    return survey;
+}
+
+/* Adds the reason why writes fail, if they do. */
+static void add_outage(Raftkv__V1__Health *health, const Raftkv__V1__StatusResponse *status,
+                       const struct survey *survey) {
+    size_t majority = survey->voters / 2 + 1;
+
+    if (survey->voters == 0 && status->self->cluster_id == 0)
+        health_add_problem(health, "%s is not a member of a cluster", status->self->name);
+    else if (survey->voters > 0 && survey->answering < majority)
+        health_add_problem(health,
+                           "%zu of %zu voters answer, so there is no majority: writes fail, and "
+                           "only stale reads succeed",
+                           survey->answering, survey->voters);
+    else if (!survey->leader)
+        health_add_problem(health, "there is no leader");
+    else if (survey->following < majority)
+        health_add_problem(health, "only %zu of %zu voters follow the leader", survey->following,
+                           survey->voters);
+    else if (survey->leader->applied_index < survey->due_index)
+        health_add_problem(health, "writes do not complete");
+    else if (health_lacks_space(status))
+        health_add_problem(health, "writes are refused, because too few voters have disk space");
+}
+
+static void add_member_problems(Raftkv__V1__Health *health, const struct survey *survey,
+                                const Raftkv__V1__MemberStatus *member) {
+    if (!member->answers) {
+        health_add_problem(health, "%s does not answer (%s)", member->name, member->error);
+        return;
+    }
+    for (size_t i = 0; i < member->n_alarms; i++)
+        health_add_problem(health, "%s has the alarm %s (%s)", member->name,
+                           member->alarms[i]->name, member->alarms[i]->message);
+    if (member->n_alarms == 0 && member->alarm[0])
+        health_add_problem(health, "%s has the alarm %s", member->name, member->alarm);
+    if (!survey->leader)
+        return;
+    if (member->applied_index < survey->due_index)
+        health_add_problem(health, "%s is behind (at revision %" PRIu64 " of %" PRIu64 ")",
+                           member->name, member->applied_index, survey->due_index);
+    if (!follows(survey, member))
+        health_add_problem(health, "%s has no contact with the leader", member->name);
+    else if (member->not_ready[0] && !health_has_alarm(member, ALARM_DATA_DIFFERS))
+        health_add_problem(health, "%s is not ready (%s)", member->name, member->not_ready);
+}
+
+Raftkv__V1__Health *health_judge(const Raftkv__V1__StatusResponse *status, uint64_t min_index) {
+    const struct survey survey = survey_members(status, min_index);
+    size_t majority = survey.voters / 2 + 1;
+    Raftkv__V1__Health *health = xmalloc(sizeof *health);
+    bool unavailable;
+
+    raftkv__v1__health__init(health);
+    add_outage(health, status, &survey);
+    unavailable = health->n_problems > 0;
+    for (size_t i = 0; i < status->n_members; i++)
+        add_member_problems(health, &survey, status->members[i]);
+    if (unavailable)
+        health->state = RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_UNAVAILABLE;
+    else if (health->n_problems > 0)
+        health->state = RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_DEGRADED;
+    else
+        health->state = RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_HEALTHY;
+    if (!unavailable && survey.sound > majority)
+        health->tolerated_failures = (uint32_t)(survey.sound - majority);
+    return health;
+}

@@ -1,0 +1,27 @@
+/*
+ * The health of a cluster, derived from the status of its members. Nodes compute it for all their
+ * interfaces; raftkvctl uses the same rules for nodes that are too old to do so.
+ */
+#pragma once
+
+#include <stdbool.h>
+
+#include "base/alarm.h"
+#include "proto/unpack.h"
+
+/*
+ * Takes a response to a status request with `cluster`. A member is behind if it has not applied
+ * `min_index`, or the due_index of a member that follows the leader. Free the result with
+ * raftkv__v1__health__free_unpacked().
+ */
+Raftkv__V1__Health *health_judge(const Raftkv__V1__StatusResponse *status, uint64_t min_index);
+/* "healthy", "degraded", "unavailable" or "unknown". */
+const char *health_state_name(Raftkv__V1__HealthState state);
+/* Appends a problem. */
+void health_add_problem(Raftkv__V1__Health *health, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+bool health_has_alarm(const Raftkv__V1__MemberStatus *member, enum alarm alarm);
+/* The leader's rule for refusing writes: a voter is full, and those that answer and have space are
+ * no majority. */
+bool health_lacks_space(const Raftkv__V1__StatusResponse *status);

@@ -1,0 +1,57 @@
+#include "client/output/output_health.h"
+
+#include <inttypes.h>
+
+#include "base/memory.h"
+#include "client/output/json.h"
+#include "client/output/text.h"
+#include "proto/copy.h"
+#include "proto/health.h"
+
+Raftkv__V1__Health *health_of_status(const Raftkv__V1__StatusResponse *status) {
+    return status->health ? message_copy(&status->health->base) : health_judge(status, 0);
+}
+
+void health_free(Raftkv__V1__Health **health) {
+    raftkv__v1__health__free_unpacked(TAKE(*health), NULL);
+}
+
+void json_add_health(struct json_object *object, const Raftkv__V1__Health *health) {
+    struct json_object *problems = json_object_new_array();
+
+    for (size_t i = 0; i < health->n_problems; i++)
+        json_object_array_add(problems, json_object_new_string(health->problems[i]));
+    json_add_string(object, "state", health_state_name(health->state));
+    json_add_number(object, "tolerated_failures", health->tolerated_failures);
+    json_object_object_add(object, "problems", problems);
+}
+
+void output_health(const struct output *output, const Raftkv__V1__Health *health) {
+    uint32_t tolerated = health->tolerated_failures;
+
+    fprintf(output->file, "The cluster is %s", health_state_name(health->state));
+    if (health->state == RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_UNAVAILABLE)
+        fputs(".\n", output->file);
+    else if (tolerated == 0)
+        fputs(", and tolerates no failure of a voter.\n", output->file);
+    else
+        fprintf(output->file, ", and tolerates the failure of %" PRIu32 " voter%s.\n", tolerated,
+                tolerated == 1 ? "" : "s");
+    for (size_t i = 0; i < health->n_problems; i++) {
+        _cleanup_free_ char *problem = text_cell(health->problems[i]);
+
+        fprintf(output->file, "  %s\n", problem);
+    }
+}
+
+char *health_sentence(const Raftkv__V1__Health *health) {
+    char *sentence = xasprintf("The cluster is %s:", health_state_name(health->state));
+
+    for (size_t i = 0; i < health->n_problems; i++) {
+        _cleanup_free_ char *start = sentence;
+        _cleanup_free_ char *problem = text_cell(health->problems[i]);
+
+        sentence = xasprintf("%s %s%c", start, problem, i + 1 < health->n_problems ? ';' : '.');
+    }
+    return sentence;
+}

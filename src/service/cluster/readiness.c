@@ -1,0 +1,87 @@
+#include "service/cluster/readiness.h"
+
+#include "service/cluster/cluster.h"
+#include "service/core/core.h"
+
+enum {
+    READY_LAG_MAX = 100000, /* far more than a loaded node has in its pipeline */
+    READY_STALL_MS = DUE_MS,
+    LIVE_STALL_MS = 30000, /* the unit's WatchdogSec= */
+};
+
+static const char disk_hangs[] = "a disk operation hangs";
+static const char catching_up[] = "the node is catching up";
+
+void service_set_job_age(struct service *service, service_job_age job_age, void *data) {
+    service->cluster->job_age = job_age;
+    service->cluster->job_age_data = data;
+}
+
+static bool hangs(const struct service *service, enum lane lane, uint64_t limit_ms) {
+    const struct cluster *cluster = service->cluster;
+
+    return cluster->job_age && cluster->job_age(cluster->job_age_data, lane) > limit_ms;
+}
+
+const char *service_why_not_live(const struct service *service) {
+    for (enum lane lane = 0; lane < LANE_COUNT; lane++)
+        if (hangs(service, lane, LIVE_STALL_MS))
+            return disk_hangs;
+    return NULL;
+}
+
+const char *service_why_corrupt(const struct service *service) {
+    return service->cluster->alarms[ALARM_DATA_DIFFERS]
+               ? "the data differs from that of other members"
+               : NULL;
+}
+
+static const char *why_no_requests(const struct service *service, const struct member_view *view) {
+    /* Requests do not wait for the other lanes. */
+    if (hangs(service, LANE_LOG, READY_STALL_MS) || hangs(service, LANE_STATE, READY_STALL_MS))
+        return disk_hangs;
+    if (service->draining)
+        return "the node is stopping";
+    if (view->installing)
+        return "the node is installing a snapshot";
+    if (view->leader == 0 && view->role == MEMBER_NONE)
+        return "the node is not a member of a cluster";
+    return NULL;
+}
+
+const char *service_why_not_readable(const struct service *service) {
+    struct member_view view;
+
+    member_get_view(service->member, &view);
+    return why_no_requests(service, &view)
+               ?: (view.readable && service->roles.known ? NULL : catching_up);
+}
+
+const char *service_why_not_serving(const struct service *service) {
+    struct member_view view;
+
+    member_get_view(service->member, &view);
+    if (view.leader == 0)
+        return why_no_requests(service, &view) ?: "there is no leader";
+    if (service_why_not_readable(service))
+        return service_why_not_readable(service);
+    if (view.role == MEMBER_NONE || (view.state == MEMBER_LEADER && !view.serving) ||
+        view.commit_index > view.applied_index + READY_LAG_MAX)
+        return catching_up;
+    if (view.state != MEMBER_LEADER && !service->host->linked(service->host, view.leader))
+        return "there is no connection to the leader";
+    if (view.applied_index < due_index(&service->due, service->host->now(service->host)))
+        return "writes have been waiting for 5 s";
+    return NULL;
+}
+
+const char *service_why_not_ready(const struct service *service) {
+    return service_why_corrupt(service) ?: service_why_not_serving(service);
+}
+
+const char *service_why_not_voter(const struct service *service) {
+    struct member_view view;
+
+    member_get_view(service->member, &view);
+    return view.role == MEMBER_VOTER ? NULL : "the node is not a voter";
+}

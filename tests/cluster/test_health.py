@@ -1,0 +1,107 @@
+"""The verdict on the cluster's health in each interface, and the checks of the probes."""
+
+import json
+import os
+import pty
+import subprocess
+
+import pytest
+from cluster import RAFTKVCTL, environment
+from scraping import fetch, listen, metrics_of
+from test_metrics import ctl, needs_preload, start_on_hanging_disk, wait_until_ready
+from waiting import LIMIT, PATIENT, wait_until
+
+
+def verdicts(node):
+    """The state and the tolerated failures according to status, D-Bus and the metrics."""
+    found = [json.loads(ctl(node, "-o", "json", "status", bus=bus).stdout)["health"] for bus in (False, True)]
+    metrics = metrics_of(node)
+    states = [name.split('"')[1] for name, value in metrics.items() if name.startswith("health{") and value]
+    return {
+        *((health["state"], health["tolerated_failures"]) for health in found),
+        tuple(node.bus.call(node.name, "Node.GetHealth")[:2]),
+        (*states, metrics.get("tolerated_failures")),
+    }
+
+
+def wait_for_verdict(node, state, tolerated):
+    wait_until(f"the cluster is {state}", lambda: verdicts(node) == {(state, tolerated)}, LIMIT + 10)
+
+
+def on_terminal(node, command):
+    primary, secondary = pty.openpty()
+    with open(primary, "rb", buffering=0) as screen:
+        words = [RAFTKVCTL, f"--endpoints={node.client_address}", command]
+        subprocess.run(words, stdout=secondary, env=environment(), timeout=LIMIT, check=True)
+        os.write(secondary, b"END\n")
+        text = "".join(line.decode() for line in iter(screen.readline, b"END\r\n"))
+        os.close(secondary)
+        return text
+
+
+def test_all_interfaces_agree_as_members_fail(make_cluster):
+    cluster = make_cluster(3, PATIENT)
+    leader, (first, second) = cluster.leader(), cluster.followers()
+    wait_for_verdict(first, "healthy", 1)
+    assert "The cluster is healthy, and tolerates the failure of 1 voter." in on_terminal(first, "status")
+    assert ctl(first, "health", "--strict").returncode == 0
+
+    second.stop()
+    wait_for_verdict(first, "degraded", 0)
+    assert f"{second.name} does not answer" in on_terminal(first, "health")
+    plain = ctl(leader, "health")
+    assert (plain.returncode, plain.stdout) == (0, f"healthy: a majority follows {leader.name}\n")
+    assert len(ctl(leader, "status").stdout.splitlines()) == 4
+
+    first.stop()
+    wait_for_verdict(leader, "unavailable", 0)
+
+
+def test_it_is_not_safe_to_stop_one_of_two_voters(make_cluster):
+    leader = make_cluster(2, PATIENT).leader()
+    wait_until("it is ready", lambda: "degraded" not in ctl(leader, "health", "--strict").stderr)
+    strict = ctl(leader, "health", "--strict")
+    assert strict.returncode == 22 and "tolerates no failure" in strict.stderr
+    assert ctl(leader, "health").returncode == 0
+    wait_for_verdict(leader, "healthy", 0)
+
+
+@needs_preload
+def test_a_cluster_is_unavailable_while_its_leader_completes_no_write(make_cluster):
+    cluster = make_cluster(2, PATIENT)
+    leader, [follower] = cluster.leader(), cluster.followers()
+    follower.stop()
+    switch = start_on_hanging_disk(follower)
+    cluster.put(leader, b"key", b"value")
+    switch.touch()
+    try:
+        with leader.client() as client:
+            client.send("put", timeout_ms=LIMIT * 2000, key=b"key", value=b"waits")
+            wait_for_verdict(leader, "unavailable", 0)
+            assert metrics_of(leader)["ready"] == 0
+    finally:
+        switch.unlink()
+    wait_for_verdict(leader, "healthy", 0)
+
+
+@pytest.mark.parametrize("key", ["ListenMetrics", "ListenEtcd"])
+def test_the_probes_have_the_checks_of_etcd(make_cluster, key):
+    cluster = make_cluster(1)
+    node = cluster.make_node()
+    port = listen(node, key)
+    node.start()
+    cluster.change("add_nonvoter", name=node.name, peer_address=node.peer_address)
+    wait_until_ready(port)
+    passed = "[+]data_corruption ok\n[+]linearizable_read ok\n[+]serializable_read ok\n"
+    assert fetch(port, "/readyz?verbose") == (200, passed + "ok\n")
+    assert fetch(port, "/readyz/non_learner") == (503, "[-]non_learner failed: the node is not a voter\n")
+    assert fetch(port, "/livez/serializable_read?verbose") == (200, "[+]serializable_read ok\nok\n")
+    assert fetch(port, "/livez/linearizable_read")[0] == fetch(port, "/readyz/other")[0] == 404
+
+    cluster.nodes[0].stop()
+    wait_until("it has no leader", lambda: fetch(port, "/readyz") == (503, "there is no leader\n"))
+    failed = "[-]linearizable_read failed: there is no leader\n"
+    assert fetch(port, "/readyz/linearizable_read?exclude=linearizable_read") == (503, failed)
+    assert fetch(port, "/readyz?verbose&exclude=data_corruption&exclude=serializable_read") == (503, failed)
+    assert fetch(port, "/readyz?exclude=linearizable_read") == (200, "ok\n")
+    assert fetch(port, "/readyz/serializable_read") == fetch(port, "/livez") == (200, "ok\n")

@@ -1,0 +1,121 @@
+/* The rules for the health of a cluster. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+#include <string.h>
+
+#include "base/without_const.h"
+#include "proto/health.h"
+
+enum { COUNT = 5, APPLIED = 100 };
+
+static Raftkv__V1__MemberStatus members[COUNT], *pointers[COUNT];
+static Raftkv__V1__StatusResponse status;
+
+/* Five voters, led by the first. */
+static int setup(void **state) {
+    static char names[COUNT][2] = {"a", "b", "c", "d", "e"};
+
+    (void)state;
+    for (size_t i = 0; i < COUNT; i++) {
+        raftkv__v1__member_status__init(pointers[i] = &members[i]);
+        members[i].name = names[i];
+        members[i].leader = names[0];
+        members[i].role = RAFTKV__V1__ROLE__ROLE_VOTER;
+        members[i].answers = true;
+        members[i].applied_index = APPLIED;
+    }
+    members[0].state = RAFTKV__V1__STATE__STATE_LEADER;
+    raftkv__v1__status_response__init(&status);
+    status.self = &members[0];
+    status.members = pointers;
+    status.n_members = COUNT;
+    return 0;
+}
+
+static void assert_health(const char *state, uint32_t tolerated, const char *first_problem) {
+    Raftkv__V1__Health *health = health_judge(&status, 0);
+
+    assert_string_equal(health_state_name(health->state), state);
+    assert_int_equal(health->tolerated_failures, tolerated);
+    assert_int_equal(health->n_problems > 0, first_problem != NULL);
+    if (first_problem)
+        assert_non_null(strstr(health->problems[0], first_problem));
+    raftkv__v1__health__free_unpacked(health, NULL);
+}
+
+static void only_voters_count_toward_the_tolerated_failures(void **state) {
+    (void)state;
+    assert_health("healthy", 2, NULL);
+    members[4].role = RAFTKV__V1__ROLE__ROLE_NONVOTER;
+    assert_health("healthy", 1, NULL);
+    members[4].answers = false;
+    assert_health("degraded", 1, "e does not answer");
+    members[3].answers = false;
+    assert_health("degraded", 0, "d does not answer");
+    members[2].answers = false;
+    assert_health("unavailable", 0, "2 of 4 voters answer");
+}
+
+static void every_alarm_degrades_and_the_severe_ones_cost_a_voter(void **state) {
+    (void)state;
+    for (enum alarm alarm = 0; alarm < ALARM_COUNT; alarm++) {
+        bool warns = alarm == ALARM_CERTIFICATE_ENDS || alarm == ALARM_NO_SPACE_FOR_SNAPSHOT;
+
+        members[1].alarm = without_const(alarm_name(alarm));
+        assert_health("degraded", warns ? 2 : 1, alarm_name(alarm));
+    }
+}
+
+static void slow_disks_everywhere_are_no_outage_but_full_ones_are(void **state) {
+    (void)state;
+    for (size_t i = 0; i < COUNT; i++)
+        members[i].alarm = without_const(alarm_name(ALARM_DISK_SLOW));
+    assert_health("degraded", 0, "disk-slow");
+    for (size_t i = 0; i < 3; i++)
+        members[i].alarm = without_const(alarm_name(ALARM_NO_SPACE));
+    assert_health("unavailable", 0, "disk space");
+}
+
+static void one_new_member_suffices_to_see_that_older_ones_are_stuck(void **state) {
+    (void)state;
+    members[1].due_index = APPLIED;
+    members[2].applied_index--;
+    assert_health("degraded", 1, "c is behind");
+    members[0].applied_index--;
+    assert_health("unavailable", 0, "writes do not complete");
+}
+
+static void a_deposed_leader_and_its_log_do_not_count(void **state) {
+    (void)state;
+    members[0].due_index = APPLIED + 1;
+    for (size_t i = 1; i < COUNT; i++) {
+        members[i].leader = members[1].name;
+        members[i].term = 1;
+    }
+    assert_health("unavailable", 0, "only 1 of 5 voters follow");
+    members[1].state = RAFTKV__V1__STATE__STATE_LEADER;
+    assert_health("degraded", 1, "a has no contact with the leader");
+}
+
+static void a_member_that_is_not_ready_is_not_relied_on(void **state) {
+    (void)state;
+    members[1].not_ready = without_const("the node is stopping");
+    assert_health("degraded", 1, "b is not ready (the node is stopping)");
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(only_voters_count_toward_the_tolerated_failures, setup),
+        cmocka_unit_test_setup(every_alarm_degrades_and_the_severe_ones_cost_a_voter, setup),
+        cmocka_unit_test_setup(slow_disks_everywhere_are_no_outage_but_full_ones_are, setup),
+        cmocka_unit_test_setup(one_new_member_suffices_to_see_that_older_ones_are_stuck, setup),
+        cmocka_unit_test_setup(a_deposed_leader_and_its_log_do_not_count, setup),
+        cmocka_unit_test_setup(a_member_that_is_not_ready_is_not_relied_on, setup),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
