@@ -4,16 +4,51 @@ groups:
   - name: raftkv
     rules:
       - alert: RaftkvNoLeader
-        expr: raftkv_has_leader == 0 and raftkv_voters > 0
+        expr: raftkv_has_leader == 0 and raftkv_voters > 0 unless on (job) raftkv_has_leader == 1
         for: 30s
         labels:
           severity: critical
         annotations:
           summary: '{{ $labels.instance }} has no leader'
           description: >-
-            This node serves only stale reads. Run "raftkvctl status" to see which voters answer. If a
+            The cluster serves only stale reads. Run "raftkvctl status" to see which voters answer. If a
             majority is down, start those nodes or repair the network; if they are lost for good, follow
-            guide/recovery.md. If only this node is affected, check its connections to the peer ports.
+            guide/recovery.md.
+
+      - alert: RaftkvWritesFail
+        expr: min by (job) (raftkv_health{state="unavailable"}) == 1 and on (job) raftkv_has_leader == 1
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The cluster has a leader, but writes fail'
+          description: >-
+            Run "raftkvctl status", which names the cause. Most often, the disks of the leader or of a
+            majority are full or hang.
+
+      - alert: RaftkvNoFailureTolerated
+        expr: |
+          max by (job) (raftkv_tolerated_failures) == 0
+          and on (job) raftkv_voters > 1 and on (job) raftkv_health{state="unavailable"} == 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The cluster tolerates no further failure'
+          description: >-
+            Do not stop a member. Run "raftkvctl status", and repair the members that it names. A cluster of
+            two voters needs a third.
+
+      - alert: RaftkvNotReady
+        expr: raftkv_ready == 0 and raftkv_voters > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} is not ready'
+          description: >-
+            Its page /readyz gives the reason. If only this node has no leader, check its connections to the
+            peer ports. If it is receiving a snapshot, wait for that.
 
       - alert: RaftkvMemberDown
         expr: count by (job, peer) (raftkv_peer_reachable == 0 or raftkv_peer_contact_seconds > 10)
@@ -27,16 +62,49 @@ groups:
             read "systemctl status raftkv@{{ $labels.peer }}". If it is running, check the network and the
             certificates. If its disk is lost, replace it as in guide/recovery.md.
 
+      - alert: RaftkvCrashLoop
+        expr: changes(raftkv_process_start_time_seconds[30m]) >= 3
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} restarts repeatedly'
+          description: >-
+            Read "journalctl -u raftkv@NAME" for the cause, such as the watchdog, the OOM killer or a damaged
+            file. Do not stop another member until this one stays up.
+
+      # Also finds a crash loop of a node that never runs long enough to be scraped.
+      - alert: RaftkvMemberFlaps
+        expr: max by (job, peer) (changes(raftkv_peer_reachable[30m])) >= 8
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The connection to member {{ $labels.peer }} breaks repeatedly'
+          description: >-
+            On the member's machine, read "journalctl -u raftkv@{{ $labels.peer }}". If it does not restart,
+            check the network.
+
       - alert: RaftkvScrapeFailed
         expr: up{job=~"raftkv.*"} == 0 or (up == 0 and on (job, instance) last_over_time(raftkv_build_info[1d]))
         for: 2m
         labels:
-          severity: critical
+          severity: warning
         annotations:
           summary: '{{ $labels.instance }} cannot be scraped'
           description: >-
-            Most other alerts cannot fire for this node, and none can if all nodes are down. Run "raftkvctl
-            health --strict". If the node is healthy, check ListenMetrics= and the firewall.
+            Most other alerts cannot fire for this node. Run "raftkvctl status". If the node is running, check
+            ListenMetrics= and the firewall.
+
+      - alert: RaftkvClusterDown
+        expr: |
+          max by (job) (up{job=~"raftkv.*"} or (up and on (job) last_over_time(raftkv_build_info[1d]))) == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'No node of the cluster can be scraped'
+          description: >-
+            No other alert can fire. Run "raftkvctl status", and start the nodes if they are down. If the
+            cluster is healthy, check ListenMetrics= and the firewall.
 
       - alert: RaftkvLeaderChangesOften
         expr: max by (job) (increase(raftkv_leader_changes_total[15m])) > 5
@@ -72,6 +140,27 @@ groups:
             This member may return wrong data. Run "raftkvctl verify" to confirm it, take a backup from
             another member, and keep a copy of the data directory for analysis. Then check the machine's
             memory and disk, and replace the member as in guide/verify.md.
+
+      - alert: RaftkvFileDamaged
+        expr: raftkv_alarm{alarm="file-damaged"} == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: 'A file of {{ $labels.instance }} is damaged or missing'
+          description: >-
+            The node may not start again, so take a backup before you stop it. The journal names the file.
+            Check the machine's disk, and replace the member as in guide/recovery.md.
+
+      - alert: RaftkvDiskTooSlow
+        expr: raftkv_alarm{alarm="disk-slow"} == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The disk of {{ $labels.instance }} is too slow for the cluster to rely on'
+          description: >-
+            The member avoids leadership, and does not count as healthy. Read the kernel log with "journalctl
+            -k", and look for other programs that use the disk. The alarm clears automatically.
 
       - alert: RaftkvNoSpace
         expr: raftkv_alarm{alarm="no-space"} == 1
