@@ -65,8 +65,12 @@ static bool note_piece(void *data, struct change_place last, const uint8_t *chan
 }
 
 int kv_changed_since(struct state *state, uint64_t revision, bool *ret) {
+    int r;
+
     *ret = false;
-    return state_walk_changes(state, (struct change_place){revision + 1, 0}, note_piece, ret);
+    r = state_walk_changes(state, (struct change_place){revision + 1, 0}, note_piece, ret);
+    *ret |= r == -ENODATA; /* a damaged history file has later changes */
+    return r == -ENODATA ? 0 : r;
 }
 
 /* ---- compacting ---- */

@@ -356,6 +356,7 @@ struct node {
     struct merge merge;                   /* merge.c */
     struct compaction compaction;         /* compaction.c */
     struct stream streams[STREAMS_MAX];   /* streams.c */
+    uint64_t streams_not_before;          /* host time; the history could not be read */
     struct backup backups[BACKUP_PLACES]; /* backups.c */
     uint64_t staging_not_before;          /* host time; the disk was full */
     struct staging staging;               /* staging.c */

@@ -1,5 +1,6 @@
 /* status: what the service asks of the node around it: compactions, how far snapshots have come,
  * and to end when the state can't be read. */
+#include <errno.h>
 #include <string.h>
 
 #include "node/node_internal.h"
@@ -12,8 +13,10 @@ bool status_compacting(void *data, uint64_t *ret_done, uint64_t *ret_total) {
     return merge_progress(data, ret_done, ret_total);
 }
 
+/* Damaged history fails only the requests that read it. */
 void status_state_failed(void *data, int error) {
-    node_state_fatal(data, "The state can't be read", error);
+    if (error != -ENODATA)
+        node_state_fatal(data, "The state can't be read", error);
 }
 
 void status_fill(void *data, Raftkv__V1__MemberStatus *status) {

@@ -16,6 +16,7 @@ enum {
     RESEND_MS = 1000,       /* without an acknowledgement on a link that is up */
     SILENCE_MS = 60 * 1000, /* then the stream is given up */
     POLL_MS = 100,
+    DAMAGED_RETRY_MS = 10 * 1000, /* the damaged history may have expired by then */
 };
 
 static const char *receiver_of(const struct stream *stream) {
@@ -51,7 +52,10 @@ static void say_failed(const struct stream *stream) {
 
     take_fields(stream, &event);
     journal_with(LOG_WARNING, event.fields, "The state can't be sent to %s: %s.",
-                 receiver_of(stream), strerror(stream->result < 0 ? -stream->result : EBUSY));
+                 receiver_of(stream),
+                 stream->result == -ENODATA
+                     ? "a history file is damaged; raftkvctl compact discards it"
+                     : strerror(stream->result < 0 ? -stream->result : EBUSY));
 }
 
 static struct stream *find(struct node *node, uint64_t to) {
@@ -123,6 +127,8 @@ static void next_done(struct job *job) {
         node_state_fatal(node, "The state can't be read", stream->result);
         return;
     }
+    if (stream->result == -ENODATA)
+        node->streams_not_before = node->host->now(node->host) + DAMAGED_RETRY_MS;
     if (stream->result != 0 || stream->abandoned) {
         if (stream->result != 0)
             say_failed(stream);
@@ -316,7 +322,7 @@ void streams_want(void *data, uint64_t id) {
     uint64_t now = node->host->now(node->host), number;
     struct stream *stream = NULL;
 
-    if (node->stopping || find(node, id))
+    if (node->stopping || now < node->streams_not_before || find(node, id))
         return;
     for (size_t i = 0; i < STREAMS_MAX && !stream; i++)
         if (node->streams[i].phase == STREAM_UNUSED)

@@ -18,7 +18,8 @@ struct inspection {
     offline_say say;
     offline_progress progress;
     void *data;
-    bool wrong; /* something was */
+    bool strict; /* damage is wrong even if it affects no current key */
+    bool wrong;  /* something was */
 };
 
 __attribute__((format(printf, 3, 4))) static void say(struct inspection *inspection, bool wrong,
@@ -79,6 +80,8 @@ static bool read_state(struct inspection *inspection) {
         " bytes of keys and values, hash %016" PRIx64 "; every %s was read.",
         state->applied_index, state->applied_term, state->records, state->bytes, state->hash,
         old ? "record" : "page");
+    if (state->spare_damage[0])
+        say(inspection, inspection->strict, "%s. No current key is affected.", state->spare_damage);
     if (old)
         say(inspection, false, "A start will migrate the state to the current format.");
     return true;
@@ -288,14 +291,13 @@ static void inspect(struct inspection *inspection) {
         check_agreement(inspection);
 }
 
-int offline_open(struct offline *ret, const char *path, const char *name, offline_say callback,
-                 offline_progress progress, void *data) {
+static int open_inspected(struct offline *ret, const char *path, const char *name,
+                          struct inspection inspection) {
     struct offline offline = {.directory = DIRECTORY_NULL};
-    struct inspection inspection = {
-        .offline = &offline, .say = callback, .progress = progress, .data = data};
     struct failure failure;
     int r = directory_open_stopped(&offline.directory, path, name, &failure);
 
+    inspection.offline = &offline;
     if (r != 0) {
         say_failure(&inspection, path, r, &failure);
         return r;
@@ -312,6 +314,12 @@ int offline_open(struct offline *ret, const char *path, const char *name, offlin
     return 0;
 }
 
+int offline_open(struct offline *ret, const char *path, const char *name, offline_say callback,
+                 offline_progress progress, void *data) {
+    return open_inspected(ret, path, name,
+                          (struct inspection){.say = callback, .progress = progress, .data = data});
+}
+
 void offline_close(struct offline *offline) {
     state_summary_deinit(&offline->state);
     log_recovery_deinit(&offline->log.recovery);
@@ -320,14 +328,14 @@ void offline_close(struct offline *offline) {
 
 int offline_verify(const char *path, const char *name, offline_say callback,
                    offline_progress progress, void *data) {
+    struct inspection inspection = {
+        .say = callback, .progress = progress, .data = data, .strict = true};
     struct offline offline;
-    int r = offline_open(&offline, path, name, callback, progress, data);
+    int r = open_inspected(&offline, path, name, inspection);
 
     if (r != 0)
         return r;
     if (offline.directory.unfinished == DIRECTORY_RECOVERING) {
-        struct inspection inspection = {.offline = &offline, .say = callback, .data = data};
-
         say(&inspection, true, "%s: `raftkvd --recover` was interrupted here. Run it again.", path);
         r = ERROR_INTERNAL;
     }

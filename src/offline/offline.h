@@ -38,14 +38,14 @@ struct offline {
  * (every page and record), log (every record), and whether they agree. Says all of it, and each
  * thing that is wrong. 0: sound, and *ret to be closed by offline_close(). ERROR_INTERNAL: damaged.
  * Other codes: it could not be looked at (ERROR_BUSY: in use; ERROR_NOT_FOUND: there is none ...).
- * A recovery that was interrupted is not wrong here. Recovers the state as a start does; changes
- * nothing else. progress may be NULL.
+ * Neither an interrupted recovery nor damage that affects no current key is wrong here. Recovers
+ * the state as a start does; changes nothing else. progress may be NULL.
  */
 int offline_open(struct offline *ret, const char *path, const char *name, offline_say say,
                  offline_progress progress, void *data);
 void offline_close(struct offline *offline);
 
-/* The same, closed again; an interrupted recovery is wrong here. */
+/* The same, closed again; those two are wrong here. */
 int offline_verify(const char *path, const char *name, offline_say say, offline_progress progress,
                    void *data);
 

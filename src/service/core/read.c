@@ -122,6 +122,10 @@ static void answer_unreadable(struct call *call, int error) {
         call_fail_with(call, ERROR_NO_SPACE,
                        "The state of member %s could not be read: its disk is full.",
                        service->identity->name);
+    else if (error == -ENODATA)
+        call_fail_with(call, ERROR_INTERNAL,
+                       "Member %s cannot read this part of its history: a file is damaged.",
+                       service->identity->name);
     else
         call_fail_with(call, ERROR_INTERNAL, "The state of member %s could not be read: %s.",
                        service->identity->name, strerror(-error));

@@ -6,6 +6,7 @@
  * 3. The events are delivered like those of a batch.
  * 4. A watch that now has everything applied becomes live, in the same turn of the loop.
  */
+#include <errno.h>
 #include <string.h>
 
 #include "base/defect.h"
@@ -96,7 +97,8 @@ static void end_unreadable(struct service *service, int error) {
 
     failure_set(&failure, ERROR_INTERNAL,
                 "Member %s cannot read its history: %s. Resume the watch on another member.",
-                service->identity->name, strerror(-error));
+                service->identity->name,
+                error == -ENODATA ? "a file is damaged" : strerror(-error));
     while (!list_empty(&service->watches->behind)) {
         struct watch *watch = container_of(service->watches->behind.next, struct watch, link);
 

@@ -70,6 +70,10 @@ void store_write_out(int fd, off_t offset) {
         end_by_failed_sync();
 }
 
+bool store_error_passes(int error) {
+    return error == -EMFILE || error == -ENFILE || error == -ENOMEM;
+}
+
 ssize_t store_read_at(int fd, void *data, size_t size, off_t offset) {
     size_t done = 0;
 

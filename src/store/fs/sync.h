@@ -30,6 +30,8 @@ void store_write_out(int fd, off_t offset);
 /* Syncs the entries of a directory. -errno when it can't be opened. */
 int store_sync_directory(const char *path);
 
+/* Whether the negative errno of a read means a lack of resources, and says nothing of the file. */
+bool store_error_passes(int error);
 /* Reads up to size bytes; less only at the end of the file. Negative errno. */
 ssize_t store_read_at(int fd, void *data, size_t size, off_t offset);
 /*

@@ -1,7 +1,7 @@
 /*
  * cursor: merges tables, runs and history files into one sequence of rows. Of rows with the same
  * key it returns the newest, tombstones included. Functions return 0, ERROR_NOT_FOUND at the end of
- * the range, or -EIO.
+ * the range, or file_read_error().
  */
 #pragma once
 

@@ -128,17 +128,23 @@ int lookup_value(struct file_cursor *cursor, const struct layout *layout, struct
 int history_bytes_after(struct file_reader *reader, const struct file *file, uint64_t revision,
                         uint64_t *ret) {
     _cleanup_(file_cursor_deinit) struct file_cursor cursor = {.reader = reader, .file = file};
-    struct bytes payload;
     int r;
 
     *ret = revision < file->first_end ? file->version_bytes : 0;
     if (revision < file->first_end || revision >= file->last_end)
         return 0;
     r = file_cursor_seek(&cursor, &(struct row_key){SPACE_SIZES, .number = revision + 1}, false);
-    if (r != 0)
-        return r < 0 ? r : 0;
-    payload = file_cursor_payload(&cursor);
-    return varint_take(&payload, ret) ? 0 : pages_damaged(reader->pages, file, "a size is invalid");
+    if (r == 0) {
+        struct bytes payload = file_cursor_payload(&cursor);
+
+        if (!varint_take(&payload, ret))
+            r = pages_damaged(reader->pages, file, "a size is invalid");
+    }
+    if (r < 0 && !file->damaged)
+        return r;
+    if (r < 0)
+        *ret = file->version_bytes;
+    return 0;
 }
 
 int lookup_history_bytes(struct file_reader *reader, const struct layout *layout, uint64_t revision,

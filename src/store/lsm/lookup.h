@@ -1,4 +1,4 @@
-/* lookup: finds single rows in a layout. Functions return 0, ERROR_NOT_FOUND or -EIO. */
+/* lookup: finds single rows in a layout. Functions return as those of file/reader.h. */
 #pragma once
 
 #include "store/lsm/file/reader.h"
@@ -31,7 +31,8 @@ void owner_encode(const struct row *row, struct buffer *to);
 bool owner_decode(struct bytes *rest, struct row *ret);
 
 /* The sum of version_bytes() over the versions in a history file that end after a revision. The
- * file has that sum for each end, in SPACE_SIZES. */
+ * file has that sum for each end, in SPACE_SIZES. A damaged file counts in full until it expires.
+ */
 int history_bytes_after(struct file_reader *reader, const struct file *file, uint64_t revision,
                         uint64_t *ret);
 /* The same for all history files. */

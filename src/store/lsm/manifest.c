@@ -32,12 +32,17 @@ static const size_t layout_fields[] = {
 };
 
 static const size_t file_fields[] = {
-    offsetof(struct file, number),        offsetof(struct file, size),
-    offsetof(struct file, filter_offset), offsetof(struct file, filter_lines),
-    offsetof(struct file, rows),          offsetof(struct file, weight),
-    offsetof(struct file, first_end),     offsetof(struct file, last_end),
-    offsetof(struct file, first_modify),  offsetof(struct file, version_bytes),
-    offsetof(struct file, large_values),  SIZE_MAX,
+    offsetof(struct file, number),
+    offsetof(struct file, size),
+    offsetof(struct file, filter_offset),
+    offsetof(struct file, filter_lines),
+    offsetof(struct file, rows),
+    offsetof(struct file, weight),
+    offsetof(struct file, first_end),
+    offsetof(struct file, last_end),
+    offsetof(struct file, first_modify),
+    offsetof(struct file, version_bytes),
+    SIZE_MAX,
 };
 
 /* ---- writing ---- */
@@ -72,6 +77,7 @@ static void put_files(struct buffer *out, const struct file_list *list) {
         uint8_t root[BLOCK_ADDRESS_MAX];
 
         put_fields(out, file, file_fields);
+        put_number(out, file->kind == FILE_VALUES ? list->items[i].uncounted : file->large_values);
         put_bytes(out, (struct bytes){(const uint8_t *)&tag, sizeof tag});
         buffer_append(out, root, block_address_encode(&file->root, root));
         put_key(out, &file->first.key);
@@ -167,9 +173,10 @@ static bool take_file(struct bytes *rest, struct file_entry *entry) {
     struct file *file = entry->file;
     struct bytes tag;
 
-    if (!take_fields(rest, file, file_fields) || !take_bytes(rest, &tag) ||
-        tag.size != sizeof file->tag || file->filter_lines == 0)
+    if (!take_fields(rest, file, file_fields) || !varint_take(rest, &file->large_values) ||
+        !take_bytes(rest, &tag) || tag.size != sizeof file->tag || file->filter_lines == 0)
         return false;
+    entry->uncounted = file->kind == FILE_VALUES && file->large_values > 0;
     memcpy(&file->tag, tag.data, tag.size);
     file->tag = le32toh(file->tag);
     return block_address_decode(rest, &file->root) && take_key(rest, &file->first) &&

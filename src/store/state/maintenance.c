@@ -161,10 +161,27 @@ static int run(struct state *state) {
     return r;
 }
 
+static size_t count_avoidable_damage(const struct layout *layout) {
+    return file_list_count_damaged(&layout->history) + file_list_count_damaged(&layout->values);
+}
+
+/* A merge that meets a damaged history or value file is abandoned; the next one avoids the file. */
+static int run_around_damage(struct state *state) {
+    struct maintenance *maintenance = &state->maintenance;
+    size_t known = count_avoidable_damage(state->layout);
+    int r = run(state);
+
+    if (r == 0 || maintenance->flushes || count_avoidable_damage(state->layout) == known)
+        return r;
+    maintenance->step.changed = false;
+    maintenance->wants_merge = true;
+    return 0;
+}
+
 void state_run_step(struct state *state) {
     pthread_mutex_lock(&state->maintenance.lock);
     if (state->maintenance.step.layout)
-        state->maintenance.result = run(state);
+        state->maintenance.result = run_around_damage(state);
     pthread_mutex_unlock(&state->maintenance.lock);
 }
 

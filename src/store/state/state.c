@@ -39,9 +39,12 @@ static int check_files(struct state *state, const struct layout *layout, struct 
     _cleanup_(file_list_deinit) struct file_list files = layout_files(layout);
     int r;
 
-    for (size_t i = 0; i < files.count; i++)
-        if (pages_check_size(state->reader.pages, files.items[i].file) < 0)
+    for (size_t i = 0; i < files.count; i++) {
+        const struct file *file = files.items[i].file;
+
+        if (pages_check_size(state->reader.pages, file) < 0 && file->kind != FILE_HISTORY)
             return failure_set(failure, ERROR_INTERNAL, "%s. " STATE_REJOIN, state->error.message);
+    }
     r = state_remove_unlisted(state->path, &files);
     if (r < 0)
         state_say_left_over(state->path, r);
@@ -90,6 +93,7 @@ void state_unload(struct state *state) {
     state->maintenance.reader.pages = pages_free(state->maintenance.reader.pages);
     free(TAKE(state->path));
     state->has_commits = false;
+    state->error.damaged_file = 0;
     state->pinned = state->pinned_changes = 0;
     saved_key_deinit(&state->absent);
 }
@@ -181,11 +185,22 @@ struct state *state_abandon(struct state *state) {
     return NULL;
 }
 
+/* Nothing can be read without the manifest, and this is the last chance to replace a lost one. */
+static void restore_manifest(const struct state *state) {
+    struct layout *stored = NULL;
+    int r = manifest_read(state->path, &stored);
+
+    layout_unref(stored);
+    if (r == -ENOENT || r == -EBADMSG)
+        (void)manifest_write(state->path, state->layout);
+}
+
 /* The next start applies again whatever is not flushed here. */
 struct state *state_close(struct state *state) {
     if (state && state->layout && !state->maintenance.step.layout) {
         state_abort(state);
         (void)state_flush(state);
+        restore_manifest(state);
         step_unlink(state->path, &state->maintenance.retired);
     }
     return state_abandon(state);

@@ -84,7 +84,8 @@ void state_end_part(struct state *state, bool keep);
 uint32_t state_protocol(const struct state *state);
 void state_set_protocol(struct state *state, uint32_t protocol);
 
-/* ERROR_NOT_FOUND when there is none. A damaged page is -EIO. */
+/* ERROR_NOT_FOUND when there is none. A damaged page is -EIO; in the history it is -ENODATA, and
+ * the state stays usable. */
 int state_get(struct state *state, const void *key, size_t key_size, struct state_record *ret);
 
 /* The same without reading the value: value_size is 0. */
@@ -188,6 +189,8 @@ struct state_summary {
     uint64_t bytes;   /* of keys and values */
     uint64_t shared_records;
     uint64_t hash; /* that of state_hash() */
+    /* Names a damaged history or value file that no current key needs; empty: there is none. */
+    char spare_damage[256];
 };
 
 void state_summary_deinit(struct state_summary *summary);
@@ -197,7 +200,8 @@ typedef void (*state_progress)(void *data, uint64_t done, uint64_t total);
 
 /*
  * Checks every record and every page of a state that is not open. ERROR_NOT_FOUND: there is no
- * state in the directory. Other errors are those of state_open(). progress may be NULL.
+ * state in the directory. Other errors are those of state_open(), but see `spare_damage`. progress
+ * may be NULL.
  */
 int state_verify(const char *directory, state_progress progress, void *data,
                  struct state_summary *ret, struct failure *failure);

@@ -128,10 +128,18 @@ static int check_file(struct file_reader *reader, const struct file *file) {
 
 static int check_files(struct verification *verification) {
     _cleanup_(file_list_deinit) struct file_list files = layout_files(verification->state->layout);
+    struct state *state = verification->state;
+    struct state_summary *summary = &verification->summary;
     int r = 0;
 
     for (size_t i = 0; r == 0 && i < files.count; i++) {
-        r = check_file(&verification->state->reader, files.items[i].file);
+        const struct file *file = files.items[i].file;
+
+        r = pages_check_size(state->reader.pages, file) ?: check_file(&state->reader, file);
+        if (file->damaged && file->kind != FILE_KEYS) { /* check_records() has read all values */
+            state_last_message(state, summary->spare_damage, sizeof summary->spare_damage);
+            r = 0;
+        }
         if (verification->progress)
             verification->progress(verification->data, 100 * (i + 1) / files.count, 100);
     }
@@ -167,6 +175,13 @@ static int count_rows(struct state *state, struct file_entry *history, struct re
     return r < 0 ? r : 0;
 }
 
+static bool is_counted(const struct file_list *values) {
+    for (size_t i = 0; i < values->count; i++)
+        if (values->items[i].uncounted)
+            return false;
+    return true;
+}
+
 static const char *wrong_with_manifest(const struct layout *layout, const struct recount *recount) {
     struct file_totals values = layout_totals(layout, FILE_VALUES);
     const struct lsm_header *header = &layout->header;
@@ -179,7 +194,8 @@ static const char *wrong_with_manifest(const struct layout *layout, const struct
         return "its totals differ from the keys";
     if (header->history_bytes != recount->header.history_bytes)
         return "its totals differ from the history";
-    if (values.weight - values.dead != recount->value_weight)
+    if (values.weight - values.dead < recount->value_weight ||
+        (values.weight - values.dead > recount->value_weight && is_counted(&layout->values)))
         return "its totals differ from the values in use";
     return NULL;
 }
@@ -195,6 +211,8 @@ static int check_all(struct verification *verification, struct failure *failure)
                            verification->reason);
     if (r == 0)
         r = check_files(verification);
+    if (r == 0 && verification->summary.spare_damage[0])
+        return 0;
     if (r == 0)
         r = count_rows(state, NULL, &recount);
     for (size_t i = 0; r == 0 && i < state->layout->history.count; i++)

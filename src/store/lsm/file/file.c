@@ -1,5 +1,6 @@
 #include "store/lsm/file/file.h"
 
+#include <errno.h>
 #include <inttypes.h>
 
 enum { MARKED_IDS_MAX = 32768 }; /* more than a flush writes to one file */
@@ -44,6 +45,10 @@ bool file_is_marked_dead(const struct file *file, uint64_t id) {
 
     return file->dead_marks && id >= file->first.key.number && id <= file->last.key.number &&
            file->dead_marks[bit / 8] & 1U << bit % 8;
+}
+
+int file_read_error(const struct file *file) {
+    return file->kind == FILE_HISTORY ? -ENODATA : -EIO;
 }
 
 char *file_path(const struct file *file, const char *directory) {
@@ -91,7 +96,7 @@ struct file_list file_list_copy(const struct file_list *list) {
 
     for (size_t i = 0; i < list->count; i++) {
         file_list_append(&copy, list->items[i].file);
-        copy.items[i].dead = list->items[i].dead;
+        copy.items[i] = list->items[i];
     }
     return copy;
 }
@@ -120,6 +125,14 @@ size_t file_list_search(const struct file_list *list, const struct row_key *key)
             high = middle;
     }
     return low;
+}
+
+size_t file_list_count_damaged(const struct file_list *list) {
+    size_t count = 0;
+
+    for (size_t i = 0; i < list->count; i++)
+        count += list->items[i].file->damaged;
+    return count;
 }
 
 void file_list_add_totals(const struct file_list *list, struct file_totals *totals) {

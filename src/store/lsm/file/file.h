@@ -29,6 +29,7 @@ struct file {
     uint64_t large_values; /* versions that refer to one */
 
     uint8_t *dead_marks; /* of a value file, see file_mark_dead(); only steps use it */
+    atomic_bool damaged; /* a read has failed, for a reason that will not pass */
 };
 
 struct file *file_new(enum file_kind kind);
@@ -41,6 +42,10 @@ struct file *file_unref(struct file *file);
 void file_mark_dead(struct file *file, uint64_t id);
 bool file_is_marked_dead(const struct file *file, uint64_t id);
 
+/* What a failed read returns: -ENODATA for a history file, which a node can do without, and -EIO
+ * for the others. */
+int file_read_error(const struct file *file);
+
 /* The caller frees it. */
 char *file_path(const struct file *file, const char *directory);
 /* False if no sorted file has such a name. */
@@ -50,7 +55,8 @@ bool file_parse_name(const char *name, uint64_t *ret_number);
 struct file_list {
     struct file_entry {
         struct file *file;
-        uint64_t dead; /* of a value file: the weight of values that no row refers to */
+        uint64_t dead;  /* of a value file: the weight of values that no row refers to */
+        bool uncounted; /* `dead` may be too low: old versions were dropped without being read */
     } * items;
     size_t count, capacity;
 };
@@ -65,6 +71,7 @@ void file_list_clear_marks(const struct file_list *list);
 void file_list_deinit(struct file_list *list);
 /* In a list in key order: the index of the first file that ends at or after `key`, or the count. */
 size_t file_list_search(const struct file_list *list, const struct row_key *key);
+size_t file_list_count_damaged(const struct file_list *list);
 
 struct file_totals {
     uint64_t files, size, rows, weight, dead;

@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/defect.h"
+#include "base/without_const.h"
 #include "store/fs/gather.h"
 #include "store/fs/hooks.h"
 #include "store/fs/sync.h"
@@ -61,9 +62,17 @@ static void describe(struct pages *pages, const struct file *file, const char *w
     pthread_mutex_unlock(&pages->error->lock);
 }
 
+static void mark_damaged(struct pages *pages, const struct file *file) {
+    struct file *shared = without_const(file);
+
+    shared->damaged = true;
+    pages->error->damaged_file = file->number;
+}
+
 int pages_damaged(struct pages *pages, const struct file *file, const char *reason) {
     describe(pages, file, "is damaged", reason);
-    return -EIO;
+    mark_damaged(pages, file);
+    return file_read_error(file);
 }
 
 /* `result` is Berkeley DB's: an errno, or a negative code of its own. */
@@ -71,7 +80,9 @@ static int read_failed(struct pages *pages, const struct file *file, int result)
     if (result < 0 || result == EINVAL)
         return pages_damaged(pages, file, "a page is invalid or has a wrong checksum");
     describe(pages, file, "cannot be read", strerror(result));
-    return -EIO;
+    if (!store_error_passes(-result))
+        mark_damaged(pages, file);
+    return file_read_error(file);
 }
 
 /* ENOMEM means that no page could be evicted; allocations never fail. */

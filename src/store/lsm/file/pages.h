@@ -4,7 +4,8 @@
  * whatever the size of the values, and finds a record without reading other pages.
  *
  * Each lane has its own `struct pages` with a private environment, so nothing is locked, and a
- * reader never has to write a page. Functions return 0 or a negative errno; damage is -EIO.
+ * reader never has to write a page. Functions return 0 or a negative errno; a failed read
+ * returns file_read_error().
  */
 #pragma once
 
@@ -16,6 +17,7 @@
 struct file_error {
     pthread_mutex_t lock;
     char message[256];
+    _Atomic uint64_t damaged_file; /* the number of the last one found; 0: none */
 };
 
 struct pages;
@@ -24,7 +26,7 @@ struct pages *pages_new(const char *directory, size_t open_files_max, struct fil
 /* Takes NULL; returns NULL. */
 struct pages *pages_free(struct pages *pages);
 
-/* Records why a file is damaged, and returns -EIO. */
+/* Marks a file as damaged, records why, and returns file_read_error(). */
 int pages_damaged(struct pages *pages, const struct file *file, const char *reason);
 
 /* Checks that the file exists and has its size. */

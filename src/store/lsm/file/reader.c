@@ -1,6 +1,5 @@
 #include "store/lsm/file/reader.h"
 
-#include <errno.h>
 #include <sys/param.h>
 
 #include "store/lsm/file/filter.h"
@@ -41,7 +40,7 @@ int file_may_have(struct file_reader *reader, const struct file *file, uint32_t 
     bool found;
 
     if (!block)
-        return -EIO;
+        return file_read_error(file);
     found = filter_may_have(block->data + (line - first) * FILTER_LINE_SIZE, hash);
     block_unref(block);
     return found ? 0 : ERROR_NOT_FOUND;
@@ -61,17 +60,15 @@ static int load_level(struct file_cursor *cursor, size_t level) {
     if (level != LEVEL_ROOT) {
         struct bytes entry = block_payload(cursor->blocks[level - 1], cursor->positions[level - 1]);
 
-        if (!block_address_decode(&entry, &address)) {
-            pages_damaged(cursor->reader->pages, cursor->file, "its index is invalid");
-            return -EIO;
-        }
+        if (!block_address_decode(&entry, &address))
+            return pages_damaged(cursor->reader->pages, cursor->file, "its index is invalid");
     }
     if (*block && (*block)->address.offset == address.offset)
         return 0;
     block_unref(*block);
     *block = get_block(cursor->reader, cursor->file, &address,
                        level == LEVEL_DATA ? of_data : CACHE_ALWAYS);
-    return *block ? 0 : -EIO;
+    return *block ? 0 : file_read_error(cursor->file);
 }
 
 static size_t last_position(const struct file_cursor *cursor, size_t level) {

@@ -1,5 +1,5 @@
 /* reader: reads sorted files through a cache, on one lane. Functions return 0, ERROR_NOT_FOUND if
- * there is no such entry, or -EIO. */
+ * there is no such entry, or file_read_error(). */
 #pragma once
 
 #include "base/error.h"

@@ -1,5 +1,6 @@
 /* History files usually expire as a whole. They are rewritten only to combine small neighbours, or
  * when the floor rests inside files and leaves much garbage there. */
+#include "base/journal.h"
 #include "store/lsm/cursor.h"
 #include "store/lsm/lookup.h"
 #include "store/lsm/merge/merge.h"
@@ -38,6 +39,20 @@ static int rewrite(struct merge_step *step, size_t first, size_t count) {
     return step_finish_file(step, history, first);
 }
 
+/* Nothing else says which large values its versions had, so merge_values() has to find out. */
+static void abandon(struct merge_step *step, const struct file *file) {
+    _cleanup_free_ char *path = file_path(file, step->directory);
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_DAMAGED_HISTORY_DROPPED);
+
+    for (size_t i = 0; file->large_values > 0 && i < step->layout->values.count; i++)
+        step->layout->values.items[i].uncounted = true;
+    journal_field(&event, "RAFTKV_PATH=%s", path);
+    journal_with(LOG_WARNING, event.fields,
+                 "Removing the damaged file %s, which holds only expired history. No data is lost, "
+                 "but the disk may be failing.",
+                 path);
+}
+
 int drop_expired_history(struct merge_step *step) {
     uint64_t read_max = step->reader->bytes_read + READ_FILES_MAX * step->sizes.file;
     struct file_list *history = &step->layout->history;
@@ -51,7 +66,9 @@ int drop_expired_history(struct merge_step *step) {
             continue;
         }
         r = file->large_values > 0 ? copy_rows(step, i, 1) : 0; /* only releases the values */
-        if (r != 0)
+        if (file->damaged)
+            abandon(step, file);
+        else if (r != 0)
             return r;
         file_list_remove(history, i);
         step->changed = true;
@@ -85,6 +102,8 @@ int merge_history(struct merge_step *step) {
 
         if (r != 0)
             return r;
+        if (file->damaged)
+            continue;
         total += file->version_bytes > file->weight ? file->version_bytes : file->weight;
         garbage += expired;
         if (expired > most) {

@@ -214,7 +214,7 @@ size_t step_count_small_files(struct merge_step *step, const struct file_list *l
         weight += file->weight;
         span += file->version_bytes;
         if (file->weight > step->sizes.file / 8 || weight > step->sizes.file ||
-            span > HISTORY_SPAN * step->sizes.file)
+            span > HISTORY_SPAN * step->sizes.file || file->damaged)
             break;
         if (is_full_tier(count, file->weight, weight - file->weight)) {
             best = count;

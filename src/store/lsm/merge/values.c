@@ -36,15 +36,52 @@ static int find_owner(struct merge_step *step, const struct row *value) {
     return r == 0 && found.row.value_id != value->value_id ? ERROR_NOT_FOUND : r;
 }
 
-static int copy_if_live(struct merge_step *step, const struct file_entry *entry, struct bytes owner,
-                        struct file_cursor *values) {
-    struct row value;
-    int r;
+static int read_owner(const struct file_cursor *owners, struct row *ret) {
+    struct bytes owner = file_cursor_payload(owners);
 
-    if (!owner_decode(&owner, &value))
-        return pages_damaged(step->reader->pages, entry->file, "the owner of a value is invalid");
-    if (file_is_marked_dead(entry->file, value.value_id))
+    if (owner_decode(&owner, ret))
         return 0;
+    return pages_damaged(owners->reader->pages, owners->file, "the owner of a value is invalid");
+}
+
+static int count_if_live(struct merge_step *step, const struct file_cursor *owners,
+                         uint64_t *weight) {
+    struct row value;
+    int r = read_owner(owners, &value);
+
+    if (r == 0)
+        r = find_owner(step, &value);
+    if (r == 0)
+        *weight += weight_of(value.key.bytes.size, value.record.value_size);
+    return r < 0 ? r : 0;
+}
+
+static int recount(struct merge_step *step, struct file_entry *entry) {
+    _cleanup_(file_cursor_deinit) struct file_cursor owners = {step->reader, entry->file,
+                                                               .reads_once = true};
+    int r = file_cursor_seek(&owners, &(struct row_key){.space = SPACE_OWNERS}, false);
+    uint64_t live = 0;
+
+    while (r == 0) {
+        r = count_if_live(step, &owners, &live);
+        if (r == 0)
+            r = file_cursor_step(&owners, false);
+    }
+    if (r < 0)
+        return r;
+    entry->dead = entry->file->weight - live;
+    entry->uncounted = false;
+    step->changed = true;
+    return 0;
+}
+
+static int copy_if_live(struct merge_step *step, const struct file_entry *entry,
+                        const struct file_cursor *owners, struct file_cursor *values) {
+    struct row value;
+    int r = read_owner(owners, &value);
+
+    if (r != 0 || file_is_marked_dead(entry->file, value.value_id))
+        return r;
     r = entry->dead > 0 ? find_owner(step, &value) : 0;
     if (r == ERROR_NOT_FOUND) {
         step_count_progress(step, value.record.value_size / READ_FILES_MAX);
@@ -63,7 +100,7 @@ static int copy_live_values(struct merge_step *step, const struct file_entry *en
     int r = file_cursor_seek(&owners, &(struct row_key){.space = SPACE_OWNERS}, false);
 
     while (r == 0) {
-        r = copy_if_live(step, entry, file_cursor_payload(&owners), &values);
+        r = copy_if_live(step, entry, &owners, &values);
         if (r == 0)
             r = file_cursor_step(&owners, false);
     }
@@ -104,7 +141,7 @@ static bool extend(const struct merge_step *step, struct selection *selection, s
 
     if (live > step->sizes.file || live > step->scratch / 2 ||
         total > READ_FILES_MAX * step->sizes.file || selection->count == INPUTS_MAX ||
-        (!small && dead_share(entry) < 0.9 * selection->dead_share))
+        entry->file->damaged || (!small && dead_share(entry) < 0.9 * selection->dead_share))
         return false;
     selection->live = live;
     selection->total = total;
@@ -112,14 +149,10 @@ static bool extend(const struct merge_step *step, struct selection *selection, s
     return true;
 }
 
-static int collect(struct merge_step *step) {
+static int collect(struct merge_step *step, const struct file_entry *best) {
     const struct file_list *values = &step->layout->values;
-    const struct file_entry *best = values->items;
     struct selection selection;
 
-    for (size_t i = 1; i < values->count; i++)
-        if (dead_share(&values->items[i]) > dead_share(best))
-            best = &values->items[i];
     if (!step_has_scratch(step, live_weight(best)))
         return 0;
     selection = (struct selection){(size_t)(best - values->items), 1, live_weight(best),
@@ -133,11 +166,27 @@ static int collect(struct merge_step *step) {
 
 int merge_values(struct merge_step *step) {
     const struct file_list *values = &step->layout->values;
-    struct file_totals totals = layout_totals(step->layout, FILE_VALUES);
+    const struct file_entry *best = NULL;
+    uint64_t dead = 0, weight = 0;
     size_t small;
 
-    if (step_wants_to_collect(step, totals.dead, totals.weight))
-        return collect(step);
+    /* Until that file expires, it is unknown which values are in use. */
+    if (file_list_count_damaged(&step->layout->history) > 0)
+        return 0;
+    for (size_t i = 0; i < values->count; i++) {
+        struct file_entry *entry = &values->items[i];
+
+        if (entry->file->damaged)
+            continue;
+        if (entry->uncounted)
+            return recount(step, entry);
+        dead += entry->dead;
+        weight += entry->file->weight;
+        if (!best || dead_share(entry) > dead_share(best))
+            best = entry;
+    }
+    if (best && step_wants_to_collect(step, dead, weight))
+        return collect(step, best);
     small = step_count_small_files(step, values);
     return small > 0 ? rewrite(step, values->count - small, small) : 0;
 }
