@@ -175,6 +175,10 @@
         backups.last_time (s): Unix time of the last backup of this node; 0 if there was none since it started;
         backups.last_revision: revision of the last backup;
         backups.last_bytes (bytes): size of the last backup;
+        scrub.passes: completed passes over all files of this node;
+        scrub.bytes (bytes): data read to check the files;
+        scrub.last_time (s): when the last pass ended, also before a restart; 0 if none has;
+        scrub.damaged_files: files that are known to be damaged or missing;
         verify.runs: comparisons of the members' data that this node completed;
         verify.revision: revision of the last of these comparisons;
         requests.under_way: requests in flight;

@@ -120,6 +120,12 @@ Changes require a restart, unless the description of the key mentions a reload (
 	_64M_.
 	Changes take effect on reload.
 
+*ScrubSec*=
+	The time between two passes in which the node reads all of its files from the disk, at up to 8 MiB/s. A damaged file
+	raises the alarm _file-damaged_. Restarts neither repeat nor postpone a pass. 0 disables the passes; deleted files are
+	still noticed. Takes a time span from 0s to 365d. Default: _1d_.
+	Changes take effect on reload.
+
 *ListenMetrics*=
 	The _HOST:PORT_ on which to serve /metrics, /livez and /readyz. The port uses plain HTTP and needs no login, even with
 	TLS and roles. It shows no keys, values or user names. Default: none.

@@ -377,6 +377,15 @@ _74c1e0b95a3d4f28b6e7d2019c58af43_
 _47fe0320c9c540dda070381378c7d641_
 	The node has space for a snapshot again.
 
+_3f9a1d6c72e04b8fa45c80e7d1b2693a_
+	A file of the node is damaged or missing. RAFTKV_PATH, RAFTKV_ALARM.
+
+_e05b8a437c1d4f62b9e3a6d28f47c015_
+	No damaged file is in use any more. RAFTKV_PATH.
+
+_b7e2c4d19a6f4e58830d5c7f2a91e6b4_
+	A damaged history file has expired, and is removed. RAFTKV_PATH.
+
 _c92d5f6e08b14a77a3f41e8b6d70259c_
 	The state of an earlier release is being migrated. RAFTKV_PATH.
 
@@ -413,7 +422,7 @@ RAFTKV_BYTES, RAFTKV_TOTAL_BYTES, RAFTKV_PERCENT, RAFTKV_BYTES_PER_SECOND
 	The bytes transferred so far, the total as estimated at the start, the percentage completed, and the average rate.
 
 RAFTKV_PATH
-	The affected directory.
+	The affected file or directory.
 
 RAFTKV_PORT
 	The local port.
@@ -432,7 +441,7 @@ RAFTKV_MILLISECONDS
 	The duration of a slow request.
 
 RAFTKV_ALARM
-	_no-space_ or _no-space-for-snapshot_; empty when _no-space_ is cleared.
+	_file-damaged_, _no-space_ or _no-space-for-snapshot_; empty when _no-space_ is cleared.
 
 RAFTKV_CERTIFICATE_ENDS
 	When the certificate or CRL expires, in seconds since 1970.

@@ -425,6 +425,7 @@ static struct node_options node_options(const struct options *options) {
         .history_ms = options->history_ms,
         .history_bytes = options->history_bytes,
         .reserve_bytes = options->reserve_bytes,
+        .scrub_ms = options->scrub_interval,
         .auto_promote_voters = (unsigned)options->auto_promote,
         .auto_promote_after = options->auto_promote_after,
     };

@@ -66,6 +66,10 @@ const struct option_key option_keys[KEY_COUNT] = {
     [KEY_RESERVE_BYTES] =
         {"Node", "ReserveBytes", OPTION_SIZE, AT(reserve_bytes), "64M", 32 * MIB, 65536 * MIB,
          "Minimum free disk space. Puts fail unless a majority of the voters has this much.", true},
+    [KEY_SCRUB] = {"Node", "ScrubSec", OPTION_SPAN, AT(scrub_interval), "1d", 0,
+                   UINT64_C(365) * 24 * 3600 * 1000,
+                   "How often the node reads all of its files to find damage. 0 disables.",
+                   .reloads = true},
     [KEY_LISTEN_METRICS] = {"Node", "ListenMetrics", OPTION_LISTEN, AT(listen_metrics), "<none>", 0,
                             0, "Address on which to serve /metrics, /livez and /readyz over HTTP.",
                             .reloads = false},

@@ -33,6 +33,7 @@ struct options {
     uint64_t entry_cache_size; /* bytes */
     uint64_t stop_timeout;     /* ms */
     uint64_t reserve_bytes;
+    uint64_t scrub_interval; /* ms; 0: never */
     char listen_metrics[ADDRESS_MAX + 1]; /* empty: off */
     uint64_t slow_request;                /* ms; 0: off */
     uint64_t election_timeout;            /* ms */
@@ -93,6 +94,7 @@ enum {
     KEY_ENTRY_CACHE_BYTES,
     KEY_STOP_TIMEOUT,
     KEY_RESERVE_BYTES,
+    KEY_SCRUB,
     KEY_LISTEN_METRICS,
     KEY_SLOW_REQUEST,
     KEY_ELECTION_TIMEOUT,

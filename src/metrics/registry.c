@@ -113,6 +113,15 @@ const struct metric metric_registry[STATISTIC_COUNT] = {
     GAUGE(BACKUP_BYTES, BYTES, "backups.last_bytes", "raftkv_last_backup_bytes",
           "Size of the last backup"),
 
+    COUNTER(SCRUB_PASSES, NONE, "scrub.passes", "raftkv_scrubs_total",
+            "Completed passes over all files of this node"),
+    COUNTER(SCRUB_BYTES, BYTES, "scrub.bytes", "raftkv_scrub_read_bytes_total",
+            "Data read to check the files"),
+    GAUGE(SCRUB_TIME, S, "scrub.last_time", "raftkv_last_scrub_timestamp_seconds",
+          "When the last pass ended, also before a restart; 0 if none has"),
+    GAUGE(SCRUB_DAMAGED, NONE, "scrub.damaged_files", "raftkv_damaged_files",
+          "Files that are known to be damaged or missing"),
+
     COUNTER(VERIFY_RUNS, NONE, "verify.runs", "raftkv_verifications_total",
             "Comparisons of the members' data that this node completed"),
     GAUGE(VERIFY_REVISION, NONE, "verify.revision", "raftkv_last_verification_revision",

@@ -34,5 +34,6 @@ void node_state_fatal(struct node *node, const char *what, int error) {
     state_last_message(node->state, message, sizeof message);
     snprintf(reason, sizeof reason, "%s: %s. Run raftkvd --verify %s to check for damage.", what,
              message[0] ? message : strerror(-error), node->identity.name);
+    scrubbing_note_fatal(node);
     node->host->fatal(node->host, reason);
 }

@@ -73,6 +73,7 @@ void measure_add(void *data, struct statistics *statistics) {
     statistics_add_histogram(statistics, STATISTIC_LOG_FLUSH_LATENCY, NULL,
                              &node->measure.write_latency);
     history_add_statistics(node, statistics);
+    scrubbing_add_statistics(node, statistics);
     statistics_add(statistics, STATISTIC_SNAPSHOTS_COUNT, NULL, node->compaction.stats.count);
     statistics_add(statistics, STATISTIC_SNAPSHOTS_INDEX, NULL, node->compaction.stats.index);
     statistics_add(statistics, STATISTIC_SNAPSHOTS_BYTES, NULL, node->compaction.stats.bytes);

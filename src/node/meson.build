@@ -19,6 +19,7 @@ lib_node = static_library(
     'removal.c',
     'runs.c',
     'second_cluster.c',
+    'scrubbing.c',
     'snapshot_space.c',
     'space.c',
     'staging.c',

@@ -36,6 +36,7 @@ static void ask_to_wake(struct node *node) {
         install_deadline(node),
         compaction_deadline(node),
         space_deadline(node),
+        scrubbing_deadline(node),
         announce_deadline(node),
         copies_deadline(node),
         stop_deadline(node),
@@ -111,6 +112,7 @@ void node_tick(struct node *node) {
     install_advance(node);
     compaction_tick(node);
     space_tick(node);
+    scrubbing_tick(node);
     announce_tick(node);
     copies_tick(node);
     node_flush(node);
@@ -120,7 +122,7 @@ bool node_is_busy(const struct node *node) {
     return member_busy(node->member) || node->compaction.under_way || streams_busy(node) ||
            backups_busy(node) || staging_busy(node) || node->install.under_way ||
            space_busy(node) || node->measure.under_way || node->merge.under_way ||
-           node->history.planning;
+           node->history.planning || node->scrubbing.under_way;
 }
 
 bool node_waits(const struct node *node) {
@@ -145,6 +147,7 @@ struct node *node_close(struct node *node) {
     kv_stored_history_free(&node->history.loaded.stored);
     storage_deinit(node);
     runs_deinit(node);
+    scrub_close(node->scrubbing.scrub);
     node->state = state_close(node->state);
     node->log = log_store_close(node->log);
     directory_deinit(&node->directory);

@@ -45,6 +45,8 @@ struct node_options {
     uint64_t auto_promote_after;  /* ms of silence after which a voter is replaced */
     uint32_t read_slice_work;     /* as in struct kv_slice; 0: the default */
     uint32_t delete_step_keys;    /* of a range, that one entry removes; 0: the default */
+    uint64_t scrub_ms;            /* ScrubSec=; 0: never */
+    size_t scrub_step_bytes;      /* read at a time; 0: the default */
     uint64_t reserve_bytes; /* of the disk, which writes that grow leave free; 0: the default */
 };
 
@@ -57,7 +59,7 @@ int node_open(struct node **ret, struct host *host, const struct node_options *o
               struct failure *failure);
 
 /* Takes over what can change while a node runs: allow_join, and the snapshot_, trailing_, history_,
- * reserve_ and auto_promote_ options. */
+ * reserve_ and auto_promote_ options, and scrub_ms. */
 void node_set_limits(struct node *node, const struct node_options *options);
 
 /* Who this node is now. */

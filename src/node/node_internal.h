@@ -10,6 +10,7 @@
 #include "node/history.h"
 #include "node/node.h"
 #include "node/retry.h"
+#include "node/scrubbing.h"
 #include "raft/configuration.h"
 #include "raft/effects.h"
 #include "service/watch/watcher.h"
@@ -361,6 +362,7 @@ struct node {
     uint64_t staging_not_before;          /* host time; the disk was full */
     struct staging staging;               /* staging.c */
     struct node_history history;
+    struct scrubbing scrubbing;
     struct install install;           /* install.c */
     struct space space;               /* space.c */
     struct measure measure;           /* measure.c */

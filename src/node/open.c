@@ -270,6 +270,7 @@ void node_set_limits(struct node *node, const struct node_options *options) {
     node->history.max_age = options->history_ms ?: HISTORY_MS_DEFAULT;
     node->history.max_bytes = options->history_bytes ?: HISTORY_BYTES_DEFAULT;
     node->space.reserve = reserve_of(options);
+    node->scrubbing.interval = options->scrub_ms;
     space_set_ballast(node, ballast_of(options));
     member_set_replacement(node->member, options->auto_promote_voters, options->auto_promote_after);
     node->allow_join = options->allow_join;
@@ -305,6 +306,7 @@ static int make_service(struct node *node, const struct node_options *options,
         .delete_step_keys = options->delete_step_keys,
     });
     history_start(node);
+    scrubbing_start(node, options->scrub_step_bytes);
     return 0;
 }
 

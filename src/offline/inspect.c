@@ -10,6 +10,7 @@
 
 #include "base/memory.h"
 #include "raft/configuration.h"
+#include "store/state/current.h"
 #include "upgrade/upgrade.h"
 
 /* The directory under inspection, and who is told of it. */
@@ -81,7 +82,8 @@ static bool read_state(struct inspection *inspection) {
         state->applied_index, state->applied_term, state->records, state->bytes, state->hash,
         old ? "record" : "page");
     if (state->spare_damage[0])
-        say(inspection, inspection->strict, "%s. No current key is affected.", state->spare_damage);
+        say(inspection, inspection->strict, "%s. No current key is affected.%s",
+            state->spare_damage, inspection->strict ? " " STATE_REJOIN : "");
     if (old)
         say(inspection, false, "A start will migrate the state to the current format.");
     return true;

@@ -6,12 +6,12 @@ import pty
 import re
 import shutil
 import subprocess
-from pathlib import Path
 
 import pytest
 from backup_file import make_backup
 from client import Refused
 from cluster import RAFTKVCTL, RAFTKVD, environment, run
+from damage import flip
 from documented import Operator, raftkvd
 from waiting import LIMIT, PATIENT, wait_until
 from watching import Ended, Watch, described
@@ -467,14 +467,6 @@ def test_restored_and_recovered_files_belong_to_the_user_of_the_service(make_nod
 
 # Berkeley DB never frees the memory of an environment that has panicked.
 WITHOUT_LEAKS = {"ASAN_OPTIONS": "exitcode=99:detect_leaks=0"}
-
-
-def flip(path, at):
-    with Path(path).open("r+b") as file:
-        file.seek(at)
-        byte = file.read(1)
-        file.seek(at)
-        file.write(bytes([byte[0] ^ 0x10]))
 
 
 def test_a_node_ends_when_it_reads_a_damaged_page(make_cluster):

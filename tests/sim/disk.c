@@ -64,12 +64,15 @@ struct disk {
     uint64_t crash_after;
     struct disk_faults faults;
     struct disk_figures figures;
+    uint64_t changed_at;          /* when a name was last created or removed */
+    uint64_t rotten, rotten_byte; /* the number of an inode, and an offset */
 };
 
 struct descriptor {
     struct disk *disk; /* NULL: free */
     struct inode *inode;
     off_t position;
+    bool direct;
     char path[PATH_MAX_HERE];
 };
 
@@ -320,6 +323,7 @@ static void note(struct disk *disk, int kind, const char *path, const char *from
     change = &disk->journal[disk->journal_count++];
     *change = (struct change){.inode = inode_ref(inode)};
     change->kind = kind;
+    disk->changed_at = world_now();
     strcpy(change->path, path);
     strcpy(change->from, from ? from : "");
     apply(&disk->names, change);
@@ -487,6 +491,13 @@ struct disk_faults *disk_faults(struct disk *disk) {
     return &disk->faults;
 }
 
+void disk_rot(struct disk *disk, const char *path, size_t offset) {
+    const struct entry *entry = path ? find(&disk->names, path) : NULL;
+
+    disk->rotten = entry ? entry->inode->number : 0;
+    disk->rotten_byte = offset;
+}
+
 const struct disk_figures *disk_figures(const struct disk *disk) {
     return &disk->figures;
 }
@@ -539,11 +550,12 @@ static struct descriptor *get(int descriptor) {
     return &descriptors[i];
 }
 
-static int make_descriptor(struct disk *disk, const char *path, struct inode *inode) {
+static int make_descriptor(struct disk *disk, const char *path, struct inode *inode, int flags) {
     for (size_t i = 0; i < DESCRIPTORS_MAX; i++) {
         if (descriptors[i].disk)
             continue;
         descriptors[i] = (struct descriptor){.disk = disk, .inode = inode_ref(inode)};
+        descriptors[i].direct = flags & O_DIRECT;
         strcpy(descriptors[i].path, path);
         return DESCRIPTOR_FIRST + (int)i;
     }
@@ -597,7 +609,7 @@ int disk_open(struct disk *disk, const char *any_path, int flags) {
         count_operation(disk);
         set_size(entry->inode, 0);
     }
-    return make_descriptor(disk, path, entry->inode);
+    return make_descriptor(disk, path, entry->inode, flags);
 }
 
 int disk_close(int descriptor) {
@@ -618,14 +630,15 @@ static bool read_fails(struct disk *disk) {
 }
 
 ssize_t disk_pread(int descriptor, void *data, size_t size, off_t offset) {
-    struct inode *inode = get(descriptor)->inode;
+    const struct descriptor *d = get(descriptor);
+    struct inode *inode = d->inode;
     size_t from = (size_t)offset, filled;
 
     if (offset < 0 || from >= inode->size)
         return 0;
     if (size > inode->size - from)
         size = inode->size - from;
-    if (from + size > inode->in_memory && read_fails(get(descriptor)->disk))
+    if ((d->direct || from + size > inode->in_memory) && read_fails(d->disk))
         return -EIO;
     if (from <= inode->in_memory && from + size > inode->in_memory)
         inode->in_memory = from + size;
@@ -635,6 +648,8 @@ ssize_t disk_pread(int descriptor, void *data, size_t size, off_t offset) {
     if (filled > 0)
         memcpy(data, inode->data + from, filled);
     memset((uint8_t *)data + filled, 0, size - filled);
+    if (d->direct && inode->number == d->disk->rotten && d->disk->rotten_byte - from < size)
+        ((uint8_t *)data)[d->disk->rotten_byte - from] ^= 0x10;
     return (ssize_t)size;
 }
 
@@ -802,6 +817,7 @@ static void describe(const struct disk *disk, const struct inode *inode, struct 
         .st_dev = 1 + disk->number,
         .st_mode = inode->directory ? S_IFDIR | 0700 : S_IFREG | 0600,
         .st_nlink = 1,
+        .st_mtim = {(time_t)(disk->changed_at / SECOND), (long)(disk->changed_at % SECOND * 1000)},
         .st_size = (off_t)inode->size,
         .st_blksize = 4096,
         .st_blocks = (blkcnt_t)((inode->size + SECTOR_SIZE - 1) / SECTOR_SIZE),

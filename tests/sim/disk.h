@@ -57,6 +57,10 @@ struct disk_faults {
 };
 struct disk_faults *disk_faults(struct disk *disk);
 
+/* Flips a byte on the medium. The page cache keeps a good copy, so only reads with O_DIRECT see it.
+ * There is one such byte at a time; path NULL: none. */
+void disk_rot(struct disk *disk, const char *path, size_t offset);
+
 struct disk_figures {
     uint64_t writes, syncs, bytes, short_writes, failures;
 };

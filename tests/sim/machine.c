@@ -17,6 +17,7 @@
 #include "oracle.h"
 #include "verifier.h"
 #include "raft/member_internal.h"
+#include "rot.h"
 #include "scrapes.h"
 #include "second_clusters.h"
 #include "watchers.h"
@@ -343,7 +344,7 @@ static void forget_work(struct node *node) {
     member->installing = false;
     for (size_t i = 0; i < member->sender_count; i++)
         member->senders[i].loading = false;
-    node->compaction.under_way = false;
+    node->compaction.under_way = node->scrubbing.under_way = false;
     node->install.under_way = node->space.under_way = node->merge.under_way = false;
 }
 
@@ -495,6 +496,7 @@ void machine_start(struct machine *machine) {
     second_clusters_make_way(machine);
     faults->write_failed = faults->read_failed = false;
     list_others(machine, join, sizeof join);
+    rot_configure(machine, &options);
     machine->life++;
     machine->starts++;
     machine->wake_scheduled = machine->wake_time = UINT64_MAX;
@@ -554,5 +556,6 @@ void machine_turn(struct machine *machine) {
         machine_crash(machine, "it is a copy");
         return;
     }
+    rot_check(machine);
     oracle_look(machine);
 }

@@ -18,6 +18,7 @@
 #include "old_disks.h"
 #include "oracle.h"
 #include "rights.h"
+#include "rot.h"
 #include "sessions.h"
 #include "store/log/log.h"
 #include "store/fs/hooks.h"
@@ -202,6 +203,7 @@ static void converge(void) {
     rights_stop();
     verifier_stop();
     holds_stop();
+    rot_stop();
     must(settle_members(limit), "members can't be changed after all faults have stopped");
     clients_stop();
     must(run_while(clients_busy, limit), "requests stay without an answer");
@@ -212,6 +214,7 @@ static void converge(void) {
     watchers_stop();
     must(run_while(watchers_behind, limit), "a watch is not sent the last changes");
     clients_check();
+    rot_converge();
 }
 
 static void gather(struct figures *ret) {
@@ -276,6 +279,7 @@ void seed_run(uint64_t seed, unsigned seconds, bool trace, struct figures *ret) 
     signal(SIGSEGV, on_signal);
     store_hooks_init();
     verifier_start(seed);
+    rot_start(seed);
     begin();
     rights_start(seed);
     holds_start(seed);

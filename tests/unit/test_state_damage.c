@@ -13,6 +13,8 @@
 
 #include "base/memory.h"
 #include "store/fs/sync.h"
+#include "store/state/history.h"
+#include "store/state/maintenance.h"
 
 enum { VALUE_SIZE = 1000 };
 
@@ -148,10 +150,14 @@ static void make_small_files(const char *directory) {
 static void assert_damage_is_named(const char *directory, const char *path) {
     struct state_summary summary;
     struct failure failure = {0};
+    int r = state_verify(directory, NULL, NULL, &summary, &failure);
+    const char *message = r == 0 ? summary.spare_damage : failure.message;
 
-    assert_int_equal(state_verify(directory, NULL, NULL, &summary, &failure), ERROR_INTERNAL);
-    if (!strstr(failure.message, path))
-        fail_msg("'%s' is not in '%s'", path, failure.message);
+    assert_true(r == ERROR_INTERNAL || (r == 0 && !strstr(path, ".keys")));
+    if (!strstr(message, path))
+        fail_msg("'%s' is not in '%s'", path, message);
+    if (r == 0)
+        state_summary_deinit(&summary);
 }
 
 /* Berkeley DB skips its checksum for some types of page. The content has its own. */
@@ -212,6 +218,13 @@ static void a_zeroed_or_misplaced_page_is_found(void **fixture) {
     }
 }
 
+static void assert_only_history_is_spared(const char *directory, const char *path) {
+    if (strstr(path, ".history"))
+        assert_damage_is_named(directory, path);
+    else
+        assert_refused(directory, ERROR_INTERNAL, path);
+}
+
 static void a_missing_or_truncated_file_prevents_a_start(void **fixture) {
     make_small_files(*fixture);
     for (size_t i = 0; i < ALL_FILES; i++) {
@@ -220,10 +233,10 @@ static void a_missing_or_truncated_file_prevents_a_start(void **fixture) {
         size_t size = read_file(path, data, sizeof data);
 
         assert_int_equal(unlink(path), 0);
-        assert_refused(*fixture, ERROR_INTERNAL, path);
+        assert_only_history_is_spared(*fixture, path);
         write_text(path, "");
         overwrite(path, 0, data, size - 1);
-        assert_refused(*fixture, ERROR_INTERNAL, path);
+        assert_only_history_is_spared(*fixture, path);
         overwrite(path, 0, data, size);
     }
     assert_state_is_sound(*fixture);
@@ -267,6 +280,83 @@ static void a_damaged_page_is_an_error_and_no_crash(void **fixture) {
     assert_non_null(strstr(message, keys));
     assert_int_equal(model_apply(state, 10, 40), -EIO);
     assert_null(state_close(state));
+}
+
+static void expire_history(struct state *state, uint64_t floor) {
+    int r;
+
+    assert_int_equal(state_set_floor(state, floor), 0);
+    assert_int_equal(state_flush(state), 0);
+    do
+        r = state_take_step(
+            state, &(struct state_step_options){.mode = MERGE_TIGHT, .scratch = UINT64_MAX});
+    while (r == 0 && state_wants_merge(state));
+    assert_int_equal(r, 0);
+}
+
+/* The size of the files once all history has expired; page < 0: without damage. 0: no such page. */
+static uint64_t size_after_expiry(const char *parent, long page) {
+    _cleanup_free_ char *directory = xasprintf("%s/%ld", parent, page), *path = NULL;
+    const struct state_options options = {directory, .file_size = 1024, .merges_later = true};
+    struct state_stats stats;
+    struct state *state;
+    struct stat status;
+
+    make_small_files(directory);
+    path = find_file(directory, files[1]);
+    assert_int_equal(stat(path, &status), 0);
+    if (page * PAGE >= status.st_size)
+        return 0;
+    if (page >= 0)
+        overwrite(path, page * PAGE + 100, "damage", 6);
+    state = open_state_with(&options);
+    expire_history(state, 60);
+    assert_int_equal(model_apply(state, 5, 40), 0);
+    expire_history(state, 150);
+    assert_int_equal(model_verify(state, 40), 150);
+    assert_int_equal(state_get_stats(state, &stats), 0);
+    state_close(state);
+    assert_state_is_sound(directory);
+    return stats.bytes;
+}
+
+static void damaged_history_expires_and_frees_its_values(void **fixture) {
+    uint64_t intact = size_after_expiry(*fixture, -1), size;
+    long page = 0;
+
+    while ((size = size_after_expiry(*fixture, page++)) > 0)
+        assert_true(size <= intact + intact / 4);
+    assert_true(page > 3);
+}
+
+static void a_damaged_value_file_is_left_out_of_merges(void **fixture) {
+    _cleanup_free_ char *path = NULL;
+    struct state *state;
+    struct stat status;
+
+    make_small_files(*fixture);
+    path = find_file(*fixture, files[2]);
+    assert_int_equal(stat(path, &status), 0);
+    overwrite(path, PAGE + 100, "damage", 6); /* the oldest values */
+    overwrite(path, status.st_size - 2 * PAGE + 100, "damage", 6);
+    state = open_state_with(
+        &(struct state_options){.directory = *fixture, .file_size = 1024, .merges_later = true});
+    expire_history(state, 100);
+    assert_int_not_equal(state_take_damaged_file(state), 0);
+    assert_int_equal(access(path, F_OK), 0);
+    state_close(state);
+}
+
+static void closing_replaces_a_lost_manifest(void **fixture) {
+    _cleanup_free_ char *path = NULL;
+    struct state *state;
+
+    make_small_files(*fixture);
+    path = find_file(*fixture, files[3]);
+    state = open_state(*fixture, 0);
+    assert_int_equal(unlink(path), 0);
+    state_close(state);
+    assert_state_is_sound(*fixture);
 }
 
 static void a_damaged_current_is_refused(void **fixture) {
@@ -369,6 +459,11 @@ int main(void) {
                                         teardown),
         cmocka_unit_test_setup_teardown(what_was_flushed_survives_a_kill, setup, teardown),
         cmocka_unit_test_setup_teardown(a_damaged_page_is_an_error_and_no_crash, setup, teardown),
+        cmocka_unit_test_setup_teardown(damaged_history_expires_and_frees_its_values, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_damaged_value_file_is_left_out_of_merges, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(closing_replaces_a_lost_manifest, setup, teardown),
         cmocka_unit_test_setup_teardown(a_damaged_current_is_refused, setup, teardown),
         cmocka_unit_test_setup_teardown(a_first_start_that_was_cut_short_is_taken_up, setup,
                                         teardown),

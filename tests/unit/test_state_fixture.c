@@ -47,6 +47,7 @@ void assert_state_is_sound(const char *directory) {
 
     if (state_verify(directory, NULL, NULL, &summary, &failure) != 0)
         fail_msg("%s", failure.message);
+    assert_string_equal(summary.spare_damage, "");
     state_summary_deinit(&summary);
 }
 

@@ -275,6 +275,16 @@ static void fill_ahead(struct log_store *log) {
     log->filled = (struct position){from.file, from.offset + size};
 }
 
+void log_note_synced(struct log_store *log) {
+    log->synced_end = (uint64_t)log->end.file << 32 | log->end.offset;
+}
+
+struct position log_store_durable_end(const struct log_store *log) {
+    uint64_t end = log->synced_end;
+
+    return (struct position){(uint32_t)(end >> 32), (uint32_t)end};
+}
+
 int log_store_flush(struct log_store *log) {
     int r = log->failed;
 
@@ -286,8 +296,10 @@ int log_store_flush(struct log_store *log) {
      * begun. */
     if (r == 0 && log->put_file > log->floor_file)
         r = log_write_floor(log, log->put_file, log->first_file);
-    if (r == 0)
+    if (r == 0) {
+        log_note_synced(log);
         fill_ahead(log);
+    }
     return log_keep_failure(log, r);
 }
 

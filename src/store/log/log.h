@@ -140,6 +140,15 @@ int log_store_flush(struct log_store *log);
 int log_store_read(struct log_store *log, uint64_t first_index, size_t count, size_t max_bytes,
                    struct log_entry **ret_entries, size_t *ret_count);
 
+/* Where a record is: Berkeley DB's LSN. */
+struct position {
+    uint32_t file;
+    uint32_t offset;
+};
+
+/* On any thread. All records before this position are on the disk. */
+struct position log_store_durable_end(const struct log_store *log);
+
 uint64_t log_store_first_index(const struct log_store *log);
 uint64_t log_store_last_index(const struct log_store *log);
 

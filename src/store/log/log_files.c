@@ -118,6 +118,28 @@ static int open_file(const char *directory, uint32_t file, int flags) {
     return fd < 0 ? -errno : fd;
 }
 
+static bool is_header(const struct file_header *header) {
+    return header->magic == FILE_MAGIC && header->length == sizeof *header;
+}
+
+/* The library itself makes its files one byte shorter than it says. */
+static bool is_too_short(const struct file_header *header, const struct stat *status) {
+    return status->st_size + 1 < (off_t)header->file_size;
+}
+
+int log_file_check_header(const char *directory, uint32_t file) {
+    _cleanup_close_ int fd = open_file(directory, file, O_RDONLY);
+    struct file_header header = {0};
+    ssize_t n = fd < 0 ? fd : store_read_at(fd, &header, sizeof header, 0);
+    struct stat status;
+
+    if (n < 0)
+        return (int)n;
+    if (fstat(fd, &status) < 0)
+        return -errno;
+    return is_header(&header) && !is_too_short(&header, &status) ? 0 : -EBADMSG;
+}
+
 /* Whether the library has written to the file, and its size as the header says; then it must have
  * that size. */
 static int look_at(const char *directory, uint32_t file, bool *ret_begun, uint32_t *ret_size,
@@ -137,10 +159,9 @@ static int look_at(const char *directory, uint32_t file, bool *ret_begun, uint32
     *ret_begun = !all_zero((const uint8_t *)&header, sizeof header);
     if (!*ret_begun)
         return 0;
-    if (header.magic != FILE_MAGIC || header.length != sizeof header)
+    if (!is_header(&header))
         return log_damaged(failure, directory, file, "has an invalid header");
-    /* The library itself makes its files one byte shorter than it says. */
-    if (st.st_size + 1 < (off_t)header.file_size)
+    if (is_too_short(&header, &st))
         return log_damaged(failure, directory, file, "is too short: %jd of %" PRIu32 " bytes",
                            (intmax_t)st.st_size, header.file_size);
     *ret_size = header.file_size;

@@ -39,6 +39,8 @@ int log_damaged(struct failure *failure, const char *directory, uint32_t file, c
  */
 int log_files_list(const char *directory, uint32_t first, struct log_files *ret,
                    struct failure *failure);
+/* Checks the header and the size of a file that was begun. -EBADMSG: they are wrong. */
+int log_file_check_header(const char *directory, uint32_t file);
 char *log_file_path(const char *directory, uint32_t file);
 
 /* Makes an empty file of that size, durably; what was there under that name goes. Negative errno:

@@ -62,6 +62,7 @@ struct log_store {
     uint32_t prepared_file;      /* the last file that was made ready to write to */
     uint32_t floor_file;         /* the file in the floor on disk */
     _Atomic uint32_t first_file; /* those before it were dropped, says the floor on disk */
+    _Atomic uint64_t synced_end; /* see log_note_synced() */
     uint64_t mark_sequence;      /* of the record with the mark ... */
     uint64_t former_mark;        /* ... before that is durable: index of the one that is */
     int failed;                  /* the error after which nothing is written any more; 0: none */
@@ -88,6 +89,8 @@ size_t log_content_size_max(const struct log_store *log);
 /* Replaces the floor: the last file begun, the first file that has to be there, and how far the log
  * is durable. Negative errno; -ENOSPC, too, when a quota is used up. */
 int log_write_floor(struct log_store *log, uint32_t file, uint32_t first_file);
+/* Publishes `end` for log_store_durable_end(). */
+void log_note_synced(struct log_store *log);
 /* Takes over a mark, copying its configuration. */
 void log_content_set_mark(struct log_content *content, const struct log_mark *mark);
 

@@ -253,6 +253,7 @@ static int settle(struct log_store *log, const struct opening *opening, struct f
     if (r < 0)
         return refused(log, "cannot clear the end of the log", r, failure);
     log->sequence = log->put_sequence = log->durable_sequence = scan->sequence;
+    log_note_synced(log);
     log->put_file = scan->last.file;
     log->floor_file = opening->floor.file;
     log->first_file = opening->floor.first;

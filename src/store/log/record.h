@@ -28,12 +28,6 @@ enum record_kind {
     RECORD_RESET = 4, /* the mark; the log has no entries and goes on behind it */
 };
 
-/* Where a record is: Berkeley DB's LSN. */
-struct position {
-    uint32_t file;
-    uint32_t offset;
-};
-
 struct record {
     enum record_kind kind;
     bool first; /* of its file: the content begins with a restatement */

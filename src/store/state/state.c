@@ -235,3 +235,7 @@ void state_last_message(struct state *state, char *ret, size_t size) {
     snprintf(ret, size, "%s", state->error.message);
     pthread_mutex_unlock(&state->error.lock);
 }
+
+uint64_t state_take_damaged_file(struct state *state) {
+    return atomic_exchange(&state->error.damaged_file, 0);
+}

@@ -177,6 +177,10 @@ int state_hash(struct state *state, uint64_t *ret_hash);
 /* Copies which file failed and why, for the journal; empty if none has. On any thread. */
 void state_last_message(struct state *state, char *ret, size_t size);
 
+/* The number of the last file that was found damaged since the previous call, or 0. On any thread.
+ */
+uint64_t state_take_damaged_file(struct state *state);
+
 /* What state_verify() read. state_summary_deinit() frees it. */
 struct state_summary {
     uint64_t applied_index;

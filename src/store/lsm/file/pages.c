@@ -1,7 +1,6 @@
 #include "store/lsm/file/pages.h"
 
 #include <db.h>
-#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -10,16 +9,14 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/crc32c.h"
 #include "base/defect.h"
 #include "base/without_const.h"
 #include "store/fs/gather.h"
 #include "store/fs/hooks.h"
 #include "store/fs/sync.h"
+#include "store/lsm/file/page_format.h"
 
 enum {
-    PAGE_OVERHEAD = 52, /* Berkeley DB's headers of a queue page with a checksum and of a record */
-    CHECKSUM_SIZE = 4,
     POOL_SIZE = 1024 * 1024,
     /* Pages go to the disk in batches: the pool always has clean pages to evict, and a sync of the
      * raft log waits behind one batch at most. */
@@ -189,11 +186,6 @@ struct pages *pages_free(struct pages *pages) {
     return NULL;
 }
 
-/* Berkeley DB's own checksum accepts a page from another place or file. */
-static uint32_t checksum_of(const struct file *file, db_recno_t record, struct bytes content) {
-    return htole32(crc32c(file->tag + record, content.data, content.size));
-}
-
 /* ---- reading ---- */
 
 void pages_close(struct pages *pages, const struct file *file) {
@@ -237,20 +229,20 @@ static int find_or_open(struct pages *pages, const struct file *file, struct ope
     r = open_database(pages, file, 0, &database);
     if (r != 0)
         return read_failed(pages, file, r);
-    if (database->get_re_len(database, &record_size) != 0 || record_size <= CHECKSUM_SIZE) {
+    if (database->get_re_len(database, &record_size) != 0 || record_size <= PAGE_CHECKSUM_SIZE) {
         database->close(database, DB_NOSYNC);
         return read_failed(pages, file, EINVAL);
     }
     *ret = &pages->open[pages->open_count++];
-    **ret = (struct open_file){
-        .number = file->number, .database = database, .content_size = record_size - CHECKSUM_SIZE};
+    **ret = (struct open_file){.number = file->number,
+                               .database = database,
+                               .content_size = record_size - PAGE_CHECKSUM_SIZE};
     return 0;
 }
 
 static int read_record(struct pages *pages, const struct file *file, struct open_file *open,
                        db_recno_t record) {
     DBT key = {.data = &record, .size = sizeof record}, value = {0};
-    uint32_t checksum;
     int r;
 
     if (open->record == record && record != 0)
@@ -260,8 +252,7 @@ static int read_record(struct pages *pages, const struct file *file, struct open
     if (r != 0)
         return read_failed(pages, file, r);
     open->content = value.data;
-    checksum = checksum_of(file, record, (struct bytes){open->content, open->content_size});
-    if (memcmp(open->content + open->content_size, &checksum, CHECKSUM_SIZE) != 0)
+    if (!page_content_is_intact(file, record, (struct bytes){open->content, open->content_size}))
         return pages_damaged(pages, file, "a page has a wrong checksum or belongs elsewhere");
     open->record = record;
     return 0;
@@ -300,7 +291,7 @@ int pages_create(struct pages *pages, struct file *file, size_t page_size) {
         .file = file,
         .record = xmalloc(page_size),
         .page_size = page_size,
-        .content_size = page_size - PAGE_OVERHEAD - CHECKSUM_SIZE,
+        .content_size = page_content_size(page_size),
     };
     output->descriptor = store_open(path, O_WRONLY | O_CREAT | O_TRUNC, 0600);
     if (output->descriptor < 0)
@@ -329,15 +320,16 @@ static int put_record(struct pages *pages) {
     struct page_output *output = &pages->output;
     db_recno_t record = ++output->records;
     DBT key = {.data = &record, .size = sizeof record};
-    DBT value = {.data = output->record, .size = (uint32_t)output->content_size + CHECKSUM_SIZE};
+    DBT value = {.data = output->record,
+                 .size = (uint32_t)output->content_size + PAGE_CHECKSUM_SIZE};
     uint32_t checksum;
     int r;
 
     memset(output->record + output->filled, 0, output->content_size - output->filled);
     output->filled = 0;
     checksum =
-        checksum_of(output->file, record, (struct bytes){output->record, output->content_size});
-    memcpy(output->record + output->content_size, &checksum, CHECKSUM_SIZE);
+        page_checksum(output->file, record, (struct bytes){output->record, output->content_size});
+    memcpy(output->record + output->content_size, &checksum, PAGE_CHECKSUM_SIZE);
     r = output->database->put(output->database, NULL, &key, &value, 0);
     if (r == ENOMEM) /* find out why no page could be written */
         return write_dirty_pages(pages) ?: -ENOSPC;

@@ -4,12 +4,11 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "store/lsm/file/page_format.h"
 #include "store/lsm/lookup.h"
 
 enum {
     FILE_SIZE_DEFAULT = 8 * 1024 * 1024,
-    PAGE_SIZE_MIN = 512,
-    PAGE_SIZE_MAX = 8192,
     TIER_WIDTH = 4,
     /* A merged history file keeps at most this many files' worth of large values alive. */
     HISTORY_SPAN = 8,

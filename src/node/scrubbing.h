@@ -1,0 +1,29 @@
+/* scrubbing: paces the search for damaged files (store/scrub/scrub.h) on the background lane, and
+ * keeps the alarm file-damaged. */
+#pragma once
+
+#include "base/host.h"
+#include "store/scrub/scrub.h"
+
+struct node;
+struct statistics;
+
+struct scrubbing {
+    struct scrub *scrub;
+    uint64_t interval; /* ms between passes; 0: there are none */
+    size_t step_bytes;
+    uint64_t step_at, look_at;  /* host times */
+    struct scrub_status status; /* after the last step */
+
+    bool under_way;
+    struct job job;
+    struct scrub_options options;
+};
+
+/* Raises the alarm for what earlier runs have found. Needs the service. */
+void scrubbing_start(struct node *node, size_t step_bytes);
+void scrubbing_tick(struct node *node);
+uint64_t scrubbing_deadline(const struct node *node);
+/* Before the process ends because of the state: lets the next run raise the alarm. */
+void scrubbing_note_fatal(struct node *node);
+void scrubbing_add_statistics(const struct node *node, struct statistics *statistics);

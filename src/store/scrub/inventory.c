@@ -1,0 +1,222 @@
+#include "store/scrub/inventory.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <sys/param.h>
+#include <sys/stat.h>
+#include <time.h>
+
+#include "base/defect.h"
+#include "store/fs/directory_internal.h"
+#include "store/fs/sync.h"
+#include "store/fs/uncached.h"
+#include "store/log/log_files.h"
+#include "store/lsm/file/page_format.h"
+#include "store/lsm/manifest.h"
+#include "store/state/current.h"
+
+enum { MTIME_TICK_NS = 20 * 1000 * 1000 }; /* two changes this close may get the same time */
+
+static char *path_of(const struct inventory *inventory, const struct item *item) {
+    return xasprintf("%s/%s", inventory->directory->path, item->name);
+}
+
+static int check_exists(const char *path, struct stat *ret) {
+    return stat(path, ret) < 0 ? -errno : 0;
+}
+
+static int read_metadata(const struct inventory *inventory, const struct item *item) {
+    _cleanup_free_ char *path = path_of(inventory, item), *text = NULL;
+    const char *slash = strrchr(item->name, '/');
+    struct layout *layout = NULL;
+    int r;
+
+    if (strcmp(item->name, "lock") == 0)
+        return check_exists(path, &(struct stat){0});
+    if (!slash || strcmp(slash + 1, MANIFEST_NAME) != 0)
+        return store_read_file(inventory->directory->path, item->name, &text);
+    r = manifest_read(inventory->state_path, &layout);
+    layout_unref(layout);
+    return r;
+}
+
+/* ---- listing ---- */
+
+/* Frees `path`, which is below the data directory. */
+static struct item *add(struct inventory *inventory, enum item_kind kind, uint64_t number,
+                        char *path) {
+    size_t count = inventory->count++;
+    struct item *item;
+
+    if ((count & (count - 1)) == 0)
+        inventory->items = xrealloc(inventory->items, MAX(2 * count, 1) * sizeof *item);
+    item = &inventory->items[count];
+    *item = (struct item){.kind = kind, .number = number};
+    snprintf(item->name, sizeof item->name, "%s", path + strlen(inventory->directory->path) + 1);
+    free(path);
+    return item;
+}
+
+static struct item *add_metadata(struct inventory *inventory, const char *directory,
+                                 const char *name) {
+    return add(inventory, ITEM_METADATA, inventory->count, xasprintf("%s/%s", directory, name));
+}
+
+static bool add_state(struct inventory *inventory) {
+    const char *directory = inventory->directory->state_path;
+    _cleanup_(file_list_deinit) struct file_list files = {0};
+    _cleanup_free_ char *name = NULL;
+    struct item *manifest;
+
+    if (state_read_current(directory, &name, NULL) != 0)
+        return false;
+    inventory->state_path = xasprintf("%s/%s", directory, name);
+    manifest = add_metadata(inventory, inventory->state_path, MANIFEST_NAME);
+    manifest->error = manifest_read(inventory->state_path, &inventory->layout);
+    if (manifest->error < 0)
+        return false;
+    files = layout_files(inventory->layout);
+    for (size_t i = 0; i < files.count; i++) {
+        const struct file *file = files.items[i].file;
+        char *path = file_path(file, inventory->state_path);
+
+        add(inventory, ITEM_SORTED, file->number, path)->file = file;
+    }
+    return true;
+}
+
+static bool add_log(struct inventory *inventory) {
+    const char *directory = inventory->directory->log_path;
+    struct log_floor floor;
+
+    if (log_floor_read(directory, &floor) < 0)
+        return false;
+    for (uint32_t file = floor.first; file <= floor.file; file++)
+        add(inventory, ITEM_LOG, file, log_file_path(directory, file));
+    return true;
+}
+
+void inventory_load(struct inventory *inventory) {
+    const struct directory *directory = inventory->directory;
+
+    inventory_deinit(inventory);
+    add_metadata(inventory, directory->path, DIRECTORY_IDENTITY);
+    add_metadata(inventory, directory->path, "lock");
+    add_metadata(inventory, directory->log_path, "floor");
+    add_metadata(inventory, directory->state_path, "current");
+    for (size_t i = 0; i < inventory->count; i++)
+        inventory->items[i].error = read_metadata(inventory, &inventory->items[i]);
+    inventory->complete = add_state(inventory);
+    inventory->complete &= add_log(inventory);
+}
+
+void inventory_deinit(struct inventory *inventory) {
+    free(inventory->items);
+    free(inventory->state_path);
+    layout_unref(inventory->layout);
+    *inventory = (struct inventory){.directory = inventory->directory};
+}
+
+const struct item *inventory_find(const struct inventory *inventory, const char *name) {
+    for (size_t i = 0; i < inventory->count; i++)
+        if (strcmp(inventory->items[i].name, name) == 0)
+            return &inventory->items[i];
+    return NULL;
+}
+
+const struct item *inventory_seek(const struct inventory *inventory, enum item_kind kind,
+                                  uint64_t number) {
+    for (size_t i = 0; i < inventory->count; i++) {
+        const struct item *item = &inventory->items[i];
+
+        if (item->kind > kind || (item->kind == kind && item->number >= number))
+            return item;
+    }
+    return NULL;
+}
+
+static uint64_t nanoseconds(struct timespec time) {
+    return (uint64_t)time.tv_sec * 1000000000 + (uint64_t)time.tv_nsec;
+}
+
+uint64_t inventory_stamp(const struct inventory *inventory) {
+    const struct directory *directory = inventory->directory;
+    const char *const paths[] = {directory->path, directory->log_path, directory->state_path,
+                                 inventory->state_path ?: directory->state_path};
+    struct timespec now;
+    uint64_t stamp = 1;
+
+    clock_gettime(CLOCK_REALTIME, &now);
+    for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
+        struct stat status;
+        uint64_t changed = stat(paths[i], &status) == 0 ? nanoseconds(status.st_mtim) : 0;
+
+        if (nanoseconds(now) - changed < MTIME_TICK_NS)
+            return 0;
+        stamp = stamp * 31 + changed;
+    }
+    return stamp;
+}
+
+/* ---- checking ---- */
+
+int inventory_check_presence(const struct inventory *inventory, const struct item *item) {
+    _cleanup_free_ char *path = path_of(inventory, item);
+    struct stat status;
+    int r;
+
+    if (item->kind == ITEM_METADATA)
+        return item->error;
+    if (item->kind == ITEM_LOG)
+        return log_file_check_header(inventory->directory->log_path, (uint32_t)item->number);
+    r = check_exists(path, &status);
+    return r == 0 && (uint64_t)status.st_size != item->file->size ? -EBADMSG : r;
+}
+
+static ssize_t check_pages(const char *path, const struct file *file, struct item_check *check,
+                           size_t budget) {
+    _cleanup_(buffer_deinit) struct buffer data = BUFFER_NULL;
+    int r = store_read_uncached(path, 0, PAGE_SIZE_MIN, &data);
+    size_t page_size, size;
+
+    if (r < 0)
+        return r;
+    page_size = data.size == PAGE_SIZE_MIN ? page_size_from_header(data.data) : 0;
+    if (page_size == 0)
+        return -EBADMSG;
+    check->offset = MIN(MAX(check->offset / page_size, 1) * page_size, file->size);
+    size = MIN(roundup(budget, page_size), file->size - check->offset);
+    r = store_read_uncached(path, check->offset, size, &data);
+    if (r < 0)
+        return r;
+    if (data.size != size || size % page_size != 0)
+        return -EBADMSG;
+    for (size_t at = 0; at < size; at += page_size, check->offset += page_size)
+        if (!page_is_intact(file, (uint32_t)(check->offset / page_size), data.data + at,
+                            page_size) &&
+            !DEFECT(SCRUB_IGNORES_PAGES))
+            return -EBADMSG;
+    check->finished = check->offset == file->size;
+    return (ssize_t)size;
+}
+
+ssize_t inventory_check_content(const struct inventory *inventory, const struct item *item,
+                                struct item_check *check, struct position log_end, size_t budget) {
+    _cleanup_free_ char *path = path_of(inventory, item);
+    ssize_t n;
+
+    if (item->kind == ITEM_METADATA) {
+        check->finished = true;
+        store_drop_cache(path);
+        return read_metadata(inventory, item);
+    }
+    n = inventory_check_presence(inventory, item);
+    if (n < 0)
+        return n;
+    if (item->kind == ITEM_SORTED)
+        return check_pages(path, item->file, check, budget);
+    check->log.position.file = (uint32_t)item->number;
+    n = log_check_continue(inventory->directory->log_path, &check->log, log_end, budget);
+    check->finished = check->log.finished;
+    return n;
+}

@@ -1,0 +1,351 @@
+#include "store/scrub/scrub.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/param.h>
+#include <time.h>
+
+#include "base/journal.h"
+#include "store/fs/files.h"
+#include "store/fs/sync.h"
+#include "store/scrub/scrub_record.h"
+
+#define SUSPECT_NAME "scrub.suspect"
+
+enum {
+    READ_COST_MIN = 16, /* a read uses at least this fraction of the budget, as a seek does */
+    UNSAVED_BUDGETS_MAX = 64,
+};
+
+struct scrub {
+    const struct directory *directory;
+    struct inventory inventory;
+    uint64_t stamp; /* at the last look */
+    struct scrub_record record;
+    bool unsaved;
+    uint64_t last[ITEM_KINDS]; /* the numbers at which this pass ends */
+
+    char doubted[ITEM_NAME_SIZE]; /* the finding that is being read again */
+    struct item_check doubted_check;
+
+    uint64_t bytes, saved_bytes, passes;
+};
+
+static uint64_t now_ms(void) {
+    struct timespec now;
+
+    clock_gettime(CLOCK_REALTIME, &now);
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
+/* ---- findings ---- */
+
+static char *describe(const char *name, int error) {
+    if (error == -ENOENT || error == -ENOTDIR)
+        return xasprintf("%s is missing", name);
+    if (error == -EBADMSG)
+        return xasprintf("%s is damaged", name);
+    return xasprintf("%s cannot be read (%s)", name, strerror(-error));
+}
+
+static void log_finding(const struct scrub *scrub, const struct finding *finding) {
+    _cleanup_free_ char *path = xasprintf("%s/%s", scrub->directory->path, finding->name);
+    _cleanup_free_ char *description = describe(path, finding->error);
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_FILE_DAMAGED);
+
+    journal_field(&event, "RAFTKV_PATH=%s", path);
+    journal_field(&event, "RAFTKV_ALARM=file-damaged");
+    journal_with(LOG_ERR, event.fields,
+                 "%s. Replace this member. If it is the only voter, take a backup before you stop "
+                 "it: it may not start again.",
+                 description);
+}
+
+static struct finding *note(struct scrub *scrub, const char *name, int error) {
+    struct finding *finding = scrub_record_find(&scrub->record, name);
+
+    if (!finding)
+        finding = scrub_record_add(&scrub->record, name);
+    finding->doubtful = false;
+    if (finding->error != error) {
+        finding->error = error;
+        scrub->unsaved = true;
+        log_finding(scrub, finding);
+    }
+    return finding;
+}
+
+static void forget(struct scrub *scrub, struct finding *finding) {
+    scrub_record_remove(&scrub->record, finding);
+    scrub->unsaved = true;
+}
+
+static void reload(struct scrub *scrub) {
+    inventory_load(&scrub->inventory);
+    for (size_t i = scrub->record.finding_count; scrub->inventory.complete && i-- > 0;)
+        if (!inventory_find(&scrub->inventory, scrub->record.findings[i].name))
+            forget(scrub, &scrub->record.findings[i]);
+}
+
+static void note_suspect(struct scrub *scrub, uint64_t number) {
+    const struct item *item = inventory_seek(&scrub->inventory, ITEM_SORTED, number);
+
+    if (item && item->kind == ITEM_SORTED && item->number == number &&
+        !scrub_record_find(&scrub->record, item->name))
+        note(scrub, item->name, inventory_check_presence(&scrub->inventory, item) ?: -EBADMSG);
+}
+
+/* ---- files that have gone ---- */
+
+/* Collects the names of the files that fail. */
+static void find_absent(struct scrub *scrub, struct buffer *names) {
+    for (size_t i = 0; i < scrub->inventory.count; i++) {
+        const struct item *item = &scrub->inventory.items[i];
+        struct finding *finding = scrub_record_find(&scrub->record, item->name);
+
+        if (inventory_check_presence(&scrub->inventory, item) < 0)
+            buffer_append(names, item->name, sizeof item->name);
+        else if (finding && (finding->absent || item->kind == ITEM_METADATA))
+            finding->doubtful = true;
+    }
+}
+
+/* The node removes a file only after it has stopped listing it, so one that fails is looked up in a
+ * new inventory before it counts. */
+static void look(struct scrub *scrub) {
+    _cleanup_(buffer_deinit) struct buffer names = BUFFER_NULL;
+    uint64_t stamp = inventory_stamp(&scrub->inventory);
+
+    if (stamp != 0 && stamp == scrub->stamp)
+        return;
+    scrub->stamp = stamp;
+    reload(scrub);
+    find_absent(scrub, &names);
+    if (names.size > 0)
+        reload(scrub);
+    for (size_t at = 0; at < names.size; at += ITEM_NAME_SIZE) {
+        const struct item *item = inventory_find(&scrub->inventory, (const char *)names.data + at);
+        int r = item ? inventory_check_presence(&scrub->inventory, item) : 0;
+
+        if (!item || store_error_passes(r))
+            scrub->stamp = 0;
+        else if (r < 0)
+            note(scrub, item->name, r)->absent = true;
+    }
+}
+
+/* ---- reading ---- */
+
+/* Reads the next part of a file. A failure counts if it repeats with a new inventory. Returns the
+ * bytes read, or the negative errno of the failure; *check is finished unless that may pass. */
+static ssize_t read_part(struct scrub *scrub, const char *name, struct item_check *check,
+                         const struct scrub_options *options) {
+    const struct item_check start = *check;
+    ssize_t n = 0;
+
+    for (int attempt = 0; attempt < 2; attempt++) {
+        const struct item *item = inventory_find(&scrub->inventory, name);
+
+        if (!item) {
+            check->finished = true;
+            return -ESTALE;
+        }
+        n = inventory_check_content(&scrub->inventory, item, check, options->log_end,
+                                    options->budget);
+        if (n >= 0) {
+            scrub->bytes += (uint64_t)n;
+            return n;
+        }
+        *check = start;
+        reload(scrub);
+    }
+    check->finished = !store_error_passes((int)n);
+    if (check->finished && inventory_find(&scrub->inventory, name))
+        note(scrub, name, (int)n);
+    return n;
+}
+
+static const struct finding *first_doubtful(const struct scrub *scrub) {
+    for (size_t i = 0; i < scrub->record.finding_count; i++) {
+        const struct finding *finding = &scrub->record.findings[i];
+
+        if (finding->doubtful && inventory_find(&scrub->inventory, finding->name))
+            return finding;
+    }
+    return NULL;
+}
+
+static ssize_t read_again(struct scrub *scrub, const struct finding *doubtful,
+                          const struct scrub_options *options) {
+    struct finding *finding;
+    ssize_t n;
+
+    if (strcmp(scrub->doubted, doubtful->name) != 0 || scrub->doubted_check.finished) {
+        memcpy(scrub->doubted, doubtful->name, sizeof scrub->doubted);
+        scrub->doubted_check = (struct item_check){0};
+    }
+    n = read_part(scrub, scrub->doubted, &scrub->doubted_check, options);
+    finding = scrub_record_find(&scrub->record, scrub->doubted);
+    if (finding && scrub->doubted_check.finished) {
+        finding->absent = false;
+        if (n >= 0)
+            forget(scrub, finding);
+    }
+    return n;
+}
+
+/* ---- passes ---- */
+
+static void move_to(struct scrub_record *record, enum item_kind kind, uint64_t number) {
+    if (record->kind != kind || record->number != number)
+        record->check = (struct item_check){0};
+    record->kind = kind;
+    record->number = number;
+}
+
+/* Files may be written faster than they are read, so a pass leaves later ones to the next. */
+static void limit_pass(struct scrub *scrub) {
+    for (size_t i = 0; i < scrub->inventory.count; i++)
+        scrub->last[scrub->inventory.items[i].kind] = scrub->inventory.items[i].number;
+}
+
+static void begin_pass_if_due(struct scrub *scrub, uint64_t interval) {
+    struct scrub_record *record = &scrub->record;
+
+    /* If the clock was set back, the difference wraps around. */
+    if (interval == 0 || record->kind != ITEM_KINDS ||
+        (record->finished_at != 0 && now_ms() - record->finished_at < interval))
+        return;
+    reload(scrub);
+    limit_pass(scrub);
+    move_to(record, ITEM_METADATA, 0);
+}
+
+static const struct item *next_item(const struct scrub *scrub) {
+    const struct item *item =
+        inventory_seek(&scrub->inventory, scrub->record.kind, scrub->record.number);
+
+    while (item && item->number > scrub->last[item->kind])
+        item = inventory_seek(&scrub->inventory, item->kind + 1, 0);
+    return item;
+}
+
+static ssize_t continue_pass(struct scrub *scrub, const struct scrub_options *options) {
+    struct scrub_record *record = &scrub->record;
+    const struct item *item = next_item(scrub);
+    char name[ITEM_NAME_SIZE];
+    struct finding *finding;
+    ssize_t n;
+
+    if (!item) {
+        move_to(record, ITEM_KINDS, 0);
+        record->finished_at = now_ms();
+        scrub->passes++;
+        scrub->unsaved = true;
+        return 0;
+    }
+    move_to(record, item->kind, item->number);
+    memcpy(name, item->name, sizeof name);
+    n = read_part(scrub, name, &record->check, options);
+    if (!record->check.finished)
+        return n;
+    move_to(record, record->kind, record->number + 1);
+    finding = scrub_record_find(record, name);
+    if (finding && n >= 0) /* it may have failed in a part that this pass had read before */
+        finding->doubtful = true;
+    return n;
+}
+
+/* ---- steps ---- */
+
+/* A short run saves its progress early, and a long one seldom. */
+static void save(struct scrub *scrub, size_t budget) {
+    uint64_t unsaved_bytes = scrub->bytes - scrub->saved_bytes;
+
+    if (scrub->record.kind != ITEM_KINDS &&
+        unsaved_bytes > MIN(scrub->saved_bytes, UNSAVED_BUDGETS_MAX * budget))
+        scrub->unsaved = true;
+    if (!scrub->unsaved || scrub_record_write(scrub->directory->path, &scrub->record) < 0)
+        return;
+    scrub->unsaved = false;
+    scrub->saved_bytes = scrub->bytes;
+    (void)store_remove_file(scrub->directory->path, SUSPECT_NAME);
+}
+
+void scrub_step(struct scrub *scrub, const struct scrub_options *options) {
+    if (options->suspect != 0) {
+        reload(scrub);
+        note_suspect(scrub, options->suspect);
+    }
+    if (options->looks)
+        look(scrub);
+    if (options->interval == 0)
+        move_to(&scrub->record, ITEM_KINDS, 0);
+    begin_pass_if_due(scrub, options->interval);
+    for (size_t spent = 0; spent < options->budget;) {
+        const struct finding *doubtful = first_doubtful(scrub);
+        ssize_t n;
+
+        if (!doubtful && scrub->record.kind == ITEM_KINDS)
+            break;
+        n = doubtful ? read_again(scrub, doubtful, options) : continue_pass(scrub, options);
+        spent += n < 0 ? options->budget : MAX((size_t)n, options->budget / READ_COST_MIN + 1);
+    }
+    save(scrub, options->budget);
+}
+
+struct scrub_status scrub_get_status(const struct scrub *scrub) {
+    const struct scrub_record *record = &scrub->record;
+    struct scrub_status status = {
+        .files = scrub->inventory.count,
+        .damaged_files = record->finding_count,
+        .has_more = record->kind != ITEM_KINDS || first_doubtful(scrub),
+        .bytes = scrub->bytes,
+        .passes = scrub->passes,
+        .finished_at = record->finished_at / 1000,
+    };
+
+    if (record->finding_count > 0) {
+        _cleanup_free_ char *first = describe(record->findings->name, record->findings->error);
+
+        snprintf(status.damage, sizeof status.damage, "%s", first);
+    }
+    return status;
+}
+
+void scrub_leave_suspect(const struct directory *directory, uint64_t number) {
+    _cleanup_free_ char *text = xasprintf("number=%" PRIu64 "\n", number);
+
+    (void)store_replace_file(directory->path, SUSPECT_NAME, text);
+}
+
+struct scrub *scrub_open(const struct directory *directory) {
+    struct scrub *scrub = xcalloc(1, sizeof *scrub);
+    _cleanup_free_ char *text = NULL;
+    uint64_t suspect;
+
+    scrub->directory = scrub->inventory.directory = directory;
+    scrub->record = scrub_record_read(directory->path);
+    reload(scrub);
+    limit_pass(scrub);
+    for (size_t i = 0; i < scrub->record.finding_count; i++)
+        log_finding(scrub, &scrub->record.findings[i]);
+    if (store_read_file(directory->path, SUSPECT_NAME, &text) == 0 &&
+        store_text_get_number(text, "number", &suspect) == 0) {
+        note_suspect(scrub, suspect);
+        scrub->unsaved = true;
+    }
+    for (size_t i = 0; i < scrub->record.finding_count; i++)
+        scrub->record.findings[i].doubtful = true;
+    return scrub;
+}
+
+struct scrub *scrub_close(struct scrub *scrub) {
+    if (!scrub)
+        return NULL;
+    inventory_deinit(&scrub->inventory);
+    scrub_record_deinit(&scrub->record);
+    free(scrub);
+    return NULL;
+}

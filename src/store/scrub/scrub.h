@@ -1,0 +1,41 @@
+/*
+ * scrub: finds the damaged and missing files of a running node. It learns from the disk which files
+ * there must be, so it takes no lock and delays no lane but its own. It repairs nothing, and may
+ * use the rest of store. docs/internals/storage-failures.md explains the design.
+ */
+#pragma once
+
+#include "store/fs/directory.h"
+#include "store/log/log.h"
+
+struct scrub;
+
+struct scrub_options {
+    uint64_t interval;       /* ms from the end of a pass to the next one; 0: no passes */
+    size_t budget;           /* about how many bytes to read */
+    bool looks;              /* for files that have gone, if a directory has changed */
+    struct position log_end; /* from log_store_durable_end() */
+    uint64_t suspect;        /* the number of a sorted file that has failed a read; 0: none */
+};
+
+struct scrub_status {
+    size_t files, damaged_files;
+    char damage[256];     /* names the first of them and what is wrong; empty: there is none */
+    bool has_more;        /* to read */
+    uint64_t bytes;       /* read since scrub_open() */
+    uint64_t passes;      /* finished since then */
+    uint64_t finished_at; /* the end of the last pass, in seconds since 1970; 0: there was none */
+};
+
+/* Continues where the last run has stopped, and with its findings. The directory is borrowed. */
+struct scrub *scrub_open(const struct directory *directory);
+/* Takes NULL; returns NULL. */
+struct scrub *scrub_close(struct scrub *scrub);
+
+/* Does what is due, and logs each new finding. Does no I/O if nothing is. */
+void scrub_step(struct scrub *scrub, const struct scrub_options *options);
+struct scrub_status scrub_get_status(const struct scrub *scrub);
+
+/* For a process that is about to end: makes this sorted file a finding of the next scrub_open(). On
+ * any thread. */
+void scrub_leave_suspect(const struct directory *directory, uint64_t number);

@@ -1,0 +1,32 @@
+/* scrub_record: what a scrub remembers across restarts, in the file `scrub`. */
+#pragma once
+
+#include "store/scrub/inventory.h"
+
+/* A damaged file. */
+struct finding {
+    char name[ITEM_NAME_SIZE]; /* of its item */
+    int error;                 /* of its check */
+    bool absent;               /* it has failed the check of its presence */
+    bool doubtful;             /* it may have been repaired or replaced, and is to be read again */
+};
+
+struct scrub_record {
+    uint64_t finished_at; /* the end of the last pass, in ms since 1970; 0: there was none */
+    enum item_kind kind;  /* where the pass continues; ITEM_KINDS: none is in progress */
+    uint64_t number;
+    struct item_check check;
+    struct finding *findings;
+    size_t finding_count;
+};
+
+/* Without a readable file, the record is that of a node that was never scrubbed. */
+struct scrub_record scrub_record_read(const char *directory);
+/* Negative errno. */
+int scrub_record_write(const char *directory, const struct scrub_record *record);
+void scrub_record_deinit(struct scrub_record *record);
+
+/* NULL: there is none for this name. */
+struct finding *scrub_record_find(const struct scrub_record *record, const char *name);
+struct finding *scrub_record_add(struct scrub_record *record, const char *name);
+void scrub_record_remove(struct scrub_record *record, struct finding *finding);

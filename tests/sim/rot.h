@@ -1,0 +1,15 @@
+/* rot: in a quarter of the seeds, nodes scrub their files often, and bytes decay on their disks. */
+#pragma once
+
+#include "machine.h"
+
+/* Before the first machine starts. */
+void rot_start(uint64_t seed);
+/* Sets the options of the scrub. */
+void rot_configure(const struct machine *machine, struct node_options *options);
+/* After each turn of a machine: its alarm names no intact file. */
+void rot_check(const struct machine *machine);
+/* Repairs the disks, and lets nothing decay any more. */
+void rot_stop(void);
+/* In a calm cluster: damage raises the alarm, which survives a crash and ends with a repair. */
+void rot_converge(void);
