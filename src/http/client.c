@@ -44,6 +44,7 @@ static void end(struct http_client *client) {
     if (client->protocol)
         client->protocol->stop(client);
     client->protocol = NULL;
+    client->account = account_unref(client->account);
     if (client->release)
         TAKE(client->release)(client->data);
 }
@@ -276,6 +277,7 @@ void http_client_accept(struct http_server *server, enum port_admission admissio
     if (!server->client_review.active)
         deadline_start(&server->port.network, &server->client_review, REVIEW_MS);
     connection_init(&client->connection, &server->port.network, &events, FRAME_NONE, 0);
+    port_count_input(&server->port, &client->connection, http_client_evict);
     if (listener_accept(&server->port.listener, &client->connection.tcp) < 0 ||
         admission == PORT_OVERRUN || has_stopped_explaining(server) ||
         connection_start(&client->connection, CONNECTION_ACCEPTED, HTTP_STALL_TIMEOUT_MS / 1000) <

@@ -219,9 +219,12 @@ static bool flush(struct http_client *client, size_t limit) {
 
 /* ---- requests ---- */
 
-/* Refusing a stream is harmless, whereas the port's limit would cost a whole connection. */
+/* Streams whose client does not read their refusal can take the port well beyond its limit. */
 static bool holds_too_much(const struct connection *connection) {
-    return connection->memory > connection->network->held_max / 2;
+    size_t limit = connection->network->held_max;
+    bool is_overrun = connection->network->held > limit + limit / 8;
+
+    return connection->memory > (is_overrun ? limit / 1024 : limit / 2);
 }
 
 static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame, void *data) {

@@ -45,8 +45,9 @@ struct http_client {
     bool established; /* a request or an HTTP/2 frame has arrived */
     bool input_ended;
     uint64_t idle_since;
-    uint64_t close_at;   /* 0: never */
-    const char *refusal; /* why it gets no further requests served; static */
+    uint64_t close_at;       /* 0: never */
+    const char *refusal;     /* why it gets no further requests served; static */
+    struct account *account; /* of its latest stream; saves looking it up for the next */
     void *data;
     void (*release)(void *data);
 };
@@ -61,6 +62,7 @@ struct http_stream {
     struct http_header *headers, **last_header;
     size_t header_bytes, discarded_bytes;
     size_t own_memory, handler_memory;
+    struct holder holder;             /* their sum */
     uint64_t timeout_at, request_due; /* 0: none */
     bool dispatched, is_page, request_done, paused, woken;
     bool begun, ended;
@@ -124,6 +126,14 @@ bool http_client_is_responding(const struct http_client *client);
 void http_client_finish(struct http_client *client);
 /* Closes at once, and logs why. */
 void http_client_drop(struct http_client *client, const char *reason);
+
+/* ---- memory.c ---- */
+
+/* Sets `counted`, which is the stream's own_memory or handler_memory. */
+void http_count_memory(struct http_stream *stream, size_t *counted, size_t size);
+/* For struct holder. */
+bool http_stream_evict(struct holder *holder);
+bool http_client_evict(struct holder *holder);
 
 /* ---- route.c ---- */
 

@@ -4,7 +4,8 @@
 #include "http/private.h"
 
 enum {
-    STREAM_SIZE = 1024, /* with room for the usual headers */
+    STREAM_SIZE = 1024,                /* with room for the usual headers */
+    STREAM_MEMORY = STREAM_SIZE + 512, /* with libnghttp2's part */
     FIELD_OVERHEAD = 32,
 };
 
@@ -13,17 +14,6 @@ struct http_header {
     size_t name_size;
     char text[]; /* the name and the value, each followed by NUL */
 };
-
-static void count_memory(struct http_stream *stream, size_t *counted, size_t size) {
-    struct connection *connection = &stream->client->connection;
-
-    connection_set_owner_input(connection, connection->owner_input - *counted + size);
-    *counted = size;
-}
-
-void http_set_held(struct http_stream *stream, size_t size) {
-    count_memory(stream, &stream->handler_memory, size);
-}
 
 struct http_stream *http_stream_new(struct http_client *client) {
     struct http_stream *stream = xmalloc(STREAM_SIZE);
@@ -35,7 +25,9 @@ struct http_stream *http_stream_new(struct http_client *client) {
     client->established = true;
     list_init(&stream->waiting_link);
     list_init(&stream->timed_link);
-    count_memory(stream, &stream->own_memory, STREAM_SIZE);
+    stream->holder.evict = http_stream_evict;
+    holder_assign(&stream->holder, &client->server->port.network.accounts.unidentified);
+    http_count_memory(stream, &stream->own_memory, STREAM_MEMORY);
     http_await_body(stream, true);
     return stream;
 }
@@ -46,8 +38,8 @@ void http_stream_free(struct http_stream *stream) {
     stream->client->pages_open -= stream->is_page;
     list_remove(&stream->link);
     list_remove(&stream->timed_link);
-    count_memory(stream, &stream->own_memory, 0);
-    count_memory(stream, &stream->handler_memory, 0);
+    holder_assign(&stream->holder, NULL);
+    http_count_memory(stream, &stream->own_memory, 0);
     arena_deinit(&stream->arena);
     free(stream);
 }
@@ -108,7 +100,8 @@ void http_stream_add_header(struct http_stream *stream, struct bytes name, struc
         stream->method = text;
     }
     if (stream->arena.pieces)
-        count_memory(stream, &stream->own_memory, STREAM_SIZE + arena_allocated(&stream->arena));
+        http_count_memory(stream, &stream->own_memory,
+                          STREAM_MEMORY + arena_allocated(&stream->arena));
 }
 
 const char *http_request_header(const struct http_stream *stream, const char *name) {

@@ -6,6 +6,8 @@
 static void detach(struct http_stream *stream) {
     stream->events = NULL;
     stream->paused = false;
+    if (stream->handler_memory > 0)
+        http_set_held(stream, 0);
     list_remove(&stream->waiting_link);
 }
 

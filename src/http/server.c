@@ -6,20 +6,6 @@ static void on_incoming(struct port *port, enum port_admission admission) {
     http_client_accept(container_of(port, struct http_server, port), admission);
 }
 
-static void drop_largest_input(struct network *network) {
-    struct http_server *server = container_of(network, struct http_server, port.network);
-    struct http_client *largest = NULL;
-
-    for (struct list *link = server->clients.next; link != &server->clients; link = link->next) {
-        struct http_client *client = container_of(link, struct http_client, link);
-
-        if (!largest || client->connection.memory > largest->connection.memory)
-            largest = client;
-    }
-    if (largest)
-        http_client_drop(largest, "requests take too much memory, and this client has the most");
-}
-
 static void on_closed(struct port *port) {
     struct http_server *server = container_of(port, struct http_server, port);
     void (*closed)(void *data) = server->closed;
@@ -32,8 +18,7 @@ static void on_closed(struct port *port) {
 
 int http_server_open(struct http_server **ret, const struct http_server_options *options,
                      struct failure *failure) {
-    static const struct port_events events = {
-        .incoming = on_incoming, .overfull = drop_largest_input, .closed = on_closed};
+    static const struct port_events events = {.incoming = on_incoming, .closed = on_closed};
     _cleanup_free_ struct http_server *server = xcalloc(1, sizeof *server);
     int r = port_open(&server->port, options->loop, options->listen, &events, failure);
 

@@ -11,6 +11,7 @@
 
 #include "base/memory.h"
 
+struct account;
 struct connection;
 struct http_client; /* a connection */
 struct http_stream;
@@ -30,6 +31,9 @@ struct http_stream_events {
     void (*timed_out)(void *data);
     /* The server is draining, or no longer trusts the client: end an open-ended response. */
     void (*draining)(void *data);
+    /* Its account exceeds its share of memory: end the response, unless the request is being
+     * executed. Without this event, the server refuses the request. */
+    void (*evicted)(void *data);
     /* The client is gone or has cancelled the request, or the server is closing. */
     void (*aborted)(void *data);
 };
@@ -55,11 +59,21 @@ bool http_is_version_2(const struct http_stream *stream);
 void http_set_paused(struct http_stream *stream, bool paused);
 /* Lets the client send this many bytes without waiting for the server. */
 void http_expect(struct http_stream *stream, size_t size);
-/* Reports how much input the handler holds, for the server's memory limit. */
-void http_set_held(struct http_stream *stream, size_t size);
 /* While set, the client has HTTP_REQUEST_TIMEOUT_MS, plus time for what it sends. Initially set;
  * cleared by the end of the body. */
 void http_await_body(struct http_stream *stream, bool awaited);
+
+/* ---- memory ---- */
+
+#define HTTP_OUT_OF_MEMORY \
+    "This client's requests exceed their share of the node's memory; try again later."
+
+/* Reports how much the handler holds for the stream, until it gives the stream up. */
+void http_set_held(struct http_stream *stream, size_t size);
+/* Counts the stream for this name (see account_get()). The account lasts as long as the stream. */
+struct account *http_set_account(struct http_stream *stream, const char *name);
+/* Whether to refuse the request instead of executing it. */
+bool http_is_out_of_memory(const struct http_stream *stream);
 
 /* ---- the response ---- */
 

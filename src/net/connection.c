@@ -32,6 +32,8 @@ static void count_memory(struct connection *c) {
 
     c->network->held += memory - c->memory;
     c->memory = memory;
+    if (memory > c->owner_input || c->holder.bytes > 0)
+        holder_set(&c->holder, memory - c->owner_input);
 }
 
 void connection_set_owner_input(struct connection *c, size_t size) {
@@ -71,6 +73,8 @@ static void deliver(struct connection *c) {
         return;
     }
     frame_reader_keep(&c->reader);
+    if (c->reader.held.size > 0 && c->events->holds_input)
+        c->events->holds_input(c);
     count_memory(c);
 }
 
@@ -95,7 +99,7 @@ static void receive(struct connection *c, const uint8_t *data, size_t size) {
     else if (size > 0)
         c->events->frame(c, data, size);
     deliver(c);
-    if (c->network->held > c->network->held_max)
+    if (accounts_are_overfull(&c->network->accounts, c->network->held, c->network->held_max))
         c->network->overfull(c->network);
     if (result == SECURE_END)
         end(c, UV_EOF);
@@ -452,6 +456,7 @@ void connection_close(struct connection *c) {
     secure_close(c);
     send_queue_clear(&c->queue);
     drop_input(c);
+    holder_assign(&c->holder, NULL);
     count_unsent(c);
     uv_close((uv_handle_t *)&c->tcp, on_closed);
 }

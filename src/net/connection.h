@@ -16,6 +16,8 @@ struct connection;
 struct connection_events {
     /* A whole frame; valid during the call. */
     void (*frame)(struct connection *connection, const uint8_t *frame, size_t size);
+    /* Input remains in memory after a read. May be NULL. */
+    void (*holds_input)(struct connection *connection);
     /* A frame that is longer than allowed was announced. Nothing more is delivered. */
     void (*too_large)(struct connection *connection, size_t length);
     /* A frame is not what was sent. Nothing more is delivered. Only for FRAME_CHECKED. */
@@ -52,6 +54,7 @@ struct connection {
     struct turn_task task;
     struct deadline linger;
     size_t memory;                    /* of the reader, as counted in network->held */
+    struct holder holder;             /* that without owner_input, once it is assigned */
     size_t buffered;                  /* of the output, as counted in network->buffered */
     size_t owner_input, owner_output; /* bytes that the owner holds; part of those two */
     uint64_t received, sent;          /* bytes, ever */

@@ -1,6 +1,7 @@
 lib_net = static_library(
   'net',
   [
+    'accounts.c',
     'backpressure.c',
     'caller.c',
     'connection.c',

@@ -84,6 +84,7 @@ void deadline_stop(struct deadline *deadline) {
 
 void network_init(struct network *network, uv_loop_t *loop) {
     *network = (struct network){.loop = loop, .held_max = SIZE_MAX};
+    accounts_init(&network->accounts, loop);
     network->scratch = xmalloc(NETWORK_SCRATCH_SIZE);
     TAILQ_INIT(&network->tasks);
     LIST_INIT(&network->deadlines);

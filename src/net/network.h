@@ -14,6 +14,7 @@
 #include <sys/queue.h>
 #include <uv.h>
 
+#include "net/accounts.h"
 #include "net/secure.h"
 #include "net/send_queue.h"
 
@@ -52,10 +53,11 @@ struct network {
     struct handshakes handshakes;
     LIST_HEAD(, secure) to_recheck; /* see recheck.h */
     struct turn_task recheck_task;
-    /* Bytes of frames that are not complete yet, over all connections; above held_max overfull()
-     * has to drop some. */
+    /* Bytes of frames that are not complete yet, over all connections; overfull() has to drop some
+     * if accounts_are_overfull(). */
     size_t held;
     size_t held_max;
+    struct accounts accounts; /* the same by user; only ports use them */
     void (*overfull)(struct network *network);
     uint64_t received, sent; /* bytes, ever */
     size_t buffered;         /* bytes in the output buffers of all connections */

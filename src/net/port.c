@@ -8,17 +8,43 @@
 enum {
     /* More than the kernel queues for a listener; reached only if listener_shut() had no effect. */
     LAST_ACCEPTED_MAX = 1024,
-    TURNED_AWAY_SILENCE_MS = 60 * 1000, /* between two messages in the journal */
-    TURNED_AWAY_MAX = 256, /* connections above the limit that get time to read the reason */
+    SILENCE_MS = 60 * 1000, /* between two messages of a kind in the journal */
+    TURNED_AWAY_MAX = 256,  /* connections above the limit that get time to read the reason */
 };
+
+static bool may_log(const struct port *port, uint64_t *logged) {
+    uint64_t now = uv_now(port->network.loop);
+
+    if (*logged && now - *logged < SILENCE_MS)
+        return false;
+    *logged = now ? now : 1;
+    return true;
+}
+
+static void on_overfull(struct network *network) {
+    struct port *port = container_of(network, struct port, network);
+    char name[USER_NAME_MAX + 1];
+
+    if (accounts_evict(&network->accounts, network->held, network->held_max, name) &&
+        may_log(port, &port->eviction_logged))
+        journal(
+            LOG_WARNING,
+            "Refusing requests from %s on port %u: they exceed their share of the %zu bytes for "
+            "requests in memory.",
+            name, port->listener.port, network->held_max);
+}
+
+void port_count_input(struct port *port, struct connection *connection,
+                      bool (*evict)(struct holder *holder)) {
+    connection->holder.evict = evict;
+    holder_assign(&connection->holder, &port->network.accounts.unidentified);
+}
 
 static void log_turned_away(struct port *port) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_CLIENTS_TURNED_AWAY);
-    uint64_t now = uv_now(port->network.loop);
 
-    if (port->turned_away_logged && now - port->turned_away_logged < TURNED_AWAY_SILENCE_MS)
+    if (!may_log(port, &port->turned_away_logged))
         return;
-    port->turned_away_logged = now ? now : 1;
     journal_field(&event, "RAFTKV_CONNECTIONS=%zu", port->connections);
     journal_field(&event, "RAFTKV_PORT=%u", port->listener.port);
     journal_with(LOG_WARNING, event.fields,
@@ -58,7 +84,7 @@ int port_open(struct port *port, uv_loop_t *loop, const char *address,
     backpressure_init(&port->backpressure, &port->network, CLIENT_OUTPUT_TOTAL_MAX);
     secure_network_init(&port->network, CLIENT_HANDSHAKES_MAX);
     port->network.held_max = CLIENT_RECEIVE_MAX;
-    port->network.overfull = events->overfull;
+    port->network.overfull = on_overfull;
     listener_open(&port->listener, &port->network, &sockets, on_incoming);
     return 0;
 }

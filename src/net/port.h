@@ -18,7 +18,6 @@ struct port;
 struct port_events {
     /* Must accept the connection from port->listener, and call port_release() when it closes. */
     void (*incoming)(struct port *port, enum port_admission admission);
-    void (*overfull)(struct network *network); /* see struct network */
     /* After port_close(): the port may be freed. */
     void (*closed)(struct port *port);
 };
@@ -34,7 +33,7 @@ struct port {
 
     /* Private. */
     const struct port_events *events;
-    uint64_t turned_away_logged; /* on the loop's clock; 0: never */
+    uint64_t turned_away_logged, eviction_logged; /* on the loop's clock; 0: never */
     bool closing;
     struct turn_task last_look; /* for connections that the kernel has queued */
     unsigned last_looks;        /* since one came in */
@@ -44,6 +43,9 @@ struct port {
 /* For a zero-initialised port. Fails like listen_bind(), and then needs no port_close(). */
 int port_open(struct port *port, uv_loop_t *loop, const char *address,
               const struct port_events *events, struct failure *failure);
+/* Counts the input of a new connection. For `evict`, see struct holder. */
+void port_count_input(struct port *port, struct connection *connection,
+                      bool (*evict)(struct holder *holder));
 /* Also applies to open connections. Call it before the old credentials are freed. */
 void port_set_rules(struct port *port, const struct secure_rules *rules);
 void port_release(struct port *port, enum port_admission admission);

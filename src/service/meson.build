@@ -3,6 +3,7 @@ lib_service = static_library(
   [
     'auth/audit.c',
     'auth/auth.c',
+    'auth/callers.c',
     'auth/execute_access.c',
     'auth/passwords.c',
     'auth/rights.c',

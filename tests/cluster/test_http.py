@@ -2,6 +2,7 @@
 
 import json
 import re
+import select
 import socket
 import subprocess
 from contextlib import suppress
@@ -36,6 +37,10 @@ def refusal(connection):
     """The HTTP status and the gRPC code in the JSON body."""
     head, _, body = read_to_end(connection).partition(b"\r\n\r\n")
     return int(head.split()[1]), json.loads(body)["code"]
+
+
+def readable(connections):
+    return select.select(connections, [], [], 0)[0]
 
 
 def frames(connection):
@@ -264,8 +269,7 @@ def test_a_client_that_sends_without_reading_is_slowed_down(server):
 def test_incomplete_requests_take_bounded_memory():
     with Server(input_limit=MIB) as server:
         small = server.connect(post(b"echo")[:-1])
-        with pytest.raises(ConnectionError):
-            server.post("echo", " " * (2 * MIB))
+        assert server.post("echo", " " * (2 * MIB))[1]["code"] == 14
         client = Http2(server.connect())
         client.call("/test/echo")
         for _ in range(40):
@@ -273,6 +277,16 @@ def test_incomplete_requests_take_bounded_memory():
         assert client.wait(StreamReset).error_code == ErrorCodes.REFUSED_STREAM
         small.sendall(b"}" + LAST)
         assert statuses(small) == [200, 200]
+
+
+def test_calls_in_progress_are_not_evicted_but_hold_back_new_ones():
+    with Server(input_limit=MIB) as server:
+        connections = [server.connect(post(b"hold", b'{"key":"%s"}' % (b"A" * 60000))) for _ in range(40)]
+        wait_until("calls are refused", lambda: server.post("echo", {})[0] == 503)
+        wait_until("all have arrived", lambda: server.counts()["calls"] + len(readable(connections)) == 40)
+        held = server.counts()["calls"]
+        server.process.send_signal(SIGUSR1)
+        assert [connection.recv(12)[-3:] for connection in connections].count(b"200") == held < 30
 
 
 def test_draining_answers_what_has_started_and_refuses_the_rest(server):

@@ -1,5 +1,6 @@
 """gRPC and the JSON gateway, with the methods of rpc_server.c. Most take and return a KeyValue."""
 
+import gzip
 import http.client
 import json
 from signal import SIGUSR1
@@ -49,7 +50,7 @@ def nested(depth):
 def test_invalid_calls_cost_only_their_stream(server, client):
     for name, body, end, code in [
         ("nothing", framed(b""), False, 12),
-        ("echo", b"\1\0\0\0\1", False, 12),  # compressed
+        ("echo", b"\1\0\0\0\1", False, 12),  # compressed, without an encoding
         ("chat", b"\0" + (8 * MIB + 1).to_bytes(4, "big"), False, 8),
         ("echo", framed(b"") * 2, False, 13),
         ("echo", b"", True, 13),
@@ -60,6 +61,46 @@ def test_invalid_calls_cost_only_their_stream(server, client):
     ]:
         assert client.call(f"/test/{name}", body, end)["grpc-status"] == str(code), (name, body)
     assert server.counts()["calls"] == 0
+
+
+def compressed(data):
+    return b"\1" + framed(data)[1:]
+
+
+def test_requests_may_be_compressed_with_gzip(client):
+    def start(name, data, encoding="gzip"):
+        return client.start(f"/test/{name}", compressed(data), headers=[("grpc-encoding", encoding)])
+
+    message = field(VALUE, b"abc" * 1000)
+    packed, largest = gzip.compress(message), gzip.compress(field(VALUE, bytes(8 * MIB - 5)))
+    for name, plain in ("echo", message), ("chat", message), ("echo", b""):
+        assert body_of(client, start(name, gzip.compress(plain))) == framed(plain)
+    for name, data, code in [
+        ("metadata", largest, 0),
+        ("metadata", gzip.compress(field(VALUE, bytes(8 * MIB - 4))), 8),
+        ("chat", largest, 8),
+        ("echo", largest[:-4] + packed[-4:], 13),  # claims to be small
+        ("echo", packed[:-4] + largest[-4:], 13),
+        ("echo", packed[:-8] + bytes(4) + packed[-4:], 13),
+        ("echo", packed * 2, 13),
+        ("echo", b"", 13),
+    ]:
+        assert client.outcome(start(name, data))["grpc-status"] == str(code), (name, data[-8:])
+    refusal = client.outcome(start("echo", packed, "snappy"))
+    assert refusal["grpc-status"] == "12" and "gzip" in refusal["grpc-accept-encoding"]
+
+
+def test_large_requests_are_executed_in_turn(server, client):
+    body = compressed(gzip.compress(field(VALUE, bytes(8_000_000))))
+    streams = [client.start("/test/hold", body, headers=[("grpc-encoding", "gzip")]) for _ in range(5)]
+    assert client.call("/test/echo")["grpc-status"] == "0"
+    server.wait_for_calls(3)
+    client.h2.reset_stream(streams.pop())  # one that waits
+    client.h2.reset_stream(streams.pop(0))
+    client.call("/test/echo")
+    server.wait_for_calls(3)
+    server.process.send_signal(SIGUSR1)
+    assert [client.outcome(stream)["grpc-status"] for stream in streams] == ["0"] * 3
 
 
 def test_metadata_and_timeouts_reach_the_method(server, client):

@@ -100,9 +100,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         http_wake_streams(&client);
     }
     client.protocol->stop(&client);
+    account_unref(client.account);
     if (client.release)
         client.release(client.data);
     check(open_calls == 0 && network->held == 0 && list_empty(&client.server->timed));
+    check(network->accounts.unidentified.held == 0 && !network->accounts.by_name);
     check(client.connection.owner_output == 0 && client.complete_unsent == 0 &&
           client.pages_open == 0);
     connection_close(&client.connection);

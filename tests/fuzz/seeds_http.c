@@ -4,6 +4,9 @@
 
 #define LITERAL(text) text, sizeof(text) - 1
 #define TRANSACTION "\x0a\x07\x10\x02\x1a\x01k\x30\x05\x12\x04\x22\x02\x1a\x00"
+/* With gRPC's prefix, and in a stored block. */
+#define GZIP_TRANSACTION \
+    "\1\0\0\0\46\37\213\10\0\0\0\0\0\4\3\1\17\0\360\377" TRANSACTION "\366\64\171\45\17\0\0\0"
 
 enum { DATA = 0, HEADERS = 1, RST_STREAM = 3, SETTINGS = 4, END_STREAM = 1, END_HEADERS = 4 };
 
@@ -18,6 +21,7 @@ static void add_frame(struct buffer *to, uint8_t type, uint8_t flags, uint8_t st
 /* POST, http, an authority, the path, the content type and a timeout, in HPACK. */
 #define GRPC_HEADERS(path) \
     "\x83\x86\1\1t\4\2" path "\17\20\20application/grpc\0\14grpc-timeout\0025S"
+#define GZIP_HEADER "\0\15grpc-encoding\4gzip"
 
 static void http2(void) {
     _cleanup_(buffer_deinit) struct buffer seed = BUFFER_NULL;
@@ -29,6 +33,10 @@ static void http2(void) {
     add_frame(&seed, DATA, 0, 1, LITERAL("\0\0\0\0\17" TRANSACTION "\0\0\0\0\17" TRANSACTION));
     add_frame(&seed, DATA, END_STREAM, 3, LITERAL("\0\0\0\0\17" TRANSACTION));
     add_frame(&seed, HEADERS, END_HEADERS | END_STREAM, 5, LITERAL("\x82\x86\1\1t\4\6/p?a=b"));
+    add_frame(&seed, HEADERS, END_HEADERS, 7, LITERAL(GRPC_HEADERS("/u") GZIP_HEADER));
+    add_frame(&seed, DATA, END_STREAM, 7, LITERAL(GZIP_TRANSACTION));
+    add_frame(&seed, HEADERS, END_HEADERS, 9, LITERAL(GRPC_HEADERS("/b") GZIP_HEADER));
+    add_frame(&seed, DATA, 0, 9, LITERAL(GZIP_TRANSACTION GZIP_TRANSACTION));
     add_frame(&seed, RST_STREAM, 0, 1, LITERAL("\0\0\0\10"));
     write_with("http", LITERAL("\x11"), seed.data, seed.size);
 }

@@ -15,6 +15,7 @@
 #include "base/journal.h"
 #include "base/limits.h"
 #include "api/native/client_door_private.h"
+#include "service/auth/callers.h"
 #include "service/core/clients.h"
 #include "service/watch/watcher.h"
 #include "test_wire.h"
@@ -98,6 +99,11 @@ struct call *service_handle_for(struct service *service, Raftkv__V1__Request *re
         return NULL;
     }
     return take_request(service, request, caller->reply, caller->data);
+}
+
+const char *callers_account(const struct service *service, const struct asker *asker) {
+    (void)service;
+    return asker->user;
 }
 
 void service_client_open(struct service *service, struct service_client *client,
@@ -830,7 +836,7 @@ static void two_thousand_idle_connections_cost_little(void **state) {
         expect_answer(&wires[i], i);
         buffer_deinit(&wires[i].received);
     }
-    assert_true(memory_in_use() - before < COUNT * 1536);
+    assert_true(memory_in_use() - before < COUNT * 1664);
     expect_service(world);
     for (size_t i = 0; i < COUNT; i++)
         wire_close(&wires[i]);

@@ -2,6 +2,7 @@
 
 #include "api/etcd/admin/admin.h"
 #include "api/etcd/concurrency/concurrency.h"
+#include "api/etcd/core/call.h"
 #include "api/etcd/kv/kv.h"
 #include "api/etcd/lease/lease.h"
 #include "api/etcd/watch/watch.h"
@@ -22,6 +23,7 @@ struct etcd *etcd_new(uv_loop_t *loop, struct service *service, struct rpc_serve
     list_init(&etcd->tasks);
     open_timer(etcd, loop, &etcd->tick);
     open_timer(etcd, loop, &etcd->task_timer);
+    rpc_server_set_gate(rpc, &etcd_gate);
     etcd_add_kv(etcd, rpc);
     etcd_add_watch(etcd, rpc);
     etcd_add_lease(etcd, rpc);

@@ -6,22 +6,6 @@
 #include "metrics/statistics.h"
 #include "api/native/client_door_private.h"
 
-/* ---- limits of all sessions together ---- */
-
-/* Requests that do not arrive whole fill the memory: the one that takes most of it has to go. */
-static void drop_largest_input(struct network *network) {
-    struct client_sessions *sessions = container_of(network, struct client_sessions, port.network);
-    struct client_session *session, *largest = NULL;
-
-    LIST_FOREACH(session, &sessions->open, entry)
-    if (!largest || session->connection.memory > largest->connection.memory)
-        largest = session;
-    if (largest)
-        client_session_reject(largest, ERROR_BUSY,
-                              "Too many requests are being received at once; the last request on "
-                              "this connection had no effect.");
-}
-
 /* ---- connections ---- */
 
 static void turn_away(struct client_door *door, struct client_session *session) {
@@ -68,8 +52,7 @@ void client_door_set_limits(struct client_door *door, unsigned max_connections,
 
 int client_door_open(struct client_door **ret, const struct client_door_options *options,
                      struct failure *failure) {
-    static const struct port_events events = {
-        .incoming = on_incoming, .overfull = drop_largest_input, .closed = on_closed};
+    static const struct port_events events = {.incoming = on_incoming, .closed = on_closed};
     _cleanup_free_ struct client_door *door = xcalloc(1, sizeof *door);
     int r = port_open(&door->sessions.port, options->loop, options->listen, &events, failure);
 

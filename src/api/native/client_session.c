@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "base/without_const.h"
 #include "net/caller.h"
+#include "service/auth/callers.h"
 #include "service/watch/watcher.h"
 
 enum {
@@ -270,6 +271,32 @@ static void on_frame(struct connection *connection, const uint8_t *data, size_t 
         connection_pause(connection);
 }
 
+static void on_holds_input(struct connection *connection) {
+    struct client_session *session = container_of(connection, struct client_session, connection);
+    struct account *account;
+    const char *name;
+
+    if (!session->identified)
+        identify(session);
+    name = callers_account(session->sessions->service, &session->asker);
+    if (account_has_name(connection->holder.account, name))
+        return;
+    account = account_get(&connection->network->accounts, name);
+    holder_assign(&connection->holder, account);
+    account_unref(account);
+}
+
+static bool evict(struct holder *holder) {
+    struct client_session *session = container_of(holder, struct client_session, connection.holder);
+
+    if (session->ended)
+        return false;
+    client_session_reject(session, ERROR_BUSY,
+                          "Too many requests are being received at once; the last request on "
+                          "this connection had no effect.");
+    return true;
+}
+
 static void complain_of(struct client_session *session, const char *reason) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_CLIENT_REFUSED);
     char address[64];
@@ -352,6 +379,7 @@ static void on_closed(struct connection *connection) {
 
 static const struct connection_events events = {
     .frame = on_frame,
+    .holds_input = on_holds_input,
     .too_large = on_too_large,
     .refused = on_refused,
     .distrusted = on_distrusted,
@@ -373,6 +401,7 @@ struct client_session *client_session_accept(struct client_sessions *sessions,
     LIST_INSERT_HEAD(&sessions->open, session, entry);
     connection_init(&session->connection, &sessions->port.network, &events, FRAME_PLAIN,
                     CLIENT_FRAME_SIZE_MAX);
+    port_count_input(&sessions->port, &session->connection, evict);
     if (listener_accept(&sessions->port.listener, &session->connection.tcp) < 0 ||
         connection_start(&session->connection, CONNECTION_ACCEPTED, DEAD_AFTER_S) < 0)
         client_session_close(session);

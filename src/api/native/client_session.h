@@ -1,7 +1,6 @@
 /*
  * client_session: one connection of a client: requests come in, answers go out as they come. Of the
- * other sessions it knows only what all of them share; the door opens sessions and picks which have
- * to go (client_door.c).
+ * other sessions it knows only what all of them share; the door opens them (client_door.c).
  */
 #pragma once
 

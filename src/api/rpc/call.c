@@ -2,12 +2,10 @@
 #include "api/rpc/private.h"
 #include "base/check.h"
 
-enum { CALL_SIZE = 1024 }; /* with room for a small request */
-
 struct rpc_call *rpc_call_new(struct rpc_client *client, struct http_stream *stream,
                               const struct rpc_encoding *encoding, const struct rpc_method *method,
                               void *context) {
-    struct rpc_call *call = xmalloc(CALL_SIZE);
+    struct rpc_call *call = xmalloc(RPC_CALL_SIZE);
 
     *call = (struct rpc_call){.client = client,
                               .stream = stream,
@@ -15,11 +13,13 @@ struct rpc_call *rpc_call_new(struct rpc_client *client, struct http_stream *str
                               .method = method,
                               .context = context};
     list_init(&call->waiting_link);
-    arena_init(&call->arena, call->room, CALL_SIZE - sizeof *call);
+    list_init(&call->turn_link);
+    arena_init(&call->arena, call->room, RPC_CALL_SIZE - sizeof *call);
     return call;
 }
 
 void rpc_call_release(struct rpc_call *call) {
+    rpc_end_turn(call);
     call->stream = NULL;
     rpc_client_release(call);
     if (call->in_event)
@@ -39,6 +39,7 @@ void *rpc_context(const struct rpc_call *call) {
 
 void rpc_set_open_ended(struct rpc_call *call) {
     call->open_ended = true;
+    rpc_end_turn(call);
 }
 
 void rpc_set_data(struct rpc_call *call, void *data) {
@@ -97,14 +98,12 @@ void rpc_send(struct rpc_call *call, const ProtobufCMessage *message) {
 
 void rpc_reply(struct rpc_call *call, const ProtobufCMessage *message) {
     check(call->stream && !call->in_pieces);
-    http_set_held(call->stream, 0);
     call->encoding->reply(call, message);
     rpc_call_release(call);
 }
 
 void rpc_fail(struct rpc_call *call, enum rpc_code code, const char *text) {
     check(call->stream);
-    http_set_held(call->stream, 0);
     if (call->in_pieces)
         http_abort(call->stream);
     else

@@ -39,6 +39,10 @@ static void preview(struct rpc_call *call, struct bytes input, struct rpc_error 
                       RPC_JSON_SIZE_MAX);
 }
 
+static size_t measure(struct bytes input) {
+    return input.size;
+}
+
 static ProtobufCMessage *take(struct rpc_call *call, struct bytes *input, struct arena *arena,
                               struct rpc_error *error) {
     ProtobufCMessage *message = NULL;
@@ -156,6 +160,7 @@ static void end(struct rpc_call *call, enum rpc_code code, const char *text) {
 const struct rpc_encoding gateway_encoding = {
     .take = take,
     .preview = preview,
+    .measure = measure,
     .send = send_message,
     .reply = reply,
     .begin_pieces = begin_pieces,

@@ -3,12 +3,13 @@
 #include <endian.h>
 #include <errno.h>
 
+#include "api/rpc/gzip.h"
 #include "api/rpc/limits.h"
 #include "api/rpc/private.h"
 #include "base/check.h"
 #include "proto/encode.h"
 
-enum { PREFIX_SIZE = 5, STATUS_TEXT_MAX = 2048 };
+enum { PREFIX_SIZE = 5, COMPRESSED = 1, STATUS_TEXT_MAX = 2048 };
 
 uint64_t grpc_parse_timeout(const char *text) {
     static const char units[] = "HMSmun";
@@ -27,6 +28,10 @@ uint64_t grpc_parse_timeout(const char *text) {
 
 /* ---- requests ---- */
 
+static bool has_gzip(const struct rpc_call *call) {
+    return strcmp(rpc_metadata(call, "grpc-encoding") ?: "", "gzip") == 0;
+}
+
 /* Sets call->expected once the prefix is there and acceptable. */
 static void read_prefix(struct rpc_call *call, struct bytes input, struct rpc_error *error) {
     uint32_t size;
@@ -35,9 +40,10 @@ static void read_prefix(struct rpc_call *call, struct bytes input, struct rpc_er
         return;
     memcpy(&size, input.data + 1, sizeof size);
     size = be32toh(size);
-    if (input.data[0] != 0)
+    if (input.data[0] != 0 && (input.data[0] != COMPRESSED || !has_gzip(call)))
         rpc_error_set(error, RPC_UNIMPLEMENTED,
-                      "Compressed messages are not supported; disable compression in the client.");
+                      "A compressed message needs the header \"grpc-encoding: gzip\"; no other "
+                      "compression is supported.");
     else if (size > RPC_MESSAGE_SIZE_MAX) /* clients match this text */
         rpc_error_set(error, RPC_RESOURCE_EXHAUSTED,
                       "grpc: received message larger than max (%u vs. %d)", size,
@@ -52,6 +58,37 @@ static void preview(struct rpc_call *call, struct bytes input, struct rpc_error 
         rpc_error_set(error, RPC_INTERNAL, "This method takes exactly one request message.");
 }
 
+static size_t measure(struct bytes input) {
+    size_t inflated;
+
+    if (input.size < PREFIX_SIZE || input.data[0] != COMPRESSED)
+        return input.size;
+    inflated = gzip_inflated_size(input);
+    return inflated > input.size && inflated <= RPC_MESSAGE_SIZE_MAX ? inflated : input.size;
+}
+
+/* The requests of a stream do not wait for a turn, so they may only inflate to a small size. */
+static bool inflate_message(const struct rpc_call *call, struct bytes *message, struct arena *arena,
+                            struct rpc_error *error) {
+    int max = call->method->kind == RPC_BIDIRECTIONAL ? RPC_SMALL_SIZE_MAX : RPC_MESSAGE_SIZE_MAX;
+    size_t size = gzip_inflated_size(*message);
+    uint8_t *inflated;
+
+    if (size > (size_t)max) {
+        rpc_error_set(error, RPC_RESOURCE_EXHAUSTED,
+                      "grpc: received message after decompression larger than max (%zu vs. %d)",
+                      size, max);
+        return false;
+    }
+    inflated = arena_take(arena, size);
+    if (!gzip_inflate(*message, inflated)) {
+        rpc_error_set(error, RPC_INTERNAL, "The request is not a single valid gzip member.");
+        return false;
+    }
+    *message = (struct bytes){inflated, size};
+    return true;
+}
+
 static ProtobufCMessage *take(struct rpc_call *call, struct bytes *input, struct arena *arena,
                               struct rpc_error *error) {
     static const struct unpack_limits limits = {.size = RPC_MESSAGE_SIZE_MAX,
@@ -61,13 +98,17 @@ static ProtobufCMessage *take(struct rpc_call *call, struct bytes *input, struct
     ProtobufCMessage *message = NULL;
     struct bytes encoded;
     const char *reason;
+    bool is_compressed;
     int r;
 
     read_prefix(call, *input, error);
     if (call->expected == 0 || input->size < call->expected)
         return NULL;
+    is_compressed = input->data[0] == COMPRESSED;
     encoded = (struct bytes){input->data + PREFIX_SIZE, call->expected - PREFIX_SIZE};
     *input = (struct bytes){input->data + call->expected, input->size - call->expected};
+    if (is_compressed && !inflate_message(call, &encoded, arena, error))
+        return NULL;
     r = unpack_into((struct decode_memory){.arena = arena, .borrows = true}, call->method->request,
                     encoded, &limits, &message, &reason);
     if (r < 0)
@@ -138,7 +179,7 @@ static void send_status(struct http_stream *stream, bool responding, enum rpc_co
     char number[12], encoded[STATUS_TEXT_MAX];
     const struct http_field fields[] = {
         {"content-type", "application/grpc"},
-        {"grpc-accept-encoding", "identity"},
+        {"grpc-accept-encoding", "identity,gzip"},
         [FIRST_TRAILER] = {"grpc-status", number},
         {"grpc-message", encoded},
         {0},
@@ -170,6 +211,7 @@ static void reply(struct rpc_call *call, const ProtobufCMessage *message) {
 const struct rpc_encoding grpc_encoding = {
     .take = take,
     .preview = preview,
+    .measure = measure,
     .send = send_message,
     .reply = reply,
     .begin_pieces = begin_pieces,

@@ -21,14 +21,13 @@ struct rpc_client {
     void (*release)(void *data);
 };
 
-struct rpc_error {
-    enum rpc_code code;
-    char text[256];
-};
+enum { RPC_CALL_SIZE = 1024 }; /* with room for a small request */
 
 struct rpc_call {
     const struct rpc_method *method;
     const struct rpc_encoding *encoding;
+    const struct rpc_gate *gate; /* NULL once it has allowed uploads */
+    struct account *account;
     struct rpc_client *client;
     struct http_stream *stream; /* NULL once the call has ended */
     void *context, *data;
@@ -42,6 +41,8 @@ struct rpc_call {
     size_t expected; /* size of the next request, if it was announced */
     size_t reserved; /* its part of client->reserved */
     struct list waiting_link;
+    size_t turn_bytes;     /* that it waits to execute, or executes */
+    struct list turn_link; /* in account->waiting */
     bool input_ended, input_done, paused;
 
     bool responding, wants_room, in_pieces;
@@ -62,6 +63,8 @@ struct rpc_encoding {
                               struct rpc_error *error);
     /* Examines the only request of a call before all of it has arrived. */
     void (*preview)(struct rpc_call *call, struct bytes input, struct rpc_error *error);
+    /* The size of that request once all of it has arrived; if compressed, once inflated. */
+    size_t (*measure)(struct bytes input);
     void (*send)(struct rpc_call *call, const ProtobufCMessage *message);
     /* Sends the last message and ends the response. */
     void (*reply)(struct rpc_call *call, const ProtobufCMessage *message);
@@ -93,6 +96,11 @@ bool rpc_client_admit(struct rpc_call *call);
 /* client.c: the call's request is no longer held or expected. */
 void rpc_client_release(struct rpc_call *call);
 
+/* turns.c: whether a large request of this size may be executed now. If not, it is woken later. */
+bool rpc_take_turn(struct rpc_call *call, size_t size);
+/* turns.c: the call no longer needs its turn. Its stream must still exist. */
+void rpc_end_turn(struct rpc_call *call);
+
 /* call.c */
 struct rpc_call *rpc_call_new(struct rpc_client *client, struct http_stream *stream,
                               const struct rpc_encoding *encoding, const struct rpc_method *method,
@@ -101,4 +109,4 @@ struct rpc_call *rpc_call_new(struct rpc_client *client, struct http_stream *str
 void rpc_call_release(struct rpc_call *call);
 
 /* receive.c: starts to read the requests of a new call. */
-void rpc_call_start(struct rpc_call *call);
+void rpc_call_start(struct rpc_call *call, const struct rpc_gate *gate);

@@ -1,4 +1,7 @@
 /* Turns the events of an HTTP stream into the callbacks of a method. */
+#include <sys/param.h>
+
+#include "api/rpc/limits.h"
 #include "api/rpc/private.h"
 
 enum {
@@ -19,7 +22,8 @@ static struct rpc_call *enter(void *data) {
 static void leave(struct rpc_call *call) {
     call->in_event = false;
     if (call->stream)
-        http_set_held(call->stream, call->input.size + arena_allocated(&call->arena));
+        http_set_held(call->stream,
+                      RPC_CALL_SIZE + call->input.capacity + arena_allocated(&call->arena));
     else
         rpc_call_release(call);
 }
@@ -34,11 +38,32 @@ static void cancel(struct rpc_call *call, enum rpc_code code, const char *text) 
     rpc_fail(call, code, text);
 }
 
-static void await_input(struct rpc_call *call, bool held_back, bool is_due) {
-    bool paused = held_back || !rpc_client_admit(call);
+static bool may_send(struct rpc_call *call, size_t size, struct rpc_error *error) {
+    if (size <= RPC_SMALL_SIZE_MAX || !call->gate)
+        return true;
+    TAKE(call->gate)->check_upload(call, error);
+    return error->code == RPC_OK;
+}
 
+static void await_input(struct rpc_call *call, bool held_back, bool is_due,
+                        struct rpc_error *error) {
+    bool paused;
+
+    if (!may_send(call, MAX(call->expected, call->input.size), error))
+        return;
+    paused = held_back || !rpc_client_admit(call);
     http_set_paused(call->stream, paused);
     http_await_body(call->stream, is_due && !paused);
+}
+
+static bool may_execute(struct rpc_call *call, struct rpc_error *error) {
+    size_t size = call->encoding->measure(buffer_bytes(&call->input));
+
+    if (size > RPC_SMALL_SIZE_MAX)
+        return may_send(call, size, error) && rpc_take_turn(call, size);
+    if (http_is_out_of_memory(call->stream))
+        rpc_error_set(error, RPC_UNAVAILABLE, HTTP_OUT_OF_MEMORY);
+    return error->code == RPC_OK;
 }
 
 /* Waits for the end of the body, so that a request that is broken off has no effect. */
@@ -49,10 +74,14 @@ static void deliver_single(struct rpc_call *call, struct rpc_error *error) {
     if (!call->input_ended) {
         call->encoding->preview(call, input, error);
         if (error->code == RPC_OK)
-            await_input(call, false, true);
+            await_input(call, false, true, error);
         return;
     }
+    if (!may_execute(call, error))
+        return;
     request = call->encoding->take(call, &input, &call->arena, error);
+    if (rpc_is_json(call)) /* nothing points into it */
+        buffer_deinit(&call->input);
     if (request) {
         call->started = call->input_done = true;
         call->method->message(call, request);
@@ -95,7 +124,7 @@ static void deliver_stream(struct rpc_call *call, struct rpc_error *error) {
     else
         buffer_consume(&call->input, call->input.size - input.size);
     if (held_back || !call->input_ended) {
-        await_input(call, held_back, input.size > 0);
+        await_input(call, held_back, input.size > 0, error);
         return;
     }
     call->input_done = true;
@@ -121,9 +150,20 @@ static void deliver(struct rpc_call *call) {
 
 /* ---- events ---- */
 
+/* A large request gets its exact size in one step. Doubling would overshoot, and leave holes. */
+static void make_room(struct rpc_call *call, size_t needed) {
+    struct buffer *input = &call->input;
+
+    if (needed <= MAX(input->capacity, RPC_SMALL_SIZE_MAX) || needed > call->reserved)
+        return;
+    input->data = xrealloc(input->data, call->reserved);
+    input->capacity = call->reserved;
+}
+
 static void on_body(void *data, struct bytes piece) {
     struct rpc_call *call = enter(data);
 
+    make_room(call, call->input.size + piece.size);
     buffer_append(&call->input, piece.data, piece.size);
     deliver(call);
     leave(call);
@@ -153,32 +193,44 @@ static void on_timed_out(void *data) {
     cancel(data, RPC_DEADLINE_EXCEEDED, "context deadline exceeded");
 }
 
-static void on_draining(void *data) {
-    struct rpc_call *call = data;
-
+/* Ends a call that the client can safely repeat on another node. */
+static void turn_away(struct rpc_call *call, const char *text) {
     if (call->method->kind != RPC_UNARY || call->open_ended || !call->started)
-        cancel(call, RPC_UNAVAILABLE, "The node is closing this connection.");
+        cancel(call, RPC_UNAVAILABLE, text);
+}
+
+static void on_draining(void *data) {
+    turn_away(data, "The node is closing this connection.");
+}
+
+static void on_evicted(void *data) {
+    turn_away(data, HTTP_OUT_OF_MEMORY);
 }
 
 static void on_aborted(void *data) {
     struct rpc_call *call = data;
 
-    rpc_client_release(call); /* so that nothing wakes its stream any more */
+    /* So that nothing wakes its stream any more. */
+    rpc_client_release(call);
+    rpc_end_turn(call);
     notify_cancelled(call);
     rpc_call_release(call);
 }
 
-void rpc_call_start(struct rpc_call *call) {
+void rpc_call_start(struct rpc_call *call, const struct rpc_gate *gate) {
     static const struct http_stream_events events = {
         .body = on_body,
         .body_end = on_body_end,
         .ready = on_ready,
         .timed_out = on_timed_out,
         .draining = on_draining,
+        .evicted = on_evicted,
         .aborted = on_aborted,
     };
     const char *timeout = http_request_header(call->stream, "grpc-timeout");
 
+    call->gate = gate;
+    call->account = http_set_account(call->stream, gate ? gate->identify(call) : "");
     if (timeout) {
         call->timeout_ms = grpc_parse_timeout(timeout);
         if (call->timeout_ms == 0) {

@@ -1,7 +1,7 @@
 /*
  * api/rpc: remote procedure calls with protobuf messages, carried as gRPC or as JSON over HTTP. A
  * method is written once and works with both. This folder knows no particular method and never
- * submits a request. It may use base, proto, net, http, service and json-c.
+ * submits a request. It may use base, proto, net, http, service, json-c and zlib.
  *
  * A method may use a call until it ends it with rpc_reply(), rpc_finish() or rpc_fail(), or until
  * its cancelled() returns. Callbacks come from the loop, never from within these functions, so all
@@ -42,6 +42,11 @@ enum { RPC_JSON_PATHS_MAX = 2 };
 struct rpc_server;
 struct rpc_call;
 
+struct rpc_error {
+    enum rpc_code code;
+    char text[256];
+};
+
 struct rpc_method {
     const char *path;                           /* "/etcdserverpb.KV/Range" */
     const char *json_paths[RPC_JSON_PATHS_MAX]; /* "kv/range", under /v3/ and /v3beta/ */
@@ -65,6 +70,14 @@ struct rpc_method {
     void (*cancelled)(struct rpc_call *call);
 };
 
+/* How the server learns from the headers who calls. */
+struct rpc_gate {
+    /* Runs before any callback of the method. Returns a name for http_set_account(). */
+    const char *(*identify)(struct rpc_call *call);
+    /* Sets the error if the caller may send no request above RPC_SMALL_SIZE_MAX. */
+    void (*check_upload)(struct rpc_call *call, struct rpc_error *error);
+};
+
 /* ---- the server ---- */
 
 /* Becomes the fallback of `http`. `plain_passwords`: no asker counts as exposed. */
@@ -73,6 +86,8 @@ struct rpc_server *rpc_server_new(struct http_server *http, struct service *serv
 /* The table is static. Any other method is answered with Unimplemented, or 404. */
 void rpc_server_add(struct rpc_server *server, const struct rpc_method *methods, size_t count,
                     void *context);
+/* Static. Without one, all callers share an account. */
+void rpc_server_set_gate(struct rpc_server *server, const struct rpc_gate *gate);
 /* After http_server_close(). Takes NULL; returns NULL. */
 struct rpc_server *rpc_server_free(struct rpc_server *server);
 

@@ -14,6 +14,7 @@ struct routes {
 
 struct rpc_server {
     struct routes grpc, json;
+    const struct rpc_gate *gate;
     struct service *service;
     bool plain_passwords;
 };
@@ -104,7 +105,8 @@ static void on_request(void *data, struct http_stream *stream) {
         client =
             rpc_client_get(http_stream_client(stream), server->service, server->plain_passwords);
         rpc_call_start(rpc_call_new(client, stream, grpc ? &grpc_encoding : &gateway_encoding,
-                                    route->method, route->context));
+                                    route->method, route->context),
+                       server->gate);
     }
 }
 
@@ -126,6 +128,10 @@ void rpc_server_add(struct rpc_server *server, const struct rpc_method *methods,
         for (size_t i = 0; i < RPC_JSON_PATHS_MAX; i++)
             add_route(&server->json, (struct route){method->json_paths[i], method, context});
     }
+}
+
+void rpc_server_set_gate(struct rpc_server *server, const struct rpc_gate *gate) {
+    server->gate = gate;
 }
 
 struct rpc_server *rpc_server_free(struct rpc_server *server) {

@@ -1,9 +1,11 @@
 #include "api/etcd/core/call.h"
 
+#include <stdio.h>
 #include <strings.h>
 
 #include "base/check.h"
 #include "proto/requests.h"
+#include "service/auth/callers.h"
 #include "service/auth/ticket.h"
 #include "service/watch/watcher.h"
 
@@ -143,36 +145,47 @@ static const char *without_scheme(const char *token) {
     return token + strspn(token, " ");
 }
 
-static void identify(struct etcd_call *call) {
-    const char *token = rpc_metadata(call->rpc, "token");
+/* Creates the call, which holds nothing to release until etcd_call_open(). */
+static const char *identify(struct rpc_call *rpc) {
+    const char *token = rpc_metadata(rpc, "token") ?: rpc_metadata(rpc, "authorization");
+    struct etcd_call *call = arena_take(rpc_arena(rpc), sizeof *call);
 
-    if (!token)
-        token = rpc_metadata(call->rpc, "authorization");
-    call->has_token = token && token[0];
+    *call = (struct etcd_call){
+        .etcd = rpc_context(rpc),
+        .rpc = rpc,
+        .asker = *rpc_asker(rpc),
+        .has_token = token && token[0],
+        .header = ETCD__RESPONSE_HEADER__INIT,
+    };
     if (call->has_token)
         ticket_identify(call->etcd->service, without_scheme(token), &call->asker);
+    rpc_set_data(rpc, call);
+    return callers_account(call->etcd->service, &call->asker);
 }
+
+static void check_upload(struct rpc_call *rpc, struct rpc_error *error) {
+    const struct etcd_call *call = rpc_data(rpc);
+    struct etcd_status status;
+
+    if (!callers_refuse_upload(call->etcd->service, &call->asker))
+        return;
+    status = etcd_unauthenticated(&call->asker, call->has_token);
+    error->code = status.code;
+    snprintf(error->text, sizeof error->text, "%s", status.text);
+}
+
+const struct rpc_gate etcd_gate = {.identify = identify, .check_upload = check_upload};
 
 struct etcd_call *etcd_call_open(struct rpc_call *rpc) {
     const char *has_leader = rpc_metadata(rpc, "hasleader");
-    bool requires_leader = has_leader && strcmp(has_leader, "true") == 0;
-    struct etcd *etcd = rpc_context(rpc);
-    struct etcd_call *call;
+    struct etcd_call *call = rpc_data(rpc);
+    struct etcd *etcd = call->etcd;
 
-    if (requires_leader && service_position(etcd->service).leader == 0) {
+    call->requires_leader = has_leader && strcmp(has_leader, "true") == 0;
+    if (call->requires_leader && service_position(etcd->service).leader == 0) {
         rpc_fail(rpc, RPC_UNAVAILABLE, ETCD_NO_LEADER);
         return NULL;
     }
-    call = arena_take(rpc_arena(rpc), sizeof *call);
-    *call = (struct etcd_call){
-        .etcd = etcd,
-        .rpc = rpc,
-        .asker = *rpc_asker(rpc),
-        .requires_leader = requires_leader,
-        .header = ETCD__RESPONSE_HEADER__INIT,
-    };
-    identify(call);
-    rpc_set_data(rpc, call);
     list_append(&etcd->calls, &call->link);
     if (!uv_is_active((uv_handle_t *)&etcd->tick))
         uv_timer_start(&etcd->tick, on_tick, ETCD_TICK_MS, ETCD_TICK_MS);
@@ -197,7 +210,7 @@ void etcd_call_refuse(struct rpc_call *rpc, const ProtobufCMessage *request) {
 void etcd_call_writable(struct rpc_call *rpc) {
     struct etcd_call *call = rpc_data(rpc);
 
-    if (call && call->writable)
+    if (call->writable)
         call->writable(call);
 }
 

@@ -70,7 +70,9 @@ struct etcd_call {
         .detail = (text), .message = etcd_call_refuse,                                     \
     }
 
-/* The callbacks of these rows. */
+/* These rows need it. */
+extern const struct rpc_gate etcd_gate;
+/* Their callbacks. */
 void etcd_call_dispatch(struct rpc_call *rpc, const ProtobufCMessage *request);
 void etcd_call_refuse(struct rpc_call *rpc, const ProtobufCMessage *request);
 void etcd_call_writable(struct rpc_call *rpc);

@@ -34,8 +34,7 @@ static const struct etcd_status by_code[ERROR_CODE_COUNT] = {
     [ERROR_NOT_LEADER] = {RPC_UNAVAILABLE, "etcdserver: leader changed"},
     [ERROR_TIMEOUT] = {RPC_UNAVAILABLE, TIMED_OUT},
     [ERROR_TOO_LARGE] = {RPC_INVALID_ARGUMENT, "etcdserver: request is too large"},
-    /* No client retries etcd's "too many requests", and Go's recognizes that text under any code.
-     */
+    /* Clients do not retry etcd's "too many requests"; Go's knows that text under any code. */
     [ERROR_BUSY] = {RPC_UNAVAILABLE, NULL},
     [ERROR_NO_SPACE] = {RPC_RESOURCE_EXHAUSTED, "etcdserver: mvcc: database space exceeded"},
     [ERROR_COMPACTED] = {RPC_OUT_OF_RANGE, ETCD_COMPACTED},
@@ -46,7 +45,7 @@ static const struct etcd_status by_code[ERROR_CODE_COUNT] = {
     [ERROR_UNSUPPORTED] = {RPC_UNAVAILABLE, NULL}, /* until the last member is upgraded */
 };
 
-static struct etcd_status unauthenticated(const struct asker *asker, bool has_token) {
+struct etcd_status etcd_unauthenticated(const struct asker *asker, bool has_token) {
     if (has_token)
         return (struct etcd_status){RPC_UNAUTHENTICATED, "etcdserver: invalid auth token"};
     if (asker->user[0])
@@ -62,7 +61,7 @@ struct etcd_status etcd_status_of(const Raftkv__V1__Error *error, const struct a
     if (error->outcome_unknown)
         return etcd_outcome_unknown;
     if (code == ERROR_UNAUTHENTICATED)
-        return unauthenticated(asker, has_token);
+        return etcd_unauthenticated(asker, has_token);
     if (reason < sizeof by_reason / sizeof *by_reason && by_reason[reason].code != RPC_OK)
         status = by_reason[reason];
     else if (code < ERROR_CODE_COUNT && by_code[code].code != RPC_OK)

@@ -24,6 +24,9 @@ extern const struct etcd_status etcd_outcome_unknown;
 struct etcd_status etcd_status_of(const Raftkv__V1__Error *error, const struct asker *asker,
                                   bool has_token);
 
+/* For a caller who is no user. */
+struct etcd_status etcd_unauthenticated(const struct asker *asker, bool has_token);
+
 static inline bool etcd_error_is(const Raftkv__V1__Response *response, enum error_code code) {
     return response->error && (enum error_code)response->error->code == code;
 }

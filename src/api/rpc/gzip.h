@@ -1,0 +1,10 @@
+/* gzip (RFC 1952), for compressed gRPC requests. Data must have exactly one member. */
+#pragma once
+
+#include "base/memory.h"
+
+/* The size that the data claims to inflate to; 0 if it is too short to tell. */
+size_t gzip_inflated_size(struct bytes data);
+/* Inflates into gzip_inflated_size() bytes. Returns false if the data is damaged, or its claim is
+ * wrong. */
+bool gzip_inflate(struct bytes data, uint8_t *to);

@@ -1,0 +1,84 @@
+/*
+ * accounts: counts the input that one port holds in memory by user, and picks what has to go when
+ * there is too much. Each user is entitled to an equal share of the limit, and may use what the
+ * others leave. Callers who are no user have one account, with an eighth of the limit at most.
+ */
+#pragma once
+
+#include <stdint.h>
+#include <uv.h>
+
+#include "base/limits.h"
+#include "base/list.h"
+
+struct account {
+    char name[USER_NAME_MAX + 1]; /* first, so that a name can be looked up */
+    struct accounts *accounts;
+    struct list link;    /* in accounts->all */
+    struct list holders; /* each has a reference */
+    size_t held, references;
+
+    /* For the port's owner: bytes of requests that it executes, and requests that wait for them. */
+    size_t executing;
+    struct list waiting;
+};
+
+/* A connection or a stream. Embed it, zeroed, with `evict` set. */
+struct holder {
+    /* Refuses the input, so that its memory is freed soon. Returns false if that is not possible.
+     * May free any holder. */
+    bool (*evict)(struct holder *holder);
+    struct account *account; /* NULL: it is not counted */
+    struct list link;
+    size_t bytes;
+    uint64_t number; /* ascends with each holder_assign() */
+    uint64_t active; /* time of the last holder_set() */
+};
+
+struct accounts {
+    uv_loop_t *loop;
+    struct account anonymous;    /* callers who are no user */
+    struct account unidentified; /* input that does not tell its caller yet */
+    struct list all;
+    void *by_name; /* the others */
+    size_t count;
+    uint64_t assigned;
+    size_t growth; /* bytes added since accounts_evict() last ran */
+    size_t share;  /* what it allowed each account */
+};
+
+enum { HOLDER_STALLED_MS = 1000 };
+
+void accounts_init(struct accounts *accounts, uv_loop_t *loop);
+/* Returns a new reference to the account of this name, or for NULL to the anonymous one. */
+struct account *account_get(struct accounts *accounts, const char *name);
+/* Takes NULL; returns NULL. */
+struct account *account_unref(struct account *account);
+bool account_has_name(const struct account *account, const char *name);
+
+/* Moves the holder and its bytes to another account. Assign NULL before freeing it. */
+void holder_assign(struct holder *holder, struct account *account);
+void holder_set(struct holder *holder, size_t bytes);
+bool holder_is_stalled(const struct holder *holder);
+
+/* In the following, `held` is all input of the port, and `limit` its limit. */
+
+static inline size_t accounts_anonymous_limit(size_t limit) {
+    return limit / 8;
+}
+
+static inline bool accounts_are_overfull(const struct accounts *accounts, size_t held,
+                                         size_t limit) {
+    return held > limit || accounts->anonymous.held > accounts_anonymous_limit(limit);
+}
+
+/*
+ * Evicts holders of the accounts that exceed their share: first stalled uploads, then the largest,
+ * then the newest. Does nothing if little was added since the last time. Returns whether it has
+ * evicted any, and then the name of the first account.
+ */
+bool accounts_evict(struct accounts *accounts, size_t held, size_t limit,
+                    char ret_name[static USER_NAME_MAX + 1]);
+/* Whether evicting has not been enough, so that the account must start nothing that cannot be
+ * evicted. */
+bool account_is_exhausted(const struct account *account, size_t held, size_t limit);

@@ -1,0 +1,21 @@
+#include "service/auth/callers.h"
+
+#include "service/auth/audit.h"
+#include "service/auth/rights.h"
+#include "service/core/core.h"
+
+const char *callers_account(const struct service *service, const struct asker *asker) {
+    const struct kv_user *user;
+
+    if (kv_access_is_open(service->access))
+        return asker->address;
+    user = rights_find_user(service->access, asker);
+    return user ? user->stored->user->name : NULL;
+}
+
+bool callers_refuse_upload(struct service *service, const struct asker *asker) {
+    if (callers_account(service, asker) || !service->roles.known || service->seen.leader == 0)
+        return false;
+    audit_refusal(service, asker, "upload", ERROR_UNAUTHENTICATED);
+    return true;
+}

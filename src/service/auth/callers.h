@@ -1,0 +1,16 @@
+/* callers: what a port may know about a caller before the request has arrived. */
+#pragma once
+
+#include "service/service.h"
+
+/*
+ * The name under which a port counts the caller's input: the user's, or while everyone may do
+ * everything, the caller's address. NULL if the caller is no user. Valid until the service runs
+ * again.
+ */
+const char *callers_account(const struct service *service, const struct asker *asker);
+/*
+ * Whether to refuse a large request unread, because the caller is no user; that is then logged. A
+ * node whose roles may be out of date refuses nothing.
+ */
+bool callers_refuse_upload(struct service *service, const struct asker *asker);
