@@ -112,6 +112,10 @@ enum {
     /* What one user may have of a node's requests and watches (src/service/core/quotas.h) */
     USER_REQUESTS_MAX = REQUESTS_WAITING_MAX / 4,
     USER_REQUESTS_BYTES_MAX = REQUESTS_WAITING_BYTES_MAX / 4,
+    OVER_QUOTA_MAX = 50000, /* further requests, which wait for their user's quota */
+    OVER_QUOTA_BYTES_MAX = 128 * 1024 * 1024,
+    USER_OVER_QUOTA_MAX = OVER_QUOTA_MAX / 2,
+    USER_OVER_QUOTA_BYTES_MAX = OVER_QUOTA_BYTES_MAX / 2,
     USER_WATCHES_MAX = WATCHES_MAX / 4,
     USER_WATCH_KEYS_BYTES_MAX = WATCH_KEYS_BYTES_MAX / 4,
     PROPOSALS_IN_FLIGHT_MAX = 16384, /* entries proposed and not applied yet */

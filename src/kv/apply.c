@@ -77,11 +77,14 @@ static int apply_in_part(const struct writer *writer, const Raftkv__V1__Command 
     r = apply_body(writer, command, result);
     if (r == 0 && command->session && !session_can_remember(result))
         r = KV_LIMIT_SESSION_ANSWER;
+    if (writer->recorder->last.revision == writer->revision)
+        result->work += (writer->recorder->last.number + 1) * KV_KEY_WORK;
     state_end_part(state, r == 0);
     recorder_end_part(writer->recorder, r == 0);
     if (r != 0) {
         kv_result_deinit(result);
-        *result = (struct kv_result){.code = r > 0 ? r : 0, .revision = writer->revision};
+        *result = (struct kv_result){
+            .code = r > 0 ? r : 0, .revision = writer->revision, .work = result->work};
     }
     if (r == KV_NO_SUCH_KEY) {
         result->code = ERROR_NOT_FOUND;
@@ -192,6 +195,7 @@ void kv_result_deinit(struct kv_result *result) {
 static int apply_entry(struct writer *writer, const struct log_entry *entry,
                        struct kv_result *result) {
     *result = (struct kv_result){.code = ERROR_OK, .revision = writer->revision};
+    writer->result = result;
     switch (entry->type) {
     case ENTRY_COMMAND:
         return apply_command(writer, entry, result);
@@ -231,6 +235,8 @@ static int apply_entries(struct state *state, struct recorder *recorder, uint64_
         writer.revision = first_index + done;
         r = apply_entry(&writer, &entries[done], &results[done]);
         results[done].changed = recorder->last.revision == writer.revision;
+        if (results[done].work > KV_SLICE_WORK)
+            answered += results[done].work * KV_BYTES_PER_WORK;
         done++;
     } while (r >= 0 && done < count && state_weight(state) - weight + answered < weight_max);
     if (r >= 0)

@@ -48,6 +48,8 @@ struct kv_result {
     uint64_t granted_ttl_ms;
     uint64_t granted_to; /* `user` of that lease, as in Command */
     uint64_t ended_lease;
+    /* As in struct kv_slice, so it differs between members. 0 for a plain put or delete. */
+    uint64_t work;
     struct kv_access *access; /* users and roles as they are now; NULL: this changed none */
     uint64_t deleted;         /* how many keys the lease had that was to end, or a range */
     /* Of a delete of a range that the entry has begun, or gone on with: its revision. `deleted` is
@@ -75,7 +77,8 @@ int kv_apply(struct state *state, uint64_t first_index, const struct log_entry *
 
 /*
  * The same for as many of them, at least one, as add about `weight_max` to state_weight():
- * a few bytes that delete, replace or return a large value weigh as much as the value. What they
+ * a few bytes that delete, replace or return a large value weigh as much as the value, and an entry
+ * that scans many keys weighs by its work, so that reads can run in between. What they
  * change goes to *ret_changes too, unless that is NULL.
  */
 int kv_apply_some(struct state *state, uint64_t first_index, const struct log_entry *entries,

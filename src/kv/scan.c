@@ -1,13 +1,9 @@
 #include "kv/scan.h"
 
-#include <sys/param.h>
-
 #include "base/limits.h"
 #include "kv/deletes.h"
 #include "kv/history.h"
 #include "kv/keys.h"
-
-enum { BYTES_PER_WORK = 256, LOOKUP_WORK = 16 };
 
 struct kv_slice kv_slice_latest(struct state *state) {
     struct kv_slice slice = {.state = state, .latest = true, .work = UINT64_MAX};
@@ -43,10 +39,6 @@ uint64_t kv_generation(const struct state *state) {
     return state_installed_index(state);
 }
 
-static void spend(struct kv_slice *slice, uint64_t work) {
-    slice->work -= MIN(slice->work, work);
-}
-
 static int count_key(struct kv_slice *slice, size_t bytes) {
     if (!slice->limited)
         return 0;
@@ -63,7 +55,7 @@ int kv_lookup(struct kv_slice *slice, struct bytes key, bool headers_only,
     size_t bytes;
     int r = deletes_get(slice->state, &deletes);
 
-    spend(slice, LOOKUP_WORK);
+    kv_slice_spend(slice, KV_KEY_WORK);
     /* Revision 0 is the empty state here, but the latest one to the store. */
     if (r == 0 && slice->revision == 0)
         return ERROR_NOT_FOUND;
@@ -75,7 +67,7 @@ int kv_lookup(struct kv_slice *slice, struct bytes key, bool headers_only,
     if (deletes_find(deletes, key, record.modify_revision, slice->revision + 1))
         return ERROR_NOT_FOUND;
     bytes = key.size + (headers_only ? 0 : record.value_size);
-    spend(slice, bytes / BYTES_PER_WORK);
+    kv_slice_spend(slice, bytes / KV_BYTES_PER_WORK);
     *ret = record;
     return count_key(slice, bytes);
 }
@@ -143,7 +135,7 @@ int kv_scan(struct kv_slice *slice, struct kv_scan *scan, state_visit visit, voi
         return 0;
     r = scan_state(&walk, &rest) ?: walk.result;
     slice->work = budget.work;
-    spend(slice, LOOKUP_WORK);
+    kv_slice_spend(slice, KV_KEY_WORK);
     buffer_deinit(&scan->resume);
     scan->resume = budget.resume;
     return r == 0 && budget.exhausted ? KV_AGAIN : r;

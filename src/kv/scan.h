@@ -8,6 +8,12 @@
 #include "kv/range.h"
 #include "store/state/state.h"
 
+enum {
+    KV_BYTES_PER_WORK = 256,
+    KV_KEY_WORK = 16,     /* to look up or write one key */
+    KV_SLICE_WORK = 4096, /* about a millisecond */
+};
+
 struct kv_slice {
     struct state *state;
     uint64_t revision;
@@ -21,6 +27,10 @@ struct kv_slice {
     bool limited;
     uint64_t keys, bytes;
 };
+
+static inline void kv_slice_spend(struct kv_slice *slice, uint64_t work) {
+    slice->work -= work < slice->work ? work : slice->work;
+}
 
 /* An unlimited slice at the applied index. */
 struct kv_slice kv_slice_latest(struct state *state);

@@ -11,7 +11,8 @@
 struct writer {
     struct state *state;
     struct recorder *recorder;
-    size_t *answered; /* transactions add the bytes of their results; may be NULL */
+    size_t *answered;         /* transactions add the bytes of their results; may be NULL */
+    struct kv_result *result; /* of the entry */
     uint64_t revision;
     uint64_t user; /* as in Command: whose leases he may use */
     /* The features and limits of protocol 5 apply. An older leader copies fields that it does not

@@ -156,6 +156,8 @@ const struct metric metric_registry[STATISTIC_COUNT] = {
     /* No metrics, which must not contain user names. */
     GAUGE(USER_REQUESTS, NONE, "users.*.requests", NULL, "The user's requests in flight", "user"),
     GAUGE(USER_BYTES, BYTES, "users.*.bytes", NULL, "Size of these requests", "user"),
+    GAUGE(USER_WAITING, NONE, "users.*.waiting", NULL,
+          "The user's requests that wait for the quota", "user"),
     GAUGE(USER_WATCHES, NONE, "users.*.watches", NULL, "Open watches of this user", "user"),
     COUNTER(USER_REFUSED, NONE, "users.*.refused", NULL,
             "Requests and watches refused because of the user's quota", "user"),

@@ -86,8 +86,9 @@ enum statistic {
 
     STATISTIC_USER_REQUESTS, /* by user */
     STATISTIC_USER_BYTES,    /* by user */
-    STATISTIC_USER_WATCHES,  /* by user */
-    STATISTIC_USER_REFUSED,  /* by user */
+    STATISTIC_USER_WAITING,
+    STATISTIC_USER_WATCHES, /* by user */
+    STATISTIC_USER_REFUSED, /* by user */
 
     STATISTIC_CLIENTS_CONNECTIONS,
     STATISTIC_CLIENTS_ACCEPTED,

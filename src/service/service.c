@@ -41,6 +41,8 @@ struct service *service_new(const struct service_options *options) {
     list_init(&service->reads_ready);
     list_init(&service->behind);
     long_reads_init(&service->long_reads, options->read_slice_work);
+    quotas_init(&service->quotas);
+    write_queue_init(&service->write_queue);
     flow_control_init(&service->flow_control);
     forward_answers_init(&service->forward_answers);
     stats_init(service);
@@ -48,6 +50,7 @@ struct service *service_new(const struct service_options *options) {
     member_get_view(service->member, &service->seen);
     service->seen_configuration = member_configuration(service->member)->index;
     member_note_access(service->member, kv_access_version(service->access));
+    write_queue_follow(service);
     roles_init(service, options->leader_grace_ms);
     service->features = service_features;
     for (unsigned body = 0; body < REQUEST_BODY_LIMIT; body++)
@@ -74,7 +77,8 @@ struct service *service_free(struct service *service) {
     deadlines_deinit(&service->deadlines);
     operations_deinit(service);
     stats_deinit(service);
-    quotas_deinit(&service->quotas);
+    write_queue_deinit(&service->write_queue);
+    tenants_deinit(&service->tenants);
     kv_access_unref(service->access);
     free(service->forwards.places);
     free(service);
@@ -98,6 +102,7 @@ size_t service_drain(struct service *service) {
     size_t unfinished;
 
     service->draining = true;
+    service->quotas.has_room |= service->quotas.waiting.count > 0;
     FEATURES_CALL(service, drain);
     while ((call = find_unawaited(service)))
         call_abort(call);
@@ -111,6 +116,8 @@ uint64_t service_next_deadline(const struct service *service) {
     const struct deadline *first = deadlines_first(&service->deadlines);
     uint64_t next = first ? first->time : UINT64_MAX;
 
+    if (service->quotas.has_room)
+        return service->host->now(service->host);
     if (service->retry_at < next)
         next = service->retry_at;
     if (roles_deadline(service) < next)
@@ -166,6 +173,7 @@ void service_member_changed(struct service *service) {
         return;
     }
     service->seen_configuration = configuration;
+    write_queue_follow(service);
     FEATURES_CALL(service, view_changed);
     service_notice_at(service, now);
     route_waiting(service);

@@ -98,7 +98,9 @@ static void look_at_runs(const struct machine *machine, const struct node *node)
 static void look_at_service(const struct machine *machine, const struct service *service) {
     within(machine, "requests", service->count, REQUESTS_WAITING_MAX);
     within(machine, "bytes of requests", service->bytes, REQUESTS_WAITING_BYTES_MAX);
-    within(machine, "deadlines", service->deadlines.count, service->count);
+    within(machine, "deadlines", service->deadlines.count,
+           service->count + service->quotas.waiting.count);
+    within(machine, "requests above a quota", service->quotas.waiting.count, OVER_QUOTA_MAX);
     within(machine, "questions about the status of all", service->cluster->collections,
            CLUSTER_STATUS_MAX);
 }

@@ -8,6 +8,7 @@
 #include "answers.h"
 #include "base/check.h"
 #include "base/memory.h"
+#include "bursts.h"
 #include "model_history.h"
 #include "node/node.h"
 #include "oracle.h"
@@ -42,6 +43,7 @@ struct request {
     struct client *client;
     struct machine *machine;
     struct asker asker;
+    struct service_client *connection; /* may be NULL */
     uint64_t number;
     Raftkv__V1__Request *message;
     bool writes;
@@ -388,6 +390,7 @@ static void hand_in(struct request *request) {
     service_handle_for(service_of(request), requests_copy(request->message),
                        &(struct service_caller){.door = "",
                                                 .asker = request->asker,
+                                                .client = request->connection,
                                                 .holds_revision = request->holds_revision,
                                                 .flow = &request->flow,
                                                 .reply = answered,
@@ -431,27 +434,45 @@ static struct request *new_request(struct machine *machine, struct client *clien
     return request;
 }
 
-static void ask(struct machine *machine, Raftkv__V1__Request *message, uint64_t timeout,
-                bool holds_revision, service_reply told, void *data) {
+static struct request *new_question(struct machine *machine, Raftkv__V1__Request *message,
+                                    uint64_t timeout, service_reply told, void *data) {
     struct request *request;
 
     message->id = ++all.operations;
     request = new_request(machine, NULL, message, timeout);
-    request->holds_revision = holds_revision;
     request->told = told;
     request->data = data;
+    return request;
+}
+
+static void ask(struct request *request) {
+    struct machine *machine = request->machine;
+
     hand_in(request);
     machine_turn(machine);
 }
 
 void clients_ask(struct machine *machine, Raftkv__V1__Request *message, uint64_t timeout,
                  void (*told)(void *data, const Raftkv__V1__Response *response), void *data) {
-    ask(machine, message, timeout, false, told, data);
+    ask(new_question(machine, message, timeout, told, data));
 }
 
 void clients_ask_held(struct machine *machine, Raftkv__V1__Request *message, uint64_t timeout,
                       void (*told)(void *data, const Raftkv__V1__Response *response), void *data) {
-    ask(machine, message, timeout, true, told, data);
+    struct request *request = new_question(machine, message, timeout, told, data);
+
+    request->holds_revision = true;
+    ask(request);
+}
+
+void clients_ask_on(struct machine *machine, struct service_client *connection,
+                    const struct asker *asker, Raftkv__V1__Request *message, uint64_t timeout,
+                    service_reply told, void *data) {
+    struct request *request = new_question(machine, message, timeout, told, data);
+
+    request->connection = connection;
+    request->asker = *asker;
+    hand_in(request);
 }
 
 static Raftkv__V1__Request *draw_message(struct client *client) {
@@ -599,7 +620,7 @@ void clients_check(void) {
         if (left->message && requests_writes(left->message) && !left->answer)
             give_up(left->message, left->begun);
     }
-    explained = figures->acknowledged + figures->conditions + figures->unknown;
+    explained = figures->acknowledged + figures->conditions + figures->unknown + bursts_writes();
     history_check();
     must(model_commands() <= explained,
          "the log has %" PRIu64 " commands, but only %" PRIu64

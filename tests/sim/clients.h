@@ -7,6 +7,7 @@
 
 #include "machine.h"
 #include "requests.h"
+#include "service/service.h"
 
 struct clients_options {
     unsigned count;
@@ -25,6 +26,10 @@ void clients_ask(struct machine *machine, Raftkv__V1__Request *message, uint64_t
 /* The same for a read of a revision that the caller holds (service_hold_revision()). */
 void clients_ask_held(struct machine *machine, Raftkv__V1__Request *message, uint64_t timeout,
                       void (*told)(void *data, const Raftkv__V1__Response *response), void *data);
+/* The same on a connection, and as the asker. Follow it with machine_turn(). */
+void clients_ask_on(struct machine *machine, struct service_client *connection,
+                    const struct asker *asker, Raftkv__V1__Request *message, uint64_t timeout,
+                    service_reply told, void *data);
 /* The machine has died, and with it the answers to what it was asked. */
 void clients_lose(struct machine *machine);
 /* The machine is paused: some requests wait for it, and are what it sees first when it goes on. */

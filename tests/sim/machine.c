@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "admin.h"
+#include "bursts.h"
 #include "clients.h"
 #include "copies.h"
 #include "faults.h"
@@ -358,6 +359,7 @@ static void bury(struct machine *machine) {
     admin_lose(machine);
     scrapes_lose(machine);
     holds_lose(machine);
+    bursts_lose(machine);
     faults->log_full = faults->state_full = false;
     network_fail_askings(machine);
     drain(machine);

@@ -3,6 +3,7 @@ sim_rooms = files(
   'admin.c',
   'answers.c',
   'bounds.c',
+  'bursts.c',
   'calls.c',
   'clients.c',
   'copies.c',
@@ -94,6 +95,7 @@ foreach name : [
   'watch_progress',
   'watches',
   'write',
+  'write_queue',
 ]
   defect_sources += files('defects/@0@.c'.format(name))
 endforeach
@@ -160,6 +162,7 @@ foreach defect, how : {
   'transaction-in-part': ['30'],
   'slice-reads-latest': ['100'],
   'hold-ignored': ['200'],
+  'writes-in-order-of-arrival': ['100'],
   'nested-compare-after-writes': ['30'],
   'range-end-included': ['30'],
   'write-deferred-like-a-read': ['30'],

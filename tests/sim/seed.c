@@ -9,6 +9,7 @@
 
 #include "admin.h"
 #include "base/journal.h"
+#include "bursts.h"
 #include "clients.h"
 #include "copies.h"
 #include "faults.h"
@@ -204,6 +205,7 @@ static void converge(void) {
     verifier_stop();
     holds_stop();
     rot_stop();
+    bursts_stop();
     must(settle_members(limit), "members can't be changed after all faults have stopped");
     clients_stop();
     must(run_while(clients_busy, limit), "requests stay without an answer");
@@ -211,6 +213,7 @@ static void converge(void) {
     must(run_while(verifier_urls_missing, limit), "a member does not publish its etcd URL");
     must(run_while(disagree, limit), "the nodes do not come to the same state");
     must(run_while(holds_remain, limit), "a revision stays pinned after all reads have ended");
+    must(run_while(bursts_leave_work, limit), "a leader still counts writes that have ended");
     watchers_stop();
     must(run_while(watchers_behind, limit), "a watch is not sent the last changes");
     clients_check();
@@ -283,6 +286,7 @@ void seed_run(uint64_t seed, unsigned seconds, bool trace, struct figures *ret) 
     begin();
     rights_start(seed);
     holds_start(seed);
+    bursts_start(seed);
     run_until(world_now() + seconds * (uint64_t)SECOND);
     converge();
     gather(ret);

@@ -331,7 +331,7 @@ service_world = static_library(
   dependencies: [dep_proto, cmocka],
   include_directories: includes,
 )
-foreach name : ['service_validate', 'service_flow', 'service_forward', 'service_execute', 'service_cluster', 'service_life', 'service_backups', 'service_inspect', 'service_joins', 'service_leases', 'service_monitor', 'service_office', 'service_operations', 'service_range_deletes', 'service_read_index', 'service_sessions', 'service_slices', 'service_stats', 'service_transactions']
+foreach name : ['service_validate', 'service_flow', 'service_forward', 'service_execute', 'service_fairness', 'service_cluster', 'service_life', 'service_backups', 'service_inspect', 'service_joins', 'service_leases', 'service_monitor', 'service_office', 'service_operations', 'service_range_deletes', 'service_read_index', 'service_sessions', 'service_slices', 'service_stats', 'service_transactions']
   test(
     name,
     executable(

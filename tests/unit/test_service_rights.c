@@ -922,6 +922,22 @@ static void a_token_does_not_wait_for_a_full_queue_of_passwords(void **state) {
     end_logins(callers, COUNT + 1);
 }
 
+static void a_flood_of_logins_does_not_keep_another_user_out(void **state) {
+    enum { COUNT = PASSWORDS_WAITING_MAX + 1 };
+    struct caller callers[COUNT + 1] = {0};
+
+    (void)state;
+    start_logins(callers, COUNT);
+    run_jobs();
+    ask_as(&callers[COUNT], &(struct asker){0}, make_request("authenticate user=v password=p"));
+    let_read();
+    for (size_t i = 0; i < 3; i++)
+        run_jobs();
+    assert_error(&callers[COUNT], ERROR_INTERNAL); /* it had its turn, but hashing is skipped */
+    assert_int_equal(callers[COUNT / 2].answers, 0);
+    end_logins(callers, COUNT + 1);
+}
+
 /* ---- a node that does not know the roles ---- */
 
 static void announce_roles(uint64_t revision) {
@@ -1034,14 +1050,54 @@ static void a_user_with_too_many_requests_leaves_room_for_the_others(void **stat
     (void)state;
     have_users(10, "writes-a", WRITER);
     for (int round = 0; round < 2; round++) {
-        assert_int_equal(put_many(WRITER, USER_REQUESTS_MAX + 7, 1), 7);
+        assert_int_equal(put_many(WRITER, USER_REQUESTS_MAX + USER_OVER_QUOTA_MAX + 7, 1), 7);
         assert_int_equal(
-            put_many(ADMINISTRATOR, USER_REQUESTS_BYTES_MAX / VALUE_SIZE_MAX, VALUE_SIZE_MAX), 1);
+            put_many(ADMINISTRATOR,
+                     (USER_REQUESTS_BYTES_MAX + USER_OVER_QUOTA_BYTES_MAX) / VALUE_SIZE_MAX,
+                     VALUE_SIZE_MAX),
+            2);
+        assert_int_equal(put_many(0, USER_REQUESTS_MAX + 1, 1), 1);
         assert_int_equal(put_many(READER, 1, 1), 0);
         world.now += REQUEST_TIMEOUT_DEFAULT_MS;
         service_tick(world.service);
         service_flush(world.service);
     }
+}
+
+static void a_request_above_the_quota_waits_for_an_earlier_one(void **state) {
+    const struct asker reader = {.account = READER};
+    struct caller *callers = xcalloc(USER_REQUESTS_MAX + 3, sizeof *callers);
+    struct caller *extra = callers + USER_REQUESTS_MAX;
+
+    (void)state;
+    have_users(10, "writes-a", WRITER);
+    become_leader();
+    for (size_t i = 0; i < USER_REQUESTS_MAX; i++)
+        ask_as(&callers[i], &reader, make_request("get key=a/x stale=1 min_revision=999"));
+    for (size_t i = 0; i < 2; i++) {
+        Raftkv__V1__Request *request = make_request("get key=a/x stale=1");
+
+        request->timeout_ms = i == 0 ? 100 : 0;
+        ask_as(&extra[i], &reader, request);
+    }
+    run_jobs();
+    pass(100);
+    assert_error(&extra[0], ERROR_BUSY);
+    assert_int_equal(extra[1].answers, 0);
+    service_cancel(world.service, callers[0].call);
+    pass(0);
+    run_jobs();
+    assert_body(&extra[1], RAFTKV__V1__RESPONSE__BODY_GET);
+
+    ask_as(&callers[0], &reader, make_request("get key=a/x stale=1 min_revision=999"));
+    ask_as(&extra[2], &reader, make_request("get key=a/x stale=1"));
+    service_drain(world.service);
+    pass(0);
+    assert_error(&extra[2], ERROR_UNAVAILABLE);
+    world.service = service_free(world.service);
+    for (size_t i = 0; i < USER_REQUESTS_MAX + 3; i++)
+        caller_clear(&callers[i]);
+    free(callers);
 }
 
 static void without_roles_there_are_no_quotas(void **state) {
@@ -1104,12 +1160,14 @@ int main(void) {
         IN_A_WORLD(a_new_password_is_forwarded_as_its_hash),
         IN_A_WORLD(a_password_to_check_is_not_forwarded),
         IN_A_WORLD(abandoned_logins_are_not_hashed),
+        IN_A_WORLD(a_flood_of_logins_does_not_keep_another_user_out),
         IN_A_WORLD(after_a_wasted_hash_the_newest_logins_go_first_for_a_while),
         IN_A_WORLD(a_token_does_not_wait_for_a_full_queue_of_passwords),
         IN_A_WORLD(a_node_fails_closed_while_it_joins_replays_or_installs),
         IN_A_WORLD(a_stale_read_waits_for_the_announced_roles),
         IN_A_WORLD(a_watch_waits_for_the_announced_roles_for_a_limited_time),
         IN_A_WORLD(a_user_with_too_many_requests_leaves_room_for_the_others),
+        IN_A_WORLD(a_request_above_the_quota_waits_for_an_earlier_one),
         IN_A_WORLD(without_roles_there_are_no_quotas),
         IN_A_WORLD(the_watches_of_a_user_count_over_all_connections),
     };

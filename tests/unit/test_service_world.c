@@ -363,7 +363,15 @@ int kv_get_access(struct state *state, struct kv_access **ret) {
 }
 
 int kv_scan(struct kv_slice *slice, struct kv_scan *scan, state_visit visit, void *data) {
-    (void)slice, (void)scan, (void)visit, (void)data;
+    (void)scan, (void)visit, (void)data;
+    kv_slice_spend(slice, world.scan_work);
+    return 0;
+}
+
+int kv_lookup(struct kv_slice *slice, struct bytes key, bool headers_only,
+              struct state_record *ret) {
+    (void)slice, (void)key, (void)headers_only;
+    *ret = (struct state_record){.value_size = world.value_size};
     return 0;
 }
 

@@ -64,6 +64,7 @@ struct world {
     size_t value_size;
     int read_error;
     bool list_unfinished; /* kv_list() asks for another slice */
+    uint64_t scan_work;   /* that kv_scan() spends */
     uint64_t pinned, generation;
     uint32_t response_limit;       /* of the last transaction */
     struct kv_list_options listed; /* of the last kv_list() */

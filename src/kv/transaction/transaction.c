@@ -121,6 +121,7 @@ int transaction_run(const struct writer *writer, const Raftkv__V1__TransactionRe
     };
     int r = run_slice(&run, request);
 
+    writer->result->work += UINT64_MAX - slice.work;
     if (writer->answered)
         *writer->answered += transaction.bytes;
     if (r == 0)

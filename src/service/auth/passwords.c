@@ -27,6 +27,7 @@ struct password_job {
     struct job job;
     struct list link;  /* in password_queue.waiting */
     struct call *call; /* held */
+    uint64_t round;
     char password[PASSWORD_MAX + 1];
     uint8_t salt[SALT_SIZE], made[HASH_SIZE + TICKET_SECRET_SIZE], expected[HASH_SIZE];
     struct ticket_secret secret;
@@ -121,6 +122,8 @@ static void submit_next(struct service *service) {
         queue->newest_first--;
     element = queue->took_newest ? queue->waiting.previous : queue->waiting.next;
     list_remove(element);
+    if (!queue->took_newest)
+        queue->round = container_of(element, struct password_job, link)->round;
     queue->running = &container_of(element, struct password_job, link)->job;
     service->host->submit(service->host, LANE_PASSWORDS, queue->running);
 }
@@ -153,29 +156,62 @@ void password_queue_deinit(struct password_queue *queue) {
 
 static const struct stage stage_hashing = {.name = "hashing a password"};
 
+static const char *claimed_user(const struct call *call) {
+    return call->request->body_case == RAFTKV__V1__REQUEST__BODY_AUTHENTICATE
+               ? call->request->authenticate->user
+               : call->asker.user;
+}
+
+/* A round has one password of each user name and each connection, so that a flood from either does
+ * not keep others from logging in. */
+static uint64_t choose_round(const struct password_queue *queue, const struct call *call) {
+    for (struct list *link = queue->waiting.previous; link != &queue->waiting;
+         link = link->previous) {
+        const struct password_job *other = container_of(link, struct password_job, link);
+
+        if ((call->connection != 0 && call->connection == other->call->connection) ||
+            strcmp(claimed_user(call), claimed_user(other->call)) == 0)
+            return other->round + 1;
+    }
+    return queue->round;
+}
+
+/* If that overfills the queue, refuses the last job in it, which may be this one. */
+static void enqueue(struct service *service, struct password_job *work) {
+    struct password_queue *queue = &service->auth->passwords;
+    bool is_full = drop_abandoned(queue) >= PASSWORDS_WAITING_MAX;
+    struct list *later = queue->waiting.next;
+    struct password_job *last;
+
+    work->round = choose_round(queue, work->call);
+    while (later != &queue->waiting &&
+           container_of(later, struct password_job, link)->round <= work->round)
+        later = later->next;
+    list_append(later, &work->link);
+    if (!is_full)
+        return;
+    last = container_of(queue->waiting.previous, struct password_job, link);
+    list_remove(&last->link);
+    call_fail_with(last->call, ERROR_BUSY,
+                   "Member %s already has %d passwords waiting to be checked; try again later.",
+                   service->identity->name, PASSWORDS_WAITING_MAX);
+    job_free(last);
+}
+
 static void begin(struct call *call, const char *password, const struct password_job *like) {
     struct service *service = call->service;
-    struct password_queue *queue = &service->auth->passwords;
-    bool is_cheap = like->cost == COST_OF_TOKEN;
-    struct password_job *work;
+    struct password_job *work = xmemdup(like, sizeof *like);
 
-    if (!is_cheap && drop_abandoned(queue) >= PASSWORDS_WAITING_MAX) {
-        call_fail_with(call, ERROR_BUSY,
-                       "Member %s already has %d passwords waiting to be checked; try again later.",
-                       service->identity->name, PASSWORDS_WAITING_MAX);
-        return;
-    }
-    work = xmemdup(like, sizeof *like);
     work->job = (struct job){.run = run, .done = done};
     work->call = call;
     strcpy(work->password, password); /* validate_password() checks its limit */
     call->stage = &stage_hashing;
     call_hold(call);
-    if (is_cheap) {
+    if (work->cost == COST_OF_TOKEN) {
         service->host->submit(service->host, LANE_PASSWORDS, &work->job);
         return;
     }
-    list_append(&queue->waiting, &work->link);
+    enqueue(service, work);
     submit_next(service);
 }
 

@@ -17,7 +17,8 @@ struct ticket_secret;
 /* Passwords wait here rather than on the lane, so that abandoned ones can be dropped. Tokens skip
  * the queue, and so wait for one password at most. */
 struct password_queue {
-    struct list waiting;
+    struct list waiting;   /* sorted by round */
+    uint64_t round;        /* of the last job that was taken from the oldest end */
     struct job *running;   /* on the lane; NULL: none */
     bool took_newest;      /* it came from the newest end of the queue, ... */
     unsigned newest_first; /* ... and this many more will */

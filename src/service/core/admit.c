@@ -61,6 +61,22 @@ static void dispatch(struct call *call) {
         call_execute(call);
 }
 
+static void admit(struct call *call) {
+    if (!within_limits(call->service)) {
+        call_fail_with(call, ERROR_BUSY,
+                       "Too many requests are in flight on this node (the limit is %d requests or "
+                       "%d bytes); nothing happened.",
+                       REQUESTS_WAITING_MAX, REQUESTS_WAITING_BYTES_MAX);
+        return;
+    }
+    if (!begin_operation(call))
+        return;
+    if (call->kind->flags & REQUEST_OPERATION)
+        call->flow = NULL; /* an operation may outlive its caller */
+    if (!call->flow || !flow_control_delays(call))
+        dispatch(call);
+}
+
 static void begin(struct call *call) {
     struct service *service = call->service;
     struct failure failure;
@@ -89,27 +105,11 @@ static void begin(struct call *call) {
         call_refuse_stopping(call);
         return;
     }
-    if (!within_limits(service)) {
-        call_fail_with(call, ERROR_BUSY,
-                       "Too many requests are in flight on this node (the limit is %d requests or "
-                       "%d bytes); nothing happened.",
-                       REQUESTS_WAITING_MAX, REQUESTS_WAITING_BYTES_MAX);
-        return;
-    }
-    if (quota_charge(service, &call->asker, QUOTA_REQUESTS, call->bytes, &call->charge, &failure) !=
-        0) {
-        call_fail(call, &failure);
-        return;
-    }
     timeout = call->request->timeout_ms ? call->request->timeout_ms : REQUEST_TIMEOUT_DEFAULT_MS;
     call->deadline.time = call->begun + timeout;
     deadlines_add(&service->deadlines, &call->deadline);
-    if (!begin_operation(call))
-        return;
-    if (call->kind->flags & REQUEST_OPERATION)
-        call->flow = NULL; /* an operation may outlive its caller */
-    if (!call->flow || !flow_control_delays(call))
-        dispatch(call);
+    if (quota_admits(call))
+        admit(call);
 }
 
 static const struct stage stage_arrived = {
@@ -143,8 +143,11 @@ struct call *service_handle_for(struct service *service, Raftkv__V1__Request *re
     call->holds_revision = caller->holds_revision;
     call->progress = caller->progress;
     call->client = caller->client;
-    if (call->client)
+    call->unordered = call->flow && call->flow->unordered;
+    if (call->client) {
+        call->connection = call->client->id;
         client_count_request(call->client, &call->asker, call->begun);
+    }
     return start(call);
 }
 
@@ -164,7 +167,11 @@ void service_forward_request(struct service *service, uint64_t from,
 
 void service_flush(struct service *service) {
     forward_answers_flush(service);
+    if (service->quotas.has_room)
+        quotas_resume(service, admit);
     flow_control_resume(service, dispatch);
+    if (service->write_queue.count > 0)
+        write_queue_resume(service);
     read_index_flush(service);
     if (service->long_reads.holds_changed)
         read_submit(service);

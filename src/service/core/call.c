@@ -56,9 +56,10 @@ static void free_if_unused(struct call *call) {
     if (call->service) {
         call->service->count--;
         call->service->bytes -= call->bytes;
-        quota_release(&call->service->quotas, &call->charge);
         if (call->reserved > 0)
             flow_control_release_node(call);
+        quota_release(call->service, &call->charge);
+        tenant_release(&call->service->tenants, call->tenant);
     }
     free_request(call->request);
     free(call->profile);

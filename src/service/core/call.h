@@ -60,6 +60,12 @@ struct call {
     uint64_t begun_microseconds;
     size_t bytes; /* counted against REQUESTS_WAITING_BYTES_MAX */
     struct quota_charge charge;
+    struct tenant *tenant;   /* NULL until tenant_of_call(), unless it is a user */
+    uint64_t connection;     /* its ID on the node that received the request; 0: none */
+    bool unordered;          /* as in struct flow, on that node */
+    bool has_turn;           /* the write queue is routing it */
+    uint64_t work;           /* of a write; 0: it is light */
+    uint64_t work_term;      /* in which that was proposed */
     struct flow *flow;       /* may be NULL; not valid once the call has ended */
     size_t reserved;         /* bytes for its response, ... */
     uint64_t reserved_term;  /* ... and when they were reserved */

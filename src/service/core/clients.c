@@ -14,12 +14,14 @@ void service_client_open(struct service *service, struct service_client *client,
 
     *client = (struct service_client){
         .describe = describe, .latest = latest, .opened = now, .window = now};
+    client->id = ++service->tenants.last_connection;
     list_init(&client->leases);
     list_append(&service->clients, &client->link);
 }
 
 void service_client_close(struct service *service, struct service_client *client) {
     FEATURES_CALL(service, client_closed, client);
+    tenant_release(&service->tenants, TAKE(client->tenant));
     list_remove(&client->link);
 }
 

@@ -21,6 +21,8 @@ typedef void (*client_describe)(struct service_client *client, struct client_des
 /* Private to the service. */
 struct service_client {
     struct list link;
+    uint64_t id;
+    struct tenant *tenant; /* may be NULL */
     client_describe describe;
     struct asker *latest; /* may be NULL */
     uint64_t opened;      /* host time */

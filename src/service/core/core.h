@@ -14,6 +14,7 @@
 #include "service/core/long_reads.h"
 #include "service/core/read_index.h"
 #include "service/core/slow.h"
+#include "service/core/write_queue.h"
 
 struct service {
     struct host *host;
@@ -23,6 +24,7 @@ struct service {
     Raftkv__V1__StoredMembers *members; /* the same for kv/members.h; may be NULL */
     uint64_t compacted_revision;
     struct known_roles roles;
+    struct tenants tenants;
     struct quotas quotas;
     const struct identity *identity;
     const struct service_node *node;
@@ -44,7 +46,7 @@ struct service {
 
     unsigned replying;    /* reply callbacks on the stack */
     bool beginning;       /* calls in `arrived` are being begun */
-    size_t count;         /* calls in memory */
+    size_t count;         /* calls in memory, except those that wait for a quota */
     size_t bytes;         /* of their requests */
     size_t unanswered;    /* calls that have not ended */
     uint64_t complain_at; /* not before that about full queues */
@@ -64,10 +66,11 @@ struct service {
     struct index_questions index_questions;    /* for the next round, too */
     struct read_index_round *read_index_round; /* under way; NULL: none */
     struct index_asked index_asked;
-    struct list reads_ready;
+    struct list reads_ready; /* a rotation */
     struct list behind;
     struct long_reads long_reads;
     struct read_batch *read_batch; /* on the state lane; NULL: none */
+    struct write_queue write_queue;
 
     const struct feature *const *features; /* ends with NULL */
     const struct request_handler *handlers[REQUEST_BODY_LIMIT];

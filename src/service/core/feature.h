@@ -11,6 +11,8 @@
 struct look;
 struct reader;
 
+#define WORK_UNKNOWN UINT64_MAX
+
 /* What the caller must be, once roles exist. */
 enum request_needs {
     NEEDS_UNSAID,        /* a mistake: a test fails, and only administrators are allowed */
@@ -52,6 +54,14 @@ struct request_handler {
     enum request_needs (*needs_of)(const Raftkv__V1__Request *request);
     /* For NEEDS_KEYS: passes all that is read or written to look_at_key() or look_at_range(). */
     void (*keys)(struct look *look, const Raftkv__V1__Request *request);
+
+    /* ---- the work of a write, as in struct kv_slice; see write_queue.h ---- */
+
+    /* Apart from the request's size. WORK_UNKNOWN: it depends on stored data. */
+    uint64_t (*work)(const Raftkv__V1__Request *request);
+    /* For WORK_UNKNOWN, on the state lane: spends as much of the slice's work as applying would
+     * take. Returns 0, or anything else if it could not finish. */
+    int (*measure)(struct kv_slice *slice, const Raftkv__V1__Request *request);
 
     /* ---- execution ---- */
 

@@ -48,6 +48,13 @@ static uint32_t response_limit(const struct call *call) {
     return (uint32_t)limit;
 }
 
+/* The many connections of one user must not keep another user from starting. */
+static size_t node_limit(const struct call *call) {
+    if (call->charge.tenant && call->charge.tenant->reservations[kind_of(call)] == 0)
+        return NODE_RESERVED_MAX + FLOW_RESERVED_MAX;
+    return NODE_RESERVED_MAX;
+}
+
 static bool try_reserve(struct call *call) {
     struct flow_control *control = &call->service->flow_control;
     struct flow_queue *queue = queue_of(call);
@@ -56,7 +63,7 @@ static bool try_reserve(struct call *call) {
         control->term = call->service->seen.term;
         control->reserved[FLOW_READS] = control->reserved[FLOW_WRITES] = 0;
     }
-    if (control->reserved[kind_of(call)] >= NODE_RESERVED_MAX ||
+    if (control->reserved[kind_of(call)] >= node_limit(call) ||
         queue->reserved >= FLOW_RESERVED_MAX || !call->flow->has_room(call->flow))
         return false;
     call->response_limit = response_limit(call);
@@ -64,6 +71,8 @@ static bool try_reserve(struct call *call) {
     call->reserved_term = control->term;
     queue->reserved += call->reserved;
     control->reserved[kind_of(call)] += call->reserved;
+    if (call->charge.tenant)
+        call->charge.tenant->reservations[kind_of(call)]++;
     return true;
 }
 
@@ -76,6 +85,8 @@ void flow_control_release_node(struct call *call) {
 
     if (call->reserved_term == control->term)
         control->reserved[kind_of(call)] -= call->reserved;
+    if (call->charge.tenant && call->reserved > 0)
+        call->charge.tenant->reservations[kind_of(call)]--;
     call->reserved = 0;
 }
 
@@ -93,17 +104,25 @@ static void update_estimate(const struct call *call, size_t size) {
 
 /* ---- waiting ---- */
 
+static void stop_counting(struct call *call, bool was_backed_up) {
+    call->flow->waiting_bytes -= call->bytes;
+    if (was_backed_up && call->flow->resumed && !flow_is_backed_up(call->flow))
+        call->flow->resumed(call->flow);
+}
+
+void flow_control_release_request(struct call *call) {
+    stop_counting(call, flow_is_backed_up(call->flow));
+}
+
 static void leave_queue(struct call *call) {
     struct flow_queue *queue = queue_of(call);
     bool backed_up = flow_is_backed_up(call->flow);
 
     list_remove(&call->link);
     queue->count -= needs_reservation(call);
-    call->flow->waiting_bytes -= call->bytes;
     if (list_empty(&queue->calls))
         list_remove(&queue->link);
-    if (backed_up && call->flow->resumed && !flow_is_backed_up(call->flow))
-        call->flow->resumed(call->flow);
+    stop_counting(call, backed_up);
 }
 
 static void expire(struct call *call) {

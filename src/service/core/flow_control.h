@@ -24,6 +24,9 @@ bool flow_control_delays(struct call *call);
 /* Before the call is answered. True: drop the response; the call now waits to be executed again. */
 bool flow_control_defers(struct call *call, const Raftkv__V1__Response *response);
 
+/* For a call that was counted in its flow's waiting_bytes, and no longer waits. */
+void flow_control_release_request(struct call *call);
+
 /* For a call with a reservation. The flow's share is released when the call ends, the node's when
  * it is freed: a cancelled write still produces its result. */
 void flow_control_release_flow(struct call *call);

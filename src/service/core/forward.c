@@ -90,6 +90,8 @@ uint64_t forward_send(struct call *call, Raftkv__V1__Request *request, uint64_t 
     question.forward_id = id;
     question.request = request;
     question.response_limit = call->response_limit;
+    question.connection = call->connection;
+    question.unordered = call->unordered;
     raftkv__v1__asker__init(&asker);
     asker.user = call->asker.user;
     asker.account = call->asker.account;
@@ -431,6 +433,8 @@ struct call *forward_receive(struct service *service, uint64_t from,
     call->flow = &service->forward_answers.flow;
     call->from_forward_id = message->forward_id;
     call->response_limit = message->response_limit;
+    call->connection = message->connection;
+    call->unordered = message->unordered;
     call->asker = read_asker(message->asker);
     call->new_password = TAKE(message->new_password);
     return call;

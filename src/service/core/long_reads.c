@@ -7,13 +7,14 @@
 #include "service/core/read.h"
 
 enum {
-    SLICE_WORK = 4096, /* about a millisecond */
     /* Above this, the largest read runs until it finishes, and new ones keep no partial result. */
     HELD_BYTES_MAX = 16 * 1024 * 1024,
+    /* The same among the reads of one tenant, so that it cannot impose that on the others. */
+    TENANT_HELD_BYTES_MAX = HELD_BYTES_MAX / 2,
 };
 
 void long_reads_init(struct long_reads *reads, uint32_t slice_work) {
-    *reads = (struct long_reads){.slice_work = slice_work ?: SLICE_WORK};
+    *reads = (struct long_reads){.slice_work = slice_work ?: KV_SLICE_WORK};
     list_init(&reads->waiting);
     list_init(&reads->holds);
 }
@@ -52,19 +53,25 @@ void read_release(struct read *read) {
 void long_reads_add(struct long_reads *reads, const struct read *read, bool first) {
     size_t size = read->call->handler->reader->size;
     struct read *kept = xmalloc(sizeof *kept + size);
+    struct tenant *tenant = read->call->tenant;
+    bool is_full = reads->bytes > HELD_BYTES_MAX || tenant->long_read_bytes > TENANT_HELD_BYTES_MAX;
 
     *kept = *read;
     kept->data = memcpy(kept + 1, read->data, size);
-    if (!kept->started || (first && reads->bytes > HELD_BYTES_MAX)) {
+    if (!kept->started || (first && is_full)) {
         release_data(kept);
         *kept = (struct read){.call = read->call, .data = memset(kept + 1, 0, size)};
     }
+    if (tenant->long_read_turn == 0)
+        tenant->long_read_turn = ++reads->turns;
+    tenant->long_read_bytes += kept->bytes;
     reads->bytes += kept->bytes;
     list_append(&reads->waiting, &kept->link);
 }
 
 static void remove_read(struct long_reads *reads, struct read *read) {
     list_remove(&read->link);
+    read->call->tenant->long_read_bytes -= read->bytes;
     reads->bytes -= read->bytes;
 }
 
@@ -81,6 +88,18 @@ static void drop_ended(struct long_reads *reads) {
     }
 }
 
+/* Whether a read goes before one that has waited longer. */
+static bool overtakes(const struct long_reads *reads, const struct read *read,
+                      const struct read *older) {
+    const struct tenant *tenant = read->call->tenant;
+
+    if (reads->bytes > HELD_BYTES_MAX)
+        return read->bytes > older->bytes;
+    if (tenant != older->call->tenant)
+        return tenant->long_read_turn < older->call->tenant->long_read_turn;
+    return tenant->long_read_bytes > TENANT_HELD_BYTES_MAX && read->bytes > older->bytes;
+}
+
 struct read *long_reads_next(struct long_reads *reads, uint64_t *ret_pin) {
     struct read *chosen = NULL;
 
@@ -90,13 +109,15 @@ struct read *long_reads_next(struct long_reads *reads, uint64_t *ret_pin) {
     for (struct list *each = reads->waiting.next; each != &reads->waiting; each = each->next) {
         struct read *read = container_of(each, struct read, link);
 
-        if (!chosen || (reads->bytes > HELD_BYTES_MAX && read->bytes > chosen->bytes))
+        if (!chosen || overtakes(reads, read, chosen))
             chosen = read;
         if (read->started)
             *ret_pin = MIN(*ret_pin, read->slice.revision);
     }
-    if (chosen)
-        remove_read(reads, chosen);
+    if (!chosen)
+        return NULL;
+    remove_read(reads, chosen);
+    chosen->call->tenant->long_read_turn = ++reads->turns;
     return chosen;
 }
 

@@ -13,6 +13,7 @@ struct long_reads {
     struct list holds;  /* struct revision_hold */
     bool holds_changed; /* since the pin was last computed */
     size_t bytes;       /* of their partial results */
+    uint64_t turns;     /* the last long_read_turn that a tenant was given */
     uint64_t slice_work;
     uint64_t pinned; /* the revision that the last job has pinned; 0: none */
 };

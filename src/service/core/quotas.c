@@ -1,109 +1,214 @@
 #include "service/core/quotas.h"
 
 #include <search.h>
-#include <stdio.h>
-#include <string.h>
 
-#include "base/memory.h"
 #include "metrics/statistics.h"
 #include "service/core/core.h"
 
-#define NO_USER "(none)" /* no user can have this name */
-
-struct amount {
-    size_t count, bytes;
-};
-
-struct quota {
-    char name[USER_NAME_MAX + 1]; /* first, so that a name can be looked for */
-    struct amount used[QUOTA_KINDS];
-    uint64_t refused;
-};
-
 static const struct {
     const char *name;
-    struct amount limit;
+    struct quota_amount limit;
 } kinds[QUOTA_KINDS] = {
     [QUOTA_REQUESTS] = {"requests", {USER_REQUESTS_MAX, USER_REQUESTS_BYTES_MAX}},
+    [QUOTA_WAITING] = {"waiting requests", {USER_OVER_QUOTA_MAX, USER_OVER_QUOTA_BYTES_MAX}},
     [QUOTA_WATCHES] = {"watches", {USER_WATCHES_MAX, USER_WATCH_KEYS_BYTES_MAX}},
 };
 
-static int compare_names(const void *a, const void *b) {
-    return strcmp(a, b);
+void quotas_init(struct quotas *quotas) {
+    list_init(&quotas->over_quota);
 }
 
-static struct quota *find_or_add(struct quotas *quotas, const char *name) {
-    struct quota **found = tfind(name, &quotas->by_name, compare_names), *quota;
+/* ---- charges ---- */
 
-    if (found)
-        return *found;
-    quota = xcalloc(1, sizeof *quota);
-    snprintf(quota->name, sizeof quota->name, "%s", name);
-    if (!tsearch(quota, &quotas->by_name, compare_names))
-        abort(); /* no memory */
-    return quota;
+static bool fits(const struct tenant *tenant, enum quota_kind kind, size_t bytes) {
+    const struct quota_amount *used = &tenant->used[kind], *limit = &kinds[kind].limit;
+
+    return used->count < limit->count && used->bytes + bytes <= limit->bytes;
+}
+
+static struct quota_charge charge_to(struct tenant *tenant, enum quota_kind kind, size_t bytes) {
+    tenant->used[kind].count++;
+    tenant->used[kind].bytes += bytes;
+    tenant->references++;
+    return (struct quota_charge){tenant, kind, bytes};
+}
+
+/* A user who was refused stays in the statistics. */
+static void count_refusal(struct tenant *tenant) {
+    if (tenant->refused++ == 0)
+        tenant->references++;
+}
+
+static int refuse(const struct service *service, struct tenant *tenant, enum quota_kind kind,
+                  struct failure *failure) {
+    const struct quota_amount *used = &tenant->used[kind], *limit = &kinds[kind].limit;
+
+    count_refusal(tenant);
+    return failure_set(failure, ERROR_BUSY,
+                       "User %s has %zu %s (%zu bytes) open on member %s; the limit per user "
+                       "is %zu (%zu bytes). The request had no effect.",
+                       tenant->key.user, used->count, kinds[kind].name, used->bytes,
+                       service->identity->name, limit->count, limit->bytes);
 }
 
 int quota_charge(struct service *service, const struct asker *asker, enum quota_kind kind,
                  size_t bytes, struct quota_charge *ret, struct failure *failure) {
-    const struct amount *limit = &kinds[kind].limit;
-    const struct kv_user *user;
-    struct quota *quota;
-    struct amount *used;
+    struct tenant *tenant = tenant_of_user(service, asker);
+    int r = 0;
 
-    if (asker->machine || kv_access_is_open(service->access)) {
+    if (!tenant)
         *ret = (struct quota_charge){0};
+    else if (fits(tenant, kind, bytes))
+        *ret = charge_to(tenant, kind, bytes);
+    else
+        r = refuse(service, tenant, kind, failure);
+    tenant_release(&service->tenants, tenant);
+    return r;
+}
+
+void quota_release(struct service *service, const struct quota_charge *charge) {
+    struct tenant *tenant = charge->tenant;
+
+    if (!tenant)
+        return;
+    tenant->used[charge->kind].count--;
+    tenant->used[charge->kind].bytes -= charge->bytes;
+    service->quotas.has_room |= !list_empty(&tenant->over_quota.calls);
+    tenant_release(&service->tenants, tenant);
+}
+
+/* ---- calls above the quota ---- */
+
+static void stop_waiting(struct call *call) {
+    struct service *service = call->service;
+
+    rotation_remove(&call->tenant->over_quota, &call->link);
+    quota_release(service, &call->charge);
+    call->charge = (struct quota_charge){0};
+    service->quotas.waiting.count--;
+    service->quotas.waiting.bytes -= call->bytes;
+    service->count++;
+    service->bytes += call->bytes;
+    if (call->flow)
+        flow_control_release_request(call);
+}
+
+static void expire(struct call *call) {
+    unsigned long long allowed = call_time_allowed(call);
+
+    if (call->service->seen.leader == 0 && call->needs_leader) {
+        call_fail_with(call, ERROR_NO_LEADER,
+                       "No leader was available within %llu ms; the request had no effect.",
+                       allowed);
+        return;
+    }
+    count_refusal(call->tenant);
+    call_fail_with(call, ERROR_BUSY,
+                   "Earlier requests of user %s used up the quota on member %s for %llu ms; the "
+                   "request had no effect.",
+                   call->tenant->key.user, call->service->identity->name, allowed);
+}
+
+static const struct stage stage_over_quota = {
+    .name = "waiting for the user's quota",
+    .nothing_begun = true,
+    .leave = stop_waiting,
+    .expire = expire,
+};
+
+static void start_waiting(struct call *call) {
+    struct service *service = call->service;
+
+    call->stage = &stage_over_quota;
+    rotation_add(&service->quotas.over_quota, &call->tenant->over_quota, &call->link);
+    call->charge = charge_to(call->tenant, QUOTA_WAITING, call->bytes);
+    service->quotas.waiting.count++;
+    service->quotas.waiting.bytes += call->bytes;
+    service->count--;
+    service->bytes -= call->bytes;
+    if (call->flow)
+        call->flow->waiting_bytes += call->bytes;
+}
+
+/* Callers without a user must not take memory that is meant for the bursts of users. */
+static int check_may_wait(const struct call *call, struct failure *failure) {
+    const struct service *service = call->service;
+    const struct quota_amount *waiting = &service->quotas.waiting;
+
+    if (tenant_is_anonymous(call->tenant))
+        return refuse(service, call->tenant, QUOTA_REQUESTS, failure);
+    if (!fits(call->tenant, QUOTA_WAITING, call->bytes))
+        return refuse(service, call->tenant, QUOTA_WAITING, failure);
+    if (waiting->count < OVER_QUOTA_MAX && waiting->bytes + call->bytes <= OVER_QUOTA_BYTES_MAX)
         return 0;
-    }
-    user = service->authorizer->find_user(service->access, asker);
-    quota = find_or_add(&service->quotas, user ? user->stored->user->name : NO_USER);
-    used = &quota->used[kind];
-    if (used->count >= limit->count || used->bytes + bytes > limit->bytes) {
-        quota->refused++;
-        return failure_set(failure, ERROR_BUSY,
-                           "User %s has %zu %s (%zu bytes) open on member %s; the limit per user "
-                           "is %zu (%zu bytes). The request had no effect.",
-                           quota->name, used->count, kinds[kind].name, used->bytes,
-                           service->identity->name, limit->count, limit->bytes);
-    }
-    used->count++;
-    used->bytes += bytes;
-    *ret = (struct quota_charge){quota, kind, bytes};
-    return 0;
+    count_refusal(call->tenant);
+    return failure_set(failure, ERROR_BUSY,
+                       "User %s is at the quota on member %s, where %zu requests (%zu bytes) "
+                       "already wait; the limit is %d (%d bytes). The request had no effect.",
+                       call->tenant->key.user, service->identity->name, waiting->count,
+                       waiting->bytes, OVER_QUOTA_MAX, OVER_QUOTA_BYTES_MAX);
 }
 
-void quota_release(struct quotas *quotas, const struct quota_charge *charge) {
-    struct quota *quota = charge->quota;
+bool quota_admits(struct call *call) {
+    struct tenant *tenant = call->tenant = tenant_of_user(call->service, &call->asker);
+    struct failure failure;
 
-    if (!quota)
-        return;
-    quota->used[charge->kind].count--;
-    quota->used[charge->kind].bytes -= charge->bytes;
-    if (quota->used[QUOTA_REQUESTS].count > 0 || quota->used[QUOTA_WATCHES].count > 0 ||
-        quota->refused > 0)
-        return;
-    tdelete(quota, &quotas->by_name, compare_names);
-    free(quota);
+    if (!tenant)
+        return true;
+    if (list_empty(&tenant->over_quota.calls) && fits(tenant, QUOTA_REQUESTS, call->bytes)) {
+        call->charge = charge_to(tenant, QUOTA_REQUESTS, call->bytes);
+        return true;
+    }
+    if (check_may_wait(call, &failure) == 0)
+        start_waiting(call);
+    else
+        call_fail(call, &failure);
+    return false;
 }
+
+void quotas_resume(struct service *service, void (*admit)(struct call *call)) {
+    struct quotas *quotas = &service->quotas;
+    struct list remaining, *link;
+
+    list_init(&remaining);
+    list_move(&remaining, &quotas->over_quota);
+    quotas->has_room = false;
+    while ((link = list_pop(&remaining))) {
+        struct tenant_queue *queue = container_of(link, struct tenant_queue, link);
+        struct call *call = container_of(queue->calls.next, struct call, link);
+
+        if (!call_is_too_late(call) && !fits(call->tenant, QUOTA_REQUESTS, call->bytes)) {
+            list_append(&quotas->over_quota, link);
+            continue;
+        }
+        list_append(&remaining, link);
+        if (call_is_too_late(call)) {
+            call_refuse_stopping(call);
+            continue;
+        }
+        stop_waiting(call);
+        call->stage = &stage_routing;
+        call->charge = charge_to(call->tenant, QUOTA_REQUESTS, call->bytes);
+        admit(call);
+    }
+}
+
+/* ---- statistics ---- */
 
 static void add_statistics(const void *node, VISIT visit, void *statistics) {
-    const struct quota *quota = *(const struct quota *const *)node;
+    const struct tenant *tenant = *(const struct tenant *const *)node;
+    const struct quota_amount *used = tenant->used;
+    const char *user = tenant->key.user;
 
-    if (visit != postorder && visit != leaf)
+    if ((visit != postorder && visit != leaf) || !user[0])
         return;
-    statistics_add(statistics, STATISTIC_USER_REQUESTS, quota->name,
-                   quota->used[QUOTA_REQUESTS].count);
-    statistics_add(statistics, STATISTIC_USER_BYTES, quota->name,
-                   quota->used[QUOTA_REQUESTS].bytes);
-    statistics_add(statistics, STATISTIC_USER_WATCHES, quota->name,
-                   quota->used[QUOTA_WATCHES].count);
-    statistics_add(statistics, STATISTIC_USER_REFUSED, quota->name, quota->refused);
+    statistics_add(statistics, STATISTIC_USER_REQUESTS, user, used[QUOTA_REQUESTS].count);
+    statistics_add(statistics, STATISTIC_USER_BYTES, user, used[QUOTA_REQUESTS].bytes);
+    statistics_add(statistics, STATISTIC_USER_WAITING, user, used[QUOTA_WAITING].count);
+    statistics_add(statistics, STATISTIC_USER_WATCHES, user, used[QUOTA_WATCHES].count);
+    statistics_add(statistics, STATISTIC_USER_REFUSED, user, tenant->refused);
 }
 
-void quotas_add_statistics(const struct quotas *quotas, struct statistics *statistics) {
-    twalk_r(quotas->by_name, add_statistics, statistics);
-}
-
-void quotas_deinit(struct quotas *quotas) {
-    tdestroy(TAKE(quotas->by_name), free);
+void quotas_add_statistics(const struct service *service, struct statistics *statistics) {
+    twalk_r(service->tenants.by_key, add_statistics, statistics);
 }

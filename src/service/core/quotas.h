@@ -1,34 +1,37 @@
 /*
- * quotas: what each user has under way on this node, through all doors and connections. A user may
- * take a fourth of the node's limits, so that one careless program leaves room for the others.
+ * quotas: what each user has in flight on this node, through all interfaces and connections. A user
+ * may take a quarter of the node's limits, so that one program leaves room for the others. Nothing
+ * is charged while access control is off, nor to root over D-Bus.
  */
 #pragma once
 
-#include "service/service.h"
+#include "service/core/tenants.h"
 
-enum quota_kind { QUOTA_REQUESTS, QUOTA_WATCHES, QUOTA_KINDS };
-
-/* Zero-initialised is empty. */
 struct quotas {
-    void *by_name; /* a tree of tsearch(3): users who have something under way, or were refused */
+    struct list over_quota;      /* a rotation of the users with waiting calls */
+    struct quota_amount waiting; /* these do not count toward the node's limits */
+    bool has_room;               /* quotas_resume() is due */
 };
 
-/* What one request or watch takes of a user's quota. Zero-initialised: nothing. */
+/* What one request or watch takes of a user's quota. Zero-initialized: nothing. */
 struct quota_charge {
-    struct quota *quota;
+    struct tenant *tenant;
     enum quota_kind kind;
     size_t bytes;
 };
 
-/*
- * Charges one request or watch of this size to the user who asks; all who are no user share one
- * quota. Nothing is charged while there are no roles, nor to root over D-Bus. Returns 0, or
- * ERROR_BUSY with the failure.
- */
+void quotas_init(struct quotas *quotas);
+
+/* Charges one item of this size to the caller. Returns 0, or ERROR_BUSY with the failure. */
 int quota_charge(struct service *service, const struct asker *asker, enum quota_kind kind,
                  size_t bytes, struct quota_charge *ret, struct failure *failure);
-void quota_release(struct quotas *quotas, const struct quota_charge *charge);
+void quota_release(struct service *service, const struct quota_charge *charge);
 
-void quotas_add_statistics(const struct quotas *quotas, struct statistics *statistics);
-/* Charges that are left must not be released afterwards. */
-void quotas_deinit(struct quotas *quotas);
+/* Charges a new call, and sets its tenant. False: the call waits for its user's earlier ones, or
+ * has been refused because too many wait. */
+bool quota_admits(struct call *call);
+/* Charges the waiting calls that fit now, and passes them to admit(). A stopping node refuses
+ * them instead. */
+void quotas_resume(struct service *service, void (*admit)(struct call *call));
+
+void quotas_add_statistics(const struct service *service, struct statistics *statistics);

@@ -15,10 +15,18 @@
 enum {
     READ_BATCH_MAX = 1024,                   /* reads in one job */
     READ_BATCH_BYTES_MAX = 16 * 1024 * 1024, /* of answers of one job; then the rest has to wait */
+    UNSLICED_SLICES_MAX = 4, /* the same for the work of readers that have no slices */
     FIRST_SLICE_SHARE = 64,                  /* a new read gets at least this fraction of a slice */
 };
 
-static const struct stage stage_read_ready = {.name = "waiting for the state lane"};
+static void leave_ready(struct call *call) {
+    rotation_remove(&call->tenant->reads, &call->link);
+}
+
+static const struct stage stage_read_ready = {
+    .name = "waiting for the state lane",
+    .leave = leave_ready,
+};
 static const struct stage stage_reading = {.name = "reading"};
 
 /* A job. What it reads stays in the calls, which it holds. */
@@ -96,12 +104,16 @@ static void run_batch(struct job *job) {
     struct read_batch *batch = container_of(job, struct read_batch, job);
     const struct kv_slice latest = kv_slice_latest(batch->state);
     uint64_t work = batch->slice_work, least = work / FIRST_SLICE_SHARE + 1;
+    uint64_t unsliced = 0;
     size_t bytes = 0;
 
     batch->result = kv_get_access(batch->state, &batch->access);
     for (size_t i = 0; i < batch->count && bytes < READ_BATCH_BYTES_MAX; i++) {
         work = run_slice(batch, &batch->reads[i], &latest, MAX(work, least));
         bytes += batch->reads[i].bytes;
+        unsliced += batch->reads[i].unsliced_work;
+        if (unsliced >= UNSLICED_SLICES_MAX * batch->slice_work)
+            break;
     }
     if (batch->long_read)
         run_slice(batch, batch->long_read, &latest, batch->slice_work);
@@ -176,8 +188,12 @@ static void requeue_rest(struct read_batch *batch) {
         call->stage = &stage_read_ready;
         list_append(&rest, &call->link);
     }
-    list_move(&rest, &batch->service->reads_ready);
-    list_move(&batch->service->reads_ready, &rest);
+    while (!list_empty(&rest)) {
+        struct call *call = container_of(rest.previous, struct call, link);
+
+        list_remove(&call->link);
+        rotation_put_back(&batch->service->reads_ready, &call->tenant->reads, &call->link);
+    }
 }
 
 static void keep_unfinished(struct service *service, struct read *read, bool first) {
@@ -242,7 +258,7 @@ static struct read *next_long_read(struct service *service, uint64_t *ret_pin) {
 
 void read_submit(struct service *service) {
     struct read_batch *batch;
-    struct list *element;
+    struct list taken, *element;
     size_t count = 0, size = 0;
     struct read *long_read;
     uint64_t pin;
@@ -255,8 +271,9 @@ void read_submit(struct service *service) {
     if (!long_read && list_empty(&service->reads_ready) &&
         service->long_reads.pinned == (pin == UINT64_MAX ? 0 : pin))
         return;
-    for (element = service->reads_ready.next;
-         element != &service->reads_ready && count < READ_BATCH_MAX; element = element->next) {
+    list_init(&taken);
+    while (count < READ_BATCH_MAX && (element = rotation_take(&service->reads_ready))) {
+        list_append(&taken, element);
         size += data_size(container_of(element, struct call, link));
         count++;
     }
@@ -272,7 +289,7 @@ void read_submit(struct service *service) {
     batch->pin = pin;
     batch->long_read = long_read;
     for (size_t i = 0; i < count; i++) {
-        struct call *call = container_of(list_pop(&service->reads_ready), struct call, link);
+        struct call *call = container_of(list_pop(&taken), struct call, link);
 
         call->stage = &stage_reading;
         call_hold(call);
@@ -327,7 +344,7 @@ static void read_enqueue(struct call *call) {
         }
     }
     call->stage = &stage_read_ready;
-    list_append(&call->service->reads_ready, &call->link);
+    rotation_add(&call->service->reads_ready, &tenant_of_call(call)->reads, &call->link);
 }
 
 void read_wake_behind(struct service *service) {

@@ -14,6 +14,7 @@ struct read {
     struct failure *refused;       /* why the caller may not read this; NULL: allowed */
     struct kv_slice slice;     /* its revision is fixed and stays readable until the read ends */
     uint64_t current_revision; /* the applied index at the first slice */
+    uint64_t unsliced_work;    /* a run() that cannot stop early adds its work here */
 
     /* Private to the core: */
     bool started;

@@ -91,12 +91,12 @@ static void execute_or(struct call *call,
                        void (*refuse)(struct call *call, const struct failure *failure)) {
     struct failure failure;
 
-    if ((!call->writes && call->handler->reads_state) ||
+    if ((call->writes || !call->handler->reads_state) &&
         call->service->authorizer->allows(call->service->access, &call->asker, call->handler,
-                                          call->request, &failure) == 0)
-        call->handler->execute(call);
-    else
+                                          call->request, &failure) != 0)
         refuse(call, &failure);
+    else if (!call->writes || !write_queue_delays(call))
+        call->handler->execute(call);
 }
 
 void call_execute(struct call *call) {

@@ -43,6 +43,8 @@ static void applied(struct call *call, const struct kv_result *result) {
 static void written(struct proposal *proposal, const struct failure *failure, const void *result) {
     struct call *call = container_of(proposal, struct call, proposal);
 
+    if (call->work > 0 && call->service)
+        write_queue_completed(call, result);
     /* An ended call was only kept for the proposal's sake. */
     if (!call->ended) {
         call->stage = &stage_routing;
@@ -110,6 +112,8 @@ void write_propose(struct call *call, uint8_t *data, size_t size) {
         .done = written,
     };
     call->stage = &stage_proposed;
+    if (call->work > 0)
+        write_queue_proposed(call);
     call_hold(call);
     member_propose(call->service->member, &call->proposal);
 }

@@ -42,6 +42,7 @@ static int run_history(struct read *read, size_t *bytes) {
     int r = kv_read_versions(read->state, read->call->request->history, versions);
 
     *bytes += versions->changes.bytes;
+    read->unsliced_work += versions->changes.count;
     return r;
 }
 

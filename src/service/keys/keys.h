@@ -21,6 +21,10 @@ void keys_of_get(struct look *look, const Raftkv__V1__Request *request);
 void keys_of_delete(struct look *look, const Raftkv__V1__Request *request);
 void keys_of_transaction(struct look *look, const Raftkv__V1__Request *request);
 
+/* The hooks `work` and `measure` of put, delete and transaction. */
+uint64_t work_of_write(const Raftkv__V1__Request *request);
+int measure_write(struct kv_slice *slice, const Raftkv__V1__Request *request);
+
 /* Answers a delete; at_least: there were more keys than are counted. */
 void answer_deleted(struct call *call, uint64_t revision, uint64_t deleted, bool at_least);
 /* Proposes a put or delete with more to it than a command of its own can say, or a transaction. */

@@ -100,6 +100,22 @@ static void execute_revoke_lease(struct call *call) {
     write_propose(call, data, size);
 }
 
+static uint64_t work_of_revoke(const Raftkv__V1__Request *request) {
+    (void)request;
+    return WORK_UNKNOWN;
+}
+
+static int measure_revoke(struct kv_slice *slice, const Raftkv__V1__Request *request) {
+    struct kv_lease lease;
+    size_t count = 0;
+    int r = kv_read_leases(slice->state, request->revoke_lease->lease, 1, &lease, &count);
+
+    kv_slice_spend(slice, KV_KEY_WORK);
+    if (count > 0 && lease.id == request->revoke_lease->lease)
+        kv_slice_spend(slice, lease.keys * KV_KEY_WORK);
+    return r;
+}
+
 static void fail_revoke(struct call *call, const struct kv_result *result) {
     unsigned long long lease = call->request->revoke_lease->lease;
 
@@ -305,15 +321,16 @@ static void hide_unreadable_keys(const struct read *read, struct kv_list *keys) 
 }
 
 struct readable_search {
-    const struct read *read;
+    struct read *read;
     struct buffer *next;
     bool found;
 };
 
 static bool find_readable(void *data, struct bytes key) {
     struct readable_search *search = data;
-    const struct read *read = search->read;
+    struct read *read = search->read;
 
+    read->unsliced_work++;
     if (bytes_compare(key, buffer_bytes(search->next)) < 0 ||
         !rights_may_read(read->access, &read->call->asker, bytes_field(key.data, key.size)))
         return true;
@@ -324,7 +341,7 @@ static bool find_readable(void *data, struct bytes key) {
 }
 
 /* The start of the next page must not reveal a hidden key either. */
-static int skip_unreadable_keys(const struct read *read, struct buffer *next) {
+static int skip_unreadable_keys(struct read *read, struct buffer *next) {
     struct readable_search search = {.read = read, .next = next};
     int r;
 
@@ -342,6 +359,7 @@ static int run_listing(struct read *read, size_t *bytes) {
     uint64_t user = rights_lease_owner(read->access, &read->call->asker);
     int r = read_leases(read->state, read->call->request->leases, user, found);
 
+    read->unsliced_work += found->count + found->keys.count * KV_KEY_WORK;
     hide_unreadable_keys(read, &found->keys);
     *bytes += found->count * sizeof *found->leases;
     found->revision = read->slice.revision;
@@ -443,6 +461,8 @@ const struct request_handler lease_handlers[] = {
         .body = RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE,
         .needs = NEEDS_USER,
         .validate = validate_revoke_lease,
+        .work = work_of_revoke,
+        .measure = measure_revoke,
         .execute = execute_revoke_lease,
         .applied = answer_revoked,
     },

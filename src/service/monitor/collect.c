@@ -29,7 +29,7 @@ static void answer_stats(struct service *service) {
     _cleanup_(statistics_deinit) struct statistics statistics = {0};
 
     FEATURES_CALL(service, add_statistics, &statistics);
-    quotas_add_statistics(&service->quotas, &statistics);
+    quotas_add_statistics(service, &statistics);
     response.body_case = RAFTKV__V1__RESPONSE__BODY_STATS;
     response.stats = statistics_to_message(&statistics);
     answer_all(&service->monitor->stats_calls, &response);

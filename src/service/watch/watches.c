@@ -202,7 +202,7 @@ void watch_remove(struct watch *watch) {
     watches->with_values -= !!(watch->parts & KV_VALUE);
     watches->with_previous -= !!(watch->parts & KV_PREVIOUS_VALUE);
     watches->bytes -= watch->bytes;
-    quota_release(&watcher->service->quotas, &watch->charge);
+    quota_release(watcher->service, &watch->charge);
     watch->watcher = NULL;
 }
 

@@ -1,0 +1,103 @@
+/*
+ * A tenant is what a node shares its capacity among (docs/internals/fairness.md): a user, or one
+ * connection while access control is off. It exists while a call, watch or connection refers to it.
+ */
+#pragma once
+
+#include "base/memory.h"
+#include "service/core/deadlines.h"
+#include "service/service.h"
+
+enum quota_kind { QUOTA_REQUESTS, QUOTA_WAITING, QUOTA_WATCHES, QUOTA_KINDS };
+
+struct quota_amount {
+    size_t count, bytes;
+};
+
+/* The calls of one tenant in one stage. While there are any, `link` is in the stage's rotation. */
+struct tenant_queue {
+    struct list calls;
+    struct list link;
+};
+
+struct tenant_key {
+    uint64_t member, connection;  /* as `from` and `connection` of a call; 0 for a user */
+    char user[USER_NAME_MAX + 1]; /* empty for a connection */
+};
+
+struct tenant {
+    struct tenant_key key; /* first, so that a key can be searched for */
+    size_t references;
+
+    /* quotas.c */
+    struct quota_amount used[QUOTA_KINDS];
+    uint64_t refused;
+    struct tenant_queue over_quota;
+
+    /* flow_control.c */
+    size_t reservations[FLOW_KINDS];
+
+    /* read.c and long_reads.c */
+    struct tenant_queue reads;
+    uint64_t long_read_turn; /* the lowest is next; 0: it has had no long read */
+    size_t long_read_bytes;
+
+    /* write_queue.c */
+    struct tenant_queue writes;
+    uint64_t write_work;        /* on the queue's clock */
+    struct deadline write_turn; /* the same after its next write */
+};
+
+/* Zero-initialized is empty. */
+struct tenants {
+    void *by_key; /* a tsearch(3) tree */
+    uint64_t last_connection;
+};
+
+/* Returns a new reference. NULL while access control is off, and for root over D-Bus. All callers
+ * without a user share one tenant, the anonymous one. */
+struct tenant *tenant_of_user(struct service *service, const struct asker *asker);
+bool tenant_is_anonymous(const struct tenant *tenant);
+/* Returns call->tenant, after setting it to the call's connection if it is not a user. */
+struct tenant *tenant_of_call(struct call *call);
+/* Takes NULL. */
+void tenant_release(struct tenants *tenants, struct tenant *tenant);
+/* References that are left must not be released afterwards. */
+void tenants_deinit(struct tenants *tenants);
+
+/* ---- rotations: lists of tenant queues that take turns ---- */
+
+static inline void rotation_add(struct list *rotation, struct tenant_queue *queue,
+                                struct list *call) {
+    if (list_empty(&queue->calls))
+        list_append(rotation, &queue->link);
+    list_append(&queue->calls, call);
+}
+
+static inline void rotation_remove(struct tenant_queue *queue, struct list *call) {
+    list_remove(call);
+    if (list_empty(&queue->calls))
+        list_remove(&queue->link);
+}
+
+/* Removes the oldest call of the tenant whose turn it is; NULL if the rotation is empty. */
+static inline struct list *rotation_take(struct list *rotation) {
+    struct list *link = list_pop(rotation), *call;
+    struct tenant_queue *queue;
+
+    if (!link)
+        return NULL;
+    queue = container_of(link, struct tenant_queue, link);
+    call = list_pop(&queue->calls);
+    if (!list_empty(&queue->calls))
+        list_append(rotation, link);
+    return call;
+}
+
+/* Makes the call the next that rotation_take() returns. */
+static inline void rotation_put_back(struct list *rotation, struct tenant_queue *queue,
+                                     struct list *call) {
+    list_remove(&queue->link);
+    list_append(rotation->next, &queue->link);
+    list_append(queue->calls.next, call);
+}

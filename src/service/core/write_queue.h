@@ -1,0 +1,43 @@
+/*
+ * Decides when the leader proposes an expensive write (docs/internals/fairness.md). Once a write is
+ * in the log, all later requests wait until it is applied, so only a limited amount of work may be
+ * in flight. The rest waits here, and the tenant that has had the least work goes next.
+ *
+ * Work is counted as in struct kv_slice.
+ */
+#pragma once
+
+#include "service/core/call.h"
+
+enum { WRITE_QUEUE_BUCKETS = 1024 };
+
+struct write_queue {
+    struct deadlines ready;        /* tenants whose next write has known work */
+    struct list unmeasured;        /* a rotation of the other tenants with waiting writes */
+    struct write_measurement *job; /* on the state lane; NULL: none */
+    size_t count;                  /* of waiting writes */
+    uint64_t clock;                /* the work that a tenant with waiting writes has had */
+
+    /* In flight, of this term: */
+    uint64_t term;
+    uint64_t work; /* of the writes that are not large */
+    bool has_large;
+
+    /* The waiting writes that later ones must not overtake, by a hash of their connection. */
+    uint32_t ordered[WRITE_QUEUE_BUCKETS];
+};
+
+void write_queue_init(struct write_queue *queue);
+/* All calls must have ended. */
+void write_queue_deinit(struct write_queue *queue);
+
+/* Before an authorized write is executed. True: it now waits, and will be routed again. */
+bool write_queue_delays(struct call *call);
+/* Routes the writes whose turn has come, and starts to measure others. */
+void write_queue_resume(struct service *service);
+/* Call when service->seen has changed. If the term is over, the writes wait for the next leader. */
+void write_queue_follow(struct service *service);
+
+/* These two take a call whose `work` is not 0. The result is NULL if it was not applied. */
+void write_queue_proposed(struct call *call);
+void write_queue_completed(struct call *call, const struct kv_result *result);
