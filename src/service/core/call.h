@@ -99,6 +99,9 @@ struct call {
             uint64_t range_delete; /* revision of the delete whose end it awaits, */
             uint64_t deleted;      /* and how many keys that has removed */
         };
+        struct {
+            uint64_t index, compacted_revision; /* as the leader has answered */
+        } compaction;
         struct change_run *change;
         struct collection *collection;
         struct verification *verification;

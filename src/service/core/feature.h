@@ -72,6 +72,9 @@ struct request_handler {
     const struct reader *reader;
     /* After write_propose(): the command was applied, successfully or not. */
     void (*applied)(struct call *call, const struct kv_result *result);
+    /* On the node that forwarded it: the leader's response, unless it is an error. Without this
+     * hook, that response is the answer. */
+    void (*relay)(struct call *call, const Raftkv__V1__Response *response);
     /* On the node that call->client is connected to: the request has succeeded. */
     void (*succeeded)(struct call *call, const Raftkv__V1__Response *response);
     /* True if the write involves no lease, so that its command need not name the user. */

@@ -353,6 +353,10 @@ static void forwarded_call_answered(struct call *call, uint64_t from,
         pass_failure_on(call, response->error);
         return;
     }
+    if (!response->error && call->handler->relay) {
+        call->handler->relay(call, response);
+        return;
+    }
     answer = *response;
     if (lacks_size_reason(call, from, response->error)) {
         error = *response->error;

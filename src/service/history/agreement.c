@@ -161,12 +161,18 @@ static void applied(struct service *service, const struct service_batch *batch) 
             agreement->compaction = batch->first_index + i;
         agreement->agreed = batch->results[i].history_agreed;
     }
+    history_answer_compactions(service, batch->first_index + batch->count - 1);
+}
+
+static void drain(struct service *service) {
+    history_answer_compactions(service, 0);
 }
 
 static void init(struct service *service, const struct service_options *options) {
     (void)options;
     service->history_agreement = xcalloc(1, sizeof *service->history_agreement);
     list_init(&service->history_agreement->calls);
+    list_init(&service->relayed_compactions);
 }
 
 static void deinit(struct service *service) {
@@ -180,8 +186,10 @@ static const struct request_handler *const handlers[] = {history_handlers, NULL}
 const struct feature history_feature = {
     .handlers = handlers,
     .init = init,
+    .drain = drain,
     .deinit = deinit,
     .deadline = deadline,
     .tick = tick,
     .applied = applied,
+    .state_replaced = history_answer_compactions,
 };

@@ -111,18 +111,25 @@ static void execute_compact(struct call *call) {
     write_propose(call, data, size);
 }
 
-static void answer_compacted(struct call *call, const struct kv_result *result) {
+static void answer_compaction(struct call *call) {
     Raftkv__V1__CompactResponse body = RAFTKV__V1__COMPACT_RESPONSE__INIT;
     Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+
+    body.revision = call->compaction.index;
+    body.compacted_revision = call->compaction.compacted_revision;
+    response.body_case = RAFTKV__V1__RESPONSE__BODY_COMPACT;
+    response.compact = &body;
+    call_answer(call, &response);
+}
+
+static void answer_compacted(struct call *call, const struct kv_result *result) {
     char subject[24];
 
     snprintf(subject, sizeof subject, "%" PRIu64, call->request->compact->revision);
     audit_change(call, subject);
-    body.revision = result->revision;
-    body.compacted_revision = call->service->compacted_revision;
-    response.body_case = RAFTKV__V1__RESPONSE__BODY_COMPACT;
-    response.compact = &body;
-    call_answer(call, &response);
+    call->compaction.index = result->revision;
+    call->compaction.compacted_revision = call->service->compacted_revision;
+    answer_compaction(call);
 }
 
 static void compact_applied(struct call *call, const struct kv_result *result) {
@@ -136,6 +143,40 @@ static void compact_applied(struct call *call, const struct kv_result *result) {
                        call->service->compacted_revision);
     else
         write_fail(call, result);
+}
+
+/* The compaction has succeeded, even if this node does not apply it in time. */
+static const struct stage stage_relayed = {
+    .name = "waiting for the compaction to be applied",
+    .may_take_effect = true,
+    .expire = answer_compaction,
+};
+
+/* Until this node has applied the compaction, it would still serve what the client has removed. */
+static void relay_compaction(struct call *call, const Raftkv__V1__Response *response) {
+    struct member_view view;
+
+    call->compaction.index = response->compact->revision;
+    call->compaction.compacted_revision = response->compact->compacted_revision;
+    call->stage = &stage_relayed;
+    list_append(&call->service->relayed_compactions, &call->link);
+    member_get_view(call->service->member, &view);
+    history_answer_compactions(call->service, view.applied_index);
+}
+
+void history_answer_compactions(struct service *service, uint64_t applied_index) {
+    struct list calls, *element;
+
+    list_init(&calls);
+    list_move(&calls, &service->relayed_compactions);
+    while ((element = list_pop(&calls))) {
+        struct call *call = container_of(element, struct call, link);
+
+        if (call->compaction.index <= applied_index || service->draining)
+            answer_compaction(call);
+        else
+            list_append(&service->relayed_compactions, &call->link);
+    }
 }
 
 const struct request_handler history_handlers[] = {
@@ -154,6 +195,7 @@ const struct request_handler history_handlers[] = {
         .needs = NEEDS_ADMINISTRATOR,
         .execute = execute_compact,
         .applied = compact_applied,
+        .relay = relay_compaction,
     },
     {0},
 };

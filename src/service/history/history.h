@@ -20,3 +20,5 @@ void service_set_compacted_revision(struct service *service, uint64_t revision);
 /* ---- private to this folder ---- */
 
 extern const struct request_handler history_handlers[];
+/* Answers the forwarded compactions that this node has now applied, or all if it is stopping. */
+void history_answer_compactions(struct service *service, uint64_t applied_index);

@@ -245,23 +245,8 @@ static void handle_txn(struct etcd_call *call) {
 
 /* ---- Compact ---- */
 
-/* The compaction has succeeded even if the wait for it has not. */
-static void on_compaction_applied(struct etcd_call *call, const Raftkv__V1__Response *native) {
-    (void)native;
-    etcd_reply_header(call, *(const uint64_t *)call->data);
-}
-
-/* A follower may get the leader's response first. Until it has applied the compaction itself, its
- * watches can still start at the old revisions. A read of any key serves as the wait. */
 static void on_compacted(struct etcd_call *call, const Raftkv__V1__Response *native) {
-    Raftkv__V1__GetRequest get = RAFTKV__V1__GET_REQUEST__INIT;
-    uint64_t *revision = call->data = etcd_alloc(call, sizeof *revision);
-
-    *revision = get.min_revision = native->compact->revision;
-    get.key = bytes_field("", 1);
-    get.stale = get.allow_missing = true;
-    call->has_written = true;
-    etcd_try(call, NATIVE(GET, get, &get), on_compaction_applied);
+    etcd_reply_header(call, native->compact->revision);
 }
 
 static void handle_compact(struct etcd_call *call) {
