@@ -5,6 +5,7 @@
 
 #include "base/defect.h"
 #include "node/node_internal.h"
+#include "store/fs/space.h"
 
 /*
  * A name that the configuration gives to another member: the claimant's disk was wiped (then it has
@@ -135,7 +136,7 @@ int doors_write_cluster(struct node *node) {
         return 0;
     result = directory_set_cluster(&node->directory, node->identity.cluster_id, false);
     node->cluster_unwritten = result < 0;
-    return result == -EDQUOT ? -ENOSPC : result;
+    return store_space_error(result);
 }
 
 static void run_adoption(struct job *job) {

@@ -10,6 +10,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "store/fs/space.h"
 
 /* Given up at once: whoever else fills the disk takes what is free of it. */
 enum { PORTION = 1024 * 1024 };
@@ -82,7 +83,7 @@ static int allocate(const struct ballast *ballast, uint64_t size) {
         (void)fdatasync(fd); /* a power failure may take the blocks back, and nothing else */
         return 0;
     }
-    r = errno == EDQUOT ? -ENOSPC : -errno;
+    r = store_space_error(-errno);
     if (ftruncate(fd, (off_t)ballast->size) < 0)
         return -errno;
     return r;
@@ -168,6 +169,12 @@ bool ballast_give(int descriptor) {
     return given;
 }
 
+static bool lacks_inodes(const char *directory) {
+    struct disk_room room;
+
+    return store_measure_disk(directory, &room) == 0 && room.lacks_inodes;
+}
+
 bool ballast_give_for(const char *path) {
     _cleanup_free_ char *directory = xstrdup(path);
     char *slash = strrchr(directory, '/');
@@ -177,7 +184,8 @@ bool ballast_give_for(const char *path) {
 
     if (slash)
         *slash = '\0';
-    given = slash && stat(directory, &status) == 0 && give(status.st_dev);
+    given =
+        slash && stat(directory, &status) == 0 && !lacks_inodes(directory) && give(status.st_dev);
     errno = error;
     return given;
 }

@@ -27,7 +27,7 @@ uint64_t ballast_size(const struct ballast *ballast);
 uint64_t ballast_available(const struct ballast *ballast);
 
 /* For a write to this file, or the making of a file with this path, that found no space. False:
- * there is nothing to give up on its file system. */
+ * there is nothing to give up on its file system, or that lacks inodes instead. */
 bool ballast_give(int descriptor);
 bool ballast_give_for(const char *path);
 /* What this thread writes may take half of what stays for the next start, as it may bring the space

@@ -1,7 +1,18 @@
 /* space: how much room there is on the disk under a directory. On any lane. */
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
-/* Bytes that the file system of `path` still has for this process. Negative errno. */
+struct disk_room {
+    uint64_t bytes;    /* that this process may still use */
+    bool lacks_inodes; /* too few are left for the files of one flush */
+};
+/* Of the file system of `path`. Both return a negative errno. */
+int store_measure_disk(const char *path, struct disk_room *ret);
 int store_free_space(const char *path, uint64_t *ret);
+
+/* Takes a negative errno, and returns it with EDQUOT replaced by ENOSPC. */
+int store_space_error(int error);
+/* Whether the last such error in this process was EDQUOT. statvfs(3) does not show most quotas. */
+bool store_exceeded_quota(void);

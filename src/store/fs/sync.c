@@ -11,6 +11,7 @@
 #include "base/crc32c.h"
 #include "base/memory.h"
 #include "store/fs/ballast.h"
+#include "store/fs/space.h"
 
 static void print_and_exit(const char *reason) {
     fprintf(stderr, "%s\n", reason);
@@ -102,7 +103,7 @@ static int write_at(int fd, const char *data, size_t size, off_t offset, bool in
         if (n < 0 && (errno == EINTR || (insists && store_finds_space(fd))))
             continue;
         if (n < 0)
-            return errno == EDQUOT ? -ENOSPC : -errno;
+            return store_space_error(-errno);
         data += n;
         size -= (size_t)n;
         offset += n;

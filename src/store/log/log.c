@@ -6,13 +6,12 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "base/without_const.h"
+#include "store/fs/space.h"
 #include "store/log/log_files.h"
 #include "store/log/log_internal.h"
 
 int log_library_error(int error) {
-    if (error == EDQUOT)
-        return -ENOSPC;
-    return error > 0 ? -error : -EIO;
+    return error > 0 ? store_space_error(-error) : -EIO;
 }
 
 int log_keep_failure(struct log_store *log, int r) {
@@ -82,7 +81,7 @@ static int put(struct log_store *log, const uint8_t *data, size_t size, struct p
             log->prepared_file = position.file;
     }
     if (r < 0)
-        return log_keep_failure(log, r == -EDQUOT ? -ENOSPC : r);
+        return log_keep_failure(log, store_space_error(r));
     log->message[0] = '\0';
     error = log->environment->log_put(log->environment, &lsn, &record, 0);
     if (error != 0)
@@ -247,7 +246,7 @@ int log_write_floor(struct log_store *log, uint32_t file, uint32_t first_file) {
     int r = log_floor_write(log->directory, &floor);
 
     if (r < 0)
-        return r == -EDQUOT ? -ENOSPC : r;
+        return store_space_error(r);
     log->floor_file = file;
     log->first_file = first_file;
     return 0;

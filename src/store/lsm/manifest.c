@@ -8,6 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/crc32c.h"
+#include "store/fs/space.h"
 #include "store/fs/sync.h"
 
 enum { MANIFEST_SIZE_MAX = 1024 * 1024 * 1024, CHECKSUM_SIZE = 4 };
@@ -137,7 +138,7 @@ int manifest_write(const char *directory, const struct layout *layout) {
         store_sync(fd);
     else
         (void)unlink(new_path);
-    return r == -EDQUOT ? -ENOSPC : r;
+    return store_space_error(r);
 }
 
 /* ---- reading ---- */

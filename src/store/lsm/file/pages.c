@@ -13,6 +13,7 @@
 #include "base/without_const.h"
 #include "store/fs/gather.h"
 #include "store/fs/hooks.h"
+#include "store/fs/space.h"
 #include "store/fs/sync.h"
 #include "store/lsm/file/page_format.h"
 
@@ -84,7 +85,7 @@ static int read_failed(struct pages *pages, const struct file *file, int result)
 
 /* ENOMEM means that no page could be evicted; allocations never fail. */
 static int write_failed(struct pages *pages, int result) {
-    if (result == ENOSPC || result == EDQUOT || result == ENOMEM)
+    if (result == ENOMEM || store_space_error(-result) == -ENOSPC)
         return -ENOSPC;
     describe(pages, pages->output.file, "cannot be written", db_strerror(result));
     return result > 0 ? -result : -EIO;
