@@ -1,5 +1,6 @@
 /* known: what other members said in their hellos. */
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/node_internal.h"
 
@@ -60,21 +61,25 @@ uint32_t known_member_protocol(void *data, uint64_t member_id) {
     return known ? known->protocol : 0;
 }
 
+/* A member that was not met in this run may have been downgraded, but not below 0.2.0: earlier
+ * releases cannot open its data directory. */
+static uint32_t least_protocol_of(const struct node *node, uint64_t id) {
+    const struct known_member *known = find(node, id);
+    const struct past_run *past = runs_past(node, id);
+
+    if (known)
+        return known->protocol;
+    return past && past->protocol >= PROTOCOL_0_2 ? PROTOCOL_0_2 : 0;
+}
+
 static uint32_t find_common_protocol(const struct node *node) {
     uint32_t common = PROTOCOL_MAX;
     struct configuration peers;
 
     member_peers(node->member, &peers);
-    for (size_t i = 0; i < peers.count; i++) {
-        const struct known_member *known = find(node, peers.servers[i].id);
-
-        if (peers.servers[i].id == node->identity.member_id)
-            continue;
-        if (!known)
-            return 0;
-        if (known->protocol < common)
-            common = known->protocol;
-    }
+    for (size_t i = 0; i < peers.count; i++)
+        if (peers.servers[i].id != node->identity.member_id)
+            common = MIN(common, least_protocol_of(node, peers.servers[i].id));
     return common;
 }
 
@@ -88,4 +93,8 @@ uint32_t known_common_protocol(void *data) {
         node->common_protocol_of = version;
     }
     return node->common_protocol;
+}
+
+bool known_members_speak(struct node *node, uint32_t protocol) {
+    return kv_protocol(node->state) >= protocol || known_common_protocol(node) >= protocol;
 }

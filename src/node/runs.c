@@ -15,13 +15,14 @@
 
 #define RUNS_FILE "runs"
 
-/* Lines "MEMBER=INCARNATION RUN", the ids and runs in hexadecimal digits. */
+/* Lines "MEMBER=INCARNATION RUN PROTOCOL", the ids and runs in hexadecimal digits. Earlier releases
+ * write no protocol. */
 static void parse(struct runs *runs, const char *text) {
     for (const char *line = text; *line && runs->count < MEMBERS_MAX;) {
         struct past_run *past = &runs->past[runs->count];
 
-        if (sscanf(line, "%" SCNx64 "=%" SCNu64 " %" SCNx64, &past->id, &past->incarnation,
-                   &past->run) == 3)
+        if (sscanf(line, "%" SCNx64 "=%" SCNu64 " %" SCNx64 "%*[ ]%" SCNu32, &past->id,
+                   &past->incarnation, &past->run, &past->protocol) >= 3)
             runs->count++;
         line += strcspn(line, "\n");
         line += *line == '\n';
@@ -57,9 +58,10 @@ static char *format(struct node *node) {
         if (id == node->identity.member_id || (!known && !past))
             text = TAKE(before);
         else
-            text = xasprintf("%s%016" PRIx64 "=%" PRIu64 " %" PRIx64 "\n", before, id,
-                             known ? known->incarnation : past->incarnation,
-                             known ? known->run : past->run);
+            text =
+                xasprintf("%s%016" PRIx64 "=%" PRIu64 " %" PRIx64 " %" PRIu32 "\n", before, id,
+                          known ? known->incarnation : past->incarnation,
+                          known ? known->run : past->run, known ? known->protocol : past->protocol);
     }
     return text;
 }
