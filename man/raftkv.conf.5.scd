@@ -169,7 +169,8 @@ one other member must remain at its known address.
 	Changes take effect on reload.
 
 *HistorySec*=
-	How long a revision can still be read and watched after a later write. Only the leader's setting applies, so use the same
+	How long a revision can still be read and watched after a later write. Unless this key is set, the last 10,000 changes stay
+	whatever their age, with the values that they replaced or deleted. Only the leader's setting applies, so use the same
 	value on all nodes. Takes a time span from 1s to 365d. Default: _15min_.
 	Changes take effect on reload.
 

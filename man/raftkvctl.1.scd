@@ -202,6 +202,9 @@ unless it is a number.
 	if an earlier *compact* named this revision or a later one. Prints where the history now starts, which is later than
 	_REVISION_ if that had already expired. See also *HistorySec*= in *raftkv.conf*(5).
 
+	A watch from _REVISION_ still gets the values that it replaced. To erase a value, compact to a revision after the write that
+	removed it, such as the one that *barrier* prints.
+
 	```
 	raftkvctl compact 2
 	```

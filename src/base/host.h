@@ -85,6 +85,8 @@ struct host {
     uint64_t (*now)(struct host *host);
     /* Monotonic time in microseconds, to measure with and for nothing else. On any lane too. */
     uint64_t (*microseconds)(struct host *host);
+    /* Milliseconds since the epoch. It may be wrong, and may jump in either direction. */
+    uint64_t (*wall_clock)(struct host *host);
     /* 64 random bits. */
     uint64_t (*random)(struct host *host);
     /* Runs a job on a lane. */

@@ -132,6 +132,7 @@ enum {
     RESERVE_BYTES_DEFAULT = 64 * 1024 * 1024,  /* of ReserveBytes= */
     HISTORY_MS_DEFAULT = 15 * 60 * 1000,       /* of HistorySec= */
     HISTORY_BYTES_DEFAULT = 1 << 30,           /* of HistoryBytes= */
+    HISTORY_CHANGES_DEFAULT = 10000,           /* outlast the default of HistorySec= */
     BACKUPS_MAX = 2,                           /* that clients read at a time from one node */
     BACKUP_IDLE_MS = 30 * 1000,  /* without a request for a further chunk; then it is given up, */
     BACKUP_PACE = 64 * 1024,     /* and when fewer bytes a second were taken in all, */

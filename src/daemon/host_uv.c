@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <sys/random.h>
+#include <time.h>
 
 #include "base/check.h"
 #include "base/memory.h"
@@ -18,6 +19,14 @@ static uint64_t host_now(struct host *host) {
 static uint64_t host_microseconds(struct host *host) {
     (void)host;
     return uv_hrtime() / 1000;
+}
+
+static uint64_t host_wall_clock(struct host *host) {
+    struct timespec now;
+
+    (void)host;
+    check(clock_gettime(CLOCK_REALTIME, &now) == 0);
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
 static uint64_t host_random(struct host *host) {
@@ -152,6 +161,7 @@ void host_uv_init(struct host_uv *host, uv_loop_t *loop, void (*fatal)(const cha
             {
                 .now = host_now,
                 .microseconds = host_microseconds,
+                .wall_clock = host_wall_clock,
                 .random = host_random,
                 .submit = host_submit,
                 .wake_at = host_wake_at,

@@ -428,6 +428,7 @@ int options_load_from(struct options *ret, const char *name, const char *file,
     settle_beginning(&loading, file);
     settle_heartbeat(&loading, file);
     settle_auto_promote(&loading, file);
+    loading.options.history_changes = loading.places[KEY_HISTORY].file ? 0 : HISTORY_CHANGES_DEFAULT;
     if (loading.failed)
         return ERROR_INVALID_ARGUMENT;
     for (size_t i = 0; origin && i < KEY_COUNT; i++)

@@ -43,6 +43,7 @@ struct options {
     uint64_t trailing_entries;
     uint64_t trailing_bytes;
     uint64_t history_ms;
+    uint64_t history_changes; /* that outlast history_ms; 0 if HistorySec= is set */
     uint64_t history_bytes;
     uint64_t auto_promote;       /* voters; 0: off */
     uint64_t auto_promote_after; /* ms */

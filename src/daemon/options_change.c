@@ -55,4 +55,5 @@ void options_take_over(struct options *options, const struct options *newer,
         if (key->reloads) /* all of these are numbers */
             *(uint64_t *)(void *)((char *)options + key->offset) = number_of(newer, key);
     }
+    options->history_changes = newer->history_changes;
 }

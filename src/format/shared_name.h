@@ -19,6 +19,7 @@ enum shared_kind {
     SHARED_PUT = 'P',     /* the same id, and a key that was put in the range since: nothing */
     SHARED_ROLE = 'R',    /* with the id 0, and its name: AccessRole */
     SHARED_USER = 'U',    /* the same: StoredUser */
+    SHARED_TIME = 'W',    /* with the id 0: the time of revisions (kv/times.c) */
 };
 
 /* Makes a name in the buffer, which holds it then. */

@@ -13,6 +13,7 @@
 #include "kv/lease_checkpoint.h"
 #include "kv/members.h"
 #include "kv/session.h"
+#include "kv/times.h"
 #include "kv/transaction/transaction.h"
 #include "proto/reason.h"
 
@@ -123,7 +124,7 @@ static uint32_t protocol_of(const Raftkv__V1__Command *command) {
     case RAFTKV__V1__COMMAND__BODY_GRANT_LEASE:
         return command->grant_lease->lease ? PROTOCOL_OF_NESTED_TRANSACTIONS : PROTOCOL_OF_LEASES;
     case RAFTKV__V1__COMMAND__BODY_COMPACT:
-        return PROTOCOL_OF_HISTORY;
+        return command->compact->deletes ? PROTOCOL_0_3 : PROTOCOL_OF_HISTORY;
     case RAFTKV__V1__COMMAND__BODY_SET_USER:
         return protocol_of_user(command->set_user);
     case RAFTKV__V1__COMMAND__BODY_EDIT_ACCESS:
@@ -164,6 +165,12 @@ static int apply_command(struct writer *writer, const struct log_entry *entry,
     if (!command) {
         result->code = ERROR_INTERNAL;
         return 0;
+    }
+    if (command->time > 0) {
+        r = kv_advance_time(writer->state, writer->revision, command->time,
+                            &writer->recorder->time);
+        if (r != 0)
+            return r;
     }
     r = access_check_unchanged(writer->state, command->access);
     if (r != 0) {
@@ -227,9 +234,14 @@ static int apply_entries(struct state *state, struct recorder *recorder, uint64_
     struct writer writer = {.state = state, .answered = &answered, .recorder = recorder};
     uint64_t weight = state_weight(state);
     size_t done = 0;
-    int r;
+    int r = kv_current_time(state, &recorder->time);
 
+    *ret_done = 0;
+    if (r != 0)
+        return r;
     do {
+        uint64_t time = recorder->time;
+
         if (done % STATE_PREFETCH_MAX == 0)
             prefetch(state, entries + done, count - done);
         writer.revision = first_index + done;
@@ -237,6 +249,7 @@ static int apply_entries(struct state *state, struct recorder *recorder, uint64_
         results[done].changed = recorder->last.revision == writer.revision;
         if (results[done].work > KV_SLICE_WORK)
             answered += results[done].work * KV_BYTES_PER_WORK;
+        results[done].time = recorder->time != time ? recorder->time : 0;
         done++;
     } while (r >= 0 && done < count && state_weight(state) - weight + answered < weight_max);
     if (r >= 0)

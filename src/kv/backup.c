@@ -3,7 +3,8 @@
 #include "kv/shared.h"
 
 static bool is_omitted(struct bytes name) {
-    return name.data[0] == SHARED_HISTORY || name.data[0] == SHARED_MEMBERS;
+    return name.data[0] == SHARED_HISTORY || name.data[0] == SHARED_MEMBERS ||
+           name.data[0] == SHARED_TIME;
 }
 
 /* The protocol version that is sure to understand a record of this kind. */

@@ -1,9 +1,9 @@
 /*
  * The encoding of changes. One has, as variable-length numbers where nothing else is said: flags (1
- * byte); revision; number and operation where they are not 0; the size of the key; the key; and
- * where the key was there before: how far back it was created, its version, and how far back it was
- * changed last; and the lease, if there is one. The change of a range ends with the size of
- * its end key, and that key.
+ * byte); revision; number, operation and time where they are not 0; the size of the key; the key;
+ * and where the key was there before: how far back it was created, its version, and how far back it
+ * was changed last; and the lease, if there is one. The change of a range ends with the size of its
+ * end key, and that key.
  */
 #include "kv/changes.h"
 
@@ -21,6 +21,7 @@ enum {
     LEASE = 16,    /* it has one */
     REPLACES = 32, /* a deleted key, see struct kv_change */
     RANGE = 64,
+    TIMED = 128,
 };
 
 static uint8_t *put_key(uint8_t *to, struct bytes key) {
@@ -44,10 +45,13 @@ void changes_encode(const struct kv_change *change, struct buffer *ret) {
 
     *to++ = (uint8_t)((change->deleted ? DELETED : 0) | (existed ? EXISTED : 0) |
                       (change->number ? NUMBERED : 0) | (change->is_range ? RANGE : 0) |
-                      (change->lease ? LEASE : 0) | (change->replaces_deleted ? REPLACES : 0));
+                      (change->lease ? LEASE : 0) | (change->replaces_deleted ? REPLACES : 0) |
+                      (change->time ? TIMED : 0));
     to = varint_put(to, change->revision);
     if (change->number)
         to = varint_put(to, change->number);
+    if (change->time)
+        to = varint_put(to, change->time);
     to = put_key(to, change->key);
     if (existed) {
         to = varint_put(to, change->revision - change->create_revision);
@@ -76,7 +80,8 @@ bool kv_next_change(struct bytes *changes, struct kv_change *ret) {
     change.replaces_deleted = flags & REPLACES;
     if (!varint_take(&rest, &change.revision) ||
         ((flags & NUMBERED) && !varint_take(&rest, &number)) ||
-        ((flags & OPERATION) && !varint_take(&rest, &operation)) || !take_key(&rest, &change.key))
+        ((flags & OPERATION) && !varint_take(&rest, &operation)) ||
+        ((flags & TIMED) && !varint_take(&rest, &change.time)) || !take_key(&rest, &change.key))
         return false;
     change.number = (uint32_t)number;
     change.operation = (uint32_t)operation;

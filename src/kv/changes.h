@@ -13,6 +13,7 @@ struct kv_change {
     uint64_t revision;
     uint32_t number;    /* of earlier changes in the revision */
     uint32_t operation; /* only from earlier releases: see src/upgrade */
+    uint64_t time;      /* as recorded; 0: none. Read it with the functions of kv/times.h */
     bool deleted;
     /* Deletes all keys from `key` to `range_end` that existed at the previous revision. */
     bool is_range;
@@ -38,7 +39,7 @@ static inline struct kv_change kv_change_of_delete(uint64_t revision, struct byt
     };
 }
 
-enum { CHANGE_OVERHEAD = 81 }; /* the most that an encoded change takes besides its keys */
+enum { CHANGE_OVERHEAD = 91 }; /* the most that an encoded change takes besides its keys */
 
 void changes_encode(const struct kv_change *change, struct buffer *ret);
 /* Takes the first change off; its keys point into the bytes. False: there is none, or it is

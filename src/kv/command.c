@@ -5,6 +5,7 @@
 #include "base/varint.h"
 #include "kv/history.h"
 #include "kv/kv.h"
+#include "kv/times.h"
 #include "proto/bytes.h"
 #include "proto/encode.h"
 #include "proto/wire.h"
@@ -190,6 +191,13 @@ void kv_encode_whole_ranges(uint8_t **data, size_t *size) {
     Raftkv__V1__Command command = RAFTKV__V1__COMMAND__INIT;
 
     command.whole_ranges = true;
+    append_fields(&command, data, size);
+}
+
+void kv_encode_time(uint64_t time, uint8_t **data, size_t *size) {
+    Raftkv__V1__Command command = RAFTKV__V1__COMMAND__INIT;
+
+    command.time = time;
     append_fields(&command, data, size);
 }
 

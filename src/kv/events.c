@@ -39,12 +39,8 @@ static void end_at(struct slice *slice, const struct kv_change *change, struct b
 
 /* ---- interests ---- */
 
-static bool is_below(struct bytes key, struct bytes end) {
-    return end.size == 0 || bytes_compare(key, end) < 0;
-}
-
 static bool ends_before(struct bytes end, struct bytes other) {
-    return end.size > 0 && is_below(end, other);
+    return end.size > 0 && key_is_below(end, other);
 }
 
 static struct bytes later_key(struct bytes a, struct bytes b) {
@@ -64,9 +60,9 @@ static size_t merge_interests(struct kv_interest *interests, size_t count) {
     for (size_t i = 0; i < count; i++) {
         struct kv_interest *last = merged > 0 ? &interests[merged - 1] : NULL;
 
-        if (!is_below(interests[i].first, interests[i].end))
+        if (!key_is_below(interests[i].first, interests[i].end))
             continue;
-        if (!last || !is_below(interests[i].first, last->end)) {
+        if (!last || !key_is_below(interests[i].first, last->end)) {
             interests[merged++] = interests[i];
             continue;
         }
@@ -84,7 +80,7 @@ static const struct kv_interest *find_interest(const struct slice *slice, struct
     while (low < high) {
         const struct kv_interest *middle = low + (high - low) / 2;
 
-        if (is_below(key, middle->end))
+        if (key_is_below(key, middle->end))
             high = middle;
         else
             low = middle + 1;
@@ -191,7 +187,7 @@ static int add_range(struct slice *slice, const struct kv_change *range) {
 
     for (; r == 0 && !slice->ended && interest < slice->interests_end; interest++) {
         from = later_key(from, interest->first);
-        if (!is_below(from, range->range_end))
+        if (!key_is_below(from, range->range_end))
             break;
         if (work_done(slice) >= SLICE_WORK_MAX)
             end_at(slice, range, from);

@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "kv/shared.h"
+#include "kv/times.h"
 
 static const uint8_t name_bytes[1 + sizeof(uint64_t)] = {SHARED_HISTORY};
 static const struct bytes name = {name_bytes, sizeof name_bytes};
@@ -73,6 +74,71 @@ int kv_changed_since(struct state *state, uint64_t revision, bool *ret) {
     return r == -ENODATA ? 0 : r;
 }
 
+struct change_walk {
+    uint64_t after;
+    kv_visit_change visit;
+    void *data;
+    int result;
+};
+
+static bool walk_piece(void *data, struct change_place last, const uint8_t *changes, size_t size) {
+    struct change_walk *walk = data;
+    struct bytes rest = {changes, size};
+    struct kv_change change;
+
+    (void)last;
+    while (kv_next_change(&rest, &change))
+        if (change.revision > walk->after && !walk->visit(walk->data, &change))
+            return false;
+    walk->result = rest.size > 0 ? -EIO : 0;
+    return walk->result == 0;
+}
+
+int kv_walk_changes(struct state *state, uint64_t revision, kv_visit_change visit, void *data) {
+    struct change_walk walk = {MAX(revision, state_floor(state)), visit, data, 0};
+
+    return state_walk_changes(state, (struct change_place){walk.after + 1, 0}, walk_piece, &walk)
+               ?: walk.result;
+}
+
+static bool is_complete(const struct kv_tail *missing) {
+    return missing->changes == 0 || missing->bytes == 0;
+}
+
+static bool count_change(void *data, const struct kv_change *change) {
+    struct kv_tail *missing = data;
+
+    missing->changes--;
+    missing->bytes -= MIN(missing->bytes, CHANGE_OVERHEAD + change->key.size);
+    return !is_complete(missing);
+}
+
+static int leaves_tail(struct state *state, struct kv_tail tail, uint64_t floor, bool *ret) {
+    int r = is_complete(&tail) ? 0 : kv_walk_changes(state, floor, count_change, &tail);
+
+    *ret = is_complete(&tail);
+    return r;
+}
+
+int kv_keep_tail(struct state *state, struct kv_tail tail, uint64_t *floor) {
+    uint64_t low = state_floor(state), high = *floor;
+
+    /* The first probe is the proposed floor, which on a busy cluster settles it. */
+    for (uint64_t probe = high; low < high; probe = high - (high - low) / 2) {
+        bool leaves;
+        int r = leaves_tail(state, tail, probe, &leaves);
+
+        if (r != 0)
+            return r;
+        if (leaves)
+            low = probe;
+        else
+            high = probe - 1;
+    }
+    *floor = high;
+    return 0;
+}
+
 /* ---- compacting ---- */
 
 int kv_trim_history(struct state *state, uint64_t floor) {
@@ -85,7 +151,7 @@ int kv_trim_history(struct state *state, uint64_t floor) {
 int kv_restart_history(struct state *state, uint64_t revision) {
     int r = state_delete_shared(state, name);
 
-    return r < 0 ? r : state_set_floor(state, revision);
+    return r < 0 ? r : kv_restart_time(state) ?: state_set_floor(state, revision);
 }
 
 static void update(Raftkv__V1__StoredHistory *stored, const Raftkv__V1__CompactCommand *command) {
@@ -98,6 +164,8 @@ static void update(Raftkv__V1__StoredHistory *stored, const Raftkv__V1__CompactC
         stored->agreed = true;
     if (command->ages)
         stored->ages = command->ages;
+    if (command->deletes)
+        stored->deletes = command->deletes;
 }
 
 int kv_apply_compact(struct state *state, const Raftkv__V1__CompactCommand *command,

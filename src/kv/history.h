@@ -26,6 +26,16 @@ int kv_read_stored_history(struct state *state, Raftkv__V1__StoredHistory **ret)
 void kv_stored_history_free(Raftkv__V1__StoredHistory **stored);
 /* Whether any change after this revision, which must not be below the floor, is retained. */
 int kv_changed_since(struct state *state, uint64_t revision, bool *ret);
+/* Visits the retained changes after a revision in order, until visit() returns false. */
+typedef bool (*kv_visit_change)(void *data, const struct kv_change *change);
+int kv_walk_changes(struct state *state, uint64_t revision, kv_visit_change visit, void *data);
+
+/* The newest part of the history: this many changes, or this many bytes of them if that is less. */
+struct kv_tail {
+    uint64_t changes, bytes;
+};
+/* Lowers a proposed floor until it leaves the tail, at most to the present floor. */
+int kv_keep_tail(struct state *state, struct kv_tail tail, uint64_t *floor);
 
 /* Raises the floor on this member only. Does nothing once a compaction command was applied. */
 int kv_trim_history(struct state *state, uint64_t floor);

@@ -19,6 +19,11 @@ struct kv_range {
 
 bool bytes_begin_with(struct bytes whole, struct bytes beginning);
 
+/* Whether a key is before the exclusive end of a range; an empty end is after all keys. */
+static inline bool key_is_below(struct bytes key, struct bytes end) {
+    return end.size == 0 || bytes_compare(key, end) < 0;
+}
+
 /* The key is not below the range. */
 bool range_has_begun(const struct kv_range *range, struct bytes key);
 /* The key is above the range. */

@@ -51,6 +51,7 @@ void recorder_add(struct recorder *recorder, const struct kv_change *from, struc
     struct kv_change change = *from;
 
     change.number = change.revision == recorder->last.revision ? recorder->last.number + 1 : 0;
+    change.time = recorder->time;
     if (recorder->wanted)
         add_event(recorder->wanted, &change, value, previous);
     if (recorder->piece.size + CHANGE_OVERHEAD + change.key.size > PIECE_SIZE)

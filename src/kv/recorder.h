@@ -11,6 +11,7 @@ struct recorder {
     struct state *state;
     struct buffer piece;       /* not in the history yet */
     struct change_place last;  /* of the last change */
+    uint64_t time;             /* of the command being applied; 0: none */
     struct kv_changes *wanted; /* NULL: nobody wants them */
 
     /* While a part of the transaction is open that may be undone: what was there before it. */

@@ -30,8 +30,8 @@ static void wait_for_space(struct node *node) {
 
     node_event(&event, node, node->install.mark->index, NULL);
     if (retry_later(&node->install.retry, node->host->now(node->host) + RETRY_MS))
-        journal_with(LOG_ERR, event.fields,
-                     "The disk is full; waiting for space to install the state.");
+        journal_with(LOG_ERR, event.fields, "The disk %s; waiting to install the state.",
+                     space_explain(node));
     space_update(node);
 }
 

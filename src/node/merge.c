@@ -81,7 +81,7 @@ static void run_finish(struct job *job) {
 
     node->merge.step.result = state_finish_step(node->state);
     node->merge.step.backlog = state_get_backlog(node->state);
-    if (node->merge.step.look.wanted)
+    if (node->merge.step.look.wanted || node->merge.step.result == -ENOSPC)
         node->merge.step.look = space_look(node);
 }
 

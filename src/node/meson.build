@@ -28,6 +28,7 @@ lib_node = static_library(
     'storage.c',
     'streams.c',
     'timeline.c',
+    'wall_time.c',
   ],
   dependencies: [dep_proto, libraft],
   include_directories: includes,

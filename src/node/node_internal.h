@@ -11,6 +11,7 @@
 #include "node/node.h"
 #include "node/retry.h"
 #include "node/scrubbing.h"
+#include "node/wall_time.h"
 #include "raft/configuration.h"
 #include "raft/effects.h"
 #include "service/watch/watcher.h"
@@ -166,6 +167,17 @@ struct space_look {
     bool wanted; /* false: it is left out */
     int result;
     uint64_t free;
+    bool lacks_inodes;
+};
+
+/* Why the alarm no-space is raised. */
+enum shortage {
+    SHORTAGE_NONE,
+    SHORTAGE_LOW,    /* less than the reserve is free, and nothing has failed yet */
+    SHORTAGE_SPACE,  /* this and the following: a write has failed, and waits */
+    SHORTAGE_INODES,
+    SHORTAGE_QUOTA,
+    SHORTAGE_UNKNOWN,
 };
 
 /* The room on the disk (space.c). */
@@ -177,7 +189,10 @@ struct space {
     uint64_t reserve; /* bytes below which there is no room for what grows */
     struct space_look found;
     uint64_t free; /* bytes on the disk that nothing is on its way to */
+    bool lacks_inodes;
+    enum shortage shortage;
     bool alarm, snapshot_alarm;
+    uint64_t incoming_bytes; /* the announced size of the last incoming state */
     uint64_t snapshot_doubted_until; /* host time; an incoming state has filled the disk */
     struct {
         uint64_t full;    /* the size that it should have */
@@ -345,7 +360,7 @@ struct node {
     struct kv_changes apply_changes; /* of that part, for watches */
     bool apply_wants_changes;
     uint64_t apply_pin;              /* for kv_pin_events() */
-    struct kv_history apply_history; /* after that part */
+    struct history_extent apply_history; /* after that part */
     int apply_result;
     bool apply_held; /* while a merge is behind */
     /* In turn: the next batch may be under way while the last one's results are handed on. */
@@ -364,6 +379,7 @@ struct node {
     struct staging staging;               /* staging.c */
     struct node_history history;
     struct scrubbing scrubbing;
+    struct wall_time wall_time;
     struct install install;           /* install.c */
     struct space space;               /* space.c */
     struct measure measure;           /* measure.c */
@@ -426,6 +442,8 @@ void storage_deinit(struct node *node);
 void space_init(struct node *node);
 /* Something waits for space, or no longer. */
 void space_update(struct node *node);
+/* Why a write has failed with ENOSPC, to follow "The disk": for example "is full". */
+const char *space_explain(const struct node *node);
 /* On any lane; and what it has seen, on the loop. */
 struct space_look space_look(const struct node *node);
 /* Whether the next write is to look at the free space. */

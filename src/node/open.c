@@ -268,6 +268,7 @@ void node_set_limits(struct node *node, const struct node_options *options) {
     node->limits.trailing_bytes =
         options->trailing_bytes ? options->trailing_bytes : TRAILING_BYTES_DEFAULT;
     node->history.max_age = options->history_ms ?: HISTORY_MS_DEFAULT;
+    node->history.min_changes = options->history_changes;
     node->history.max_bytes = options->history_bytes ?: HISTORY_BYTES_DEFAULT;
     node->space.reserve = reserve_of(options);
     node->scrubbing.interval = options->scrub_ms;
@@ -326,6 +327,7 @@ int node_open(struct node **ret, struct host *host, const struct node_options *o
         .snapshot_wanted = streams_want,
         .install = install_start,
         .changed = note_changed,
+        .submitting = wall_time_stamp,
     };
     space_init(node);
     announce_init(node, options->join, options->election_timeout);

@@ -52,6 +52,7 @@ bool snapshot_space_admits(struct node *node, uint64_t index, uint64_t bytes) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_STATE_NOT_STAGED);
     uint64_t free = node->space.free;
 
+    node->space.incoming_bytes = bytes;
     if (node->host->now(node->host) >= node->space.snapshot_doubted_until || bytes <= free ||
         bytes - free <= ballast_size(node->directory.ballast))
         return true;

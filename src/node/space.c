@@ -31,10 +31,14 @@ enum {
     MERGE_BALLAST_MAX = 64 * MEBIBYTE, /* for merging all runs, once their files have full size */
 };
 
+static bool refuses_snapshots(const struct node *node) {
+    return node->host->now(node->host) < node->staging_not_before;
+}
+
 static bool is_waiting(const struct node *node) {
     return retry_is_needed(&node->write_retry) || retry_is_needed(&node->merge.retry) ||
            retry_is_needed(&node->install.retry) || retry_is_needed(&node->compaction.retry) ||
-           node->host->now(node->host) < node->staging_not_before;
+           refuses_snapshots(node);
 }
 
 /* The end of a lease cannot be refused. Before it frees anything, it writes two tombstones for each
@@ -58,7 +62,37 @@ static uint64_t find_room(const struct node *node) {
     return space->free > kept ? space->free - kept : 0;
 }
 
-static void say(const struct node *node, bool waiting) {
+/* While an incoming state is refused, the room that it would leave: a shorter history may let it
+ * fit. */
+static uint64_t find_unusable_room(const struct node *node) {
+    uint64_t room = find_room(node);
+
+    return refuses_snapshots(node) ? room - MIN(room, node->space.incoming_bytes) : room;
+}
+
+static enum shortage find_cause(const struct node *node) {
+    if (node->space.lacks_inodes)
+        return SHORTAGE_INODES;
+    if (find_unusable_room(node) < LOG_MIN)
+        return SHORTAGE_SPACE;
+    return store_exceeded_quota() ? SHORTAGE_QUOTA : SHORTAGE_UNKNOWN;
+}
+
+static const struct {
+    const char *alarm, *disk;
+} shortages[] = {
+    [SHORTAGE_LOW] = {"low disk space", NULL},
+    [SHORTAGE_SPACE] = {"low disk space", "is full"},
+    [SHORTAGE_INODES] = {"no free inodes", "has no free inodes"},
+    [SHORTAGE_QUOTA] = {"disk quota exceeded", "has exceeded its quota"},
+    [SHORTAGE_UNKNOWN] = {"the disk refuses writes", "refuses writes although space is free"},
+};
+
+const char *space_explain(const struct node *node) {
+    return shortages[find_cause(node)].disk;
+}
+
+static void say(const struct node *node) {
     const struct space *space = &node->space;
     const char *const fields[] = {
         space->alarm ? MESSAGE_DISK_ALARM : MESSAGE_DISK_ALARM_ENDED,
@@ -67,37 +101,46 @@ static void say(const struct node *node, bool waiting) {
     };
     unsigned long long free = space->free / MEBIBYTE, reserve = space_reserved(node) / MEBIBYTE;
 
-    if (!space->alarm)
+    if (space->shortage == SHORTAGE_NONE)
         journal_with(LOG_NOTICE, fields,
                      "The disk of %s has enough space again: %llu MiB are free.",
                      node->directory.path, free);
-    else if (waiting)
-        journal_with(LOG_ERR, fields, "The disk of %s is full; writes are waiting for space.",
-                     node->directory.path);
-    else
+    else if (space->shortage == SHORTAGE_LOW)
         journal_with(LOG_ERR, fields,
                      "The disk of %s is low on space: %llu MiB are free, and %llu MiB are kept in "
                      "reserve (ReserveBytes=).",
                      node->directory.path, free, reserve);
+    else
+        journal_with(LOG_ERR, fields, "The disk of %s %s; writes are waiting. %llu MiB are free.",
+                     node->directory.path, shortages[space->shortage].disk, free);
+}
+
+static void set_shortage(struct node *node, enum shortage shortage) {
+    struct space *space = &node->space;
+    const char *before = shortages[space->shortage].alarm, *alarm = shortages[shortage].alarm;
+
+    space->shortage = shortage;
+    if (before && alarm ? strcmp(before, alarm) == 0 : before == alarm)
+        return;
+    space->alarm = shortage != SHORTAGE_NONE;
+    node->changed = true;
+    service_set_alarm(node->service, ALARM_NO_SPACE, alarm);
+    say(node);
+    if (shortage == SHORTAGE_LOW)
+        compaction_start(node); /* that is what can be given back */
+}
+
+static uint16_t capacity_of(uint64_t room) {
+    return room == 0 ? 0 : (uint16_t)MIN(MAX(room / MEBIBYTE, 1), UINT16_MAX);
 }
 
 void space_update(struct node *node) {
-    struct space *space = &node->space;
     uint64_t room = find_room(node);
-    bool waiting = is_waiting(node), alarm = waiting || room == 0;
+    bool waiting = is_waiting(node);
 
-    if (alarm != space->alarm) {
-        space->alarm = alarm;
-        node->changed = true;
-        service_set_alarm(node->service, ALARM_NO_SPACE, alarm ? "low disk space" : NULL);
-        say(node, waiting);
-        if (alarm && !waiting)
-            compaction_start(node); /* that is what can be given back */
-    }
-    room = alarm ? 0 : room / MEBIBYTE;
-    if (!alarm && room == 0)
-        room = 1;
-    member_set_capacity(node->member, room < UINT16_MAX ? (uint16_t)room : UINT16_MAX);
+    set_shortage(node, waiting ? find_cause(node) : room == 0 ? SHORTAGE_LOW : SHORTAGE_NONE);
+    member_set_unusable_capacity(node->member, waiting ? capacity_of(find_unusable_room(node)) : 0);
+    member_set_capacity(node->member, waiting ? 0 : capacity_of(room));
 }
 
 uint64_t space_for_log(const struct node *node, uint64_t limit) {
@@ -177,9 +220,9 @@ static void say_ballast(struct node *node) {
     if (size < space->ballast.last && space->alarm && !space->ballast.used) {
         space->ballast.used = true;
         journal(LOG_WARNING,
-                "The disk of %s is full: deletions, reads and restarts now use the space reserved "
-                "in %s/ballast (%llu MiB left).",
-                path, path, (unsigned long long)size / MEBIBYTE);
+                "The disk of %s %s: deletions, reads and restarts now use the space reserved in "
+                "%s/ballast (%llu MiB left).",
+                path, space_explain(node), path, (unsigned long long)size / MEBIBYTE);
     } else if (space->ballast.used && size >= space->ballast.full) {
         space->ballast.used = false;
         journal(LOG_NOTICE, "The disk of %s has %llu MiB reserved again, in %s/ballast.", path,
@@ -199,16 +242,17 @@ static void say_ballast(struct node *node) {
 
 /* What is on its way from the state to the disk has its space already. */
 struct space_look space_look(const struct node *node) {
-    uint64_t log, state, unwritten = state_get_room(node->state).unwritten;
+    uint64_t unwritten = state_get_room(node->state).unwritten;
+    struct disk_room log, state;
     struct space_look look = {.wanted = true,
-                              .result = store_free_space(node->directory.log_path, &log)};
+                              .result = store_measure_disk(node->directory.log_path, &log)};
 
     if (look.result == 0)
-        look.result = store_free_space(node->directory.state_path, &state);
+        look.result = store_measure_disk(node->directory.state_path, &state);
     if (look.result < 0)
         return look;
-    state = state > unwritten ? state - unwritten : 0;
-    look.free = log < state ? log : state;
+    look.free = MIN(log.bytes, state.bytes - MIN(state.bytes, unwritten));
+    look.lacks_inodes = log.lacks_inodes || state.lacks_inodes;
     return look;
 }
 
@@ -224,6 +268,7 @@ void space_seen(struct node *node, struct space_look look) {
     if (!look.wanted)
         return;
     space->seen_at = node->host->now(node->host);
+    space->lacks_inodes = look.lacks_inodes;
     if (look.result == 0)
         space->free = look.free;
     else if (!space->failed)

@@ -154,10 +154,10 @@ static void put_failed(struct node *node) {
 
     node_event(&event, node, staging->header.index, NULL);
     if (staging->result == -ENOSPC) {
-        journal_with(LOG_ERR, event.fields,
-                     "The disk is full: the incoming state can't be staged.");
         snapshot_space_exhausted(node);
         postpone(node, staging->from, staging->number);
+        journal_with(LOG_ERR, event.fields, "The disk %s: the incoming state can't be staged.",
+                     space_explain(node));
         discard(node);
         return;
     }

@@ -37,7 +37,7 @@ static void run_write(struct job *job) {
     uint64_t begun = node->host->microseconds(node->host);
 
     node->write_result = write_log(node);
-    if (node->write_look.wanted)
+    if (node->write_look.wanted || node->write_result == -ENOSPC)
         node->write_look = space_look(node);
     node->write_microseconds = node->host->microseconds(node->host) - begun;
 }
@@ -46,8 +46,10 @@ static void write_done(struct job *job) {
     struct node *node = container_of(job, struct node, persist_job);
 
     if (node->write_result == -ENOSPC) {
+        space_seen(node, node->write_look);
         if (retry_later(&node->write_retry, node->host->now(node->host) + RETRY_MS))
-            journal(LOG_ERR, "The disk of the log is full; waiting for space to write entries.");
+            journal(LOG_ERR, "The disk of the log %s; waiting to write entries.",
+                    space_explain(node));
         space_update(node);
         return;
     }
@@ -85,7 +87,7 @@ static void run_apply(struct job *job) {
         node->apply_results[node->apply_turn].items + node->apply_done, &node->apply_part,
         node->apply_wants_changes ? &node->apply_changes : NULL);
     node->apply_backlog = state_get_backlog(node->state);
-    node->apply_history = kv_get_history(node->state);
+    node->apply_history = history_look(node);
     if (node->apply_look.wanted)
         node->apply_look = space_look(node);
 }
@@ -117,7 +119,8 @@ static void hand_on_results(struct node *node) {
 void storage_note_flush(struct node *node, int result) {
     if (result == -ENOSPC) {
         if (retry_later(&node->merge.retry, node->host->now(node->host) + RETRY_MS))
-            journal(LOG_ERR, "The disk of the state is full; waiting for space to apply entries.");
+            journal(LOG_ERR, "The disk of the state %s; waiting to apply entries.",
+                    space_explain(node));
         space_update(node);
     } else if (retry_end(&node->merge.retry)) {
         journal(LOG_NOTICE, "The disk of the state has space again.");

@@ -1,6 +1,6 @@
 /*
- * timeline: when this node applied the retained changes. Revisions have no timestamps, because the
- * clocks of members need not agree. All ages are lower bounds.
+ * timeline: when this node applied the retained changes, by its monotonic clock. All ages are lower
+ * bounds.
  */
 #pragma once
 

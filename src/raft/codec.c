@@ -36,7 +36,7 @@ static void encode_entry(const struct raft_entry *entry, Raftkv__V1__Entry *ret)
     ret->data.len = entry->buf.len;
 }
 
-static uint8_t *encode_append(const struct raft_append_entries *args, uint64_t access_revision,
+static uint8_t *encode_append(const struct raft_append_entries *args, const struct codec_sender *sender,
                               size_t *ret_size) {
     Raftkv__V1__PeerMessage peer = RAFTKV__V1__PEER_MESSAGE__INIT;
     Raftkv__V1__AppendEntries append = RAFTKV__V1__APPEND_ENTRIES__INIT;
@@ -47,7 +47,8 @@ static uint8_t *encode_append(const struct raft_append_entries *args, uint64_t a
     append.prev_log_index = args->prev_log_index;
     append.prev_log_term = args->prev_log_term;
     append.leader_commit = args->leader_commit;
-    append.access_revision = access_revision;
+    append.access_revision = sender->access_revision;
+    append.leader_last_index = sender->last_index;
     if (args->n_entries > 0) {
         entries = xcalloc(args->n_entries, sizeof(*entries));
         pointers = xcalloc(args->n_entries, sizeof(*pointers));
@@ -64,7 +65,7 @@ static uint8_t *encode_append(const struct raft_append_entries *args, uint64_t a
 }
 
 static uint8_t *encode_append_result(const struct raft_append_entries_result *args,
-                                     raft_index last_index, size_t *ret_size) {
+                                     const struct codec_sender *sender, size_t *ret_size) {
     Raftkv__V1__PeerMessage peer = RAFTKV__V1__PEER_MESSAGE__INIT;
     Raftkv__V1__AppendEntriesResult result = RAFTKV__V1__APPEND_ENTRIES_RESULT__INIT;
     /* L16: in the answer to a lower term libraft leaves last_log_index unset. It rejects something
@@ -73,8 +74,9 @@ static uint8_t *encode_append_result(const struct raft_append_entries_result *ar
 
     result.term = args->term;
     result.rejected = args->rejected;
-    result.last_log_index = last < last_index ? last : last_index;
+    result.last_log_index = last < sender->last_index ? last : sender->last_index;
     result.capacity = args->capacity;
+    result.unusable_capacity = sender->unusable_capacity;
     peer.body_case = RAFTKV__V1__PEER_MESSAGE__BODY_APPEND_ENTRIES_RESULT;
     peer.append_entries_result = &result;
     return pack(&peer.base, 0, ret_size);
@@ -119,13 +121,13 @@ static uint8_t *encode_timeout_now(const struct raft_timeout_now *args, size_t *
     return pack(&peer.base, 0, ret_size);
 }
 
-uint8_t *codec_encode(const struct raft_message *message, raft_index last_index,
-                      uint64_t access_revision, size_t *ret_size) {
+uint8_t *codec_encode(const struct raft_message *message, const struct codec_sender *sender,
+                      size_t *ret_size) {
     switch (message->type) {
     case RAFT_APPEND_ENTRIES:
-        return encode_append(&message->append_entries, access_revision, ret_size);
+        return encode_append(&message->append_entries, sender, ret_size);
     case RAFT_APPEND_ENTRIES_RESULT:
-        return encode_append_result(&message->append_entries_result, last_index, ret_size);
+        return encode_append_result(&message->append_entries_result, sender, ret_size);
     case RAFT_REQUEST_VOTE:
         return encode_vote(&message->request_vote, ret_size);
     case RAFT_REQUEST_VOTE_RESULT:
@@ -302,7 +304,7 @@ static int decode_append_result(const Raftkv__V1__AppendEntriesResult *result,
         *ret_reason = "an entry is rejected and accepted at once";
         return -EBADMSG;
     }
-    if (result->capacity > CAPACITY_MAX) {
+    if (result->capacity > CAPACITY_MAX || result->unusable_capacity > CAPACITY_MAX) {
         *ret_reason = "a capacity is impossibly high";
         return -EBADMSG;
     }

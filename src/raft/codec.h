@@ -9,13 +9,19 @@
 /* Terms and indexes from outside are below this, so that sums of them can't overflow. */
 #define CODEC_NUMBER_LIMIT (UINT64_C(1) << 62)
 
+/* What messages tell of their sender, beyond the fields that libraft has. */
+struct codec_sender {
+    raft_index last_index;    /* last_log_index of a result is clamped to it (hazard L16) */
+    uint64_t access_revision; /* in AppendEntries */
+    uint16_t unusable_capacity; /* in its results */
+};
+
 /*
  * Encodes a message (append entries and result, request vote and result, timeout now) into a
- * malloc'd buffer. Entries must have their data. last_log_index of a result is clamped to
- * `last_index`, the sender's own (hazard L16). Only AppendEntries carries `access_revision`.
+ * malloc'd buffer. Entries must have their data.
  */
-uint8_t *codec_encode(const struct raft_message *message, raft_index last_index,
-                      uint64_t access_revision, size_t *ret_size);
+uint8_t *codec_encode(const struct raft_message *message, const struct codec_sender *sender,
+                      size_t *ret_size);
 
 /*
  * Turns a decoded PeerMessage with a raft body into libraft's structure, with memory as raft_step()

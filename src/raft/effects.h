@@ -45,6 +45,9 @@ struct member_effects {
     void (*install)(void *data, const struct log_mark *mark);
     /* Something of the view, the progress of others or the configuration changed. */
     void (*changed)(void *data);
+    /* Leader: this command is the first of a submission, and its data may still be extended. May
+     * be NULL. */
+    void (*submitting)(void *data, struct proposal *proposal);
 };
 
 struct member_options {
@@ -89,11 +92,15 @@ struct member *member_free(struct member *member);
  * to a voter that has some.
  */
 void member_set_capacity(struct member *member, uint16_t capacity);
-/* Bytes of disk space left for writes: on a majority of the voters if this member leads, otherwise
- * on its own disk. UINT64_MAX: plenty, or not known. */
-uint64_t member_room(const struct member *member);
-/* The same on the fullest disk of the members that respond to this leader. */
-uint64_t member_least_room(const struct member *member);
+/* The capacity that it would have if it could write, while that is 0 although space is free. */
+void member_set_unusable_capacity(struct member *member, uint16_t capacity);
+/* Bytes of free disk space, usable or not; UINT64_MAX: plenty, or not known. A member that does not
+ * lead knows only its own. */
+struct member_room {
+    uint64_t majority; /* on a majority of the voters */
+    uint64_t least;    /* on the fullest disk of the members that respond */
+};
+struct member_room member_room(const struct member *member);
 
 /*
  * While this member leads and fewer than `voters` voters answer, a voter that has been silent for

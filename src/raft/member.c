@@ -219,6 +219,16 @@ void member_note_access(struct member *member, uint64_t revision) {
         member->access_revision = revision;
 }
 
+/* Heartbeats overtake entries, so a later message may have a lower index. */
+static void note_leader(struct member *member, const Raftkv__V1__AppendEntries *append) {
+    member_note_access(member, append->access_revision);
+    if (append->term > member->leader_log.term ||
+        append->leader_last_index > member->leader_log.index) {
+        member->leader_log.term = append->term;
+        member->leader_log.index = append->leader_last_index;
+    }
+}
+
 int member_receive(struct member *member, uint64_t from, const Raftkv__V1__PeerMessage *peer,
                    const char **ret_reason) {
     struct raft_message message;
@@ -255,13 +265,15 @@ int member_receive(struct member *member, uint64_t from, const Raftkv__V1__PeerM
     if (message.type == RAFT_APPEND_ENTRIES) {
         removing_note_added(member, &message.append_entries);
         if (message.append_entries.term >= member->raft.current_term)
-            member_note_access(member, peer->append_entries->access_revision);
+            note_leader(member, peer->append_entries);
     } else if (member->expelled || stays_out_of(member, &message) ||
                failover_ignores(member, &message)) {
         codec_free(&message);
         return 0;
     }
     note_sender(member, from, &message);
+    if (message.type == RAFT_APPEND_ENTRIES_RESULT)
+        space_note_result(member, from, peer->append_entries_result);
     if (message.type == RAFT_REQUEST_VOTE)
         step_vote_of_standby(member, &message);
     else

@@ -59,6 +59,7 @@ struct member_view {
     uint64_t applied_index;
     uint64_t first_index; /* of the log */
     uint64_t last_index;
+    uint64_t leader_last_index; /* as the leader last reported it; 0: not known */
     /* Leader only: an entry of the own term is applied, so that reads and changes may begin (hazard
      * L3). */
     bool serving;

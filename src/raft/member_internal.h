@@ -57,6 +57,7 @@ struct sender {
     uint64_t last_contact;  /* host time of its last answer; 0: never */
     uint64_t commit_index;  /* up to which it was sent that entries are committed */
     uint16_t capacity;      /* MiB of room that it said its disk has; 0: none */
+    uint16_t unusable_capacity; /* as in AppendEntriesResult */
     uint64_t large_at;      /* index of a value that it has no room for; 0: none */
     bool loading;
     uint64_t cookie;     /* of the load under way */
@@ -193,7 +194,11 @@ struct member {
     uint64_t poll_at; /* host time at which to look at a change again */
 
     /* space.c */
+    struct {
+        uint64_t term, index;
+    } leader_log; /* the highest last index that the leader of that term has reported */
     uint16_t capacity;   /* MiB of room on the own disk; 0: none */
+    uint16_t unusable_capacity; /* see member_set_unusable_capacity() */
     uint64_t room;       /* leader: bytes that the disks of a majority have */
     uint64_t growing;    /* bytes of what is proposed and makes the state grow */
     bool growth_refused; /* leader: what makes the state grow is refused */
@@ -379,6 +384,8 @@ void moving_say(const struct member *member);
 
 /* space.c */
 /* To be called now and then, and when the room on a disk has changed. */
+void space_note_result(struct member *member, uint64_t from,
+                       const Raftkv__V1__AppendEntriesResult *result);
 void space_advance(struct member *member);
 /* Leader: whether a server that answers said that its disk has room. */
 bool space_is_there(const struct member *member, uint64_t id);

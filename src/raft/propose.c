@@ -106,6 +106,17 @@ static void join_entries(struct raft_entry *entries, size_t count) {
     }
 }
 
+static void announce_submission(struct member *member, size_t count) {
+    struct proposal *proposal = member->gathered.first;
+
+    for (size_t i = 0; i < count && member->effects->submitting; i++, proposal = proposal->next) {
+        if (proposal->type == ENTRY_COMMAND) {
+            member->effects->submitting(member->effects->data, proposal);
+            return;
+        }
+    }
+}
+
 static void submit_gathered(struct member *member) {
     size_t count = submission_size(member);
     _cleanup_free_ struct raft_entry *entries = xcalloc(count, sizeof *entries);
@@ -114,6 +125,7 @@ static void submit_gathered(struct member *member) {
         .type = RAFT_SUBMIT,
     };
 
+    announce_submission(member, count);
     for (size_t i = 0; i < count; i++) {
         struct proposal *proposal = queue_pop(&member->gathered);
         uint8_t *data = TAKE(proposal->data);

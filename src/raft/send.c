@@ -78,8 +78,20 @@ void send_lost_office(struct member *member) {
             .id = sender.id,
             .last_contact = sender.last_contact,
             .capacity = sender.capacity,
+            .unusable_capacity = sender.unusable_capacity,
         };
     }
+}
+
+static uint8_t *encode(const struct member *member, const struct raft_message *message,
+                       size_t *ret_size) {
+    const struct codec_sender self = {
+        .last_index = member->entries.last_index,
+        .access_revision = member->access_revision,
+        .unusable_capacity = member->unusable_capacity,
+    };
+
+    return codec_encode(message, &self, ret_size);
 }
 
 /* ---- messages that wait for the vote ---- */
@@ -157,6 +169,7 @@ static void extend_range(struct member *member, struct sender *sender, uint64_t 
         .id = sender->id,
         .last_contact = sender->last_contact,
         .capacity = sender->capacity,
+        .unusable_capacity = sender->unusable_capacity,
         .was_sent_state = sender->was_sent_state,
         .start = first,
         .next = first,
@@ -199,7 +212,7 @@ static void send_entries(struct member *member, struct sender *sender, uint64_t 
             .type = (enum raft_entry_type)entries[i].type,
             .buf = {.base = without_const(entries[i].data), .len = entries[i].size},
         };
-    data = codec_encode(&message, member->entries.last_index, member->access_revision, &size);
+    data = encode(member, &message, &size);
     member->host->send(member->host, sender->id, false, data, size);
     sender->next = first_index + count;
     note_commit_index(sender, member->commit_index, sender->next - 1);
@@ -367,7 +380,7 @@ static void send_message(struct member *member, struct raft_message *message) {
     }
     if (message->type == RAFT_REQUEST_VOTE_RESULT)
         say_higher_term(member, &message->request_vote_result);
-    data = codec_encode(message, member->entries.last_index, member->access_revision, &size);
+    data = encode(member, message, &size);
     send_or_hold(member, message->server_id, true, data, size);
 }
 

@@ -58,54 +58,51 @@ uint16_t member_capacity(const struct member *member) {
     return member->capacity;
 }
 
-uint64_t member_room(const struct member *member) {
-    return member_is_leader(member) ? member->room : bytes_of_capacity(member->capacity);
-}
+/* Of a member that responds. */
+static uint64_t room_of(const struct member *member, uint64_t id, bool with_unusable) {
+    uint16_t usable = member->capacity, unusable = member->unusable_capacity;
 
-uint64_t member_least_room(const struct member *member) {
-    uint16_t least = member->capacity;
-
-    for (size_t i = 0; member_is_leader(member) && i < member->sender_count; i++) {
-        const struct sender *sender = &member->senders[i];
-
-        if (sender->capacity < least && membership_is_live(member, sender->id))
-            least = sender->capacity;
+    for (size_t i = 0; i < member->sender_count && id != member->id; i++) {
+        if (member->senders[i].id == id) {
+            usable = member->senders[i].capacity;
+            unusable = member->senders[i].unusable_capacity;
+        }
     }
-    return bytes_of_capacity(least);
-}
-
-static uint64_t room_of(struct member *member, const struct server *voter) {
-    const struct sender *sender = send_find(member, voter->id);
-    uint16_t capacity = member->capacity;
-
-    if (voter->id != member->id)
-        capacity = sender ? sender->capacity : 0;
-    return bytes_of_capacity(capacity);
-}
-
-static size_t count_with_room(struct member *member, uint64_t bytes) {
-    size_t count = 0;
-
-    for (size_t i = 0; i < member->committed.count; i++) {
-        const struct server *server = &member->committed.servers[i];
-
-        count += server->role == MEMBER_VOTER && membership_is_live(member, server->id) &&
-                 room_of(member, server) >= bytes;
-    }
-    return count;
+    return bytes_of_capacity(usable == 0 && with_unusable ? unusable : usable);
 }
 
 /* The most that as many voters have as a write needs. Unless so many answer nothing is known. */
-static uint64_t room_of_majority(struct member *member, const struct tally *tally) {
-    uint64_t room = 0;
+static uint64_t room_of_majority(const struct member *member, bool with_unusable) {
+    uint64_t rooms[MEMBERS_MAX]; /* the largest first */
+    size_t voters = 0, count = 0;
 
-    if (count_with_room(member, 0) < majority(tally))
-        return UINT64_MAX;
     for (size_t i = 0; i < member->committed.count; i++) {
-        uint64_t bytes = room_of(member, &member->committed.servers[i]);
+        const struct server *server = &member->committed.servers[i];
+        uint64_t room = room_of(member, server->id, with_unusable);
+        size_t at = count;
 
-        if (bytes > room && count_with_room(member, bytes) >= majority(tally))
-            room = bytes;
+        voters += server->role == MEMBER_VOTER;
+        if (server->role != MEMBER_VOTER || !membership_is_live(member, server->id))
+            continue;
+        for (count++; at > 0 && rooms[at - 1] < room; at--)
+            rooms[at] = rooms[at - 1];
+        rooms[at] = room;
+    }
+    return count > voters / 2 ? rooms[voters / 2] : UINT64_MAX;
+}
+
+struct member_room member_room(const struct member *member) {
+    uint64_t own = room_of(member, member->id, true);
+    struct member_room room = {own, own};
+
+    if (!member_is_leader(member))
+        return room;
+    room.majority = member->room == UINT64_MAX ? UINT64_MAX : room_of_majority(member, true);
+    for (size_t i = 0; i < member->sender_count; i++) {
+        uint64_t id = member->senders[i].id, bytes = room_of(member, id, true);
+
+        if (bytes < room.least && membership_is_live(member, id))
+            room.least = bytes;
     }
     return room;
 }
@@ -214,7 +211,7 @@ void space_advance(struct member *member) {
         return;
     }
     tally = count_voters(member);
-    member->room = room_of_majority(member, &tally);
+    member->room = room_of_majority(member, false);
     judge_growth(member, &tally);
     step_aside(member, &tally);
 }
@@ -222,4 +219,16 @@ void space_advance(struct member *member) {
 void member_set_capacity(struct member *member, uint16_t capacity) {
     member->capacity = capacity;
     space_advance(member);
+}
+
+void member_set_unusable_capacity(struct member *member, uint16_t capacity) {
+    member->unusable_capacity = capacity;
+}
+
+void space_note_result(struct member *member, uint64_t from,
+                       const Raftkv__V1__AppendEntriesResult *result) {
+    struct sender *sender = send_find(member, from);
+
+    if (sender && result->term == member->raft.current_term)
+        sender->unusable_capacity = (uint16_t)result->unusable_capacity;
 }

@@ -65,6 +65,8 @@ void member_get_view(const struct member *member, struct member_view *ret) {
         .applied_index = member->applied_index,
         .first_index = member->entries.first_index,
         .last_index = member->entries.last_index,
+        .leader_last_index =
+            member->leader_log.term == member->raft.current_term ? member->leader_log.index : 0,
         .serving = member->serving && !member->held,
         .growth_refused = member->state == MEMBER_LEADER && member->growth_refused,
         .readable = member->readable && member->applied_index > 0,

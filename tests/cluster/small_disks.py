@@ -2,14 +2,15 @@
 
 import os
 import subprocess
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from itertools import count
 from pathlib import Path
 
 import pytest
 
 MIB = 1 << 20
 DISK = 320 * MIB
-MOUNT = 'mount -t tmpfs -o size=%d,mode=0700 tmpfs "$0" && exec "$@"'
+MOUNT = 'mount -t tmpfs -o size=%d,nr_inodes=4096,mode=0700 tmpfs "$0" && exec "$@"'
 
 
 def own_mounts(directory, size=DISK):
@@ -46,6 +47,11 @@ class Disk:
                 except OSError:
                     break
 
+    def use_up_inodes(self):
+        with suppress(OSError):
+            for number in count():
+                (self.path / f"filler-{number}").touch()
+
     def take_ballast(self):
         """Fills also what the node has set aside."""
         (self.path / "ballast").unlink()
@@ -56,7 +62,8 @@ class Disk:
         return status.f_bavail * status.f_frsize
 
     def empty(self):
-        self.filler.unlink(missing_ok=True)
+        for filler in list(self.path.glob("filler*")):
+            filler.unlink()
 
 
 @contextmanager

@@ -1,11 +1,16 @@
 """The history: versions of a key, compaction, and that all members have the same."""
 
 import json
+import os
+from contextlib import suppress
 
 import pytest
 from client import Refused
 from cluster import RAFTKVCTL, run
 from terminal import Terminal
+from documents import blocks, section
+from protocol import raftkv
+from small_disks import needs_mounts, own_disk
 from waiting import wait_until
 from watching import Ended, Watch, described
 
@@ -106,3 +111,114 @@ def test_the_history_comes_with_a_snapshot_and_survives_a_crash(make_cluster):
     joiner.start()
     with Watch(joiner.client_port, keys=[b"key"], from_revision=1) as watch:
         assert described(watch.until(expected[-1][0])) == expected
+
+
+def expire(node, client):
+    """Waits until everything that was written so far has left the history."""
+    revision = client.put(b"~last", b"").revision
+    wait_until("the history is compacted", lambda: node.status().compacted_revision > revision)
+
+
+def test_a_watch_from_before_the_history_goes_on_only_if_it_has_missed_nothing(make_cluster):
+    (node,) = make_cluster(1, settings=("[Raft]", "HistorySec=1s")).nodes
+    long = b"long/" + b"x" * 200
+    with node.client() as client:
+        for key in b"quiet/a", b"quiet/gone", b"put/a", b"deleted/a", b"range/a", b"locks/050/kept", long:
+            client.put(key, b"old")
+        start = client.delete(b"quiet/gone").revision + 1
+        client.put(b"put/a", b"new")
+        client.put(b"short/a", b"")
+        client.delete(b"short/a")
+        client.delete(b"deleted/a")
+        client.delete(long)
+        client.call("delete", range={"prefix": b"range/"})
+        expire(node, client)
+        for number in range(100):  # more than the summary of deletes can list
+            client.put(b"locks/%03d" % number, b"")
+            client.delete(b"locks/%03d" % number)
+        expire(node, client)
+    node.stop()
+    node.start()
+
+    def watch(name):
+        wanted = dict(ranges=[raftkv.KeyRange(prefix=name)]) if name.endswith(b"/") else dict(keys=[name])
+        return Watch(node.client_port, from_revision=start, **wanted)
+
+    with node.client() as client:
+        for name in b"put/a", b"put/", b"short/a", b"short/", b"deleted/a", b"range/", b"locks/007", long:
+            with pytest.raises(Ended, match="COMPACTED"):
+                watch(name)
+        quiet = [b"quiet/a", b"quiet/gone", b"quiet/", b"missing", b"locks/050/kept"]
+        for name, watched in [(name, watch(name)) for name in quiet]:
+            with watched:
+                revision = client.put(name, b"new").revision
+                assert described(watched.until(revision))[-1] == (revision, name, b"new")
+                assert all(event.item.value == b"new" for event in watched.events)
+        client.call("compact", revision=start + 1)
+        with pytest.raises(Ended, match="COMPACTED"):
+            watch(b"never written")
+
+
+def test_the_history_expires_although_the_node_restarts_more_often(make_cluster):
+    (node,) = make_cluster(1, settings=("[Raft]", "HistorySec=2s")).nodes
+    with node.client() as client:
+        client.put(b"key", b"old")
+        replaced = client.put(b"key", b"new").revision
+
+    def has_expired():
+        node.kill()
+        node.start()
+        with node.client() as client:
+            client.put(b"other", b"")
+        return node.status().compacted_revision > replaced
+
+    wait_until("the old value has expired", has_expired)
+
+
+def test_the_recipe_of_the_guide_erases_a_secret(cluster):
+    (recipe,) = blocks(section("docs/guide/history.md", "## Erase a secret"), "sh")
+    node = cluster.followers()[0]
+    with node.client() as client:
+        client.put(b"database/password", b"secret")
+        variables = dict(PATH=f"{RAFTKVCTL.parent}:{os.defpath}", RAFTKV_ENDPOINTS=node.client_address)
+        assert run("sh", "-ec", recipe, variables=variables).returncode == 0
+        start = node.status().compacted_revision
+        last = client.put(b"database/password", b"new").revision
+    with Watch(node.client_port, keys=[b"database/password"], from_revision=start, previous=True) as watch:
+        assert [event.previous.value for event in watch.until(last)] == [b""]
+
+
+def test_a_range_delete_has_one_revision_after_a_restart_with_a_member_down(make_cluster):
+    cluster = make_cluster(3)
+    for node in cluster.nodes:
+        wait_until("it has stored its peers", lambda: (node.data / "runs").read_text().count("=") == 3)
+    cluster.kill_all_at_once()
+    for node in cluster.nodes[:2]:
+        node.start()
+    with cluster.leader().client() as client:
+        for number in range(150):
+            client.put(b"range/%d" % number, b"")
+        with Watch(cluster.leader().client_port, ranges=[raftkv.KeyRange(prefix=b"range/")]) as watch:
+            revision = client.call("delete", range={"prefix": b"range/"}).revision
+            events = watch.until(client.put(b"end", b"").revision)
+    assert [event.item.modify_revision for event in events] == [revision] * 150
+
+
+@needs_mounts
+def test_a_lack_of_inodes_is_named_and_leaves_the_history_alone(make_node):
+    node = make_node(bootstrap=True)
+    with own_disk(node) as disk:
+        node.start()
+        with node.client() as client:
+            first = client.put(b"key", b"first").revision
+            for _ in range(10):
+                client.put(b"key", bytes(100_000))
+            disk.use_up_inodes()
+            with suppress(Refused):  # if a flush has already failed
+                client.put(b"key", b"to be flushed")
+            wait_until("it names the cause", lambda: "has no free inodes" in node.said())
+            assert node.status().alarm == "no-space" and "is full" not in node.said()
+            disk.empty()
+            wait_until("the alarm ends", lambda: node.status().alarm == "")
+            assert client.get(b"key", revision=first) == b"first"
+        node.stop()

@@ -126,7 +126,7 @@ def test_watches_resume_with_values_and_previous_values(node, original):
     assert sorted(path.name for path in (node.data / "state").iterdir()) == ["current", "state-2"]
     before = fingerprint(node.data)
     node.program = released_daemon()
-    assert "has format 5" in node.fails_to_start()[1]
+    assert re.search("has format [56]", node.fails_to_start()[1])
     assert fingerprint(node.data) == before
 
 
@@ -203,7 +203,7 @@ def test_a_kill_at_any_step_loses_nothing(node, original):
         if node.is_running():
             break
         assert node.process.returncode == -signal.SIGKILL
-        migrated.add("format=5" in (node.data / "state/current").read_text())
+        migrated.add("format=1" not in (node.data / "state/current").read_text())
         node.start()
         original.assert_is_on(node)
         node.kill()

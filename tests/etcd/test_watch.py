@@ -161,3 +161,24 @@ def test_a_million_keys_are_deleted_under_a_watch(make_cluster, connect, in_tran
     assert [event.kv.key for event in events] == keys
     assert {event.kv.mod_revision for event in events} == {deleted.header.revision}
     growth.assert_below(100 * MIB)
+
+
+def test_a_quiet_watch_resumes_at_the_revision_at_which_it_was_created(make_cluster, connect):
+    """The Go client resumes there, and etcd then repeats the events of that revision."""
+    (node,) = make_cluster(1, settings=("[Raft]", "HistorySec=1s")).nodes
+    etcd = connect(node)
+    first = etcd.call("Put", key=b"twice", value=b"1").header.revision
+    etcd.call("Put", key=b"twice", value=b"2")
+    etcd.call("Put", key=b"gone")
+    deleted = etcd.call("DeleteRange", key=b"gone").header.revision
+    etcd.call("Put", key=b"quiet/a", value=b"a")
+    put = etcd.call("Put", key=b"quiet/b", value=b"b").header.revision
+    last = etcd.call("Put", key=b"busy").header.revision
+    wait_until("the history is compacted", lambda: node.status().compacted_revision > last)
+
+    assert watch(etcd, dict(key=b"twice", start_revision=first)).receive().compact_revision > first
+    (event,) = watch(etcd, dict(key=b"gone", start_revision=deleted)).receive().events
+    assert (event.type, event.kv.key, event.kv.mod_revision) == (event.DELETE, b"gone", deleted)
+    stream = watch(etcd, prefix(b"quiet/") | dict(start_revision=put, prev_kv=True))
+    etcd.call("Put", key=b"quiet/a", value=b"new")
+    assert [event.kv.value for _ in range(2) for event in stream.receive().events] == [b"b", b"new"]

@@ -55,7 +55,7 @@ static void look_at_append(const struct raft_append_entries *append) {
 static uint8_t *encode(const struct raft_message *message, size_t *ret_size) {
     if (message->type == RAFT_INSTALL_SNAPSHOT)
         return NULL;
-    return codec_encode(message, UINT64_MAX, 0, ret_size);
+    return codec_encode(message, &(struct codec_sender){.last_index = UINT64_MAX}, ret_size);
 }
 
 /* What was decoded comes back from its own encoding. */

@@ -243,7 +243,7 @@ static void configurations(void) {
 
 static void write_message(const struct raft_message *message) {
     size_t size;
-    uint8_t *data = codec_encode(message, 100, 0, &size);
+    uint8_t *data = codec_encode(message, &(struct codec_sender){.last_index = 100}, &size);
 
     write_seed("peer_message", data, size);
     free(data);

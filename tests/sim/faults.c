@@ -355,6 +355,8 @@ static void carry_out(enum fault fault) {
     case FAULT_JUMP:
         faults.figures.jumps++;
         machine_jump(machine, chance_latency(10, 60 * 1000));
+        machine->wall_clock_error =
+            (int64_t)chance_latency(100, 48 * 3600 * 1000) * (chance_one_in(2) ? 1 : -1);
         break;
     case FAULT_DRIFT:
         drift(machine);

@@ -12,6 +12,7 @@
 #include "copies.h"
 #include "faults.h"
 #include "holds.h"
+#include "model_times.h"
 #include "network.h"
 #include "old_disks.h"
 #include "node/node_internal.h"
@@ -78,6 +79,10 @@ static uint64_t host_now(struct host *host) {
 
 static uint64_t host_microseconds(struct host *host) {
     return host_now(host) * 1000;
+}
+
+static uint64_t host_wall_clock(struct host *host) {
+    return model_times_wall_clock(machine_of(host));
 }
 
 static uint64_t host_random(struct host *host) {
@@ -293,6 +298,7 @@ void machine_init(struct machine *machine, unsigned number) {
         .host = {.data = machine,
                  .now = host_now,
                  .microseconds = host_microseconds,
+                 .wall_clock = host_wall_clock,
                  .random = host_random,
                  .submit = host_submit,
                  .wake_at = host_wake_at,
@@ -486,6 +492,7 @@ void machine_start(struct machine *machine) {
         .auto_promote_voters = machine->auto_promote_voters,
         .auto_promote_after = machine->auto_promote_after,
         .history_ms = machine->history_ms,
+        .history_changes = machine->history_changes,
         .history_bytes = machine->history_bytes,
         .read_slice_work = machine->number % 2 ? 20 : 0, /* a few keys, or the default */
         .delete_step_keys = machine->delete_step_keys,

@@ -43,6 +43,7 @@ struct machine {
     uint64_t paused_until;    /* nothing of its process runs before */
     uint64_t excused_until;   /* from the last pause or jump of its clock */
     struct clock clock;
+    int64_t wall_clock_error; /* ms */
     bool wiping;          /* comes back with an empty disk */
     bool disk_trouble;    /* may say that it can't go on */
     const char *dying_of; /* set while the node runs; it dies at the end of the turn */
@@ -58,7 +59,7 @@ struct machine {
     size_t state_table_size;
     unsigned auto_promote_voters; /* 0: silent voters are not replaced */
     uint64_t auto_promote_after;  /* ms */
-    uint64_t history_ms, history_bytes;
+    uint64_t history_ms, history_changes, history_bytes;
     uint32_t delete_step_keys; /* 0: the default */
     uint64_t shown;            /* highest revision that a stale read of its own state has shown */
     uint64_t crashes, starts, moves;

@@ -10,6 +10,7 @@
 #include "model_deletes.h"
 #include "model_history.h"
 #include "model_leases.h"
+#include "model_times.h"
 #include "rights.h"
 #include "world.h"
 
@@ -424,10 +425,13 @@ void model_apply(uint64_t index, const struct log_entry *entry) {
         .term = entry->term,
         .hash = model_hash(entry->data, entry->size) ^ entry->type,
     };
-    if (entry->type != ENTRY_COMMAND)
+    if (entry->type != ENTRY_COMMAND) {
+        model_times_apply(index, 0);
         return;
+    }
     command = raftkv__v1__command__unpack(NULL, entry->size, entry->data);
     must(command, "entry %" PRIu64 " is not a command", index);
+    model_times_apply(index, command->time);
     if (command->body_case == RAFTKV__V1__COMMAND__BODY_CONTINUE_DELETE)
         continue_delete(index, command->continue_delete);
     else if (command->body_case == RAFTKV__V1__COMMAND__BODY_LEASE_CHECKPOINT)

@@ -4,6 +4,7 @@
 
 #include "base/limits.h"
 #include "model.h"
+#include "model_times.h"
 #include "world.h"
 
 struct range_delete {
@@ -95,8 +96,8 @@ uint64_t model_deletes_of_lease(uint64_t lease) {
 void __real_kv_encode_whole_ranges(uint8_t **data, size_t *size);
 void __wrap_kv_encode_whole_ranges(uint8_t **data, size_t *size);
 
-/* Half of the commands are those of a cluster that is being upgraded. */
+/* In a cluster that is being upgraded, half of the commands lack it. */
 void __wrap_kv_encode_whole_ranges(uint8_t **data, size_t *size) {
-    if (chance_one_in(2))
+    if (model_times_enabled() || chance_one_in(2))
         __real_kv_encode_whole_ranges(data, size);
 }

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "bounds.h"
 #include "model_history.h"
+#include "model_times.h"
 #include "node/node_internal.h"
 #include "raft/member_internal.h"
 #include "sessions.h"
@@ -572,6 +573,7 @@ static void look_at_install(struct machine *machine) {
     oracle.figures.installs++;
     look_at_state(machine);
     model_history_check_versions(machine);
+    model_times_check(machine);
 }
 
 void oracle_ran(struct machine *machine, struct job *job) {
@@ -625,6 +627,7 @@ void oracle_started(struct machine *machine) {
     if (applied > 0)
         look_at_state(machine);
     model_history_check_versions(machine);
+    model_times_check(machine);
     record("%s has entries up to %" PRIu64 ", applied %" PRIu64, machine->name,
            member->entries.last_index, applied);
 }

@@ -15,6 +15,7 @@
 #include "faults.h"
 #include "holds.h"
 #include "machine.h"
+#include "model_times.h"
 #include "network.h"
 #include "old_disks.h"
 #include "oracle.h"
@@ -134,11 +135,14 @@ static void begin(void) {
     bool compacts = !chance_one_in(3) || faults_want_cuts(); /* followers are behind the log */
     uint32_t step = chance_one_in(3) ? (uint32_t)chance_between(1, 3) : 0; /* of range deletes */
     uint64_t history_ms = chance_one_in(2) ? chance_between(2000, 30000) : 0;
+    uint64_t history_changes = chance_one_in(3) ? chance_latency(1, 1000) : 0;
     uint64_t history_bytes = chance_one_in(2) ? chance_latency(4096, 1024 * 1024) : 0;
     bool joins = chance_one_in(3);
     enum join_policy allow_join = joins ? (enum join_policy)chance_below(JOIN_VOTER + 1) : JOIN_ASK;
 
     oracle_init();
+    if (chance_one_in(2))
+        model_times_disable();
     if (compacts && chance_one_in(2))
         clients.requests.keys = (unsigned)chance_between(1, MODEL_KEYS_MAX);
     /* Their answers are remembered, which have to be small. */
@@ -165,6 +169,8 @@ static void begin(void) {
         machines[i].auto_promote_after = silence;
         machines[i].delete_step_keys = step;
         machines[i].history_ms = history_ms;
+        machines[i].history_changes = history_changes;
+        machines[i].wall_clock_error = (int64_t)chance_below(3000);
         machines[i].history_bytes = history_bytes;
         if (history_bytes == 0 || history_bytes > LONG_HISTORY_BYTES)
             coarsen(&machines[i]);

@@ -132,9 +132,13 @@ static void check_event(struct watched *watched, const struct machine *machine,
 
 /* ---- answers ---- */
 
-static void check_first(struct watched *watched, const Raftkv__V1__WatchResponse *answer) {
+static void check_first(struct watched *watched, const struct machine *machine,
+                        const Raftkv__V1__WatchResponse *answer) {
     must(answer->n_events == 0 && !answer->more, "watch #%" PRIu64 " begins with changes",
          id_of(watched));
+    /* A watch that has missed nothing skips to the start of the history. */
+    if (watched->next > 0 && !is_retained(machine, watched->next))
+        come_to(watched, answer->revision + 1);
     must(watched->next > 0 ? answer->revision + 1 == watched->next
                            : answer->revision >= watched->shown,
          "watch #%" PRIu64 " begins behind revision %" PRIu64 ", not %" PRIu64, id_of(watched),
@@ -147,7 +151,7 @@ static void check_first(struct watched *watched, const Raftkv__V1__WatchResponse
 void watch_answers_check(struct watched *watched, const struct machine *machine,
                          const Raftkv__V1__WatchResponse *answer) {
     if (!watched->begun) {
-        check_first(watched, answer);
+        check_first(watched, machine, answer);
         return;
     }
     for (size_t i = 0; i < answer->n_events; i++)

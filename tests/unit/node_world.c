@@ -70,6 +70,10 @@ static uint64_t host_microseconds(struct host *host) {
     return host_now(host) * 1000;
 }
 
+static uint64_t host_wall_clock(struct host *host) {
+    return (uint64_t)(1800000000000 + (int64_t)world.now + node_of(host)->wall_clock_error);
+}
+
 static uint64_t host_random(struct host *host) {
     (void)host;
     return chance();
@@ -649,6 +653,7 @@ static void init_node(struct world_node *node, unsigned number) {
         .number = number,
         .host = {.now = host_now,
                  .microseconds = host_microseconds,
+                 .wall_clock = host_wall_clock,
                  .random = host_random,
                  .submit = host_submit,
                  .wake_at = host_wake_at,

@@ -39,6 +39,7 @@ struct world_node {
     bool bootstrap;
     struct world_lane lanes[LANE_COUNT];
     uint64_t wake, time_ahead;
+    int64_t wall_clock_error; /* ms */
     struct peer peers[MEMBERS_MAX];
     size_t peer_count;
     bool ghost; /* what it does has no effect any more */
@@ -125,6 +126,8 @@ struct world_disk {
     uint64_t growths;     /* such calls so far */
     int error;            /* of those that fail */
     bool once;            /* only the next one fails */
+    bool looks_free;      /* statvfs() reports free space all the same, ... */
+    bool lacks_inodes;    /* ... or that and no free inodes */
     unsigned failures;
 };
 extern struct world_disk world_disks[WORLD_NODES + 1];

@@ -61,7 +61,7 @@ void world_fill_disk(unsigned number, const char *part, uint64_t after) {
     disk->growths = 0;
     disk->failures = 0;
     disk->error = ENOSPC;
-    disk->once = false;
+    disk->once = disk->looks_free = disk->lacks_inodes = false;
 }
 
 void world_empty_disk(unsigned number) {
@@ -69,12 +69,17 @@ void world_empty_disk(unsigned number) {
 }
 
 int statvfs(const char *restrict path, struct statvfs *restrict ret) {
-    bool full = false;
+    *ret = (struct statvfs){.f_frsize = 4096, .f_bavail = 1 << 24};
+    for (unsigned i = 1; i <= WORLD_NODES; i++) {
+        const struct world_disk *disk = &world_disks[i];
 
-    for (unsigned i = 1; i <= WORLD_NODES; i++)
-        full = full || (world_disks[i].limited && world_disks[i].growth_left == 0 &&
-                        strstr(path, world_disks[i].prefix) == path);
-    *ret = (struct statvfs){.f_frsize = 4096, .f_bavail = full ? 0 : 1 << 24};
+        if (!disk->limited || disk->growth_left > 0 || strstr(path, disk->prefix) != path)
+            continue;
+        if (disk->lacks_inodes)
+            ret->f_files = 1000;
+        else if (!disk->looks_free)
+            ret->f_bavail = 0;
+    }
     return 0;
 }
 

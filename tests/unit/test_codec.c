@@ -20,7 +20,7 @@ static void travel(const struct raft_message *message, raft_index last_index,
     uint8_t *data;
     size_t size;
 
-    data = codec_encode(message, last_index, 0, &size);
+    data = codec_encode(message, &(struct codec_sender){.last_index = last_index}, &size);
     peer = raftkv__v1__peer_message__unpack(NULL, size, data);
     assert_non_null(peer);
     assert_int_equal(codec_decode(peer, 2, "peer", ret, &reason), 0);

@@ -1,8 +1,13 @@
 /* The retention of the history, on whole nodes in virtual time. */
+#include <errno.h>
+
+#include "as_root.h"
 #include "node_world.h"
 #include "proto/bytes.h"
+#include "proto/copy.h"
+#include "service/watch/watcher.h"
 
-enum { MINUTE = 60 * 1000, NODES = 3 };
+enum { MINUTE = 60 * 1000, DAY = 24 * 60 * MINUTE, NODES = 3 };
 
 static uint64_t floor_of(unsigned node) {
     return state_floor(world_node(node)->state);
@@ -62,6 +67,110 @@ static void a_new_leader_knows_the_age_of_the_history(void **state) {
     assert_int_equal(floor_of(3), old);
 }
 
+static void restart(unsigned node, bool killed) {
+    if (killed)
+        world_kill(node);
+    else
+        assert_true(world_shut_down(node));
+    world_boot(node);
+    world_node(node)->history.max_age = MINUTE;
+}
+
+static void the_history_expires_despite_frequent_restarts(void **state) {
+    (void)state;
+    start(1);
+    for (unsigned killed = 0; killed < 2; killed++) {
+        uint64_t old = put(100), recent = 0;
+
+        for (unsigned run = 0; run < 4; run++) {
+            assert_true(floor_of(1) < old);
+            restart(1, killed);
+            world_pass(MINUTE * 3 / 10);
+            recent = recent ?: put(100);
+        }
+        assert_in_range(floor_of(1), old, recent - 1);
+    }
+}
+
+static void a_wall_clock_that_jumps_expires_nothing(void **state) {
+    (void)state;
+    start(1);
+    put(100);
+    restart(1, false);
+    world_pass(1000);
+    world.nodes[1].wall_clock_error = DAY;
+    put(100);
+    world_pass(MINUTE / 2);
+    assert_int_equal(floor_of(1), 0);
+}
+
+static void a_member_whose_clock_is_ahead_ages_the_history_by_the_leaders(void **state) {
+    (void)state;
+    start(NODES);
+    put(100);
+    world_pass(2000);
+    world.nodes[2].wall_clock_error = world.nodes[3].wall_clock_error = DAY;
+    restart(2, false);
+    restart(3, false);
+    world_pass(5000);
+    assert_int_equal(world_leader(), 1);
+    put(100);
+    world_pass(1000);
+    world_kill(1);
+    world_pass(MINUTE / 2);
+    assert_int_not_equal(world_leader(), 0);
+    assert_int_equal(floor_of(world_leader()), 0);
+}
+
+static uint64_t time_of(uint64_t revision) {
+    struct kv_moment moment;
+
+    assert_int_equal(kv_moment_after(world_node(1)->state, revision - 1, &moment), 0);
+    assert_int_equal(moment.revision, revision);
+    return moment.time;
+}
+
+static void a_time_in_the_future_lasts_only_until_its_revision_expires(void **state) {
+    struct host *host = &world.nodes[1].host;
+    uint64_t wrong, clamped, right;
+
+    (void)state;
+    start(1);
+    world.nodes[1].wall_clock_error = DAY;
+    wrong = put(100);
+    world.nodes[1].wall_clock_error = 0;
+    world_pass(MINUTE / 2);
+    clamped = put(100);
+    assert_int_equal(time_of(clamped), time_of(wrong));
+    world_pass(MINUTE * 2 / 3);
+    right = put(100);
+    assert_in_range(host->wall_clock(host) / 1000 - time_of(right), 0, 1);
+    assert_int_equal(time_of(clamped), time_of(right));
+}
+
+static void the_newest_changes_outlast_their_age(void **state) {
+    uint64_t revisions[30], growths;
+
+    (void)state;
+    start(1);
+    world_node(1)->history.min_changes = 20;
+    for (unsigned i = 0; i < 30; i++) {
+        revisions[i] = put(1000);
+        if (i != 9 && i != 24 && i != 29)
+            continue;
+        world_pass(2 * MINUTE);
+        assert_in_range(floor_of(1), i < 20 ? 0 : revisions[i - 20],
+                        i < 20 ? 0 : revisions[i - 19] - 1);
+    }
+    growths = world_disks[1].growths;
+    world_pass(3 * MINUTE);
+    assert_int_equal(world_applied(1), revisions[29] + 1);
+    assert_int_equal(world_disks[1].growths, growths);
+    world_node(1)->history.max_bytes = 5000;
+    world_pass(2000);
+    assert_in_range(floor_of(1), revisions[24], revisions[28]);
+}
+
 static void a_restarted_node_continues_with_the_stored_ages(void **state) {
     uint64_t first, second, third;
 
@@ -72,9 +181,7 @@ static void a_restarted_node_continues_with_the_stored_ages(void **state) {
     second = put(100);
     world_pass(MINUTE * 2 / 3);
     third = put(100);
-    assert_true(world_shut_down(1));
-    world_boot(1);
-    world_node(1)->history.max_age = MINUTE;
+    restart(1, false);
     assert_int_equal(floor_of(1), first);
     world_pass(MINUTE * 2 / 3);
     assert_int_equal(floor_of(1), second);
@@ -104,6 +211,49 @@ static void low_disk_space_shortens_the_history(void **state) {
     node_flush(world_node(1));
     world_pass(1000);
     assert_in_range(state_history_bytes(world_node(1)->state), 1, 256 * 1024);
+}
+
+static void a_full_disk_keeps_a_history_that_is_too_small_to_matter(void **state) {
+    (void)state;
+    start(1);
+    put(100);
+    put(100);
+    world_fill_disk(1, "/nothing/", 0);
+    world_pass(10000);
+    assert_true(world_node(1)->space.alarm);
+    assert_int_equal(floor_of(1), 0);
+    world_pass(MINUTE);
+    assert_true(floor_of(1) > 0);
+}
+
+static void failed_writes_leave_the_history_alone_while_space_is_free(void **state) {
+    static const struct {
+        int error;
+        bool lacks_inodes;
+        const char *cause;
+    } causes[] = {{ENOSPC, true, "inodes"}, {EDQUOT, false, "quota"}, {ENOSPC, false, "is free"}};
+
+    (void)state;
+    start(NODES);
+    for (unsigned i = 0; i < 100; i++)
+        put(10000);
+    for (size_t i = 0; i < sizeof causes / sizeof *causes; i++) {
+        put(10000);
+        for (unsigned node = 1; node <= NODES; node++) {
+            world_fill_disk(node, "/state/", 0);
+            world_disks[node].looks_free = true;
+            world_disks[node].lacks_inodes = causes[i].lacks_inodes;
+            world_disks[node].error = causes[i].error;
+        }
+        world_pass(8000);
+        for (unsigned node = 1; node <= NODES; node++) {
+            assert_true(world_node(node)->space.alarm);
+            assert_non_null(strstr(space_explain(world_node(node)), causes[i].cause));
+            world_empty_disk(node);
+        }
+        world_pass(3000);
+        assert_int_equal(floor_of(1), 0);
+    }
 }
 
 static void set_protocol_of_peers(unsigned number, uint32_t protocol) {
@@ -167,11 +317,96 @@ static void members_that_trimmed_alone_agree_before_a_transaction_reads_the_past
     assert_int_equal(floor_of(1), floor_of(3));
 }
 
+static void note_code(void *data, const Raftkv__V1__Response *response) {
+    *(int *)data = response->error ? (int)response->error->code : ERROR_OK;
+}
+
+static void a_follower_answers_a_compaction_after_applying_it(void **state) {
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    Raftkv__V1__CompactRequest compact = RAFTKV__V1__COMPACT_REQUEST__INIT;
+    int code = -1;
+
+    (void)state;
+    start(NODES);
+    compact.revision = put(100);
+    request.body_case = RAFTKV__V1__REQUEST__BODY_COMPACT;
+    request.compact = &compact;
+    world.nodes[2].lanes[LANE_STATE].held = true;
+    handle_as_root(node_service(world_node(2)), message_copy(&request.base), note_code, &code);
+    world_pass(1000);
+    assert_int_equal(floor_of(1), compact.revision - 1);
+    assert_int_equal(code, -1);
+    world.nodes[2].lanes[LANE_STATE].held = false;
+    world_pass(100);
+    assert_int_equal(code, ERROR_OK);
+}
+
+static bool takes_all(void *data) {
+    (void)data;
+    return true;
+}
+
+static int watch_from(unsigned node, uint64_t revision) {
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    Raftkv__V1__WatchRequest watch = RAFTKV__V1__WATCH_REQUEST__INIT;
+    ProtobufCBinaryData key = bytes_field_of("key");
+    int code = -1;
+    const struct watcher_options options = {
+        .asker.machine = true, .send = note_code, .takes = takes_all, .data = &code};
+    struct watcher *watcher = watcher_new(node_service(world_node(node)), &options);
+
+    watch.keys = &key;
+    watch.n_keys = 1;
+    watch.from_revision = revision;
+    request.timeout_ms = 500;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_WATCH;
+    request.watch = &watch;
+    watcher_handle(watcher, message_copy(&request.base));
+    world_pass(1000);
+    watcher_free(watcher);
+    return code;
+}
+
+static bool withhold_entries(unsigned from, unsigned to, Raftkv__V1__PeerMessage *message) {
+    Raftkv__V1__AppendEntries *append = message->append_entries;
+
+    (void)from;
+    if (to != 3 || message->body_case != RAFTKV__V1__PEER_MESSAGE__BODY_APPEND_ENTRIES)
+        return true;
+    while (append->n_entries > 0)
+        protobuf_c_message_free_unpacked(&append->entries[--append->n_entries]->base, NULL);
+    return true;
+}
+
+static void a_lagging_follower_calls_only_future_revisions_invalid(void **state) {
+    uint64_t last;
+
+    (void)state;
+    start(NODES);
+    world.filter = withhold_entries;
+    put(100);
+    put(100);
+    last = put(100);
+    assert_int_equal(watch_from(3, last + 1), ERROR_UNAVAILABLE);
+    for (unsigned node = 1; node <= NODES; node++)
+        assert_int_equal(watch_from(node, last + 2), ERROR_INVALID_ARGUMENT);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(an_idle_cluster_compacts_once_and_then_writes_nothing, stop),
         cmocka_unit_test_teardown(a_new_leader_knows_the_age_of_the_history, stop),
         cmocka_unit_test_teardown(a_restarted_node_continues_with_the_stored_ages, stop),
+        cmocka_unit_test_teardown(the_history_expires_despite_frequent_restarts, stop),
+        cmocka_unit_test_teardown(a_wall_clock_that_jumps_expires_nothing, stop),
+        cmocka_unit_test_teardown(a_member_whose_clock_is_ahead_ages_the_history_by_the_leaders,
+                                  stop),
+        cmocka_unit_test_teardown(a_time_in_the_future_lasts_only_until_its_revision_expires, stop),
+        cmocka_unit_test_teardown(the_newest_changes_outlast_their_age, stop),
+        cmocka_unit_test_teardown(a_full_disk_keeps_a_history_that_is_too_small_to_matter, stop),
+        cmocka_unit_test_teardown(failed_writes_leave_the_history_alone_while_space_is_free, stop),
+        cmocka_unit_test_teardown(a_follower_answers_a_compaction_after_applying_it, stop),
+        cmocka_unit_test_teardown(a_lagging_follower_calls_only_future_revisions_invalid, stop),
         cmocka_unit_test_teardown(the_history_stays_within_its_size, stop),
         cmocka_unit_test_teardown(low_disk_space_shortens_the_history, stop),
         cmocka_unit_test_teardown(

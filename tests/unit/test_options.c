@@ -309,6 +309,16 @@ static void what_did_not_change_is_not_mentioned(void **state) {
     assert_string_equal(said, "");
 }
 
+static void the_last_changes_stay_unless_the_age_of_the_history_is_set(void **state) {
+    struct options running = good(*state, "[Raft]\nHistorySec=1h\nHistorySec=\n");
+    struct options newer = good(*state, "[Raft]\nHistorySec=15min\n");
+    char said[1024] = "";
+
+    assert_int_equal(running.history_changes, 10000);
+    options_take_over(&running, &newer, note_change, said);
+    assert_int_equal(running.history_changes, 0);
+}
+
 /* options_take_over() counts on it. */
 static void what_a_reload_takes_over_are_numbers(void **state) {
     (void)state;
@@ -323,6 +333,7 @@ static void what_a_reload_takes_over_are_numbers(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(an_empty_file_gives_every_default),
+        TEST(the_last_changes_stay_unless_the_age_of_the_history_is_set),
         TEST(every_key_can_be_set),
         TEST(a_node_joins_through_those_that_are_named),
         TEST(every_key_says_what_it_takes_and_what_for),

@@ -11,6 +11,7 @@
 #include "metrics/statistics.h"
 #include "proto/bytes.h"
 #include "kv/events.h"
+#include "kv/gaps.h"
 #include "kv/history.h"
 
 struct world world;
@@ -286,6 +287,11 @@ int kv_read_events(struct state *state, struct kv_position from, struct kv_inter
     (void)state, (void)from, (void)interests, (void)count;
     result->next.revision = world.view.applied_index + 1;
     return 0;
+}
+
+struct kv_gap_result kv_check_gaps(struct state *state, struct kv_gap *gaps, size_t count) {
+    (void)state, (void)gaps;
+    return (struct kv_gap_result){.checked = count};
 }
 
 int kv_read_versions(struct state *state, const Raftkv__V1__HistoryRequest *request,

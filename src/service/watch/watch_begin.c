@@ -223,6 +223,7 @@ static void begin_watch(struct watcher *watcher, const Raftkv__V1__Request *requ
     watch = new_watch(watcher, request);
     watch->charge = charge;
     watch->next.revision = from ? from : watches->newest + 1;
+    watch->requested_at = service->host->now(service->host);
     watch->expires_at = deadline_of(service, request);
     if (!roles_known_for(service, &watcher->options.asker)) {
         watch_suspend(watch);

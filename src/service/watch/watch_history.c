@@ -88,8 +88,9 @@ static void end_lost(struct service *service, const struct kv_event_slice *slice
         element = element->next;
         if (watch->next.revision < slice->next.revision &&
             (slice->with_pinned || !watch_is_in_grace(watch)))
-            watch_end_compacted(watch);
+            watch_gap_enter(watch);
     }
+    watch_gap_advance(service);
 }
 
 static void end_unreadable(struct service *service, int error) {
@@ -141,20 +142,26 @@ static void history_done(struct job *job) {
     free(history);
 }
 
-static struct bytes copy_key(struct history_job *history, struct bytes key) {
-    history->key_bytes += key.size;
-    key.data = key.size ? memcpy(arena_take(&history->keys, key.size), key.data, key.size) : NULL;
+static struct bytes copy_key(struct arena *memory, struct bytes key) {
+    key.data = key.size ? memcpy(arena_take(memory, key.size), key.data, key.size) : NULL;
     return key;
+}
+
+void watch_copy_interests(const struct watch *watch, struct arena *memory,
+                          struct kv_interest *ret) {
+    for (size_t i = 0; i < watch->range_count; i++)
+        ret[i] = (struct kv_interest){
+            .first = copy_key(memory, watch->ranges[i].range.first),
+            .end = copy_key(memory, watch->ranges[i].range.end),
+            .parts = watch->parts,
+        };
 }
 
 static void join(struct history_job *history, struct watch *watch) {
     watch->slice = history->service->watches->slices;
-    for (size_t i = 0; i < watch->range_count; i++)
-        history->interests[history->count++] = (struct kv_interest){
-            .first = copy_key(history, watch->ranges[i].range.first),
-            .end = copy_key(history, watch->ranges[i].range.end),
-            .parts = watch->parts,
-        };
+    watch_copy_interests(watch, &history->keys, &history->interests[history->count]);
+    history->count += watch->range_count;
+    history->key_bytes += watch->bytes;
 }
 
 /* Alternates between the watch that is farthest behind, which collects others on its way, and the
@@ -177,7 +184,7 @@ static void choose_members(struct watches *watches, struct history_job *history)
     struct watch *first = choose_first(watches);
 
     history->from = first->next;
-    history->from.key = copy_key(history, first->next.key);
+    history->from.key = copy_key(&history->keys, first->next.key);
     history->slice.with_pinned = watch_is_in_grace(first);
     join(history, first);
     for (struct list *i = watches->behind.next; i != &watches->behind; i = i->next) {

@@ -36,6 +36,9 @@ struct watcher_options {
     void *data;
     /* Its watches may start at any future revision: they get their first response at once. */
     bool allows_future;
+    /* Its clients resume at a revision that they may already have seen. If the history has lost
+     * that revision, its events are rebuilt from the state, as in struct kv_gap. */
+    bool resumes_early;
 };
 struct watcher *watcher_new(struct service *service, const struct watcher_options *options);
 /* Takes over a decoded request with the body watch, unwatch or watch_progress. What is wrong with

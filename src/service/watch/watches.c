@@ -83,6 +83,7 @@ void watch_move_to(struct watch *watch, enum watch_stage stage) {
         [WATCH_EARLY] = &watches->early,   [WATCH_LIVE] = &watches->live,
         [WATCH_BEHIND] = &watches->behind, [WATCH_HELD] = &watch->watcher->held,
         [WATCH_ENDED] = &watches->ended,   [WATCH_SUSPENDED] = &watches->suspended,
+        [WATCH_IN_GAP] = &watches->in_gap,
     };
 
     if (stage == WATCH_EARLY) {
@@ -351,6 +352,7 @@ void watches_init(struct service *service) {
     list_init(&watches->watchers);
     list_init(&watches->early);
     list_init(&watches->behind);
+    list_init(&watches->in_gap);
     list_init(&watches->in_grace);
     list_init(&watches->suspended);
     list_init(&watches->live);
@@ -370,6 +372,7 @@ void watches_deinit(struct service *service) {
     while ((element = list_pop(&service->watches->ended)))
         free(container_of(element, struct watch, link));
     watch_history_deinit(service);
+    watch_gap_deinit(service);
     free(service->watches->matches);
     free(service->watches->answer);
 }
@@ -393,7 +396,20 @@ static void settle_early(struct service *service) {
     }
 }
 
-/* The revision is only called invalid if this node has no reason to think that it is behind. */
+/* Whether the leader's log has ended before the revision at some time since the watch's request. */
+static bool is_in_the_future(const struct service *service, const struct watch *watch,
+                             const struct member_view *view) {
+    struct member_statistics statistics;
+
+    if (!view->readable || watch->next.revision <= view->last_index + 1)
+        return false;
+    if (view->state == MEMBER_LEADER)
+        return view->serving && member_hears_majority(service->member);
+    member_get_statistics(service->member, &statistics);
+    return view->leader_last_index > 0 && watch->next.revision > view->leader_last_index + 1 &&
+           statistics.leader_heard > watch->requested_at;
+}
+
 static void end_early(struct service *service, struct watch *watch) {
     enum error_code code = ERROR_INVALID_ARGUMENT;
     const char *reason = "";
@@ -404,9 +420,9 @@ static void end_early(struct service *service, struct watch *watch) {
     if (view.leader == 0) {
         code = ERROR_NO_LEADER;
         reason = " and has no leader";
-    } else if (!view.readable || watch->next.revision <= view.last_index + 1) {
+    } else if (!is_in_the_future(service, watch, &view)) {
         code = ERROR_UNAVAILABLE;
-        reason = " and is still catching up";
+        reason = " and may still be catching up";
     }
     failure_set(&failure, code,
                 "Cannot watch from revision %llu: member %s is only at revision %llu%s.",

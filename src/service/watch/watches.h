@@ -6,6 +6,7 @@
  * watch_index.c   whose keys a change is about
  * watch_feed.c    gives changes to watches: of a batch that was just applied, or of the history
  * watch_history.c reads the history for those that are behind
+ * watch_gap.c     lets those that are behind the history go on if they have missed nothing
  * watch_grace.c   retains the history for those that a large batch has left behind
  *
  * A watch is in one list, by its stage:
@@ -14,12 +15,13 @@
  * WATCH_LIVE   it was sent all that was applied, and gets each batch as it is applied
  * WATCH_BEHIND it goes on from the history, at `next`
  * WATCH_HELD   the same once its watcher takes more; nothing is kept for it but `next`
+ * WATCH_IN_GAP `next` is before the history; it waits to learn whether it has missed anything
  * WATCH_SUSPENDED it waits until the node knows the current roles
  * WATCH_ENDED  it has no watcher, and waits for its ranges to be removed from the index
  */
 #pragma once
 
-#include "kv/kv.h"
+#include "kv/gaps.h"
 #include "base/list.h"
 #include "service/core/quotas.h"
 #include "service/watch/watch_index.h"
@@ -30,6 +32,7 @@ enum watch_stage {
     WATCH_LIVE,
     WATCH_BEHIND,
     WATCH_HELD,
+    WATCH_IN_GAP,
     WATCH_SUSPENDED,
     WATCH_ENDED
 };
@@ -55,6 +58,7 @@ struct watch {
     struct kv_position next; /* owns its key: see watch_set_next() */
     uint64_t sent;           /* the revision that it was told last: it has everything up to it */
     uint64_t sent_at;        /* host time */
+    uint64_t requested_at;   /* host time */
     uint64_t expires_at;     /* WATCH_EARLY: host time */
     bool begun;              /* it had its first answer */
     bool no_leader;          /* as of its last answer */
@@ -63,6 +67,7 @@ struct watch {
     unsigned parts;           /* enum kv_event_part */
     uint64_t slice;           /* the last slice of the history that was read for it */
     uint64_t suspended_until; /* WATCH_SUSPENDED: host time at which it fails */
+    struct kv_gap *gap;       /* WATCH_IN_GAP: in the job that checks it; NULL: in none yet */
 
     struct {
         struct list link;  /* in watches->in_grace, or empty */
@@ -101,6 +106,7 @@ struct watch_feed {
     uint64_t slice; /* of the history; 0: a batch, for live watches */
 };
 
+struct gap_job;
 struct history_job;
 struct watch_match;
 struct watch_answer;
@@ -132,6 +138,10 @@ struct watches {
     /* watch_history.c */
     struct history_job *history_job; /* in flight; NULL: none */
     uint64_t slices;
+
+    /* watch_gap.c */
+    struct list in_gap;
+    struct gap_job *gap_job; /* in flight; NULL: none */
 
     /* watch_grace.c */
     struct list in_grace;  /* oldest first */
@@ -188,6 +198,16 @@ void watch_feed_give(struct service *service, const struct watch_feed *feed);
 /* Goes on with those that are behind, unless that is under way. */
 void watch_history_advance(struct service *service);
 void watch_history_deinit(struct service *service);
+/* Fills in one interest for each of the watch's ranges, with copies of their keys. */
+void watch_copy_interests(const struct watch *watch, struct arena *memory, struct kv_interest *ret);
+
+/* ---- watch_gap.c ---- */
+
+/* For a watch whose next change has been compacted. It may end at once. */
+void watch_gap_enter(struct watch *watch);
+/* Checks the watches that wait for it, unless a check is in flight. */
+void watch_gap_advance(struct service *service);
+void watch_gap_deinit(struct service *service);
 
 /* ---- watch_grace.c ---- */
 

@@ -9,6 +9,7 @@
 
 #include "base/cleanup.h"
 #include "base/journal.h"
+#include "base/limits.h"
 #include "store/fs/files.h"
 #include "store/fs/sync.h"
 
@@ -19,7 +20,7 @@
 /* Temporary directories of earlier releases. */
 #define ASIDE_PREFIX "aside-"
 
-enum { FORMAT_OF_BTREES = 1, STATE_FORMAT = 5 };
+enum { FORMAT_OF_BTREES = 1, FORMAT_OF_FILES = 5, FORMAT_OF_TIMES = 6 };
 
 static int damaged(struct failure *failure, const char *directory, const char *reason) {
     return failure_set(failure, ERROR_INTERNAL, "%s/" CURRENT " is damaged: %s. " STATE_REJOIN,
@@ -57,19 +58,24 @@ int state_read_current(const char *directory, char **ret_name, struct failure *f
             failure, ERROR_UNSUPPORTED,
             "The state in %s has the format of an earlier release, and must be converted first.",
             directory);
-    if (format != STATE_FORMAT)
+    if (format != FORMAT_OF_FILES && format != FORMAT_OF_TIMES)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "%s/" CURRENT " says that the state has format %" PRIu64
-                           ", but this raftkvd reads format %d only. " STATE_REJOIN,
-                           directory, format, STATE_FORMAT);
+                           ", but this raftkvd reads formats %d and %d only. " STATE_REJOIN,
+                           directory, format, FORMAT_OF_FILES, FORMAT_OF_TIMES);
     if (store_text_get(text, "directory", name, sizeof name) < 0 || !is_name(name))
         return damaged(failure, directory, "it does not name the state's directory");
     *ret_name = xstrdup(name);
     return 0;
 }
 
-int state_write_current(const char *directory, const char *name) {
-    _cleanup_free_ char *text = xasprintf("format=%d\ndirectory=%s\n", STATE_FORMAT, name);
+int state_format_of(uint64_t protocol) {
+    return protocol >= PROTOCOL_0_3 ? FORMAT_OF_TIMES : FORMAT_OF_FILES;
+}
+
+int state_write_current(const char *directory, const char *name, uint64_t protocol) {
+    _cleanup_free_ char *text =
+        xasprintf("format=%d\ndirectory=%s\n", state_format_of(protocol), name);
 
     return store_replace_file(directory, CURRENT, text);
 }

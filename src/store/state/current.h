@@ -12,7 +12,9 @@
 
 /* The caller frees the name. -ENOENT: there is no `current`. Other errors as for state_open(). */
 int state_read_current(const char *directory, char **ret_name, struct failure *failure);
-int state_write_current(const char *directory, const char *name);
+/* `protocol` is the state's, and determines its format. */
+int state_write_current(const char *directory, const char *name, uint64_t protocol);
+int state_format_of(uint64_t protocol);
 
 /* Creates directory/state-N with an N above all that exist. The caller frees the name. */
 int state_make_next_directory(const char *directory, char **ret_name);

@@ -3,7 +3,9 @@
 #include <sys/param.h>
 
 #include "base/check.h"
+#include "store/fs/space.h"
 #include "store/lsm/manifest.h"
+#include "store/state/current.h"
 
 enum {
     /* Writing a row costs about as much as skipping this many, and a step as writing this many. */
@@ -135,6 +137,14 @@ static int merge_something(struct maintenance *maintenance) {
     return r;
 }
 
+/* Precedes the first manifest of a newer format, so that earlier releases refuse the state. */
+static int raise_format(const struct state *state, uint64_t protocol) {
+    if (state_format_of(protocol) == state_format_of(state->layout->header.protocol))
+        return 0;
+    return store_space_error(
+        state_write_current(state->directory, strrchr(state->path, '/') + 1, protocol));
+}
+
 static int run(struct state *state) {
     struct maintenance *maintenance = &state->maintenance;
     struct merge_step *step = &maintenance->step;
@@ -149,6 +159,8 @@ static int run(struct state *state) {
     if (r == 0 && maintenance->flushes_active)
         r = flush_table(step, state->tables[STATE_ACTIVE]);
     drop_dead_values(step);
+    if (r == 0 && step->changed)
+        r = raise_format(state, step->layout->header.protocol);
     if (r == 0 && step->changed)
         r = manifest_write(step->directory, step->layout);
     if (r == 0 && step->changed)

@@ -116,7 +116,7 @@ static int create_first(const char *directory, struct failure *failure) {
     if (r == 0)
         r = store_sync_directory(directory);
     if (r == 0)
-        r = state_write_current(directory, FIRST_DIRECTORY);
+        r = state_write_current(directory, FIRST_DIRECTORY, 0);
     if (r < 0)
         return failure_set(failure, r == -ENOSPC ? ERROR_NO_SPACE : ERROR_INTERNAL,
                            "Can't create the state in %s: %s.", path, strerror(-r));

@@ -289,6 +289,7 @@ struct watcher *etcd_start_watcher(struct etcd_call *call, Raftkv__V1__WatchRequ
         .takes = takes,
         .data = data,
         .allows_future = true,
+        .resumes_early = true,
     };
     struct watcher *watcher = watcher_new(call->etcd->service, &options);
 

@@ -1,0 +1,30 @@
+/*
+ * wall_time: the node's use of the wall clock. As leader it records the time of revisions
+ * (kv/times.h). Those times give the age of the changes from before this run. Later changes are
+ * aged by the monotonic clock (timeline.h), so a wall clock that jumps expires nothing.
+ */
+#pragma once
+
+#include "kv/times.h"
+#include "raft/member.h"
+
+struct node;
+
+struct wall_time {
+    uint64_t inherited; /* the last revision from before this run, or of an installed state */
+    int64_t offset;     /* from host time to the recorded times, in ms; errs low */
+    uint64_t stamped_term, stamped_time; /* of the last command that was given a time */
+    bool disagrees;                      /* the recorded time is far ahead of the wall clock */
+};
+
+/* For a state at this index that was just opened or installed. */
+void wall_time_start(struct node *node, uint64_t applied);
+/* member_effects.submitting: adds the time to the first command of each second. */
+void wall_time_stamp(void *data, struct proposal *proposal);
+/* The recorded time has changed at an applied revision. */
+void wall_time_applied(struct node *node, struct kv_moment moment);
+
+/* The host time by which an inherited change had been made; INT64_MAX for any other. */
+int64_t wall_time_to_host(const struct wall_time *wall, struct kv_moment moment);
+/* The last second that had ended by this host time; 0: none. */
+uint64_t wall_time_ended_by(const struct wall_time *wall, int64_t host_time);

@@ -1,0 +1,150 @@
+/*
+ * A client resumes a watch after its last event, which for quiet keys may have left the history
+ * long ago. Such a watch goes on from the start of the history if kv/gaps.h finds that it has
+ * missed nothing, and otherwise ends with Compacted.
+ */
+#include "base/memory.h"
+#include "kv/gaps.h"
+#include "service/core/core.h"
+#include "service/core/response.h"
+#include "service/watch/watches.h"
+
+enum { JOB_RANGES = 256 }; /* watches join a job until it has this many keys and ranges */
+
+struct gap_job {
+    struct job job;
+    struct service *service; /* NULL once it is gone */
+    struct state *state;
+    struct kv_gap gaps[JOB_RANGES];
+    size_t count;
+    struct arena memory; /* copies of the keys, because a watch may end while the job runs */
+    struct kv_gap_result result;
+};
+
+void watch_gap_enter(struct watch *watch) {
+    /* It has a part of a revision, and has missed the rest. */
+    if (watch->more || watch->next.number > 0 || watch->next.key.size > 0) {
+        watch_end_compacted(watch);
+        return;
+    }
+    watch->gap = NULL;
+    watch_move_to(watch, WATCH_IN_GAP);
+}
+
+static void send_rebuilt(struct watch *watch, const struct kv_changes *rebuilt) {
+    _cleanup_free_ struct response_event *memory = xmalloc(rebuilt->count * sizeof *memory);
+    _cleanup_free_ Raftkv__V1__Event **events = xmalloc(rebuilt->count * sizeof *events);
+    Raftkv__V1__WatchResponse response = RAFTKV__V1__WATCH_RESPONSE__INIT;
+
+    for (size_t i = 0; i < rebuilt->count; i++) {
+        const struct kv_event *event = &rebuilt->events[i];
+
+        if (!(event->change.deleted ? watch->without_deletes : watch->without_puts))
+            events[response.n_events++] = response_event(event, watch->parts, &memory[i]);
+    }
+    response.events = events;
+    response.revision = watch->next.revision;
+    watch_send_progress(watch, watch->next.revision - 1);
+    watch->begun = true;
+    watch_send(watch, &response);
+}
+
+static void resolve(struct watch *watch, uint64_t floor) {
+    const struct watcher_options *options = &watch->watcher->options;
+    const struct kv_gap *gap = watch->gap;
+
+    if (!gap->empty) {
+        watch_end_compacted(watch);
+        return;
+    }
+    /* A watcher that takes nothing now is held, and is checked again later. */
+    if (gap->events.count == 0 || options->takes(options->data)) {
+        if (gap->events.count > 0)
+            send_rebuilt(watch, &gap->events);
+        if (watch->next.revision <= floor)
+            watch_set_next(watch, (struct kv_position){.revision = floor + 1});
+    }
+    watch_settle(watch);
+}
+
+/* The watches of the job are the first in the list. */
+static void finish(struct service *service, const struct gap_job *job) {
+    struct watches *watches = service->watches;
+    struct list *element = watches->in_gap.next;
+
+    watches->gap_job = NULL;
+    while (element != &watches->in_gap) {
+        struct watch *watch = container_of(element, struct watch, link);
+
+        element = element->next;
+        if (!watch->gap)
+            break;
+        /* A new state's roles are not in force yet; watches_state_replaced() continues. */
+        if (job->result.applied > watches->newest)
+            watch_settle(watch);
+        else if (watch->gap < job->gaps + job->result.checked)
+            resolve(watch, job->result.floor);
+        else
+            watch->gap = NULL;
+    }
+    watch_gap_advance(service);
+    watch_history_advance(service);
+}
+
+static void run_check(struct job *base) {
+    struct gap_job *job = container_of(base, struct gap_job, job);
+
+    job->result = kv_check_gaps(job->state, job->gaps, job->count);
+}
+
+static void check_done(struct job *base) {
+    struct gap_job *job = container_of(base, struct gap_job, job);
+
+    if (job->service)
+        finish(job->service, job);
+    for (size_t i = 0; i < job->count; i++)
+        kv_changes_deinit(&job->gaps[i].events);
+    arena_deinit(&job->memory);
+    free(job);
+}
+
+static void join(struct gap_job *job, struct watch *watch) {
+    struct kv_interest *interests =
+        arena_take(&job->memory, watch->range_count * sizeof *interests);
+
+    watch_copy_interests(watch, &job->memory, interests);
+    watch->gap = &job->gaps[job->count++];
+    *watch->gap = (struct kv_gap){
+        .from = watch->next.revision,
+        .interests = interests,
+        .count = watch->range_count,
+        .rebuilds_first = !watch->begun && watch->watcher->options.resumes_early,
+    };
+}
+
+void watch_gap_advance(struct service *service) {
+    struct watches *watches = service->watches;
+    struct gap_job *job;
+    size_t ranges = 0;
+
+    if (watches->gap_job || list_empty(&watches->in_gap))
+        return;
+    job = xcalloc(1, sizeof *job);
+    job->job = (struct job){.run = run_check, .done = check_done};
+    job->service = service;
+    job->state = service->state;
+    for (struct list *i = watches->in_gap.next; i != &watches->in_gap && ranges < JOB_RANGES;
+         i = i->next) {
+        struct watch *watch = container_of(i, struct watch, link);
+
+        join(job, watch);
+        ranges += watch->range_count;
+    }
+    watches->gap_job = job;
+    service->host->submit(service->host, LANE_STATE, &job->job);
+}
+
+void watch_gap_deinit(struct service *service) {
+    if (service->watches->gap_job)
+        service->watches->gap_job->service = NULL;
+}

@@ -1,0 +1,101 @@
+#include "model_times.h"
+
+#include <inttypes.h>
+#include <sys/param.h>
+
+#include "model_history.h"
+#include "node/node_internal.h"
+
+enum { RESET_SEC = 3600, SAMPLES = 16 };
+
+struct timed_entry {
+    uint64_t time;
+    uint64_t changed_at, reset_at; /* the last entries that changed the time, and set it back */
+};
+
+static struct {
+    bool disabled;
+    struct timed_entry *entries; /* by index */
+    size_t capacity;
+} times;
+
+void model_times_disable(void) {
+    times.disabled = true;
+}
+
+bool model_times_enabled(void) {
+    return !times.disabled;
+}
+
+uint64_t model_times_wall_clock(const struct machine *machine) {
+    int64_t right = 1800000000000 + (int64_t)(world_now() / MS);
+
+    return times.disabled ? 0 : (uint64_t)(right + machine->wall_clock_error);
+}
+
+void model_times_apply(uint64_t index, uint64_t time) {
+    struct timed_entry entry = index > 1 ? times.entries[index - 1] : (struct timed_entry){0};
+    bool resets = time > 0 && time + RESET_SEC < entry.time &&
+                  model_history_compacted(index - 1) > entry.changed_at;
+
+    if (index >= times.capacity) {
+        times.capacity = 2 * index;
+        times.entries = xrealloc(times.entries, times.capacity * sizeof entry);
+    }
+    if (time > entry.time || resets)
+        entry = (struct timed_entry){time, index, resets ? index : entry.reset_at};
+    times.entries[index] = entry;
+}
+
+static uint64_t time_of(uint64_t revision, uint64_t applied) {
+    uint64_t time = times.entries[revision].time, reset_at = times.entries[applied].reset_at;
+
+    return revision < reset_at ? MIN(time, times.entries[reset_at].time) : time;
+}
+
+static int check_search(const struct machine *machine, struct kv_moment moment, uint64_t applied) {
+    struct state *state = machine->node->state;
+    struct kv_moment next;
+    uint64_t found;
+    int r = kv_revision_at(state, moment.time, &found) ?: kv_moment_after(state, found, &next);
+
+    must(r != 0 || (found >= moment.revision && time_of(found, applied) == moment.time &&
+                    (next.revision == 0 || next.time > moment.time)),
+         "%s finds a wrong revision for the time %" PRIu64, machine->name, moment.time);
+    return r;
+}
+
+static int check_changes(const struct machine *machine, struct state *state) {
+    uint64_t applied, term, floor = state_floor(state);
+    struct kv_moment first = {0}, moment = {0};
+
+    state_applied(state, &applied, &term);
+    for (uint64_t after = floor; after < applied; after += 1 + (applied - floor) / SAMPLES) {
+        uint64_t earlier = moment.time;
+        int r = kv_moment_after(state, after, &moment);
+
+        if (r != 0)
+            return r;
+        if (moment.revision == 0)
+            break;
+        must(moment.time >= earlier, "on %s, time runs backwards before revision %" PRIu64,
+             machine->name, moment.revision);
+        must(moment.time == time_of(moment.revision, applied),
+             "on %s, revision %" PRIu64 " has the time %" PRIu64 ", not %" PRIu64, machine->name,
+             moment.revision, moment.time, time_of(moment.revision, applied));
+        if (after == floor)
+            first = moment;
+    }
+    return first.revision > 0 ? check_search(machine, first, applied) : 0;
+}
+
+void model_times_check(const struct machine *machine) {
+    struct disk_faults *faults = disk_faults(machine->disk);
+    uint64_t read_fails = faults->read_fails;
+    int r;
+
+    faults->read_fails = 0;
+    r = check_changes(machine, machine->node->state);
+    faults->read_fails = read_fails;
+    must(r == 0 || machine->disk_trouble, "%s cannot read the times of revisions", machine->name);
+}
