@@ -144,7 +144,8 @@ one other member must remain at its known address.
 *ElectionTimeoutSec*=
 	How long a follower waits for a message from the leader before it starts an election. A shorter timeout speeds up
 	failover, but a slow network or disk is then more likely to cause needless elections. Use the same value on all nodes.
-	Takes a time span from 50ms to 1min. Default: _1s_.
+	A disk operation that takes longer than this, and than 500ms, raises the alarm _disk-slow_, and a leader then hands over
+	to a voter with a faster disk. Takes a time span from 50ms to 1min. Default: _1s_.
 
 *HeartbeatSec*=
 	The interval between the leader's heartbeats. Takes a time span from 10ms to 20s, and must not exceed a third of the

@@ -177,6 +177,12 @@ _7adf0a09c07346b88987471dd92f1fbb_
 _60e466b18fff49d58b5b883c10d43d62_
 	The disk is not responding.
 
+_5ac83f8327164f139299c65ce3de1218_
+	The disk is slow, and the alarm disk-slow is raised. RAFTKV_TERM, RAFTKV_CLUSTER.
+
+_bd23b93e629f48288bc69c4e26d328ef_
+	The disk is responding normally again. RAFTKV_TERM, RAFTKV_CLUSTER.
+
 _8545f91c7d0f4acdb5af74442c3c4012_
 	The data directory is an outdated copy, and the node stops. RAFTKV_TERM, RAFTKV_MEMBER, RAFTKV_PEER.
 
@@ -199,6 +205,9 @@ _52ef5a2f7e494fffa33fcdaf37d6ce79_
 
 _676d2c6bedae402abd7f4c62f15bc223_
 	The leader is low on disk space and is transferring leadership. RAFTKV_TERM, RAFTKV_MEMBER.
+
+_4e29191c594c47e68a8392c54fdf0ece_
+	The leader gives up leadership because of its disk or its data. RAFTKV_TERM, RAFTKV_MEMBER.
 
 ## Membership
 

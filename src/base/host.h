@@ -91,6 +91,8 @@ struct host {
     uint64_t (*random)(struct host *host);
     /* Runs a job on a lane. */
     void (*submit)(struct host *host, enum lane lane, struct job *job);
+    /* Milliseconds for which the lane's current job has been running; 0: the lane is idle. */
+    uint64_t (*job_age)(struct host *host, enum lane lane);
     /* Has node_tick() called at that time (of now()), or soon after; replaces what was asked
      * before. */
     void (*wake_at)(struct host *host, uint64_t time);

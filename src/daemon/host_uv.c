@@ -45,6 +45,10 @@ static void host_submit(struct host *host, enum lane lane, struct job *job) {
     lanes_submit(&self(host)->lanes, lane, job);
 }
 
+static uint64_t host_job_age(struct host *host, enum lane lane) {
+    return lanes_job_age(&self(host)->lanes, lane) / 1000000;
+}
+
 static void arm(struct host_uv *host);
 
 /* The loop's clock may be ahead of or behind ours by a millisecond. */
@@ -164,6 +168,7 @@ void host_uv_init(struct host_uv *host, uv_loop_t *loop, void (*fatal)(const cha
                 .wall_clock = host_wall_clock,
                 .random = host_random,
                 .submit = host_submit,
+                .job_age = host_job_age,
                 .wake_at = host_wake_at,
                 .send = host_send,
                 .backlog = host_backlog,

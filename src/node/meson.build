@@ -20,6 +20,7 @@ lib_node = static_library(
     'runs.c',
     'second_cluster.c',
     'scrubbing.c',
+    'slow_disk.c',
     'snapshot_space.c',
     'space.c',
     'staging.c',

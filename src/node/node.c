@@ -37,6 +37,7 @@ static void ask_to_wake(struct node *node) {
         compaction_deadline(node),
         space_deadline(node),
         scrubbing_deadline(node),
+        slow_disk_deadline(node),
         announce_deadline(node),
         copies_deadline(node),
         stop_deadline(node),
@@ -83,6 +84,7 @@ static void flush_requests(struct node *node) {
 
 void node_flush(struct node *node) {
     member_require_protocol(node->member, kv_protocol(node->state));
+    slow_disk_check(node);
     flush_requests(node);
     /* Telling the service may propose anew, which changes the member again: that is told the next
      * time. */

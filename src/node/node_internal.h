@@ -203,6 +203,18 @@ struct space {
     } ballast;
 };
 
+/* How fast the disk responds (slow_disk.c). Durations are in ms, and times are the host's. */
+struct slow_disk {
+    uint64_t limit;    /* a longer wait is a stall */
+    uint64_t interval; /* between checks */
+    uint64_t checked_at;
+    uint64_t ages[LANE_COUNT]; /* of the jobs that were running then */
+    bool slow;                 /* the alarm is raised */
+    uint64_t stalled_at;       /* the last check that found a stall */
+    uint64_t worst, worst_at;  /* the longest recent stall */
+    uint64_t probed_at;        /* 0: not since the last stall */
+};
+
 /* How a node announces itself (announce.c). */
 struct announcement {
     char join[JOIN_ADDRESSES_MAX][ADDRESS_MAX + 1]; /* whom to ask while in no cluster */
@@ -382,6 +394,7 @@ struct node {
     struct wall_time wall_time;
     struct install install;           /* install.c */
     struct space space;               /* space.c */
+    struct slow_disk slow_disk;       /* slow_disk.c */
     struct measure measure;           /* measure.c */
     struct announcement announcement; /* announce.c */
     struct answers answers;           /* answers.c */
@@ -460,6 +473,12 @@ uint64_t space_for_table(const struct node *node);
 void space_tick(struct node *node);
 uint64_t space_deadline(const struct node *node);
 bool space_busy(const struct node *node);
+
+/* slow_disk.c */
+void slow_disk_init(struct node *node, const struct node_options *options);
+/* In each turn of the loop, before the member is flushed. */
+void slow_disk_check(struct node *node);
+uint64_t slow_disk_deadline(const struct node *node);
 
 /* snapshot_space.c */
 /* Raises or clears the alarm that a second copy of the state would not fit. */

@@ -330,6 +330,7 @@ int node_open(struct node **ret, struct host *host, const struct node_options *o
         .submitting = wall_time_stamp,
     };
     space_init(node);
+    slow_disk_init(node, options);
     announce_init(node, options->join, options->election_timeout);
     node->limits.table_bytes = table_size_of(options);
     node->limits.state_file_bytes = options->state_file_size;

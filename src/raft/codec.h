@@ -9,11 +9,19 @@
 /* Terms and indexes from outside are below this, so that sums of them can't overflow. */
 #define CODEC_NUMBER_LIMIT (UINT64_C(1) << 62)
 
+/* How fit a member is to lead. */
+struct fitness {
+    unsigned handicaps; /* bits of enum handicap */
+    uint32_t disk_delay_ms;
+};
+
 /* What messages tell of their sender, beyond the fields that libraft has. */
 struct codec_sender {
     raft_index last_index;    /* last_log_index of a result is clamped to it (hazard L16) */
     uint64_t access_revision; /* in AppendEntries */
-    uint16_t unusable_capacity; /* in its results */
+    /* In its results: */
+    uint16_t unusable_capacity;
+    struct fitness fitness;
 };
 
 /*

@@ -102,6 +102,16 @@ struct member_room {
 };
 struct member_room member_room(const struct member *member);
 
+/* The condition of the disk. All zero: it is fast. */
+struct member_disk {
+    uint64_t stall_ms; /* for which it has not responded; 0 unless that is abnormally long */
+    uint32_t delay_ms; /* the longest recent wait, for others to compare with theirs */
+    bool blocks_writes, blocks_reads; /* for so long that requests should go elsewhere */
+};
+void member_set_disk(struct member *member, const struct member_disk *disk);
+/* Makes the next member_flush() write to the log, if only the unchanged term and vote. */
+void member_probe_disk(struct member *member);
+
 /*
  * While this member leads and fewer than `voters` voters answer, a voter that has been silent for
  * silence_ms loses its place to a non-voter that has caught up. 0: never, which it is until this is

@@ -45,8 +45,11 @@ static void begin(struct member *member) {
         .term = raft->current_term,
         .until = now + member->election_timeout / PERIOD_DIVISOR,
         .due = now,
-        .best = {guard_last_term(raft), raft_last_index(raft), member->id},
     };
+    /* A member with a handicap only votes. */
+    if (member->withdrawal.own.handicaps == 0)
+        member->failover.best =
+            (struct candidate){guard_last_term(raft), raft_last_index(raft), member->id};
 }
 
 static void watch_leader(struct member *member, uint64_t leader) {

@@ -30,6 +30,17 @@ void member_fatal(struct member *member, const char *format, ...) {
     member->host->fatal(member->host, reason);
 }
 
+void member_delay_election(struct member *member, uint64_t ms) {
+    if (member->election_not_before < member_now(member) + ms)
+        member->election_not_before = member_now(member) + ms;
+}
+
+/* The delays were for the election that has produced this leader. */
+static void note_leader_known(struct member *member) {
+    member->election_not_before = 0;
+    member->withdrawal.election_deferred = false;
+}
+
 /* ---- one step ---- */
 
 static enum member_state state_of(const struct raft *raft) {
@@ -81,6 +92,7 @@ static void follow_state(struct member *member) {
         member->own_barrier_wanted = true;
         member->promotion_since = 0;
         member->office_since = member_now(member);
+        note_leader_known(member);
     }
     say_state(member);
 }
@@ -129,14 +141,19 @@ bool member_step(struct member *member, struct raft_event *event) {
 
 /* ---- messages ---- */
 
-static void note_sender(struct member *member, uint64_t from, const struct raft_message *message) {
+static void note_sender(struct member *member, uint64_t from, const struct raft_message *message,
+                        const Raftkv__V1__PeerMessage *peer) {
     const struct raft_append_entries_result *result = &message->append_entries_result;
 
     if (message->type == RAFT_APPEND_ENTRIES &&
-        message->append_entries.term >= member->raft.current_term)
+        message->append_entries.term >= member->raft.current_term) {
         member->leader_heard = member_now(member);
+        note_leader_known(member);
+    }
     if (message->type == RAFT_APPEND_ENTRIES_RESULT && result->term == member->raft.current_term) {
-        send_heard_from(member, from, result->capacity);
+        send_heard_from(member, from, result,
+                        (struct fitness){peer->append_entries_result->handicaps,
+                                         peer->append_entries_result->disk_delay_ms});
         if (result->rejected > 0)
             send_rejected(member, from);
         else if (result->last_log_index >= member->commit_index)
@@ -177,6 +194,9 @@ static void step_vote_of_standby(struct member *member, struct raft_message *mes
     struct raft_server *self = own_server(raft);
     bool silent = member_now(member) - member->leader_heard >= member->election_timeout;
 
+    /* A member with a handicap is not going to run, and need not wait for its own timeout. */
+    if (silent && raft->state == RAFT_FOLLOWER && member->withdrawal.own.handicaps != 0)
+        failover_forget_leader(raft);
     if (raft->state != RAFT_FOLLOWER || !self || self->role == RAFT_VOTER) {
         step_message(member, message);
         return;
@@ -271,7 +291,7 @@ int member_receive(struct member *member, uint64_t from, const Raftkv__V1__PeerM
         codec_free(&message);
         return 0;
     }
-    note_sender(member, from, &message);
+    note_sender(member, from, &message, peer);
     if (message.type == RAFT_APPEND_ENTRIES_RESULT)
         space_note_result(member, from, peer->append_entries_result);
     if (message.type == RAFT_REQUEST_VOTE)
@@ -287,13 +307,17 @@ int member_receive(struct member *member, uint64_t from, const Raftkv__V1__PeerM
 /*
  * Hazard L18: raft_timeout() can stay in the past; then the next timeout comes half a heartbeat
  * after the last. Hazard L20: a leader's check of its contacts counts from one timeout to the next,
- * so they are fired when due and not before.
+ * so they are fired when due and not before. Hazard L38: the election timer rests while a term or
+ * vote is being stored.
  */
 static uint64_t raft_deadline(const struct member *member) {
     uint64_t due = raft_timeout(&member->raft);
+    bool leads = member_is_leader(member);
 
-    if (member->expelled || (member->abstains && member->state != MEMBER_LEADER))
+    if (member->expelled || (!leads && (member->abstains || !write_vote_durable(member))))
         return UINT64_MAX;
+    if (!leads && due < member->election_not_before)
+        due = member->election_not_before;
     return due > member->timeout_not_before ? due : member->timeout_not_before;
 }
 
@@ -316,7 +340,7 @@ static void fire_timeout(struct member *member) {
 void member_tick(struct member *member) {
     if (member->failed)
         return;
-    if (raft_deadline(member) <= member_now(member))
+    if (raft_deadline(member) <= member_now(member) && !withdrawal_defers_election(member))
         fire_timeout(member);
     space_advance(member);
     send_tick(member);
@@ -341,6 +365,7 @@ void member_flush(struct member *member) {
         return;
     if (failover_advance(member))
         fire_timeout(member);
+    withdrawal_advance(member);
     removing_advance(member);
     promotion_advance(member);
     confirm_advance(member);

@@ -48,6 +48,18 @@ const struct server *configuration_find(const struct configuration *c, uint64_t 
 const char *configuration_name_of(const struct configuration *c, uint64_t id);
 const struct server *configuration_find_name(const struct configuration *c, const char *name);
 
+/* A reason why a member should not lead while a fitter one can. Each outweighs all lower ones
+ * together. The numbers are part of the peer protocol. */
+enum handicap {
+    HANDICAP_FILE_DAMAGED = 1 << 4,
+    HANDICAP_NO_SPACE = 1 << 8, /* follows from member_set_capacity() */
+    HANDICAP_DISK_SLOW = 1 << 12,
+    HANDICAP_DATA_DIFFERS = 1 << 16,
+};
+/* A leader with a handicap transfers leadership to a fitter voter, if there is one. A follower lets
+ * the others run for election first. */
+void member_set_handicap(struct member *member, enum handicap handicap, bool present);
+
 /* What others may know of a member now. */
 struct member_view {
     uint64_t id;
@@ -67,7 +79,11 @@ struct member_view {
     /* All that this node may have shown before its restart is applied: stale reads may be answered.
      */
     bool readable;
-    bool installing; /* the state is being replaced by the leader's */
+    bool installing;    /* the state is being replaced by the leader's */
+    unsigned handicaps; /* as given to member_set_handicap() */
+    bool withdrawing;   /* leader only: it is transferring leadership because of one of them */
+    /* It has a leader, but its disk keeps it from following that leader, or from reading. */
+    bool stalled;
     /* The last change to users or roles that was applied here or announced by a leader. */
     uint64_t access_revision;
     /* The cluster has removed this member, and has told it so in this run. */

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/journal.h"
 #include "base/memory.h"
+#include "raft/codec.h"
 #include "raft/configuration.h"
 #include "raft/effects.h"
 #include "raft/entries.h"
@@ -58,6 +59,8 @@ struct sender {
     uint64_t commit_index;  /* up to which it was sent that entries are committed */
     uint16_t capacity;      /* MiB of room that it said its disk has; 0: none */
     uint16_t unusable_capacity; /* as in AppendEntriesResult */
+    struct fitness fitness; /* as it last reported */
+    uint64_t stored, stored_at; /* the last index that it reported as durable; when it first did */
     uint64_t large_at;      /* index of a value that it has no room for; 0: none */
     bool loading;
     uint64_t cookie;     /* of the load under way */
@@ -99,6 +102,15 @@ struct failover {
     struct candidate best; /* of those seen so far, including this member */
 };
 
+/* Why and when this member leaves leadership to others (withdrawal.c). */
+struct withdrawal {
+    struct fitness own;
+    struct member_disk disk;
+    struct change transfer;
+    uint64_t retry_at;      /* host time; after a transfer that failed */
+    bool election_deferred; /* since it last knew a leader */
+};
+
 struct member {
     struct host *host;
     const struct member_effects *effects;
@@ -127,6 +139,7 @@ struct member {
     bool transfers_delayed;      /* see member_delay_transfers() */
     uint64_t leader_heard;       /* host time of the last message from the leader (hazard L22) */
     uint64_t timeout_not_before; /* hazard L18 */
+    uint64_t election_not_before; /* see member_delay_election() */
     enum member_state state;
     uint64_t state_term;
     uint64_t office_since; /* host time at which this leader was elected */
@@ -142,6 +155,7 @@ struct member {
     /* write.c */
     struct pending_write gathering, writing;
     bool write_under_way;
+    uint64_t write_started_at; /* host time, if the write has a term or vote */
     uint64_t writes_started, writes_done;
     uint64_t
         vote_write; /* the number of the write that makes the last change of term or vote durable */
@@ -202,11 +216,10 @@ struct member {
     uint64_t room;       /* leader: bytes that the disks of a majority have */
     uint64_t growing;    /* bytes of what is proposed and makes the state grow */
     bool growth_refused; /* leader: what makes the state grow is refused */
-    struct change aside; /* leadership handed over for want of space ... */
-    uint64_t aside_at;   /* ... and not before this host time again */
 
     struct replacement replacement;
     struct failover failover;
+    struct withdrawal withdrawal;
 
     /* promotion.c */
     uint64_t promotion_since; /* host time since when this leader waits for a promoting standby; 0:
@@ -225,6 +238,8 @@ bool member_step(struct member *member, struct raft_event *event);
 void member_fatal(struct member *member, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void member_changed(struct member *member);
+/* Starts no election for this long, unless a leader is known in the meantime. */
+void member_delay_election(struct member *member, uint64_t ms);
 
 /* view.c */
 uint64_t member_now(const struct member *member);
@@ -244,6 +259,20 @@ uint64_t failover_deadline(const struct member *member);
 bool failover_ignores(struct member *member, const struct raft_message *message);
 /* A follower grants votes only while it knows no leader. */
 void failover_forget_leader(struct raft *raft);
+
+/* withdrawal.c */
+void withdrawal_advance(struct member *member);
+/* Of this member, or of one that has answered this leader. */
+struct fitness withdrawal_fitness(const struct member *member, uint64_t id);
+/* The worst of the handicaps, as a clause such as "its disk is full". */
+const char *withdrawal_describe(unsigned handicaps);
+/* member_view.withdrawing and member_view.stalled */
+bool withdrawal_is_under_way(const struct member *member);
+bool withdrawal_is_stalled(const struct member *member);
+/* Leader: whether sending the state is left to a fitter successor. */
+bool withdrawal_withholds_state(struct member *member);
+/* The election timer has expired. Returns true if the election was postponed. */
+bool withdrawal_defers_election(struct member *member);
 
 /* confirm.c */
 void confirm_advance(struct member *member);
@@ -278,8 +307,8 @@ int snapshot_receive(struct member *member, uint64_t from,
 void snapshot_deinit(struct member *member);
 
 /* propose.c */
-/* Ends the proposals up to index, of whose fate the state that was installed says nothing. */
-void propose_installed(struct member *member, uint64_t index);
+/* Ends the proposals of earlier terms up to this index with an unknown outcome. */
+void propose_abandon(struct member *member, uint64_t index, const char *message);
 void propose_flush(struct member *member);
 /* When propose_flush() submits what it holds back; UINT64_MAX: nothing is. */
 uint64_t propose_deadline(const struct member *member);
@@ -303,7 +332,10 @@ void send_loaded(struct member *member, uint64_t cookie, uint64_t first_index,
                  const struct log_entry *entries, size_t count);
 void send_lost_office(struct member *member);
 void send_deinit(struct member *member);
-void send_heard_from(struct member *member, uint64_t id, uint16_t capacity);
+void send_heard_from(struct member *member, uint64_t id,
+                     const struct raft_append_entries_result *result, struct fitness fitness);
+/* The last entry that followers can get now (hazard L34). */
+uint64_t send_last_sendable(const struct member *member);
 /* NULL: nothing was ever sent to it or heard from it. */
 struct sender *send_find(struct member *member, uint64_t id);
 void send_rejected(struct member *member, uint64_t id);
@@ -351,11 +383,12 @@ void transferring_start_named(struct member *member);
 void transferring_advance(struct member *member);
 /* Whether no entries are submitted, so that the target can catch up. */
 bool transferring_holds_submissions(const struct member *member);
-/* The voter to transfer leadership to: live, with room on its disk if any has, and as far as any.
- * 0: none. */
+/* The voter to transfer leadership to: live, as fit as any, and then as far as any. 0: none. */
 uint64_t transferring_successor(const struct member *member);
 /* Whether so little is missing there that a transfer may hold submissions back for it. */
 bool transferring_is_near(const struct member *member, uint64_t id);
+/* The same, and the log still has what it lacks. */
+bool transferring_can_catch_up(const struct member *member, uint64_t id);
 
 /* adding.c */
 void adding_start(struct member *member);

@@ -22,6 +22,7 @@ lib_raft = static_library(
     'start.c',
     'transferring.c',
     'view.c',
+    'withdrawal.c',
     'write.c',
   ],
   dependencies: [dep_proto, libraft],

@@ -292,7 +292,7 @@ static void end_unknown(struct member *member, struct proposal *proposal, const 
     proposal->done(proposal, &failure, NULL);
 }
 
-void propose_installed(struct member *member, uint64_t index) {
+void propose_abandon(struct member *member, uint64_t index, const char *message) {
     struct proposal **link = &member->orphans;
 
     while (*link) {
@@ -304,8 +304,7 @@ void propose_installed(struct member *member, uint64_t index) {
         }
         *link = proposal->next;
         member->orphan_count--;
-        end_unknown(member, proposal,
-                    "This node installed the leader's state while the request was in flight.");
+        end_unknown(member, proposal, message);
     }
 }
 

@@ -41,16 +41,22 @@ static struct sender *sender_for(struct member *member, uint64_t id) {
     return sender;
 }
 
-void send_heard_from(struct member *member, uint64_t id, uint16_t capacity) {
+void send_heard_from(struct member *member, uint64_t id,
+                     const struct raft_append_entries_result *result, struct fitness fitness) {
     struct sender *sender;
     bool changed;
 
     if (!member_newest_server(member, id))
         return;
     sender = sender_for(member, id);
-    changed = sender->capacity != capacity;
+    changed = sender->capacity != result->capacity;
     sender->last_contact = member_now(member);
-    sender->capacity = capacity;
+    sender->capacity = result->capacity;
+    sender->fitness = fitness;
+    if (result->rejected == 0 && result->last_log_index > sender->stored) {
+        sender->stored = result->last_log_index;
+        sender->stored_at = sender->last_contact;
+    }
     if (changed)
         space_advance(member);
 }
@@ -79,6 +85,7 @@ void send_lost_office(struct member *member) {
             .last_contact = sender.last_contact,
             .capacity = sender.capacity,
             .unusable_capacity = sender.unusable_capacity,
+            .fitness = sender.fitness,
         };
     }
 }
@@ -89,6 +96,7 @@ static uint8_t *encode(const struct member *member, const struct raft_message *m
         .last_index = member->entries.last_index,
         .access_revision = member->access_revision,
         .unusable_capacity = member->unusable_capacity,
+        .fitness = member->withdrawal.own,
     };
 
     return codec_encode(message, &self, ret_size);
@@ -170,6 +178,9 @@ static void extend_range(struct member *member, struct sender *sender, uint64_t 
         .last_contact = sender->last_contact,
         .capacity = sender->capacity,
         .unusable_capacity = sender->unusable_capacity,
+        .fitness = sender->fitness,
+        .stored = sender->stored,
+        .stored_at = sender->stored_at,
         .was_sent_state = sender->was_sent_state,
         .start = first,
         .next = first,
@@ -271,19 +282,20 @@ static bool send_from_memory(struct member *member, struct sender *sender, uint6
  * the vote of a server that has it, and with it the longer log, but is no voter any more and
  * neither votes for it nor stands for election.
  */
-static uint64_t end_of_sendable(const struct member *member, const struct sender *sender) {
+uint64_t send_last_sendable(const struct member *member) {
     uint64_t change = member->raft.configuration_uncommitted_index;
 
-    return change > member->durable_index && change < sender->end ? change : sender->end;
+    return change > member->durable_index ? change - 1 : member->entries.last_index;
 }
 
 static void flush_sender(struct member *member, struct sender *sender) {
     struct host *host = member->host;
-    uint64_t end;
+    uint64_t end = send_last_sendable(member) + 1;
 
     if (sender->end > member->entries.last_index + 1)
         sender->end = member->entries.last_index + 1;
-    end = end_of_sendable(member, sender);
+    if (sender->end < end)
+        end = sender->end;
     if (!space_holds_values(member, sender))
         sender->large_at = 0;
     while (sender->next < end && sender->next != sender->large_at && !sender->loading &&
@@ -364,7 +376,8 @@ static void send_message(struct member *member, struct raft_message *message) {
     size_t size;
 
     if (message->type == RAFT_INSTALL_SNAPSHOT) {
-        member->effects->snapshot_wanted(member->effects->data, message->server_id);
+        if (!withdrawal_withholds_state(member))
+            member->effects->snapshot_wanted(member->effects->data, message->server_id);
         return;
     }
     if (message->type == RAFT_APPEND_ENTRIES) {

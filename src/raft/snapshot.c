@@ -131,7 +131,8 @@ bool member_send_install(struct member *member, uint64_t id, const struct log_ma
     uint8_t *data;
     size_t size;
 
-    if (!member_needs_snapshot(member, id) || !write_vote_durable(member))
+    if (!member_needs_snapshot(member, id) || !write_vote_durable(member) ||
+        withdrawal_withholds_state(member))
         return false;
     if (sender)
         sender->was_sent_state = true;
@@ -269,7 +270,8 @@ void member_installed(struct member *member) {
     check(mark_to_raft(&mark, &event.persisted_snapshot.metadata) == 0);
     event.persisted_snapshot.last = true;
     log_mark_deinit(&mark);
-    propose_installed(member, member->applied_index);
+    propose_abandon(member, member->applied_index,
+                    "This node installed the leader's state while the request was in flight.");
     if (member_step(member, &event))
         member_flush(member);
 }

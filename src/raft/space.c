@@ -1,8 +1,8 @@
 /*
  * space: the room on the members' disks, as each says it with every answer to the leader. A leader
  * refuses what makes the state grow while a majority could not take it, so that what is left serves
- * for deletions, barriers and changes of the members; and one whose own disk is full hands its
- * office over. A follower without room gets no large values while the others can do without it.
+ * for deletions, barriers and changes of the members; one whose own disk is full withdraws
+ * (withdrawal.c). A follower without room gets no large values while the others can do without it.
  * (libraft's own threshold would refuse everything.)
  */
 #include "raft/member_internal.h"
@@ -19,7 +19,6 @@ bool space_is_there(const struct member *member, uint64_t id) {
 /* What this leader can tell of the voters' disks. */
 struct tally {
     size_t voters;
-    size_t live; /* without itself */
     size_t full; /* that answer */
     size_t roomy;
 };
@@ -37,7 +36,6 @@ static struct tally count_voters(const struct member *member) {
         if (server->role != MEMBER_VOTER)
             continue;
         tally.voters++;
-        tally.live += live && server->id != member->id;
         if (space_is_there(member, server->id) || (new && !live))
             tally.roomy++;
         else
@@ -159,47 +157,6 @@ bool space_holds_values(const struct member *member, const struct sender *sender
     return roomy > voters / 2;
 }
 
-/* ---- stepping aside ---- */
-
-static void aside_done(struct change *change, const struct failure *failure, uint64_t index,
-                       const char *leader) {
-    struct member *member = container_of(change, struct member, aside);
-
-    (void)index;
-    member_say_handed_over(member, failure ? LOG_WARNING : LOG_NOTICE, leader, failure);
-    member->aside_at = member_now(member) + 10 * member->election_timeout;
-}
-
-/*
- * The successor has to win its election without this voter, which may not be able to write its vote
- * down: so the others have to be a majority.
- */
-static void step_aside(struct member *member, const struct tally *tally) {
-    struct journal_event event = JOURNAL_EVENT(MESSAGE_LEADER_STEPS_ASIDE);
-    const struct server *successor;
-    uint64_t target;
-
-    if (member->capacity > 0 || member->change || member_now(member) < member->aside_at ||
-        tally->live < majority(tally))
-        return;
-    target = transferring_successor(member);
-    if (!space_is_there(member, target) || !transferring_is_near(member, target))
-        return;
-    successor = configuration_find(&member->committed, target);
-    member->aside = (struct change){
-        .kind = CHANGE_TRANSFER,
-        .deadline = member_now(member) + 10 * member->election_timeout,
-        .done = aside_done,
-    };
-    if (!membership_hand_over(member, &member->aside, target))
-        return;
-    member_event(&event, member, successor->name);
-    journal_with(LOG_WARNING, event.fields, "Disk space is low; transferring leadership to %s.",
-                 successor->name);
-}
-
-/* ---- both ---- */
-
 void space_advance(struct member *member) {
     struct tally tally;
 
@@ -213,12 +170,13 @@ void space_advance(struct member *member) {
     tally = count_voters(member);
     member->room = room_of_majority(member, false);
     judge_growth(member, &tally);
-    step_aside(member, &tally);
 }
 
 void member_set_capacity(struct member *member, uint16_t capacity) {
     member->capacity = capacity;
     space_advance(member);
+    if (member_is_leader(member))
+        withdrawal_advance(member);
 }
 
 void member_set_unusable_capacity(struct member *member, uint16_t capacity) {

@@ -1,6 +1,6 @@
 /*
  * transferring: leadership is transferred to another voter (dissertation, section 3.10): because a
- * user wants it, the leader stops or is to be removed, or its disk is full. Submissions are held
+ * user wants it, the leader stops or is to be removed, or it has a handicap. Submissions are held
  * back once the target is near, TimeoutNow is sent when it has everything, and the transfer ends
  * when another leader is known.
  */
@@ -42,29 +42,6 @@ static bool is_lost(const struct member *member, uint64_t id) {
            silence(member, id) >= member->election_timeout;
 }
 
-uint64_t transferring_successor(const struct member *member) {
-    uint64_t best = 0, best_match = 0;
-    unsigned best_rank = 0;
-
-    for (size_t i = 0; i < member->committed.count; i++) {
-        const struct server *server = &member->committed.servers[i];
-        uint64_t match, last_contact;
-        unsigned rank;
-
-        if (server->id == member->id || !is_voter(member, server) ||
-            !membership_is_live(member, server->id) || is_lost(member, server->id) ||
-            !member_progress(member, server->id, &match, &last_contact))
-            continue;
-        rank = 2 * answers_now(member, server->id) + space_is_there(member, server->id);
-        if (best == 0 || rank > best_rank || (rank == best_rank && match > best_match)) {
-            best = server->id;
-            best_match = match;
-            best_rank = rank;
-        }
-    }
-    return best;
-}
-
 static uint64_t lag(const struct member *member, uint64_t id) {
     uint64_t match, last_contact;
 
@@ -73,12 +50,49 @@ static uint64_t lag(const struct member *member, uint64_t id) {
     return member->entries.last_index - match;
 }
 
+bool transferring_can_catch_up(const struct member *member, uint64_t id) {
+    return transferring_is_near(member, id) && !member_needs_snapshot(member, id);
+}
+
+static bool is_better_successor(const struct member *member, uint64_t id, uint64_t than) {
+    struct fitness a = withdrawal_fitness(member, id), b = withdrawal_fitness(member, than);
+
+    if (answers_now(member, id) != answers_now(member, than))
+        return answers_now(member, id);
+    if (transferring_can_catch_up(member, id) != transferring_can_catch_up(member, than))
+        return transferring_can_catch_up(member, id);
+    if (a.handicaps != b.handicaps)
+        return a.handicaps < b.handicaps;
+    if ((a.handicaps & HANDICAP_DISK_SLOW) && a.disk_delay_ms != b.disk_delay_ms)
+        return a.disk_delay_ms < b.disk_delay_ms;
+    return lag(member, id) < lag(member, than);
+}
+
+uint64_t transferring_successor(const struct member *member) {
+    uint64_t best = 0;
+
+    for (size_t i = 0; i < member->committed.count; i++) {
+        const struct server *server = &member->committed.servers[i];
+
+        if (server->id != member->id && is_voter(member, server) &&
+            membership_is_live(member, server->id) && !is_lost(member, server->id) &&
+            (best == 0 || is_better_successor(member, server->id, best)))
+            best = server->id;
+    }
+    return best;
+}
+
 bool transferring_is_near(const struct member *member, uint64_t id) {
     return lag(member, id) <= TRANSFER_LAG_MAX;
 }
 
 void member_delay_transfers(struct member *member, bool delayed) {
     member->transfers_delayed = delayed;
+}
+
+/* What the caller wants to replicate first would wait for a stalled disk. */
+static bool is_delayed(const struct member *member) {
+    return member->transfers_delayed && member->withdrawal.disk.stall_ms == 0;
 }
 
 bool member_transfer_is_ready(const struct member *member) {
@@ -91,7 +105,7 @@ bool member_transfer_is_ready(const struct member *member) {
 /* Hazard L19: new entries would keep the target from ever being up to date; so none are submitted
  * once it is near. */
 bool transferring_holds_submissions(const struct member *member) {
-    return member_transfer_is_ready(member) && !member->transfers_delayed;
+    return member_transfer_is_ready(member) && !is_delayed(member);
 }
 
 void transferring_start(struct member *member, uint64_t target) {
@@ -167,7 +181,7 @@ void transferring_advance(struct member *member) {
             transfer_failed(member); /* it stepped down and was elected again */
         else if (is_lost(member, member->change_target))
             replace_target(member);
-        else if (!member->transfers_delayed)
+        else if (!is_delayed(member))
             advance_transfer_as_leader(member);
         return;
     }
@@ -181,6 +195,20 @@ void transferring_advance(struct member *member) {
         return;
     member->statistics.transfers++;
     membership_finish(member, NULL, member->committed.index, leader->name);
+}
+
+/* It would hand leadership straight back, or fail to use it. A full disk may not be in its way. */
+static void start_unless_handicapped(struct member *member, const struct server *target) {
+    unsigned handicaps = withdrawal_fitness(member, target->id).handicaps & ~HANDICAP_NO_SPACE;
+    struct failure failure;
+
+    if (!membership_is_live(member, target->id) || handicaps <= member->withdrawal.own.handicaps) {
+        transferring_start(member, target->id);
+        return;
+    }
+    failure_set(&failure, ERROR_UNAVAILABLE, "Member %s cannot become the leader now: %s.",
+                target->name, withdrawal_describe(handicaps));
+    membership_fail(member, &failure);
 }
 
 void transferring_start_named(struct member *member) {
@@ -197,7 +225,7 @@ void transferring_start_named(struct member *member) {
         return;
     }
     if (server && server->role == MEMBER_VOTER) {
-        transferring_start(member, server->id);
+        start_unless_handicapped(member, server);
         return;
     }
     if (server)

@@ -1,5 +1,6 @@
 /* write: what goes to disk, in order: one write under way, one gathering. */
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/defect.h"
 #include "raft/member_internal.h"
@@ -40,6 +41,11 @@ void write_vote(struct member *member) {
         return;
     member->gathering.set_vote = true;
     member->vote_write = member->writes_started + 1;
+}
+
+void member_probe_disk(struct member *member) {
+    if (member->raft.current_term > 0)
+        member->gathering.set_vote = true;
 }
 
 /* Cuts the log, and what is on its way to disk, off at index. */
@@ -122,6 +128,8 @@ void write_start(struct member *member) {
     writing->valid_last = member->entries.last_index;
     writing->number = ++member->writes_started;
     member->write_under_way = true;
+    if (writing->set_vote)
+        member->write_started_at = member_now(member);
 
     write = (struct member_write){
         .set_vote = writing->set_vote,
@@ -157,12 +165,24 @@ static void report_entries(struct member *member) {
     member_step(member, &event);
 }
 
+/* Hazard L38: the messages of the election leave only now, and the other disks may be as slow. */
+static void allow_for_slow_votes(struct member *member) {
+    uint64_t timeout = member->election_timeout;
+    uint64_t took = member_now(member) - member->write_started_at;
+
+    if (took > timeout / 2)
+        member_delay_election(member, MIN(took, 5 * timeout) + timeout +
+                                          member->host->random(member->host) % timeout);
+}
+
 void member_persisted(struct member *member) {
     check(member->write_under_way);
     member->write_under_way = false;
     member->writes_done = member->writing.number;
     if (member->failed)
         return;
+    if (member->writes_done == member->vote_write)
+        allow_for_slow_votes(member);
     send_release(member);
     report_entries(member);
     batch_clear(&member->writing.batch);

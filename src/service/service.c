@@ -166,9 +166,13 @@ void service_member_changed(struct service *service) {
     due_note(&service->due, view, now);
     read_index_applied(service);
     read_wake_behind(service);
+    if (view->stalled && !old.stalled)
+        read_refuse_queued(service);
     if (view->state == old.state && view->role == old.role && view->term == old.term &&
         view->leader == old.leader && view->serving == old.serving &&
-        view->readable == old.readable && configuration == service->seen_configuration) {
+        view->readable == old.readable && view->withdrawing == old.withdrawing &&
+        service_avoids_own_state(view) == service_avoids_own_state(&old) &&
+        configuration == service->seen_configuration) {
         service_notice_at(service, now + OBSERVE_MS);
         return;
     }

@@ -213,6 +213,10 @@ static void lane_run(struct happening *happening) {
         world_at(machine->paused_until, happening, lane_run);
         return;
     }
+    if (current && lane->hangs_until > world_now()) {
+        world_after(100 * MS, happening, lane_run);
+        return;
+    }
     free(turn);
     if (!current)
         return;
@@ -237,6 +241,7 @@ static void lane_next(struct machine *machine, enum lane number) {
     if (lane->busy || !lane->first || machine->ghost)
         return;
     lane->busy = true;
+    lane->busy_since = machine_clock(machine);
     schedule_lane(machine, number, chance_between(1, 60), lane_run);
 }
 
@@ -272,6 +277,13 @@ static void host_submit(struct host *host, enum lane number, struct job *job) {
     lane_next(machine, number);
 }
 
+static uint64_t host_job_age(struct host *host, enum lane number) {
+    const struct machine *machine = machine_of(host);
+    const struct lane_queue *lane = &machine->lanes[number];
+
+    return lane->busy && !machine->ghost ? machine_clock(machine) - lane->busy_since : 0;
+}
+
 static void reset_lanes(struct machine *machine) {
     for (int i = 0; i < LANE_COUNT; i++) {
         struct lane_queue *lane = &machine->lanes[i];
@@ -301,6 +313,7 @@ void machine_init(struct machine *machine, unsigned number) {
                  .wall_clock = host_wall_clock,
                  .random = host_random,
                  .submit = host_submit,
+                 .job_age = host_job_age,
                  .wake_at = host_wake_at,
                  .fatal = host_fatal},
         .disk = disk_new(number),

@@ -19,6 +19,8 @@ struct lane_queue {
     struct job *first, **last;
     struct job *running; /* has run, and is not done yet */
     bool busy;
+    uint64_t busy_since;                /* on the machine's clock */
+    uint64_t hangs_until;               /* no job starts before */
     uint64_t latency_low, latency_high; /* microseconds, of one job */
 };
 

@@ -108,6 +108,7 @@ static void effect_persist(void *data, const struct member_write *write) {
     assert_false(node->writing);
     node->writing = true;
     node->write = *write;
+    node->write_due = world.now + node->write_ms;
     node->writes++;
     if (write->count > node->largest_write)
         node->largest_write = (unsigned)write->count;
@@ -431,7 +432,7 @@ static bool complete_apply(struct world_node *node) {
 static bool complete(struct world_node *node) {
     if (!node->member)
         return false;
-    if (node->writing && !node->hold_writes) {
+    if (node->writing && !node->hold_writes && world.now >= node->write_due) {
         node->writing = false;
         make_durable(node);
         member_persisted(node->member);

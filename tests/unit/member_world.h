@@ -45,6 +45,7 @@ struct world_node {
     /* What is under way. */
     bool writing, applying;
     struct member_write write;
+    uint64_t write_due;
     uint64_t apply_first;
     const struct log_entry *apply_entries;
     size_t apply_count;
@@ -60,6 +61,7 @@ struct world_node {
 
     /* What the test says. */
     bool hold_writes, hold_applies, hold_loads, hold_install, cut;
+    uint64_t write_ms; /* how long each write takes */
     size_t backlog; /* of every link of this node */
     unsigned writes, largest_write;
     uint64_t max_applied_above_durable;

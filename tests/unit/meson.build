@@ -434,7 +434,7 @@ member_world = static_library(
   dependencies: [dep_proto, libraft, cmocka],
   include_directories: includes,
 )
-foreach name : ['entries', 'member', 'member_changes', 'member_moves', 'member_read_index', 'member_replacement', 'member_snapshot', 'member_space', 'member_transfer']
+foreach name : ['entries', 'member', 'member_changes', 'member_moves', 'member_read_index', 'member_replacement', 'member_snapshot', 'member_space', 'member_transfer', 'member_withdrawal']
   test(
     name,
     executable(

@@ -87,6 +87,12 @@ static void host_submit(struct host *host, enum lane number, struct job *job) {
     lane->last = &job->next;
 }
 
+/* Tests hold lanes to choose the order of events, not to imitate a slow disk. */
+static uint64_t host_job_age(struct host *host, enum lane lane) {
+    (void)host, (void)lane;
+    return 0;
+}
+
 static void host_wake_at(struct host *host, uint64_t time) {
     node_of(host)->wake = time;
 }
@@ -656,6 +662,7 @@ static void init_node(struct world_node *node, unsigned number) {
                  .wall_clock = host_wall_clock,
                  .random = host_random,
                  .submit = host_submit,
+                 .job_age = host_job_age,
                  .wake_at = host_wake_at,
                  .send = host_send,
                  .backlog = host_backlog,

@@ -183,11 +183,32 @@ static void read_chunk(struct call *call) {
     list_append(&operation->reading, &call->link);
 }
 
+/* The alarm may also have been raised while the backup was being read. */
+static void refuse_differing(struct call *call) {
+    struct service *service = call->service;
+    struct operation *operation = find(service, call->request->backup->token);
+    struct failure failure, unused;
+
+    failure_set(&failure, ERROR_UNAVAILABLE,
+                "The data of member %s differs from that of other members; back up another member.",
+                service->identity->name);
+    call_hold(call);
+    if (operation) {
+        (void)service->node->backup_end(service->node->data, operation->backup, &unused);
+        fail_backup(service, operation, &failure);
+    }
+    if (!call->ended)
+        call_fail(call, &failure);
+    call_release(call);
+}
+
 static void execute_backup(struct call *call) {
     if (!call->service->node)
         call_fail_with(call, ERROR_UNSUPPORTED, "This node can't be backed up.");
     else if (call->request->backup->end)
         end(call);
+    else if (member_records_forbid_backup(call->service))
+        refuse_differing(call);
     else if (call->request->backup->token == 0 && !may_begin(call->service))
         call_fail_with(call, ERROR_UNAVAILABLE,
                        "This node has not caught up since it started; try again later, or back up "

@@ -37,6 +37,29 @@ void member_records_fill_status(struct service *service, Raftkv__V1__MemberStatu
     }
 }
 
+/* ---- data that differs ---- */
+
+/* Whether this node's data differs, and that of another member does not. */
+static bool has_better_source(const struct service *service, bool must_be_linked) {
+    const struct configuration *configuration = member_configuration(service->member);
+
+    if (!record_of(service, service->identity->member_id).differs)
+        return false;
+    for (size_t i = 0; i < configuration->count; i++) {
+        uint64_t id = configuration->servers[i].id;
+
+        if (!record_of(service, id).differs &&
+            (!must_be_linked || service->host->linked(service->host, id)))
+            return true;
+    }
+    return false;
+}
+
+/* Right after a start, the links may not be up yet. */
+bool member_records_forbid_backup(const struct service *service) {
+    return has_better_source(service, service->roles.grace_until == 0 && service->seen.leader == 0);
+}
+
 /* ---- publishing this node's URL ---- */
 
 static bool needs_publication(const struct service *service) {
@@ -54,6 +77,7 @@ static void check_after(struct service *service, uint64_t delay_ms) {
 }
 
 void member_records_check(struct service *service) {
+    member_set_handicap(service->member, HANDICAP_DATA_DIFFERS, has_better_source(service, false));
     check_after(service, 0);
 }
 

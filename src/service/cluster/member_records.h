@@ -21,12 +21,14 @@ void member_records_deinit(struct service *service);
 void member_records_drain(struct service *service);
 uint64_t member_records_deadline(const struct service *service);
 void member_records_tick(struct service *service);
-/* Schedules a publication if the stored URL is out of date. */
+/* Updates the member's handicap, and schedules a publication if the stored URL is out of date. */
 void member_records_check(struct service *service);
 void member_records_applied(struct service *service, const struct service_batch *batch);
 void member_records_reload(struct service *service, uint64_t index);
 
 /* Valid until the next batch is applied. */
 char *member_records_url(struct service *service, uint64_t id);
+/* Whether this node's data differs, and a healthy member can be backed up instead. */
+bool member_records_forbid_backup(const struct service *service);
 /* Adds the names of the members whose data differs. */
 void member_records_fill_status(struct service *service, Raftkv__V1__MemberStatus *status);

@@ -33,6 +33,16 @@ void service_explain_outside(struct service *service, struct failure *failure) {
                 identity->name, identity->name, identity->peer_address);
 }
 
+int service_explain_avoided_state(const struct service *service, const struct member_view *view,
+                                  struct failure *failure) {
+    return failure_set(failure, ERROR_UNAVAILABLE,
+                       view->stalled
+                           ? "The disk of member %s is not responding; use another member."
+                           : "The data of member %s differs from that of other members; use "
+                             "another member.",
+                       service->identity->name);
+}
+
 int service_explain_unreadable(struct service *service, const char *advice,
                                struct failure *failure) {
     if (!service_is_outside(service))

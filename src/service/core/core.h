@@ -93,6 +93,15 @@ struct service {
 void service_notice(struct service *service);
 void service_notice_at(struct service *service, uint64_t time);
 
+/* Whether reads and watches should not use this node's state, because it is wrong or stalled. */
+static inline bool service_avoids_own_state(const struct member_view *view) {
+    return view->stalled || ((view->handicaps & HANDICAP_DATA_DIFFERS) &&
+                             (view->state != MEMBER_LEADER || view->withdrawing));
+}
+/* Says why, and returns ERROR_UNAVAILABLE. */
+int service_explain_avoided_state(const struct service *service, const struct member_view *view,
+                                  struct failure *failure);
+
 /* Why member_view.readable is false. The advice is for a node that is in a cluster. Returns
  * ERROR_UNAVAILABLE. */
 int service_explain_unreadable(struct service *service, const char *advice,

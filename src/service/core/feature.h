@@ -104,7 +104,7 @@ struct feature {
     uint64_t (*deadline)(const struct service *service);
     void (*tick)(struct service *service);
 
-    /* The member's state, role, term, leader or configuration has changed. */
+    /* The member's state, role, term, leader, configuration or condition has changed. */
     void (*view_changed)(struct service *service);
     /* service->access has changed. Precedes applied() of the batch that changed it. */
     void (*access_changed)(struct service *service);

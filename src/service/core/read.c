@@ -375,6 +375,7 @@ void call_read(struct call *call) {
 void read_start(struct call *call, bool stale, uint64_t min_revision) {
     struct service *service = call->service;
     struct member_view view;
+    struct failure failure;
 
     call->min_revision = min_revision;
     if (!stale || call->needs_leader) {
@@ -383,15 +384,41 @@ void read_start(struct call *call, bool stale, uint64_t min_revision) {
     }
     member_get_view(service->member, &view);
     if (!view.readable) {
-        struct failure failure;
-
         service_explain_unreadable(service, "Use a linearizable read, or try another member.",
                                    &failure);
         call_fail(call, &failure);
-        return;
+    } else if (view.stalled) {
+        service_explain_avoided_state(service, &view, &failure);
+        call_fail(call, &failure);
+    } else if (service_avoids_own_state(&view) && !(call->kind->flags & REQUEST_PINNED)) {
+        call->needs_leader = true;
+        route_call(call);
+    } else {
+        read_enqueue(call);
+        read_submit(service);
     }
-    read_enqueue(call);
-    read_submit(service);
+}
+
+void read_refuse_queued(struct service *service) {
+    struct list reads, *each;
+    struct failure failure;
+
+    list_init(&reads);
+    for (each = service->calls.next; each != &service->calls; each = each->next) {
+        struct call *call = container_of(each, struct call, all);
+
+        if (call->stage != &stage_read_ready && call->stage != &stage_reading &&
+            call->stage != &stage_behind)
+            continue;
+        if (call->stage->leave)
+            call->stage->leave(call);
+        call->stage = &stage_routing;
+        list_remove(&call->link);
+        list_append(&reads, &call->link);
+    }
+    service_explain_avoided_state(service, &service->seen, &failure);
+    while ((each = list_pop(&reads)))
+        call_fail(container_of(each, struct call, link), &failure);
 }
 
 bool read_needs_catching_up(struct call *call, uint64_t revision) {

@@ -59,4 +59,6 @@ void call_read(struct call *call);
 void read_submit(struct service *service);
 /* Continues the reads whose minimum revision is now applied. */
 void read_wake_behind(struct service *service);
+/* The node has stalled: fails the reads that wait for its state, so that clients go elsewhere. */
+void read_refuse_queued(struct service *service);
 void read_deinit(struct service *service);

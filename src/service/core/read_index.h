@@ -40,5 +40,7 @@ bool read_index_look_again(struct service *service, uint64_t leader);
 void read_index_applied(struct service *service);
 /* Has the leader answer a read. */
 void read_leave_to_leader(struct call *call);
+/* Whether the read is to be left to the leader because of service_avoids_own_state(). */
+bool read_avoids_own_state(const struct call *call, const struct member_view *view);
 /* False if the leader's release is too old for the request, which must then be answered here. */
 bool read_can_be_left_to_leader(const struct call *call);

@@ -95,6 +95,12 @@ bool read_can_be_left_to_leader(const struct call *call) {
            node->member_protocol(node->data, view.leader) >= needed;
 }
 
+/* A password is never forwarded. */
+bool read_avoids_own_state(const struct call *call, const struct member_view *view) {
+    return service_avoids_own_state(view) && !request_has_password(call->request) &&
+           read_can_be_left_to_leader(call);
+}
+
 void read_leave_to_leader(struct call *call) {
     call->stage = &stage_routing;
     call->read_index = 0;
@@ -147,7 +153,11 @@ void read_index_applied(struct service *service) {
             break;
         element = element->next;
         list_remove(&call->link);
-        call_read(call);
+        /* The entries that it has waited for may have raised the alarm data-differs. */
+        if (view.state != MEMBER_LEADER && read_avoids_own_state(call, &view))
+            read_leave_to_leader(call);
+        else
+            call_read(call);
     }
     read_submit(service);
 }

@@ -8,7 +8,7 @@
 
 enum where {
     NOWHERE,   /* no leader is known, or it is out of reach */
-    HERE_SOON, /* this member is leader, but may not serve yet */
+    HERE_SOON, /* this member is leader, but may not serve yet, or is withdrawing */
     HERE,
     THERE, /* at the leader that view->leader names */
 };
@@ -16,7 +16,7 @@ enum where {
 static enum where where_now(struct service *service, struct member_view *ret_view) {
     member_get_view(service->member, ret_view);
     if (ret_view->state == MEMBER_LEADER)
-        return ret_view->serving ? HERE : HERE_SOON;
+        return ret_view->serving && !ret_view->withdrawing ? HERE : HERE_SOON;
     if (ret_view->leader == 0 || ret_view->leader == ret_view->id ||
         !service->host->linked(service->host, ret_view->leader) ||
         forward_is_leaving(service, ret_view->leader))
@@ -116,7 +116,7 @@ static void go(struct call *call, enum where where, const struct member_view *vi
         execute_or(call, wait_in_doubt);
     else if (call->from && where != HERE_SOON)
         refuse_forwarded(call); /* at most one hop */
-    else if (where == THERE && read_index_suffices(call))
+    else if (where == THERE && read_index_suffices(call) && !read_avoids_own_state(call, view))
         call_execute(call);
     else if (where == THERE)
         forward_call(call, view->leader);

@@ -24,6 +24,7 @@ const struct feature watch_feature = {
     .deinit = deinit,
     .deadline = watches_deadline,
     .tick = watches_tick,
+    .view_changed = watches_view_changed,
     .access_changed = watches_check_rights,
     .roles_known_changed = watches_follow_roles,
     .applied = watches_applied,

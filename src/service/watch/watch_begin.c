@@ -184,6 +184,8 @@ static int check_watch(struct watcher *watcher, const Raftkv__V1__Request *reque
     if (service->draining)
         return failure_set(failure, ERROR_UNAVAILABLE, "Member %s is stopping; use another member.",
                            service->identity->name);
+    if (service_avoids_own_state(&service->seen))
+        return service_explain_avoided_state(service, &service->seen, failure);
     r = validate_watch(request->watch, failure);
     if (r == 0 && roles_known_for(service, &watcher->options.asker))
         r = check_rights(watcher, request, failure);

@@ -297,6 +297,16 @@ void watches_drain(struct service *service) {
     watch_progress_answer(service);
 }
 
+void watches_view_changed(struct service *service) {
+    struct failure failure;
+
+    if (!service_avoids_own_state(&service->seen))
+        return;
+    service_explain_avoided_state(service, &service->seen, &failure);
+    end_all(service, &failure);
+    watch_progress_answer(service);
+}
+
 /* ---- watchers ---- */
 
 struct watcher *watcher_new(struct service *service, const struct watcher_options *options) {

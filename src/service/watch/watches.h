@@ -155,6 +155,8 @@ void watches_init(struct service *service);
 void watches_deinit(struct service *service);
 /* The node stops. */
 void watches_drain(struct service *service);
+/* Ends all watches if this node's state is wrong or stalled, so that they resume elsewhere. */
+void watches_view_changed(struct service *service);
 /* Ends the watches that their users are no longer allowed. */
 void watches_check_rights(struct service *service);
 void watches_applied(struct service *service, const struct service_batch *batch);

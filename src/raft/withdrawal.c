@@ -1,0 +1,267 @@
+/*
+ * A member with a handicap leaves leadership to a fitter one
+ * (docs/internals/membership.md#members-that-should-not-lead).
+ *
+ * 1. Followers report their handicaps, and how slow their disks are, with every AppendEntries
+ *    result.
+ * 2. A leader transfers leadership to a voter whose handicaps weigh less than its own. A slow disk
+ *    counts only against one that is twice as fast. So leadership never moves in a circle.
+ * 3. If its stalled disk prevents the transfer, it steps down, and the others elect a leader.
+ * 4. A follower with a handicap starts elections later than the others. It does not abstain,
+ *    because it may be the only voter with all entries.
+ *
+ * This only changes when elections happen, so it cannot affect safety.
+ */
+#include <string.h>
+
+#include "base/defect.h"
+#include "raft/member_internal.h"
+
+/* In election timeouts. */
+enum {
+    TRANSFER_TIMEOUT = 3,
+    RETRY_DELAY = 10, /* after a failed transfer, unless the disk is stalled */
+    ELECTION_DELAY = 2,
+};
+
+/* A member with one of these may be unable to store its vote for a successor. */
+enum { HANDICAPS_OF_WRITING = HANDICAP_DISK_SLOW | HANDICAP_NO_SPACE };
+enum { HANDICAPS_OF_DATA = HANDICAP_DATA_DIFFERS | HANDICAP_FILE_DAMAGED };
+
+/* ---- comparing members ---- */
+
+struct fitness withdrawal_fitness(const struct member *member, uint64_t id) {
+    struct fitness fitness = member->withdrawal.own;
+    uint16_t capacity = member->capacity;
+
+    for (size_t i = 0; id != member->id && i < member->sender_count; i++) {
+        if (member->senders[i].id != id)
+            continue;
+        fitness = member->senders[i].fitness;
+        capacity = member->senders[i].capacity;
+    }
+    if (capacity == 0)
+        fitness.handicaps |= HANDICAP_NO_SPACE;
+    return fitness;
+}
+
+static unsigned handicaps_of(const struct member *member, uint64_t id) {
+    return withdrawal_fitness(member, id).handicaps;
+}
+
+const char *withdrawal_describe(unsigned handicaps) {
+    if (handicaps & HANDICAP_DATA_DIFFERS)
+        return "its data differs from that of other members";
+    if (handicaps & HANDICAP_DISK_SLOW)
+        return "its disk is slow or hangs";
+    if (handicaps & HANDICAP_NO_SPACE)
+        return "its disk is full";
+    return handicaps & HANDICAP_FILE_DAMAGED ? "it has a damaged file" : "it avoids leadership";
+}
+
+/* Its report may be a heartbeat old. */
+static bool reports_faster_disk(const struct member *member, uint64_t id) {
+    uint64_t delay = withdrawal_fitness(member, id).disk_delay_ms;
+
+    return 2 * (delay + member->heartbeat) < member->withdrawal.disk.stall_ms;
+}
+
+/* Older members report no delay, so it also has to have stored our pending write some time ago. */
+static bool has_faster_disk(struct member *member, uint64_t id) {
+    const struct sender *sender = send_find(member, id);
+
+    if (!sender || !membership_is_live(member, id))
+        return false;
+    if (DEFECT(SLOW_DISKS_CIRCLE))
+        return member->withdrawal.disk.stall_ms > 0;
+    return reports_faster_disk(member, id) &&
+           (!member->write_under_way ||
+            (sender->stored >= send_last_sendable(member) &&
+             member_now(member) - sender->stored_at >= member->election_timeout / 2));
+}
+
+static bool others_are_majority(struct member *member,
+                                bool (*counts)(struct member *member, uint64_t id)) {
+    size_t others = 0;
+
+    for (size_t i = 0; i < member->committed.count; i++) {
+        const struct server *server = &member->committed.servers[i];
+
+        others +=
+            server->role == MEMBER_VOTER && server->id != member->id && counts(member, server->id);
+    }
+    return others > configuration_voters(&member->committed) / 2;
+}
+
+static bool is_live(struct member *member, uint64_t id) {
+    return membership_is_live(member, id);
+}
+
+static bool is_fitter(struct member *member, uint64_t id) {
+    unsigned own = handicaps_of(member, member->id), other = handicaps_of(member, id);
+
+    if (has_faster_disk(member, id) && others_are_majority(member, has_faster_disk) &&
+        !DEFECT(HUNG_LEADER_STAYS))
+        return (other & ~HANDICAP_DISK_SLOW) < (own | HANDICAP_DISK_SLOW);
+    if ((own & HANDICAPS_OF_WRITING) && !others_are_majority(member, is_live))
+        return false;
+    return other < (own & ~HANDICAP_DISK_SLOW) && !DEFECT(DIFFERING_LEADER_STAYS);
+}
+
+/* Returns 0 if this leader should stay. */
+static uint64_t find_successor(struct member *member) {
+    uint64_t id = transferring_successor(member);
+
+    return id != 0 && transferring_can_catch_up(member, id) && is_fitter(member, id) ? id : 0;
+}
+
+/* ---- the leader ---- */
+
+static void transfer_done(struct change *change, const struct failure *failure, uint64_t index,
+                          const char *leader) {
+    struct member *member = container_of(change, struct member, withdrawal.transfer);
+    uint64_t delay = member->withdrawal.disk.stall_ms > 0 ? 1 : RETRY_DELAY;
+
+    (void)index;
+    member_say_handed_over(member, failure ? LOG_WARNING : LOG_NOTICE, leader, failure);
+    if (failure)
+        member->withdrawal.retry_at = member_now(member) + delay * member->election_timeout;
+}
+
+static bool start_transfer(struct member *member, uint64_t target) {
+    struct withdrawal *withdrawal = &member->withdrawal;
+    unsigned handicaps = handicaps_of(member, member->id);
+    struct journal_event event = JOURNAL_EVENT(
+        handicaps == HANDICAP_NO_SPACE ? MESSAGE_LEADER_STEPS_ASIDE : MESSAGE_LEADER_WITHDRAWS);
+    const char *name = configuration_name_of(&member->committed, target);
+
+    withdrawal->transfer = (struct change){
+        .kind = CHANGE_TRANSFER,
+        .deadline = member_now(member) + TRANSFER_TIMEOUT * member->election_timeout,
+        .done = transfer_done,
+    };
+    /* A named target is not replaced by another, which might be no fitter. */
+    strcpy(withdrawal->transfer.name, name);
+    if (!membership_hand_over(member, &withdrawal->transfer, target))
+        return false;
+    member_event(&event, member, name);
+    if (handicaps == HANDICAP_NO_SPACE)
+        journal_with(LOG_WARNING, event.fields, "Disk space is low; transferring leadership to %s.",
+                     name);
+    else
+        journal_with(LOG_WARNING, event.fields, "This node is transferring leadership to %s: %s.",
+                     name, withdrawal_describe(handicaps));
+    member_changed(member);
+    return true;
+}
+
+/* libraft steps down when no majority has answered since its election timer started, and that was
+ * an election timeout ago. A start in the future satisfies both, as the difference is unsigned. */
+static void step_down(struct member *member, uint64_t fitter) {
+    struct journal_event entry = JOURNAL_EVENT(MESSAGE_LEADER_WITHDRAWS);
+    struct raft_event event = {.time = member_now(member), .type = RAFT_TIMEOUT};
+
+    member_event(&entry, member, configuration_name_of(&member->committed, fitter));
+    journal_with(LOG_WARNING, entry.fields,
+                 "This node is stepping down: its disk hangs during a change of the cluster.");
+    member->raft.election_timer_start = event.time + 1;
+    member_step(member, &event);
+}
+
+static void advance_as_leader(struct member *member) {
+    const struct withdrawal *withdrawal = &member->withdrawal;
+    bool blocked = withdrawal->disk.blocks_writes || withdrawal->disk.blocks_reads;
+    uint64_t target;
+
+    if (handicaps_of(member, member->id) == 0 || member->change == &withdrawal->transfer ||
+        member_now(member) < withdrawal->retry_at)
+        return;
+    target = find_successor(member);
+    if (target == 0 || start_transfer(member, target))
+        return;
+    if (blocked && others_are_majority(member, has_faster_disk))
+        step_down(member, target);
+}
+
+bool withdrawal_is_under_way(const struct member *member) {
+    return member_is_leader(member) && member->change == &member->withdrawal.transfer &&
+           member->withdrawal.own.handicaps != 0;
+}
+
+/* A new leader may not have heard from the fitter voter yet. */
+bool withdrawal_withholds_state(struct member *member) {
+    if (!(member->withdrawal.own.handicaps & HANDICAPS_OF_DATA))
+        return false;
+    return find_successor(member) != 0 ||
+           member_now(member) - member->office_since < 2 * member->election_timeout;
+}
+
+/* ---- the other members ---- */
+
+bool withdrawal_is_stalled(const struct member *member) {
+    const struct member_disk *disk = &member->withdrawal.disk;
+
+    if (!disk->blocks_reads &&
+        !(disk->blocks_writes && member->commit_index > member->applied_index))
+        return false;
+    return member->raft.state == RAFT_FOLLOWER && member_leader_recent(member) &&
+           member->raft.follower_state.current_leader.id != 0;
+}
+
+/* What it proposed as leader is decided by now, but it cannot apply the entries to find out how. */
+static void abandon_requests(struct member *member) {
+    static const char message[] = "The leader's disk stalled, and another member took over; the "
+                                  "request may have taken effect.";
+    struct failure failure;
+
+    propose_abandon(member, UINT64_MAX, message);
+    if (!member->change || member->phase != PHASE_COMMIT)
+        return;
+    failure_set(&failure, ERROR_UNAVAILABLE, "%s", message);
+    failure.outcome_unknown = true;
+    membership_fail(member, &failure);
+}
+
+bool withdrawal_defers_election(struct member *member) {
+    if (member->withdrawal.own.handicaps == 0 || member->raft.state != RAFT_FOLLOWER ||
+        member->withdrawal.election_deferred)
+        return false;
+    failover_forget_leader(&member->raft);
+    member->withdrawal.election_deferred = true;
+    member_delay_election(member, ELECTION_DELAY * member->election_timeout);
+    member_changed(member);
+    return true;
+}
+
+/* ---- all of them ---- */
+
+void withdrawal_advance(struct member *member) {
+    if (member->failed || member->stepping)
+        return;
+    if (member_is_leader(member))
+        advance_as_leader(member);
+    else if (withdrawal_is_stalled(member))
+        abandon_requests(member);
+}
+
+void member_set_handicap(struct member *member, enum handicap handicap, bool present) {
+    struct fitness *own = &member->withdrawal.own;
+    unsigned handicaps = present ? own->handicaps | handicap : own->handicaps & ~handicap;
+
+    if (handicaps == own->handicaps)
+        return;
+    own->handicaps = handicaps;
+    if (member_is_leader(member))
+        withdrawal_advance(member);
+    member_changed(member);
+}
+
+void member_set_disk(struct member *member, const struct member_disk *disk) {
+    struct withdrawal *withdrawal = &member->withdrawal;
+
+    if (disk->blocks_reads != withdrawal->disk.blocks_reads ||
+        disk->blocks_writes != withdrawal->disk.blocks_writes)
+        member_changed(member);
+    withdrawal->disk = *disk;
+    withdrawal->own.disk_delay_ms = disk->delay_ms;
+}
