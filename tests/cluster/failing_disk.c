@@ -1,7 +1,8 @@
 /*
  * A disk that fails, for a process that loads this before libc (LD_PRELOAD): while the file that
  * FAILING_DISK names exists, syncs of the raft log's files fail with EIO. While the file that
- * HANGING_DISK names exists, they hang.
+ * HANGING_DISK names exists, they hang, and with SLOW_DISK each takes 3 s. HANGING_STATE makes
+ * syncs of the state's files hang.
  *
  * With FAILING_DISK_KILLS="N PATH", the process is killed before its Nth sync or rmdir() below
  * PATH.
@@ -35,10 +36,10 @@ int rmdir(const char *path) {
     return next(path);
 }
 
-static bool is_affected(const char *path, const char *variable) {
+static bool is_affected(const char *path, const char *variable, const char *folder) {
     const char *switch_on = getenv(variable);
 
-    return switch_on && access(switch_on, F_OK) == 0 && strstr(path, "/log/");
+    return switch_on && access(switch_on, F_OK) == 0 && strstr(path, folder);
 }
 
 static int sync_or_fail(const char *name, int fd) {
@@ -48,9 +49,12 @@ static int sync_or_fail(const char *name, int fd) {
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
     if (readlink(link, path, sizeof path - 1) > 0)
         count_step(path);
-    while (is_affected(path, "HANGING_DISK"))
+    while (is_affected(path, "HANGING_DISK", "/log/") ||
+           is_affected(path, "HANGING_STATE", "/state"))
         usleep(10000);
-    if (!is_affected(path, "FAILING_DISK"))
+    for (int i = 0; i < 300 && is_affected(path, "SLOW_DISK", "/log/"); i++)
+        usleep(10000);
+    if (!is_affected(path, "FAILING_DISK", "/log/"))
         return next(fd);
     errno = EIO;
     return -1;

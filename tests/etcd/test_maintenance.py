@@ -126,6 +126,7 @@ def test_a_member_that_differs_is_corrupt_until_the_alarm_is_disarmed(make_clust
     wait_until("it is unhealthy", lambda: page(damaged, "/health")[1]["reason"] == "ALARM CORRUPT")
     assert page(damaged, "/health?exclude=CORRUPT") == page(leader, "/health") == HEALTHY
     assert alarm in connect(damaged).call("Status").errors[0]
+    assert "back up another member" in error_of(connect(damaged).stream("Snapshot", {}).receive)[1]
     damaged.stop()
     assert etcdctl(leader, "alarm", "list").strip() == etcdctl(leader, "alarm", "disarm").strip() == alarm
     assert etcdctl(leader, "alarm", "list") == ""

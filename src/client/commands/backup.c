@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/alarm.h"
 #include "base/memory.h"
 #include "client/commands/backup_rotation.h"
 #include "client/output/backup_target.h"
@@ -200,12 +201,35 @@ static void record(const struct transfer *transfer) {
     (void)transport_call(transfer->session->transport, &request, &response, &ignored);
 }
 
+/* A node is backed up despite this alarm if no member is known to be right, or if it is older. */
+static bool node_data_differs(const struct transfer *transfer) {
+    Raftkv__V1__StatusRequest body = RAFTKV__V1__STATUS_REQUEST__INIT;
+    Request request = RAFTKV__V1__REQUEST__INIT;
+    _cleanup_(response_free) Response *response = NULL;
+    struct failure ignored = {0};
+
+    request.body_case = RAFTKV__V1__REQUEST__BODY_STATUS;
+    request.status = &body;
+    transport_set_deadline(transfer->session->transport, transport_now() + transfer->timeout_ms);
+    if (transport_call(transfer->session->transport, &request, &response, &ignored) != 0 ||
+        response->error)
+        return false;
+    for (size_t i = 0; i < response->status->self->n_alarms; i++)
+        if (strcmp(response->status->self->alarms[i]->name, alarm_name(ALARM_DATA_DIFFERS)) == 0)
+            return true;
+    return false;
+}
+
 /* Older backups are removed only once the new one is verified and durable. */
 static int rotate(struct transfer *transfer, uint64_t keep, struct failure *failure) {
     int r = target_read_back(&transfer->target, NULL, failure);
 
     if (r != 0)
         return r;
+    if (node_data_differs(transfer))
+        return failure_set(failure, ERROR_UNAVAILABLE,
+                           "The node has the alarm data-differs, so its backup must not replace "
+                           "older ones. Back up another member, or omit --keep.");
     free(transfer->target.final);
     transfer->target.final = rotation_new_path(transfer->rotation, transfer->header.cluster_id);
     r = target_finish(&transfer->target);
