@@ -1,6 +1,7 @@
 #include "faults.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "admin.h"
 #include "base/memory.h"
@@ -44,6 +45,7 @@ enum fault {
     FAULT_COPY,
     FAULT_OLD,
     FAULT_SPLIT,
+    FAULT_HANG,
     FAULT_COUNT
 };
 
@@ -57,6 +59,7 @@ static const char *const names[FAULT_COUNT] = {
     [FAULT_STOP] = "stop",     [FAULT_READ] = "read",           [FAULT_LOSE] = "lose",
     [FAULT_REPEAT] = "repeat", [FAULT_DELAY] = "delay",         [FAULT_COPY] = "copy",
     [FAULT_OLD] = "old",       [FAULT_SPLIT] = "split", [FAULT_BOOTSTRAP] = "bootstrap",
+    [FAULT_HANG] = "hang",
 };
 
 static struct {
@@ -216,6 +219,18 @@ static void slow_lane(void) {
     lane->latency_high = chance_latency(1 * MS, 3 * SECOND);
     record("a lane of %s takes up to %llu us", machine->name,
            (unsigned long long)lane->latency_high);
+    scrapes_begin(machine);
+}
+
+/* One lane, or the whole disk. */
+static void hang(struct machine *machine) {
+    uint64_t time = chance_between(500 * MS, 15 * SECOND);
+    uint64_t chosen = chance_below(LANE_PASSWORDS + 1);
+
+    record("the disk of %s hangs for %llu us", machine->name, (unsigned long long)time);
+    for (unsigned lane = 0; lane < LANE_PASSWORDS; lane++)
+        if (chosen == lane || chosen == LANE_PASSWORDS)
+            machine->lanes[lane].hangs_until = world_now() + time;
     scrapes_begin(machine);
 }
 
@@ -406,6 +421,9 @@ static void carry_out(enum fault fault) {
     case FAULT_SPLIT:
         split(oracle_leader() ? oracle_leader() : machine);
         break;
+    case FAULT_HANG:
+        hang(any_machine());
+        break;
     case FAULT_COUNT:
         break;
     }
@@ -479,6 +497,7 @@ void faults_start(void) {
         [FAULT_SYNC] = 5,    [FAULT_MOVE] = 5,      [FAULT_STOP] = 10, [FAULT_LOSE] = 10,
         [FAULT_REPEAT] = 10, [FAULT_DELAY] = 10,    [FAULT_READ] = 5,  [FAULT_COPY] = 5,
         [FAULT_OLD] = 5,     [FAULT_SPLIT] = 10, [FAULT_BOOTSTRAP] = 4,
+        [FAULT_HANG] = 5,
     };
 
     faults.pause = chance_latency(200 * MS, 10 * SECOND);
@@ -534,6 +553,17 @@ void faults_before(struct machine *machine, const struct job *job) {
         machine_crash_at_write(machine, at);
 }
 
+void faults_repair_lanes(void) {
+    for (unsigned i = 1; i <= machine_count; i++)
+        for (int number = 0; number < LANE_COUNT; number++) {
+            struct lane_queue *lane = &machines[i].lanes[number];
+
+            lane->hangs_until = 0;
+            lane->latency_low = MIN(lane->latency_low, MS);
+            lane->latency_high = 20 * MS;
+        }
+}
+
 void faults_stop(void) {
     faults.stopped = true;
     record("faults stop");
@@ -548,9 +578,8 @@ void faults_stop(void) {
         machines[i].messages_to_damage = 0;
         machine_drift(&machines[i], 1000);
         *disk_faults(machines[i].disk) = (struct disk_faults){0};
-        for (int lane = 0; lane < LANE_COUNT; lane++)
-            machines[i].lanes[lane].latency_high = 20 * MS;
     }
+    faults_repair_lanes();
 }
 
 const struct faults_figures *faults_figures(void) {

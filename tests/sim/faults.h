@@ -1,7 +1,7 @@
 /* faults: what goes wrong, by chance: machines crash, stop, pause, and come back, with their disks
  * or without; directions of the network are blocked, connections break, messages are damaged, lost,
- * repeated or late; disks get slow, full, write less than they are asked to, and fail; clocks jump
- * and drift. */
+ * repeated or late; disks get slow or full, hang, write less than they are asked to, and fail;
+ * clocks jump and drift. */
 #pragma once
 
 #include <stdio.h>
@@ -19,6 +19,8 @@ bool faults_want_five(void);
 void faults_start(void);
 /* A job is about to run on a lane. */
 void faults_before(struct machine *machine, const struct job *job);
+/* Makes all lanes fast again. */
+void faults_repair_lanes(void);
 /* No more; what is broken is mended. */
 void faults_stop(void);
 

@@ -13,6 +13,7 @@
 #include "clients.h"
 #include "copies.h"
 #include "faults.h"
+#include "handicaps.h"
 #include "holds.h"
 #include "machine.h"
 #include "model_times.h"
@@ -202,7 +203,7 @@ static bool settle_members(uint64_t limit) {
 }
 
 /* Once faults have stopped, the cluster comes together within a bounded time. */
-static void converge(void) {
+static void converge(uint64_t seed) {
     const uint64_t limit = SETTLE_S * (uint64_t)SECOND;
 
     faults_stop();
@@ -222,6 +223,7 @@ static void converge(void) {
     must(run_while(bursts_leave_work, limit), "a leader still counts writes that have ended");
     watchers_stop();
     must(run_while(watchers_behind, limit), "a watch is not sent the last changes");
+    handicaps_check(seed);
     clients_check();
     rot_converge();
 }
@@ -294,7 +296,7 @@ void seed_run(uint64_t seed, unsigned seconds, bool trace, struct figures *ret) 
     holds_start(seed);
     bursts_start(seed);
     run_until(world_now() + seconds * (uint64_t)SECOND);
-    converge();
+    converge(seed);
     gather(ret);
     ret->count[FIGURE_SECONDS] = (world_now() - begun) / SECOND;
 }

@@ -1,0 +1,156 @@
+#include "handicaps.h"
+
+#include "clients.h"
+#include "faults.h"
+#include "node/node_internal.h"
+#include "oracle.h"
+
+/* In microseconds. The election timeout is one second. */
+static const uint64_t RESUME_LIMIT = 2500 * (uint64_t)MS;
+static const uint64_t SLOW_JOB = 3 * (uint64_t)SECOND;
+static const uint64_t OBSERVATION = 15 * (uint64_t)SECOND;
+static const uint64_t RECOVERY_LIMIT = 60 * (uint64_t)SECOND;
+
+static void step(void) {
+    must(world_step(), "nothing is left to happen");
+}
+
+static void pass(uint64_t time) {
+    for (uint64_t end = world_now() + time; world_now() < end;)
+        step();
+}
+
+static struct member_view view_of(const struct machine *machine) {
+    struct member_view view;
+
+    member_get_view(node_member(machine->node), &view);
+    return view;
+}
+
+/* Retries as a client would. Returns whether a write was acknowledged in time. */
+static bool write_within(struct machine *machine, uint64_t limit) {
+    static bool done;
+
+    done = false;
+    for (uint64_t end = world_now() + limit; !done && world_now() < end; step())
+        if (clients_idle())
+            clients_write(machine, &done);
+    return done;
+}
+
+static bool has_recovered(void) {
+    for (unsigned i = 1; i <= machine_count; i++)
+        if (machine_up(&machines[i]) && machines[i].node->slow_disk.slow)
+            return false;
+    return clients_idle() && oracle_agree();
+}
+
+static void recover(void) {
+    uint64_t end = world_now() + RECOVERY_LIMIT;
+
+    faults_repair_lanes();
+    do {
+        must(world_now() < end, "the cluster does not recover with its disks");
+        pass(SECOND);
+    } while (!has_recovered());
+    pass(SECOND); /* until the leader has heard of it */
+}
+
+/* NULL if the other voters are no majority. */
+static struct machine *other_voter(const struct machine *leader) {
+    if (configuration_voters(member_configuration(node_member(leader->node))) < 3)
+        return NULL;
+    for (unsigned i = 1; i <= machine_count; i++) {
+        struct machine *machine = &machines[i];
+
+        if (machine != leader && machine_up(machine) && view_of(machine).role == MEMBER_VOTER &&
+            view_of(machine).leader == view_of(leader).id)
+            return machine;
+    }
+    return NULL;
+}
+
+static void slow_down(struct lane_queue *lane) {
+    lane->latency_low = SLOW_JOB;
+    lane->latency_high = SLOW_JOB + SLOW_JOB / 4;
+}
+
+static void check_one_bad_disk(struct machine *leader, struct machine *other) {
+    struct lane_queue *lane = &leader->lanes[chance_one_in(3) ? LANE_STATE : LANE_LOG];
+
+    record("the disk of the leader %s goes bad", leader->name);
+    if (chance_one_in(2))
+        lane->hangs_until = UINT64_MAX;
+    else
+        slow_down(lane);
+    must(write_within(chance_one_in(3) ? leader : other, RESUME_LIMIT),
+         "writes do not resume in time after the disk of the leader %s went bad", leader->name);
+    for (uint64_t end = world_now() + OBSERVATION; world_now() < end; pass(SECOND)) {
+        must(view_of(leader).state != MEMBER_LEADER, "%s leads with a bad disk", leader->name);
+        must(write_within(other, RESUME_LIMIT), "writes stall again");
+    }
+    must(leader->node->slow_disk.slow, "%s has no alarm for its disk", leader->name);
+}
+
+static void check_all_slow(struct machine *leader) {
+    uint64_t term = view_of(leader).term;
+
+    record("all disks become slow");
+    for (unsigned i = 1; i <= machine_count; i++)
+        slow_down(&machines[i].lanes[LANE_LOG]);
+    for (uint64_t end = world_now() + 2 * OBSERVATION; world_now() < end;) {
+        bool written = write_within(leader, RECOVERY_LIMIT);
+
+        must(view_of(leader).term == term, "leadership moves although all disks are slow");
+        must(written, "no write succeeds while all disks are slow");
+        pass(chance_latency(MS, OBSERVATION));
+    }
+}
+
+static void alarm_stored(void *data, const Raftkv__V1__Response *response) {
+    (void)data;
+    must(response && !response->error, "the alarm data-differs cannot be changed");
+}
+
+/* As verify would. */
+static void set_differs(struct machine *machine, bool differs) {
+    Raftkv__V1__UpdateMembersRequest body = RAFTKV__V1__UPDATE_MEMBERS_REQUEST__INIT;
+    Raftkv__V1__MemberUpdate update = RAFTKV__V1__MEMBER_UPDATE__INIT, *pointer = &update;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+
+    update.id = view_of(machine).id;
+    update.attribute_case = RAFTKV__V1__MEMBER_UPDATE__ATTRIBUTE_DIFFERS;
+    update.differs = differs;
+    body.updates = &pointer;
+    body.n_updates = 1;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_UPDATE_MEMBERS;
+    request.update_members = &body;
+    clients_ask(machine, requests_copy(&request), OBSERVATION, alarm_stored, NULL);
+    while (!clients_idle())
+        step();
+}
+
+static void check_differing_leader(struct machine *leader) {
+    set_differs(leader, true);
+    must(write_within(leader, RESUME_LIMIT), "writes stall after the leader's data differs");
+    must(view_of(leader).state != MEMBER_LEADER, "%s leads with data that differs", leader->name);
+    set_differs(leader, false);
+}
+
+void handicaps_check(uint64_t seed) {
+    struct machine *other;
+
+    if (seed % 4 != 3)
+        return;
+    recover();
+    check_all_slow(oracle_leader());
+    recover();
+    other = other_voter(oracle_leader());
+    if (!other)
+        return;
+    check_one_bad_disk(oracle_leader(), other);
+    recover();
+    if (other_voter(oracle_leader()))
+        check_differing_leader(oracle_leader());
+    recover();
+}

@@ -1,0 +1,7 @@
+/* Checks the cluster's availability when a disk is slow or hangs, or a member's data differs. */
+#pragma once
+
+#include <stdint.h>
+
+/* Runs in a quarter of the seeds. The cluster must be idle, and all nodes must agree. */
+void handicaps_check(uint64_t seed);
