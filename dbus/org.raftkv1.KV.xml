@@ -504,8 +504,9 @@
         RenewLeases:
         @leases: 1 to 10000 lease IDs
         @options: with_ttl (b): fill in ttl_ms
-        @results: ended (at): the leases that no longer exist; all others were renewed; ttl_ms (at): the time to live of
-            each requested lease, or 0; revision (t): the latest revision
+        @results: ended (at): the leases that no longer exist or were refused; all others were renewed; ttl_ms (at): the
+            time to live of each requested lease, or 0; revision (t): the latest revision; refused (at): those in ended that
+            exist, but that the caller may not renew
 
         Resets the remaining time of each lease to its time to live. The caller should count that time from when it sent
         the call.

@@ -190,3 +190,16 @@ bool response_fits(Raftkv__V1__Request__BodyCase request, bool awaits,
         return true;
     }
 }
+
+bool renewal_has_failed(const Raftkv__V1__RenewLeasesResponse *renewal, struct failure *ret) {
+    if (renewal->n_ended == 0)
+        return false;
+    if (renewal->n_refused > 0)
+        failure_set(ret, ERROR_PERMISSION_DENIED,
+                    "Lease %llu belongs to another user, or has a key that you may not write.",
+                    (unsigned long long)renewal->refused[0]);
+    else
+        failure_set(ret, ERROR_NOT_FOUND, "Lease %llu does not exist.",
+                    (unsigned long long)renewal->ended[0]);
+    return true;
+}

@@ -7,6 +7,7 @@
 
 #include <stdbool.h>
 
+#include "base/error.h"
 #include "proto/unpack.h"
 
 /* The field numbers of all request bodies are below this. */
@@ -64,5 +65,7 @@ bool request_awaits(const Raftkv__V1__Request *request);
 /* Whether a successful response has the right body for the request, with all required parts. */
 bool response_fits(Raftkv__V1__Request__BodyCase request, bool awaits,
                    const Raftkv__V1__Response *response);
+/* Whether a lease was not renewed. The failure then names one, and the cause. */
+bool renewal_has_failed(const Raftkv__V1__RenewLeasesResponse *renewal, struct failure *ret);
 /* Whether every event has an item. */
 bool changes_fit(const Raftkv__V1__WatchResponse *watch);

@@ -90,6 +90,9 @@ static int apply_in_part(const struct writer *writer, const Raftkv__V1__Command 
     if (r == KV_NO_SUCH_KEY) {
         result->code = ERROR_NOT_FOUND;
         result->reason = REASON(KEY_NOT_FOUND);
+    } else if (r == KV_FOREIGN_LEASE) {
+        result->code = ERROR_NOT_FOUND;
+        result->foreign_lease = true;
     } else if (r == KV_FUTURE_REVISION) {
         result->code = ERROR_INVALID_ARGUMENT;
         result->reason = REASON(FUTURE_REVISION);

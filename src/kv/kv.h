@@ -37,6 +37,8 @@ struct kv_result {
     enum error_code code;
     enum kv_limit limit; /* that was exceeded; not known when a write of a session comes again */
     Raftkv__V1__ErrorReason reason; /* KEY_NOT_FOUND, FUTURE_REVISION or NONE */
+    /* With ERROR_NOT_FOUND, which sessions have always stored for it: the lease is another's. */
+    bool foreign_lease;
     bool roles_changed;             /* since the command was allowed, as kv_encode_asker() says */
     /* The entry's index. When a write of a session comes again: that of the first one, as all of
      * the answer is. */
@@ -48,6 +50,9 @@ struct kv_result {
     uint64_t granted_ttl_ms;
     uint64_t granted_to; /* `user` of that lease, as in Command */
     uint64_t ended_lease;
+    /* A lease that got a key which its owner may not write, and whether others did too. */
+    uint64_t barred_lease;
+    bool barred_others;
     /* As in struct kv_slice, so it differs between members. 0 for a plain put or delete. */
     uint64_t work;
     struct kv_access *access; /* users and roles as they are now; NULL: this changed none */

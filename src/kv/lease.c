@@ -40,7 +40,7 @@ int lease_read_for(struct state *state, uint64_t user, uint64_t lease,
     if (r != 0)
         return r;
     if (user > 0 && stored.user != user)
-        return ERROR_NOT_FOUND;
+        return KV_FOREIGN_LEASE;
     *ret = stored;
     return 0;
 }

@@ -26,4 +26,5 @@ enum {
     KV_AGAIN = 100, /* the slice is used up; call again with the next one */
     KV_NO_SUCH_KEY, /* for a put with ignore_value or ignore_lease */
     KV_FUTURE_REVISION,
+    KV_FOREIGN_LEASE, /* it belongs to another user */
 };

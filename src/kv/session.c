@@ -68,7 +68,7 @@ int session_begin_write(struct state *state, uint64_t user, const struct kv_sess
         return r;
     *ret_answered = true;
     /* A chosen ID may be that of an ended session, whose writes must not run again. */
-    if (r == ERROR_NOT_FOUND || lease.chosen)
+    if (r != 0 || lease.chosen)
         return result->code = ERROR_SESSION_ENDED, 0;
     answered = write->answered > lease.answered ? write->answered : lease.answered;
     if (write->number <= answered)

@@ -43,13 +43,26 @@ static int remove_deleted(const struct writer *writer, struct bytes key,
     return r != 0 ? r : deletes_write(writer->state, deleted_by);
 }
 
-/* Whether the writer may put keys with the lease. */
-static int check_lease(const struct writer *writer, uint64_t lease) {
+/* Checks that the writer may use the lease. An administrator may use any, even with a key that the
+ * owner may not write; the result then reports the lease. */
+static int check_lease(const struct writer *writer, struct bytes key, uint64_t lease) {
     Raftkv__V1__StoredLease stored;
+    struct kv_access *access;
+    int r = lease_read_for(writer->state, writer->user, lease, &stored);
 
-    return lease > 0 && writer->user > 0
-               ? lease_read_for(writer->state, writer->user, lease, &stored)
-               : 0;
+    if (r != 0 || stored.user == writer->user)
+        return r;
+    r = kv_get_access(writer->state, &access);
+    if (r != 0)
+        return r;
+    if (!kv_may_write(access, stored.user, key)) {
+        struct kv_result *result = writer->result;
+
+        result->barred_others |= result->barred_lease != 0 && result->barred_lease != lease;
+        result->barred_lease = lease;
+    }
+    kv_access_unref(access);
+    return 0;
 }
 
 int write_put(const struct writer *writer, struct bytes key, struct bytes value, uint64_t lease,
@@ -57,7 +70,7 @@ int write_put(const struct writer *writer, struct bytes key, struct bytes value,
     struct state_record old = {0}, record;
     struct kv_change change;
     Raftkv__V1__StoredDelete *deleted_by = NULL;
-    int r = check_lease(writer, lease);
+    int r = lease > 0 ? check_lease(writer, key, lease) : 0;
 
     if (r != 0)
         return r;

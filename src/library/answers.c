@@ -1,8 +1,8 @@
 /* What programs see of a response. Bytes and texts stay in the response. */
-#include <inttypes.h>
 
 #include "base/without_const.h"
 #include "library/client.h"
+#include "proto/requests.h"
 
 struct raftkv_answer {
     Raftkv__V1__Response *response; /* NULL for a part of another answer */
@@ -255,12 +255,8 @@ static void explain(struct raftkv_answer *answer, const struct failure *failure)
 
 /* A lease that could not be renewed is a failure when it is the only one. */
 static bool has_ended(const Raftkv__V1__Response *response, struct failure *ret) {
-    if (response->body_case != RAFTKV__V1__RESPONSE__BODY_RENEW_LEASES ||
-        response->renew_leases->n_ended == 0)
-        return false;
-    failure_set(ret, ERROR_NOT_FOUND, "Lease %" PRIu64 " does not exist.",
-                response->renew_leases->ended[0]);
-    return true;
+    return response->body_case == RAFTKV__V1__RESPONSE__BODY_RENEW_LEASES &&
+           renewal_has_failed(response->renew_leases, ret);
 }
 
 struct raftkv_answer *answer_new(Raftkv__V1__Response *response, const struct failure *failure,

@@ -65,6 +65,7 @@ lib_service = static_library(
     'keys/validate_keys.c',
     'keys/validate_transaction.c',
     'keys/work.c',
+    'lease/barred.c',
     'lease/checkpoints.c',
     'lease/execute_leases.c',
     'lease/expiry.c',

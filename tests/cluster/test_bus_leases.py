@@ -28,7 +28,7 @@ def test_a_lease_is_granted_renewed_listed_and_revoked(bus):
     item = results(bus, "nodeC", "GetWithOptions", "va{sv}", "s", "leased", 0)
     assert item["item_lease"] == lease
     renewed = results(bus, "nodeB", "RenewLeases", "ata{sv}", 2, lease, 1000000, 0)
-    assert renewed.pop("revision") > 0 and renewed == {"ended": [1000000], "ttl_ms": []}
+    assert renewed.pop("revision") > 0 and renewed == {"ended": [1000000], "ttl_ms": [], "refused": []}
     shown = results(bus, "nodeC", "ListLeases", "a{sv}", 1, "lease", "t", lease)["leases"][0]
     assert shown["ttl_ms"]["data"] == TTL_MS and shown["key_count"]["data"] == 1
     assert [bytes(key) for key in shown["keys"]["data"]] == [b"leased"]

@@ -207,6 +207,29 @@ def test_a_lease_lists_only_readable_keys(make_cluster: Any) -> None:
         assert worker.call("leases", lease=lease).leases[0].keys == [b"work/1"]
 
 
+def test_a_lease_is_not_renewed_while_it_has_a_key_of_others(make_cluster: Any) -> None:
+    node = make_cluster(1).leader()
+    with enable_roles(node) as admin, node.client() as worker:
+        set_role(admin, "work", b"work/")
+        admin.call("set_user", user={"name": "worker", "roles": ["work"]}, password=TOKEN)
+        worker.call("authenticate", user="worker", password=TOKEN)
+        leases = [worker.call("grant_lease", ttl_ms=3_600_000).lease for _ in range(2)]
+
+        def ended() -> list[int]:
+            return list(worker.call("renew_leases", leases=leases).ended)
+
+        admin.put(b"work/1", b"", lease=leases[0])
+        assert ended() == []
+        admin.put(b"secret", b"", lease=leases[0])
+        assert ended() == leases[:1]
+        admin.delete(b"secret")
+        assert ended() == []
+        puts = [{"put": {"key": b"secret/%d" % lease, "lease": lease}} for lease in leases]
+        admin.call("transaction", operations=puts)
+        wait_until("both leases are barred", lambda: ended() == leases)
+        assert worker.call("renew_leases", leases=leases).refused == leases
+
+
 def test_health_needs_no_user_and_a_failed_login_is_logged_with_its_address(make_cluster: Any) -> None:
     node = make_cluster(1).leader()
     enable_roles(node).close()

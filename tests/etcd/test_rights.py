@@ -6,7 +6,7 @@ import pytest
 from admin_client import READ, READWRITE, WRITE, fast_password
 from client import Refused
 from documents import documented_rights
-from etcd_client import METHODS, EtcdError, Grpc, Json, prefix
+from etcd_client import METHODS, EtcdError, Grpc, Json, error_of, prefix
 from releases import REPOSITORY
 
 PASSWORD = fast_password(1)
@@ -136,6 +136,25 @@ def test_a_native_range_may_start_after_the_users_prefix(cluster, tokens):
         assert not client.call("list", **{"prefix": b"a/", "from": b"c"}).items
         with pytest.raises(Refused, match="may not read"):
             client.call("list", **{"prefix": b"b/", "from": b"c"})
+
+
+def test_the_live_lease_of_another_user_is_never_called_expired(cluster, tokens, connect, transport):
+    node = cluster.followers()[0]
+    owner, reader, writer = (connect(node, transport, token=tokens[u]) for u in ("both", "reader", "writer"))
+    lease = owner.call("LeaseGrant", TTL=600).ID
+    owner.call("Put", key=b"a/leased", lease=lease)
+    seen = reader.call("LeaseTimeToLive", ID=lease, keys=True)
+    assert seen.TTL > 0 and seen.keys == [b"a/leased"]
+    denied = (7, "etcdserver: permission denied")
+    for method in ("LeaseTimeToLive", "LeaseRevoke"):
+        assert error_of(writer.call, method, ID=lease) == denied
+    put = dict(key=b"a/mine", lease=lease)
+    assert error_of(writer.call, "Put", **put) == denied
+    assert error_of(writer.call, "Txn", success=[dict(request_put=put)]) == denied
+    assert error_of(writer.stream("LeaseKeepAlive", dict(ID=lease)).receive) == denied
+    owner.call("LeaseRevoke", ID=lease)
+    assert writer.call("LeaseTimeToLive", ID=lease).TTL == -1
+    assert writer.stream("LeaseKeepAlive", dict(ID=lease)).receive().TTL == 0
 
 
 def test_the_table_has_every_method():

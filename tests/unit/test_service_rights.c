@@ -621,8 +621,10 @@ static size_t renew(const struct asker *asker) {
 
     ask_as(&caller, asker, make_request("renew_leases leases=1"));
     apply_proposal(22, false);
+    run_jobs();
     assert_body(&caller, RAFTKV__V1__RESPONSE__BODY_RENEW_LEASES);
     ended = caller.response->renew_leases->n_ended;
+    assert_int_equal(caller.response->renew_leases->n_refused, ended);
     caller_clear(&caller);
     return ended;
 }

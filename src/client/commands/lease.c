@@ -1,9 +1,9 @@
 /* lease: grants, renews, ends and shows leases. */
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "client/commands/commands.h"
+#include "proto/requests.h"
 
 typedef Raftkv__V1__Request Request;
 typedef Raftkv__V1__Response Response;
@@ -40,10 +40,8 @@ static int renew(struct session *session, uint64_t lease) {
     status = session_call(session, &request, &response);
     if (status != 0)
         return status;
-    if (response->renew_leases->n_ended > 0) {
-        failure_set(&failure, ERROR_NOT_FOUND, "Lease %" PRIu64 " does not exist.", lease);
+    if (renewal_has_failed(response->renew_leases, &failure))
         return report_failure(session->errors, &failure);
-    }
     output_lease_renewed(&session->output, lease);
     return 0;
 }

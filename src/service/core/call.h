@@ -94,6 +94,7 @@ struct call {
         struct {
             uint64_t term, time; /* of its arrival; the time is on the lease clock */
             uint64_t item;       /* of a checkpoint, which must be applied before the answer */
+            bool checked;        /* its barred leases have been checked again */
         } renewal;
         struct {
             uint64_t range_delete; /* revision of the delete whose end it awaits, */

@@ -29,7 +29,8 @@ static struct flow_queue *queue_of(const struct call *call) {
  * node that received it. */
 static bool needs_reservation(const struct call *call) {
     if (!call->writes)
-        return call->handler->reader && !request_has_password(call->request);
+        return call->handler->reader && !call->handler->confirmed &&
+               !request_has_password(call->request);
     return call->handler->returns_values && call->request->session == 0 && !call->from &&
            call->handler->returns_values(call->request);
 }

@@ -332,7 +332,7 @@ static void wait_behind(struct call *call) {
     list_append(&call->service->behind, &call->link);
 }
 
-static void read_enqueue(struct call *call) {
+void read_enqueue(struct call *call) {
     uint64_t wanted = call->min_revision;
     struct member_view view;
 

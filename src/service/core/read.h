@@ -55,6 +55,8 @@ bool read_needs_catching_up(struct call *call, uint64_t revision);
 void read_fail_revision(struct call *call, int result, uint64_t revision, uint64_t latest);
 /* Continues a call whose read index is applied. Follow it with read_submit(). */
 void call_read(struct call *call);
+/* Queues the handler's reader without waiting for a read index. Follow it with read_submit(). */
+void read_enqueue(struct call *call);
 /* Submits the queued reads, unless a job is in flight. */
 void read_submit(struct service *service);
 /* Continues the reads whose minimum revision is now applied. */

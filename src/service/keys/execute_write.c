@@ -2,6 +2,7 @@
 #include "base/memory.h"
 #include "proto/reason.h"
 #include "proto/transactions.h"
+#include "service/auth/rights.h"
 #include "service/core/core.h"
 #include "service/core/read.h"
 #include "service/core/write.h"
@@ -32,6 +33,15 @@ static void fail_missing(struct call *call, const struct kv_result *result) {
     call_fail(call, &failure);
 }
 
+static void fail_foreign_lease(struct call *call) {
+    struct failure failure;
+
+    failure_set(&failure, ERROR_PERMISSION_DENIED,
+                "The %s request uses a lease that belongs to another user; nothing happened.",
+                call->kind->name);
+    refuse_call(call, &failure);
+}
+
 static void fail_write(struct call *call, const struct kv_result *result) {
     if (result->code == ERROR_TOO_LARGE)
         fail_too_large(call, result->limit);
@@ -39,6 +49,8 @@ static void fail_write(struct call *call, const struct kv_result *result) {
         call_fail_with(call, ERROR_BUSY,
                        "The keys of %d deleted ranges are still being removed; nothing happened.",
                        RANGE_DELETES_MAX);
+    else if (result->foreign_lease)
+        fail_foreign_lease(call);
     else if (result->code == ERROR_NOT_FOUND)
         fail_missing(call, result);
     else if (result->code == ERROR_COMPACTED)

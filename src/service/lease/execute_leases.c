@@ -12,6 +12,7 @@
 #include "service/core/route.h"
 #include "service/core/validate.h"
 #include "service/core/write.h"
+#include "service/lease/barred.h"
 #include "service/lease/checkpoints.h"
 #include "service/lease/holders.h"
 #include "service/lease/lease.h"
@@ -23,6 +24,13 @@ static void fail_missing(struct call *call, unsigned long long lease) {
     failure_set_reason(&failure, ERROR_NOT_FOUND, REASON(LEASE_NOT_FOUND),
                        "Lease %llu does not exist.", lease);
     call_fail(call, &failure);
+}
+
+static void fail_foreign(struct call *call, unsigned long long lease) {
+    struct failure failure;
+
+    failure_set(&failure, ERROR_PERMISSION_DENIED, "Lease %llu belongs to another user.", lease);
+    refuse_call(call, &failure);
 }
 
 /* ---- grant and revoke ---- */
@@ -119,11 +127,13 @@ static int measure_revoke(struct kv_slice *slice, const Raftkv__V1__Request *req
 static void fail_revoke(struct call *call, const struct kv_result *result) {
     unsigned long long lease = call->request->revoke_lease->lease;
 
-    if (result->code == ERROR_NOT_FOUND)
+    if (result->foreign_lease)
+        fail_foreign(call, lease);
+    else if (result->code == ERROR_NOT_FOUND)
         fail_missing(call, lease);
     else if (result->code == ERROR_PERMISSION_DENIED)
         call_fail_with(call, ERROR_PERMISSION_DENIED,
-                       "Cannot revoke lease %llu: its owner may no longer write one of its keys. "
+                       "Cannot revoke lease %llu: its owner may not write one of its keys. "
                        "The lease will expire within its TTL.",
                        lease);
     else
@@ -202,13 +212,22 @@ static void answer_renewed(struct call *call) {
         refuse_call(call, &failure);
         return;
     }
-    ended = xmalloc(2 * renew->n_leases * sizeof *ended);
+    if (!call->renewal.checked && barred_lease_is_named(call)) {
+        call->renewal.checked = true;
+        read_enqueue(call);
+        read_submit(service);
+        return;
+    }
+    ended = xmalloc(3 * renew->n_leases * sizeof *ended);
     renewed.ttl_ms = ended + renew->n_leases;
+    renewed.refused = renewed.ttl_ms + renew->n_leases;
     for (size_t i = 0; i < renew->n_leases; i++) {
         const struct lease *lease = leases_find_for(call, renew->leases[i]);
 
         if (!lease)
             ended[renewed.n_ended++] = renew->leases[i];
+        if (!lease && leases_find(service, renew->leases[i]))
+            renewed.refused[renewed.n_refused++] = renew->leases[i];
         if (renew->with_ttl)
             renewed.ttl_ms[renewed.n_ttl_ms++] = lease ? lease->ttl_ms : 0;
     }
@@ -238,7 +257,7 @@ struct leases_read {
 };
 
 /* On the state lane. Returns 0, ERROR_NOT_FOUND or a negative errno. */
-static int read_leases(struct state *state, const Raftkv__V1__LeasesRequest *request, uint64_t user,
+static int read_leases(struct state *state, const Raftkv__V1__LeasesRequest *request,
                        struct leases_read *ret) {
     uint64_t from = request->lease > 0 ? request->lease : request->from;
     size_t count = request->limit > 0 ? request->limit : LEASES_LISTED_DEFAULT;
@@ -254,8 +273,7 @@ static int read_leases(struct state *state, const Raftkv__V1__LeasesRequest *req
         ret->count = ret->count > count ? count : ret->count;
         return r;
     }
-    if (ret->count == 0 || ret->leases[0].id != request->lease ||
-        (user > 0 && ret->leases[0].user != user))
+    if (ret->count == 0 || ret->leases[0].id != request->lease)
         return ERROR_NOT_FOUND;
     ret->count = 1;
     return kv_read_lease_keys(state, request->lease, bytes_of(request->keys_from),
@@ -354,21 +372,32 @@ static int skip_unreadable_keys(struct read *read, struct buffer *next) {
     return r;
 }
 
+/* A user sees another's lease through a key that they may read, as its ID is on that key. */
+static bool is_visible(const struct read *read, const struct leases_read *found) {
+    uint64_t user = rights_lease_owner(read->access, &read->call->asker);
+
+    return user == 0 || read->call->request->leases->lease == 0 || found->leases[0].user == user ||
+           found->keys.count > 0 || found->keys.next.size > 0;
+}
+
 static int run_listing(struct read *read, size_t *bytes) {
     struct leases_read *found = read->data;
-    uint64_t user = rights_lease_owner(read->access, &read->call->asker);
-    int r = read_leases(read->state, read->call->request->leases, user, found);
+    int r = read_leases(read->state, read->call->request->leases, found);
 
     read->unsliced_work += found->count + found->keys.count * KV_KEY_WORK;
     hide_unreadable_keys(read, &found->keys);
     *bytes += found->count * sizeof *found->leases;
     found->revision = read->slice.revision;
-    return r != 0 ? r : skip_unreadable_keys(read, &found->keys.next);
+    if (r == 0)
+        r = skip_unreadable_keys(read, &found->keys.next);
+    return r == 0 && !is_visible(read, found) ? ERROR_PERMISSION_DENIED : r;
 }
 
 static void answer_listing(struct read *read) {
     if (read->result == ERROR_NOT_FOUND)
         fail_missing(read->call, read->call->request->leases->lease);
+    else if (read->result == ERROR_PERMISSION_DENIED)
+        fail_foreign(read->call, read->call->request->leases->lease);
     else
         answer_leases(read->call, read->data);
 }
@@ -435,7 +464,7 @@ static int validate_leases(const Raftkv__V1__Request *request, struct failure *f
     return validate_key(&leases->keys_from, failure);
 }
 
-/* Users may look at a single lease of their own. */
+/* Users may look at a single lease; see is_visible(). */
 static enum request_needs needs_of_leases(const Raftkv__V1__Request *request) {
     return request->leases->lease > 0 ? NEEDS_USER : NEEDS_ADMINISTRATOR;
 }
@@ -455,6 +484,7 @@ const struct request_handler lease_handlers[] = {
         .validate = validate_renew_leases,
         .execute = execute_renew_leases,
         .confirmed = answer_renewed,
+        .reader = &barred_reader,
         .succeeded = holders_renewed,
     },
     {

@@ -8,6 +8,7 @@
 #include "service/auth/rights.h"
 #include "service/core/core.h"
 #include "service/core/route.h"
+#include "service/lease/barred.h"
 #include "service/lease/checkpoints.h"
 #include "service/lease/expiry.h"
 
@@ -88,6 +89,15 @@ void leases_renew(struct call *call) {
     }
 }
 
+static void bar(struct service *service, const struct kv_result *result) {
+    struct lease *lease = leases_find(service, result->barred_lease);
+
+    if (lease)
+        lease->barred = true;
+    if (result->barred_others)
+        leases_check_owners(service);
+}
+
 void leases_applied(struct service *service, const struct service_batch *batch) {
     bool any_ended = false;
 
@@ -98,6 +108,8 @@ void leases_applied(struct service *service, const struct service_batch *batch) 
 
         if (result->granted_ttl_ms > 0)
             add_granted(service, result);
+        if (result->barred_lease > 0)
+            bar(service, result);
         if (result->ended_lease > 0) {
             drop(service, result->ended_lease);
             any_ended = true;
@@ -127,33 +139,13 @@ struct leases_page {
     bool barred[PAGE_LEASES];
 };
 
-struct owner_check {
-    const struct kv_access *access;
-    uint64_t user;
-    size_t keys; /* that were looked at */
-    bool barred;
-};
-
-static bool check_key(void *data, struct bytes key) {
-    struct owner_check *owner = data;
-
-    owner->keys++;
-    owner->barred = !kv_may_write(owner->access, owner->user, key);
-    return !owner->barred;
-}
-
 static int check_owners(struct leases_page *page, const struct kv_access *access) {
-    struct owner_check owner = {.access = access};
-    size_t i;
+    size_t keys = 0, i;
     int r = 0;
 
-    for (i = 0; r == 0 && i < page->count && owner.keys < PAGE_KEYS; i++) {
-        owner.user = page->leases[i].user;
-        owner.barred = false;
-        if (owner.user > 0)
-            r = kv_walk_lease_keys(page->state, page->leases[i].id, check_key, &owner);
-        page->barred[i] = owner.barred;
-    }
+    for (i = 0; r == 0 && i < page->count && keys < PAGE_KEYS; i++)
+        r = barred_check(page->state, access, page->leases[i].id, page->leases[i].user, &keys,
+                         &page->barred[i]);
     page->more |= i < page->count;
     page->count = i;
     return r;

@@ -20,7 +20,7 @@ struct lease {
     struct deadline expiry, review;
     bool saved;  /* its expiry is in the state, or queued for a checkpoint */
     bool ending; /* its end is proposed */
-    bool barred; /* it has a key that its owner may no longer write */
+    bool barred; /* see barred.h */
 };
 
 enum handover { HANDOVER_NONE, HANDOVER_SAVING, HANDOVER_DONE };

@@ -18,17 +18,31 @@ static size_t count_of(const struct renewals *renewals) {
     return renewals->queue.size / sizeof(uint64_t);
 }
 
-/* Answers the first `count` requests. */
-static void answer(struct etcd_call *call, const uint64_t *ttl_ms, size_t count) {
+static void send_ttl(struct etcd_call *call, size_t request, uint64_t ttl_ms) {
     Etcd__LeaseKeepAliveResponse response = ETCD__LEASE_KEEP_ALIVE_RESPONSE__INIT;
-    struct renewals *renewals = call->data;
 
     response.header = etcd_header(call, 0);
-    for (size_t i = 0; i < count; i++) {
-        response.id = (int64_t)ids_of(renewals)[i];
-        response.ttl = (int64_t)(ttl_ms[i] / 1000);
-        rpc_send(call->rpc, &response.base);
-    }
+    response.id = (int64_t)ids_of(call->data)[request];
+    response.ttl = (int64_t)(ttl_ms / 1000);
+    rpc_send(call->rpc, &response.base);
+}
+
+/* A response can only say that a lease has expired, so a refusal has to end the stream. */
+static void refuse(struct etcd_call *call, const Raftkv__V1__RenewLeasesResponse *renewed) {
+    const struct renewals *renewals = call->data;
+
+    for (size_t i = 0; i < renewed->n_ttl_ms && i < renewals->in_flight; i++)
+        if (renewed->ttl_ms[i] > 0)
+            send_ttl(call, i, renewed->ttl_ms[i]);
+    etcd_fail(call, RPC_PERMISSION_DENIED, ETCD_PERMISSION_DENIED);
+}
+
+/* Answers the first `count` requests. */
+static void answer(struct etcd_call *call, const uint64_t *ttl_ms, size_t count) {
+    struct renewals *renewals = call->data;
+
+    for (size_t i = 0; i < count; i++)
+        send_ttl(call, i, ttl_ms[i]);
     if (count_of(renewals) == QUEUE_MAX)
         rpc_resume(call->rpc);
     buffer_consume(&renewals->queue, count * sizeof(uint64_t));
@@ -58,6 +72,10 @@ static void on_renewed(struct etcd_call *call, const Raftkv__V1__Response *nativ
     Raftkv__V1__LeasesRequest lookup = RAFTKV__V1__LEASES_REQUEST__INIT;
     const struct renewals *renewals = call->data;
 
+    if (renewed->n_refused > 0) {
+        refuse(call, renewed);
+        return;
+    }
     if (renewed->n_ttl_ms == renewals->in_flight) {
         answer(call, renewed->ttl_ms, renewed->n_ttl_ms);
     } else if (renewed->n_ended > 0) {
