@@ -101,6 +101,16 @@ Changes require a restart, unless the description of the key mentions a reload (
 	If _yes_, the node accepts passwords from other machines without TLS. Anyone on the network path can read them, so
 	enable this only on a private network. Default: _no_.
 
+*EtcdTokenLifetimeSec*=
+	How long the etcd port accepts a token after the login that returned it. Clients then log in again; streams that are
+	already open continue. The members' clocks must differ by much less than this. 0 sets no limit. Use the same value on all
+	members. Takes a time span from 0s to 365d. Default: _0_.
+	Changes take effect on reload.
+
+*EtcdStatusRequiresUser*=
+	If _yes_, and access control is on, the etcd port answers Status, MemberList and Alarm only for a user. The health checks
+	and the client port are not affected. Default: _no_.
+
 *StateCacheBytes*=
 	The size of the cache for the state. Under write load, recent writes use about as much memory
 	again, up to roughly 64M, and twice that while small values are being overwritten.

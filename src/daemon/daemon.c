@@ -566,7 +566,7 @@ static void reload_ports(struct daemon *daemon, struct certificates *newer) {
     client_door_set_limits(daemon->clients, max_connections, (unsigned)options->max_in_flight);
     client_door_set_rules(daemon->clients, &rules);
     links_set_rules(daemon->links, &rules);
-    etcd_port_reload(&daemon->etcd, max_connections, &etcd_rules);
+    etcd_port_reload(&daemon->etcd, options, max_connections, &etcd_rules);
     certificates_replace(&daemon->certificates, newer);
 }
 

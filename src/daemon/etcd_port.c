@@ -24,6 +24,13 @@ static void advertise(const struct etcd_port_options *how) {
     service_set_etcd_url(how->service, url);
 }
 
+static void configure(struct etcd_port *port, const struct options *options) {
+    etcd_configure(port->etcd, &(struct etcd_settings){
+                                   .token_lifetime_ms = options->etcd_token_lifetime,
+                                   .status_requires_user = options->etcd_status_requires_user,
+                               });
+}
+
 int etcd_port_open(struct etcd_port *port, const struct etcd_port_options *how,
                    struct failure *failure) {
     const struct http_server_options http_options = {
@@ -44,14 +51,16 @@ int etcd_port_open(struct etcd_port *port, const struct etcd_port_options *how,
     warn_if_unprotected(port, how);
     port->rpc = rpc_server_new(port->http, how->service, how->options->plain_passwords);
     port->etcd = etcd_new(how->loop, how->service, port->rpc, port->http);
+    configure(port, how->options);
     return 0;
 }
 
-void etcd_port_reload(struct etcd_port *port, unsigned max_connections,
-                      const struct secure_rules *rules) {
+void etcd_port_reload(struct etcd_port *port, const struct options *options,
+                      unsigned max_connections, const struct secure_rules *rules) {
     if (!port->http)
         return;
     http_server_port(port->http)->max_connections = max_connections;
+    configure(port, options);
     port_set_rules(http_server_port(port->http), rules);
 }
 

@@ -54,6 +54,14 @@ const struct option_key option_keys[KEY_COUNT] = {
     [KEY_PLAIN_PASSWORDS] = {"Node", "PlainPasswords", OPTION_BOOLEAN, AT(plain_passwords), "no", 0,
                              0, "Accept unencrypted passwords from other machines.",
                              .reloads = false},
+    [KEY_ETCD_TOKEN_LIFETIME] =
+        {"Node", "EtcdTokenLifetimeSec", OPTION_SPAN, AT(etcd_token_lifetime), "0",
+         0, UINT64_C(365) * 24 * 3600 * 1000,
+         "How long the etcd port accepts a token after the login. 0: no limit.", .reloads = true},
+    [KEY_ETCD_STATUS_REQUIRES_USER] =
+        {"Node", "EtcdStatusRequiresUser", OPTION_BOOLEAN, AT(etcd_status_requires_user), "no", 0,
+         0, "Refuse Status, MemberList and Alarm on the etcd port without a user.",
+         .reloads = false},
     [KEY_STATE_CACHE_BYTES] = {"Node", "StateCacheBytes", OPTION_SIZE, AT(state_cache_size), "16M",
                                1 * MIB, 65536 * MIB, "Size of the page cache for the state.",
                                .reloads = false},

@@ -29,6 +29,8 @@ struct options {
     uint64_t max_connections;
     uint64_t max_in_flight;
     bool plain_passwords;
+    uint64_t etcd_token_lifetime; /* ms; 0: unlimited */
+    bool etcd_status_requires_user;
     uint64_t state_cache_size; /* bytes */
     uint64_t entry_cache_size; /* bytes */
     uint64_t stop_timeout;     /* ms */
@@ -91,6 +93,8 @@ enum {
     KEY_MAX_CONNECTIONS,
     KEY_MAX_IN_FLIGHT,
     KEY_PLAIN_PASSWORDS,
+    KEY_ETCD_TOKEN_LIFETIME,
+    KEY_ETCD_STATUS_REQUIRES_USER,
     KEY_STATE_CACHE_BYTES,
     KEY_ENTRY_CACHE_BYTES,
     KEY_STOP_TIMEOUT,

@@ -42,11 +42,18 @@ struct service_backup {
  * before service_handle_for() returns. */
 typedef void (*service_reply)(void *data, const Raftkv__V1__Response *response);
 
+/* A ticket that may have to be checked again; see auth/ticket.h. */
+struct asker_ticket {
+    uint8_t proof[32];   /* of an unbound ticket: the hash of its secret */
+    uint64_t issued;     /* milliseconds since the epoch; 0: it is unbound */
+    uint64_t cluster_id; /* of this node */
+};
+
 /* Who asks, as a door has found out. All zero: nobody that is known. */
 struct asker {
     char user[USER_NAME_MAX + 1]; /* a user's name; may be empty */
     uint64_t password_revision;   /* of the password by which he is known; 0: it is none */
-    uint8_t ticket_hash[32];      /* see auth/ticket.h */
+    struct asker_ticket ticket;
     uint32_t account;             /* or the id of his account, over D-Bus; 0: none */
     bool machine;   /* root, the user that the node runs as, or the node: may do everything */
     bool unvouched; /* the node that has forwarded the request is no member */

@@ -501,18 +501,18 @@ static void users_need_members_that_all_know_them(void **state) {
     caller_clear(&caller);
 }
 
-static void the_leader_checks_a_ticket_whose_password_a_follower_lacks(void **state) {
+static void check_forwarded_tickets(uint32_t protocol) {
     const struct ticket_secret secrets[2] = {{{1}}, {{2}}};
     Raftkv__V1__PasswordHash *password = new_message(&raftkv__v1__password_hash__descriptor);
     struct caller caller = {0};
 
-    (void)state;
+    world.leader_protocol = protocol;
     follow(NODE_B);
     for (size_t i = 0; i < 2; i++) {
         char ticket[TICKET_MAX + 1];
         struct asker asker = {0};
 
-        ticket_format("writer", &secrets[i], ticket);
+        ticket_issue(world.service, "writer", &secrets[i], ticket);
         ticket_identify(world.service, ticket, &asker);
         ask_as(&caller, &asker, make_request("put key=a/x value=v"));
         service_cancel(world.service, caller.call);
@@ -531,6 +531,67 @@ static void the_leader_checks_a_ticket_whose_password_a_follower_lacks(void **st
     service_flush(world.service);
     let_read();
     assert_true(is_refusal(answer(3)->response));
+}
+
+static void the_leader_checks_a_ticket_whose_password_a_follower_lacks(void **state) {
+    (void)state;
+    check_forwarded_tickets(PROTOCOL_MAX);
+    assert_int_equal(question(0)->asker->ticket_hash.len, 0);
+}
+
+static void the_leader_checks_an_unbound_ticket_too(void **state) {
+    (void)state;
+    check_forwarded_tickets(PROTOCOL_OF_ACCESS_EDITS);
+    assert_int_equal(question(0)->asker->ticket_issued, 0);
+}
+
+static bool is_valid(const char *ticket) {
+    struct asker asker = {0};
+
+    ticket_identify(world.service, ticket, &asker);
+    return asker.password_revision == WRITER;
+}
+
+static void a_ticket_is_bound_to_its_cluster_and_time(void **state) {
+    const struct ticket_secret secret = {{1}};
+    Raftkv__V1__PasswordHash *password = new_message(&raftkv__v1__password_hash__descriptor);
+    char bound[TICKET_MAX + 1], unbound[TICKET_MAX + 1], forged[TICKET_MAX + 1] = "writer:";
+    const size_t start = strlen(forged), time = start + 2 * TICKET_SECRET_SIZE;
+
+    (void)state;
+    have_users(10, "writes-a", WRITER);
+    password->hash = bytes_field_of(xstrdup("hash"));
+    password->ticket_hash = ticket_hash_new(&secret);
+    kv_find_user(world.access, "writer")->stored->password = password;
+    world.leader_protocol = PROTOCOL_OF_ACCESS_EDITS;
+    ticket_issue(world.service, "writer", &secret, unbound);
+    world.leader_protocol = 0; /* no member has been met */
+    world.now += 5000;
+    ticket_issue(world.service, "writer", &secret, bound);
+    assert_true(is_valid(bound) && is_valid(unbound));
+
+    world.identity.cluster_id++;
+    assert_false(is_valid(bound));
+    world.identity.cluster_id--;
+    for (size_t i = 0; i < TICKET_SECRET_SIZE; i++)
+        snprintf(forged + start + 2 * i, 3, "%02x", password->ticket_hash.data[i]);
+    memset(forged + time, '0', 16);
+    assert_false(is_valid(forged));
+    strcpy(forged, bound);
+    forged[time] = '1';
+    assert_false(is_valid(forged));
+    forged[time] = '\0';
+    assert_false(is_valid(forged));
+
+    ticket_set_lifetime(world.service, 1000);
+    world.now += 999;
+    assert_true(is_valid(bound));
+    world.now += 1;
+    assert_false(is_valid(bound));
+    world.now -= 2000;
+    assert_false(is_valid(bound) || is_valid(unbound));
+    world.leader_protocol = PROTOCOL_OF_ACCESS_EDITS;
+    assert_true(is_valid(unbound));
 }
 
 /* ---- ranges ---- */
@@ -1142,6 +1203,8 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(the_leader_checks_a_ticket_whose_password_a_follower_lacks,
                                         world_setup, world_teardown),
+        IN_A_WORLD(the_leader_checks_an_unbound_ticket_too),
+        IN_A_WORLD(a_ticket_is_bound_to_its_cluster_and_time),
         cmocka_unit_test(no_user_can_take_all_leases),
         cmocka_unit_test(each_request_is_for_those_whom_the_documentation_names),
         cmocka_unit_test(each_kind_of_request_is_in_the_documentation),

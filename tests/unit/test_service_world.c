@@ -638,6 +638,7 @@ int world_setup(void **state) {
     world.host = (struct host){
         .now = host_now,
         .microseconds = host_microseconds,
+        .wall_clock = host_now,
         .random = host_random,
         .submit = host_submit,
         .send = host_send,

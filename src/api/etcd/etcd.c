@@ -7,6 +7,7 @@
 #include "api/etcd/lease/lease.h"
 #include "api/etcd/watch/watch.h"
 #include "base/check.h"
+#include "service/auth/ticket.h"
 
 static void open_timer(struct etcd *etcd, uv_loop_t *loop, uv_timer_t *timer) {
     uv_timer_init(loop, timer);
@@ -37,6 +38,11 @@ struct etcd *etcd_new(uv_loop_t *loop, struct service *service, struct rpc_serve
     etcd_add_snapshot(etcd, rpc);
     etcd_add_health(etcd, rpc, http);
     return etcd;
+}
+
+void etcd_configure(struct etcd *etcd, const struct etcd_settings *settings) {
+    ticket_set_lifetime(etcd->service, settings->token_lifetime_ms);
+    etcd->status_requires_user = settings->status_requires_user;
 }
 
 static void on_closed(uv_handle_t *handle) {

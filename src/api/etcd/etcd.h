@@ -14,5 +14,13 @@ struct etcd;
 /* Adds all methods to `rpc`. */
 struct etcd *etcd_new(uv_loop_t *loop, struct service *service, struct rpc_server *rpc,
                       struct http_server *http);
+
+struct etcd_settings {
+    uint64_t token_lifetime_ms; /* 0: unlimited */
+    bool status_requires_user;
+};
+/* Applies to the calls that start afterwards. */
+void etcd_configure(struct etcd *etcd, const struct etcd_settings *settings);
+
 /* After the end of all calls. The loop frees the memory. Takes NULL; returns NULL. */
 struct etcd *etcd_free(struct etcd *etcd);

@@ -20,4 +20,5 @@ extern const struct request_handler access_handlers[];
 struct auth {
     struct complaints complaints;
     struct password_queue passwords;
+    uint64_t ticket_lifetime_ms; /* 0: unlimited */
 };

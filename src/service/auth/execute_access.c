@@ -269,7 +269,7 @@ static void answer_login(struct call *call, uint64_t revision, const struct tick
     if (secret)
         answer.user = request->user;
     if (secret && request->ticket)
-        ticket_format(request->user, secret, ticket);
+        ticket_issue(call->service, request->user, secret, ticket);
     answer.password_revision = revision;
     answer.ticket = ticket;
     response.body_case = RAFTKV__V1__RESPONSE__BODY_AUTHENTICATE;

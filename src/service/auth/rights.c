@@ -166,7 +166,8 @@ static int refuse_unknown(const struct asker *asker, struct failure *failure) {
         return failure_set(failure, ERROR_UNAVAILABLE,
                            "This node is not a member of the cluster; use another node.");
     if (asker->password_revision == PASSWORD_UNVERIFIED)
-        return failure_set(failure, ERROR_UNAUTHENTICATED, "The token is not valid; log in again.");
+        return failure_set(failure, ERROR_UNAUTHENTICATED,
+                           "The token is not valid or has expired; log in again.");
     if (asker->password_revision > 0)
         return failure_set(failure, ERROR_UNAUTHENTICATED,
                            "The password that %s logged in with is no longer valid.", asker->user);

@@ -1,17 +1,36 @@
 #include "service/auth/ticket.h"
 
+#include <endian.h>
 #include <openssl/crypto.h>
+#include <openssl/evp.h>
 #include <openssl/sha.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "base/check.h"
 #include "proto/bytes.h"
 #include "service/auth/auth.h"
 #include "service/core/core.h"
 
+/* ---- secrets and masks ---- */
+
+/* Looking up the algorithm takes longer than the hash, and each request needs two. */
+static EVP_MD *algorithm;
+
+static void fetch_algorithm(void) {
+    algorithm = EVP_MD_fetch(NULL, "SHA256", NULL);
+}
+
+static void sha256(const void *data, size_t size, uint8_t ret[static SHA256_DIGEST_LENGTH]) {
+    static CRYPTO_ONCE once = CRYPTO_ONCE_STATIC_INIT;
+
+    check(CRYPTO_THREAD_run_once(&once, fetch_algorithm) && algorithm);
+    check(EVP_Digest(data, size, ret, NULL, algorithm, NULL));
+}
+
 static void hash_secret(const struct ticket_secret *secret,
                         uint8_t ret[static SHA256_DIGEST_LENGTH]) {
-    check(SHA256(secret->bytes, sizeof secret->bytes, ret));
+    sha256(secret->bytes, sizeof secret->bytes, ret);
 }
 
 ProtobufCBinaryData ticket_hash_new(const struct ticket_secret *secret) {
@@ -24,59 +43,147 @@ ProtobufCBinaryData ticket_hash_new(const struct ticket_secret *secret) {
 struct ticket_secret ticket_secret_of_old_password(const Raftkv__V1__PasswordHash *password) {
     struct ticket_secret secret;
 
-    check(SHA256(password->hash.data, password->hash.len, secret.bytes));
+    sha256(password->hash.data, password->hash.len, secret.bytes);
     return secret;
 }
 
-void ticket_format(const char *user, const struct ticket_secret *secret,
-                   char ret[static TICKET_MAX + 1]) {
-    char *digits = ret + snprintf(ret, USER_NAME_MAX + 2, "%.*s:", USER_NAME_MAX, user);
+/* Turns a secret into its proof, or a proof into its secret. */
+static struct ticket_secret apply_mask(const uint8_t bytes[static TICKET_SECRET_SIZE],
+                                       const uint8_t hash[static SHA256_DIGEST_LENGTH],
+                                       uint64_t cluster_id, uint64_t issued) {
+    const uint64_t numbers[] = {htobe64(cluster_id), htobe64(issued)};
+    uint8_t input[SHA256_DIGEST_LENGTH + sizeof numbers];
+    struct ticket_secret result;
 
-    for (size_t i = 0; i < sizeof secret->bytes; i++)
-        snprintf(digits + 2 * i, 3, "%02x", secret->bytes[i]);
+    memcpy(input, hash, SHA256_DIGEST_LENGTH);
+    memcpy(input + SHA256_DIGEST_LENGTH, numbers, sizeof numbers);
+    sha256(input, sizeof input, result.bytes);
+    for (size_t i = 0; i < sizeof result.bytes; i++)
+        result.bytes[i] ^= bytes[i];
+    return result;
 }
 
 bool ticket_matches(const struct asker *asker, const Raftkv__V1__PasswordHash *password) {
-    uint8_t expected[SHA256_DIGEST_LENGTH];
+    const struct asker_ticket *ticket = &asker->ticket;
+    uint8_t expected[SHA256_DIGEST_LENGTH], found[SHA256_DIGEST_LENGTH];
+    struct ticket_secret secret;
 
     if (!password || password->hash.len == 0)
         return false;
     if (password->ticket_hash.len == sizeof expected) {
         memcpy(expected, password->ticket_hash.data, sizeof expected);
     } else {
-        const struct ticket_secret secret = ticket_secret_of_old_password(password);
-
+        secret = ticket_secret_of_old_password(password);
         hash_secret(&secret, expected);
     }
-    return CRYPTO_memcmp(asker->ticket_hash, expected, sizeof expected) == 0;
+    if (ticket->issued == 0)
+        return CRYPTO_memcmp(ticket->proof, expected, sizeof expected) == 0;
+    secret = apply_mask(ticket->proof, expected, ticket->cluster_id, ticket->issued);
+    hash_secret(&secret, found);
+    return CRYPTO_memcmp(found, expected, sizeof expected) == 0;
 }
 
-static bool parse_secret(const char *digits, struct ticket_secret *secret) {
-    if (strlen(digits) != 2 * sizeof secret->bytes)
-        return false;
-    for (size_t i = 0; i < sizeof secret->bytes; i++) {
-        int high = OPENSSL_hexchar2int((unsigned char)digits[2 * i]);
-        int low = OPENSSL_hexchar2int((unsigned char)digits[2 * i + 1]);
+/* ---- issuing ---- */
 
-        if (high < 0 || low < 0)
-            return false;
-        secret->bytes[i] = (uint8_t)(high << 4 | low);
+/* A member that this node has not met does not count, so that an outage does not weaken tickets.
+ * If it turns out to be old, it refuses the ticket, and the client logs in again. */
+static bool has_older_member(const struct service *service) {
+    const struct configuration *members = member_configuration(service->member);
+
+    for (size_t i = 0; i < members->count; i++) {
+        uint32_t protocol =
+            service->node->member_protocol(service->node->data, members->servers[i].id);
+
+        if (protocol != 0 && protocol < PROTOCOL_0_3)
+            return true;
     }
-    return true;
+    return false;
+}
+
+static char *append_hex(char *text, const void *data, size_t size) {
+    for (size_t i = 0; i < size; i++)
+        text += snprintf(text, 3, "%02x", ((const uint8_t *)data)[i]);
+    return text;
+}
+
+void ticket_issue(const struct service *service, const char *user,
+                  const struct ticket_secret *secret, char ret[static TICKET_MAX + 1]) {
+    char *digits = ret + snprintf(ret, USER_NAME_MAX + 2, "%.*s:", USER_NAME_MAX, user);
+    uint8_t hash[SHA256_DIGEST_LENGTH];
+    struct ticket_secret proof;
+    uint64_t issued;
+
+    if (has_older_member(service)) {
+        append_hex(digits, secret->bytes, sizeof secret->bytes);
+        return;
+    }
+    issued = service->host->wall_clock(service->host) ?: 1;
+    hash_secret(secret, hash);
+    proof = apply_mask(secret->bytes, hash, service->identity->cluster_id, issued);
+    digits = append_hex(digits, proof.bytes, sizeof proof.bytes);
+    append_hex(digits, &(uint64_t){htobe64(issued)}, sizeof issued);
+}
+
+/* ---- receiving ---- */
+
+void ticket_set_lifetime(struct service *service, uint64_t milliseconds) {
+    service->auth->ticket_lifetime_ms = milliseconds;
+}
+
+/* The clock of the issuer may have been ahead, but by no more than the lifetime. */
+static bool has_expired(const struct service *service, uint64_t issued) {
+    uint64_t lifetime = service->auth->ticket_lifetime_ms, now;
+
+    if (lifetime == 0)
+        return false;
+    if (issued == 0)
+        return !has_older_member(service);
+    now = service->host->wall_clock(service->host);
+    return MAX(now, issued) - MIN(now, issued) >= lifetime;
+}
+
+/* Returns the rest of the text, or NULL. */
+static const char *parse_hex(const char *text, void *data, size_t size) {
+    for (size_t i = 0; i < size; i++, text += 2) {
+        int high = OPENSSL_hexchar2int((unsigned char)text[0]);
+        int low = high < 0 ? -1 : OPENSSL_hexchar2int((unsigned char)text[1]);
+
+        if (low < 0)
+            return NULL;
+        ((uint8_t *)data)[i] = (uint8_t)(high << 4 | low);
+    }
+    return text;
+}
+
+static bool parse_digits(const char *digits, struct asker_ticket *ticket) {
+    struct ticket_secret first;
+    const char *rest = parse_hex(digits, first.bytes, sizeof first.bytes);
+
+    if (!rest)
+        return false;
+    if (!*rest) {
+        hash_secret(&first, ticket->proof);
+        return true;
+    }
+    memcpy(ticket->proof, first.bytes, sizeof ticket->proof);
+    rest = parse_hex(rest, &ticket->issued, sizeof ticket->issued);
+    ticket->issued = be64toh(ticket->issued);
+    /* With time 0, the stored hash would pass for the hash of a secret. */
+    return rest && !*rest && ticket->issued != 0;
 }
 
 void ticket_identify(const struct service *service, const char *ticket, struct asker *asker) {
     size_t length = strspn(ticket, USER_NAME_CHARACTERS);
-    struct ticket_secret secret;
+    struct asker_ticket parsed = {.cluster_id = service->identity->cluster_id};
     const struct kv_user *user;
 
     memset(asker->user, 0, sizeof asker->user);
     asker->password_revision = PASSWORD_UNVERIFIED;
     if (length > USER_NAME_MAX || ticket[length] != ':' ||
-        !parse_secret(ticket + length + 1, &secret))
+        !parse_digits(ticket + length + 1, &parsed) || has_expired(service, parsed.issued))
         return;
     memcpy(asker->user, ticket, length);
-    hash_secret(&secret, asker->ticket_hash);
+    asker->ticket = parsed;
     /* From here on it is an ordinary login, which older leaders understand too. */
     user = kv_find_user(service->access, asker->user);
     if (user && ticket_matches(asker, user->stored->password))

@@ -1,21 +1,36 @@
 /*
- * A ticket proves a login with each request; etcd calls it a token. Its form is USER:SECRET.
+ * A ticket proves a login with each request; etcd calls it a token.
  *
  * scrypt derives 64 bytes from a password. The first half is the stored hash, and the second is the
- * secret, of which the state holds only the SHA-256 (as SCRAM does, RFC 5802). So every member can
- * check a ticket with one fast hash, a login writes nothing, and a backup reveals no ticket. A new
- * password has a new salt, which invalidates the ticket.
+ * secret, of which the state holds only the SHA-256. A ticket is USER:PROOF followed by the time of
+ * the login, in hexadecimal. As in SCRAM (RFC 5802), the proof is the secret XOR a mask:
  *
- * A password from before protocol 5 has no stored SHA-256. Its secret is derived from its hash.
+ *   mask = SHA-256(SHA-256(secret), cluster ID, time of the login)
+ *
+ * A member removes the mask, and compares the hash of the result. So a login writes nothing, a
+ * backup reveals no ticket, and a ticket does not let its holder make one for another time or
+ * cluster. A new password has a new salt, which invalidates the ticket.
+ *
+ * Members before protocol 6 know only unbound tickets, USER:SECRET, which are issued while there is
+ * such a member. A password from before protocol 5 has no stored SHA-256; its secret is derived
+ * from its hash.
  */
 #pragma once
 
 #include "service/service.h"
 
-enum { TICKET_SECRET_SIZE = 32, TICKET_MAX = USER_NAME_MAX + 1 + 2 * TICKET_SECRET_SIZE };
+enum {
+    TICKET_SECRET_SIZE = 32,
+    TICKET_MAX = USER_NAME_MAX + 1 + 2 * (TICKET_SECRET_SIZE + sizeof(uint64_t)),
+};
+
+/* This node refuses tickets that are older, and unbound ones once no member needs them. 0, the
+ * default: tickets do not expire. */
+void ticket_set_lifetime(struct service *service, uint64_t milliseconds);
 
 /* Replaces the asker's user with the one in the ticket. An invalid ticket is refused later, when a
- * request is authorized: this node may not have applied the password yet. */
+ * request is authorized: this node may not have applied the password yet. Only this function checks
+ * the lifetime, so a stream outlives the ticket that it was opened with. */
 void ticket_identify(const struct service *service, const char *ticket, struct asker *asker);
 
 /* ---- private to this folder ---- */
@@ -27,7 +42,7 @@ struct ticket_secret {
 /* For PasswordHash.ticket_hash; the caller frees the data. */
 ProtobufCBinaryData ticket_hash_new(const struct ticket_secret *secret);
 struct ticket_secret ticket_secret_of_old_password(const Raftkv__V1__PasswordHash *password);
-void ticket_format(const char *user, const struct ticket_secret *secret,
-                   char ret[static TICKET_MAX + 1]);
-/* Whether asker->ticket_hash belongs to the password, which may be NULL. On any thread. */
+void ticket_issue(const struct service *service, const char *user,
+                  const struct ticket_secret *secret, char ret[static TICKET_MAX + 1]);
+/* Whether the asker's ticket belongs to the password, which may be NULL. On any thread. */
 bool ticket_matches(const struct asker *asker, const Raftkv__V1__PasswordHash *password);

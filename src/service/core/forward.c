@@ -73,6 +73,13 @@ static void send_message(struct service *service, uint64_t member,
     service->host->send(service->host, member, false, data, size);
 }
 
+/* A proof has its own field, or an older leader would take it for the hash of a secret. */
+static void write_ticket(const struct asker_ticket *ticket, Raftkv__V1__Asker *message) {
+    *(ticket->issued ? &message->ticket_proof : &message->ticket_hash) =
+        bytes_field(ticket->proof, sizeof ticket->proof);
+    message->ticket_issued = ticket->issued;
+}
+
 uint64_t forward_send(struct call *call, Raftkv__V1__Request *request, uint64_t timeout,
                       uint64_t member, size_t seat) {
     Raftkv__V1__ForwardRequest question = RAFTKV__V1__FORWARD_REQUEST__INIT;
@@ -98,7 +105,7 @@ uint64_t forward_send(struct call *call, Raftkv__V1__Request *request, uint64_t 
     asker.machine = call->asker.machine;
     asker.password_revision = call->asker.password_revision;
     if (asker.password_revision == PASSWORD_UNVERIFIED)
-        asker.ticket_hash = bytes_field(call->asker.ticket_hash, sizeof call->asker.ticket_hash);
+        write_ticket(&call->asker.ticket, &asker);
     question.asker = &asker;
     question.new_password = call->new_password;
     message.body_case = RAFTKV__V1__PEER_MESSAGE__BODY_FORWARD_REQUEST;
@@ -405,15 +412,19 @@ static void send_answer(void *data, const Raftkv__V1__Response *response) {
 }
 
 /* A name that no user can have is nobody's, and not that of whom it begins with. */
-static struct asker read_asker(const Raftkv__V1__Asker *message) {
+static struct asker read_asker(const struct service *service, const Raftkv__V1__Asker *message) {
     struct asker asker = {.unvouched = !message};
+    ProtobufCBinaryData proof;
 
     if (!message || strlen(message->user) > USER_NAME_MAX)
         return asker;
     strcpy(asker.user, message->user);
     asker.password_revision = message->password_revision;
-    if (message->ticket_hash.len == sizeof asker.ticket_hash)
-        memcpy(asker.ticket_hash, message->ticket_hash.data, sizeof asker.ticket_hash);
+    proof = message->ticket_issued ? message->ticket_proof : message->ticket_hash;
+    if (proof.len == sizeof asker.ticket.proof)
+        memcpy(asker.ticket.proof, proof.data, proof.len);
+    asker.ticket.issued = message->ticket_issued;
+    asker.ticket.cluster_id = service->identity->cluster_id;
     asker.account = message->account;
     asker.machine = message->machine;
     return asker;
@@ -439,7 +450,7 @@ struct call *forward_receive(struct service *service, uint64_t from,
     call->response_limit = message->response_limit;
     call->connection = message->connection;
     call->unordered = message->unordered;
-    call->asker = read_asker(message->asker);
+    call->asker = read_asker(service, message->asker);
     call->new_password = TAKE(message->new_password);
     return call;
 }

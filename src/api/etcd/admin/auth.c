@@ -34,6 +34,31 @@ static void handle_authenticate(struct etcd_call *call) {
     etcd_try(call, NATIVE(AUTHENTICATE, authenticate, &login), reply_authenticate);
 }
 
+static void on_identified(struct etcd_call *call, const Raftkv__V1__Response *response) {
+    const etcd_handler *next = TAKE(call->data);
+    Raftkv__V1__Error error;
+
+    raftkv__v1__error__init(&error);
+    error.code = RAFTKV__V1__ERROR_CODE__ERROR_CODE_UNAUTHENTICATED;
+    if (response->who_am_i->open || response->who_am_i->user[0])
+        (*next)(call);
+    else
+        etcd_fail_native(call, &error);
+}
+
+/* This needs no leader, so Status still works without one. */
+void etcd_authorize_status(struct etcd_call *call, etcd_handler next) {
+    Raftkv__V1__WhoAmIRequest request;
+
+    if (!call->etcd->status_requires_user) {
+        next(call);
+        return;
+    }
+    call->data = memcpy(etcd_alloc(call, sizeof next), &next, sizeof next);
+    raftkv__v1__who_am_irequest__init(&request);
+    etcd_submit(call, NATIVE(WHO_AM_I, who_am_i, &request), on_identified);
+}
+
 void etcd_read_access(struct etcd_call *call, etcd_done done) {
     Raftkv__V1__AccessRequest access = RAFTKV__V1__ACCESS_REQUEST__INIT;
 

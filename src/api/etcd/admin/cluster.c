@@ -64,10 +64,14 @@ static void keep_list(struct etcd_call *call, const Raftkv__V1__Response *respon
     read_members(call, true, compare_lists);
 }
 
-static void handle_member_list(struct etcd_call *call) {
+static void list_members(struct etcd_call *call) {
     const Etcd__MemberListRequest *request = call->request;
 
     read_members(call, !request->linearizable, request->linearizable ? keep_list : reply_members);
+}
+
+static void handle_member_list(struct etcd_call *call) {
+    etcd_authorize_status(call, list_members);
 }
 
 static void reply_moved(struct etcd_call *call, const Raftkv__V1__Response *response) {

@@ -60,10 +60,14 @@ static void reply_status(struct etcd_call *call, const Raftkv__V1__Response *res
     etcd_reply(call, &reply.base);
 }
 
-static void handle_status(struct etcd_call *call) {
+static void read_status(struct etcd_call *call) {
     Raftkv__V1__StatusRequest status = RAFTKV__V1__STATUS_REQUEST__INIT;
 
     etcd_submit(call, NATIVE(STATUS, status, &status), reply_status);
+}
+
+static void handle_status(struct etcd_call *call) {
+    etcd_authorize_status(call, read_status);
 }
 
 /* ---- Alarm ---- */
@@ -154,7 +158,7 @@ static void collect_alarms(struct etcd_call *call, const Raftkv__V1__Response *r
                 alarms_collected);
 }
 
-static void handle_alarm(struct etcd_call *call) {
+static void run_alarm_action(struct etcd_call *call) {
     const Etcd__AlarmRequest *request = call->request;
 
     if (request->action == ETCD__ALARM_REQUEST__ALARM_ACTION__GET)
@@ -165,6 +169,10 @@ static void handle_alarm(struct etcd_call *call) {
         etcd_fail(
             call, RPC_UNIMPLEMENTED,
             "raftkv: only nodes raise alarms; see \"raftkvctl status\" and \"raftkvctl verify\"");
+}
+
+static void handle_alarm(struct etcd_call *call) {
+    etcd_authorize_status(call, run_alarm_action);
 }
 
 /* ---- Hash, HashKV and Defragment ---- */

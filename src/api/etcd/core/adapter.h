@@ -19,6 +19,7 @@ enum {
 
 struct etcd {
     struct service *service;
+    bool status_requires_user;
     uint64_t revision; /* the highest in any response */
     struct list calls;
     uv_timer_t tick; /* runs while there are calls */

@@ -1,0 +1,123 @@
+"""Where and for how long a token is valid, and the status calls that can be made to need one."""
+
+from signal import SIGHUP
+
+from admin_client import fast_password
+from cluster import RAFTKVCTL, RAFTKVD, run
+from documented import raftkvd
+from etcd_client import EtcdError, error_of
+from releases import build_release
+from waiting import PATIENT, wait_until
+
+PASSWORD = fast_password(1)
+INVALID_TOKEN = (16, "etcdserver: invalid auth token")
+RELEASE_0_2 = "25ad945d"
+
+
+def add_root(client):
+    client.call("UserAdd", name="root", password=PASSWORD)
+    client.call("UserGrantRole", user="root", role="root")
+    client.call("AuthEnable")
+
+
+def log_in(client):
+    return client.call("Authenticate", name="root", password=PASSWORD).token
+
+
+def is_refused(client):
+    try:
+        client.call("Range", key=b"k")
+    except EtcdError as error:
+        assert error.args == INVALID_TOKEN
+        return True
+    return False
+
+
+def reload(node, *settings):
+    node.settings = (*settings, *node.settings)
+    node.write_configuration()
+    node.send_signal(SIGHUP)
+
+
+def test_a_token_of_a_restored_copy_does_not_open_the_original(make_cluster, connect, directory):
+    original, copies = make_cluster(1).leader(), make_cluster(0)
+    add_root(connect(original))
+    (directory / "password").write_text(PASSWORD)
+    login = ("--user=root", f"--password-file={directory / 'password'}")
+    run(RAFTKVCTL, f"--endpoints={original.client_address}", *login, "backup", directory / "backup")
+    copy = copies.make_node()
+    raftkvd(copy, f"--restore={directory / 'backup'}")
+    copy.start()
+    for issuer, other in ((original, copy), (copy, original)):
+        token = log_in(connect(issuer))
+        assert not is_refused(connect(issuer, token=token))
+        assert is_refused(connect(other, token=token))
+
+
+def test_a_token_expires_but_its_streams_continue(make_cluster, connect):
+    node = make_cluster(1).leader()
+    add_root(connect(node))
+    client = connect(node, token=log_in(connect(node)))
+    lease = dict(ID=client.call("LeaseGrant", TTL=600).ID)
+    watch = client.stream("Watch", dict(create_request=dict(key=b"k")))
+    renewals = client.stream("LeaseKeepAlive", lease)
+    assert watch.receive().created and renewals.receive().TTL == 600
+    reload(node, "EtcdTokenLifetimeSec=1ms")
+    wait_until("the token has expired", lambda: is_refused(client))
+    assert error_of(client.call, "Put", key=b"k") == INVALID_TOKEN
+
+    with node.client() as native:
+        native.call("authenticate", user="root", password=PASSWORD)
+        native.call("set_role", role=dict(name="other"))  # which has all watches checked again
+        native.put(b"k", b"v")
+    assert watch.receive().events[0].kv.value == b"v"
+    renewals.send(**lease)
+    assert renewals.receive().TTL == 600
+    assert log_in(client)
+
+
+def test_tokens_work_on_every_member_during_an_upgrade(make_cluster, connect):
+    cluster = make_cluster(0, PATIENT)
+    cluster.program = build_release(RELEASE_0_2) / "src/daemon/raftkvd"
+    old, new = cluster.make_node(bootstrap=True), cluster.make_node()
+    for node in (old, new):
+        node.settings = (f"ListenEtcd={node.etcd_address}", *PATIENT)
+        node.write_configuration()
+        node.start()
+    cluster.nodes.append(cluster.outsiders.pop(0))
+    cluster.add(new)
+    cluster.wait_until_all_have_met()
+    add_root(connect(old))
+    tokens = [log_in(connect(old))]
+
+    def upgrade(node):
+        node.stop()
+        node.program, node.settings = RAFTKVD, PATIENT
+        node.write_configuration()
+        node.start()
+        cluster.wait_until_all_have_met()
+        tokens.append(log_in(connect(node)))
+        for member in cluster.nodes:
+            assert not any(is_refused(connect(member, token=token)) for token in tokens)
+
+    upgrade(new)
+    upgrade(old)
+    reload(new, "EtcdTokenLifetimeSec=1h")
+    wait_until("the old token is retired", lambda: is_refused(connect(new, token=tokens[0])))
+    assert not is_refused(connect(new, token=tokens[-1]))
+
+
+def test_status_calls_can_require_a_user(make_cluster, connect):
+    node = make_cluster(1, ("EtcdStatusRequiresUser=yes",)).leader()
+    anonymous = connect(node)
+    methods = ("Status", "MemberList", "Alarm")
+    for method in methods:
+        anonymous.call(method)
+    anonymous.call("UserAdd", name="plain", password=PASSWORD)
+    add_root(anonymous)
+    token = anonymous.call("Authenticate", name="plain", password=PASSWORD).token
+    for method in methods:
+        assert error_of(anonymous.call, method) == (3, "etcdserver: user name is empty")
+        assert error_of(connect(node, token=token[:-1]).call, method) == INVALID_TOKEN
+        connect(node, token=token).call(method)
+    anonymous.call("Health.Check")
