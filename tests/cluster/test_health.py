@@ -1,13 +1,11 @@
 """The verdict on the cluster's health in each interface, and the checks of the probes."""
 
 import json
-import os
-import pty
-import subprocess
 
 import pytest
-from cluster import RAFTKVCTL, environment
+from cluster import RAFTKVCTL
 from scraping import fetch, listen, metrics_of
+from terminal import Terminal
 from test_metrics import ctl, needs_preload, start_on_hanging_disk, wait_until_ready
 from waiting import LIMIT, PATIENT, wait_until
 
@@ -29,14 +27,8 @@ def wait_for_verdict(node, state, tolerated):
 
 
 def on_terminal(node, command):
-    primary, secondary = pty.openpty()
-    with open(primary, "rb", buffering=0) as screen:
-        words = [RAFTKVCTL, f"--endpoints={node.client_address}", command]
-        subprocess.run(words, stdout=secondary, env=environment(), timeout=LIMIT, check=True)
-        os.write(secondary, b"END\n")
-        text = "".join(line.decode() for line in iter(screen.readline, b"END\r\n"))
-        os.close(secondary)
-        return text
+    with Terminal(RAFTKVCTL, f"--endpoints={node.client_address}", command) as terminal:
+        return terminal.wait()
 
 
 def test_all_interfaces_agree_as_members_fail(make_cluster):
