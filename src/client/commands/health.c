@@ -46,9 +46,8 @@ static Raftkv__V1__Health *ask_once(const struct session *session, uint64_t dead
 
     if (!session->output.terminal)
         transport_set_deadline(session->transport, MIN(deadline, transport_now() + BRIEF_MS));
-    if (ask_status(session->transport, &response, &failure) != 0)
-        return NULL;
-    return health_of_status(response->status);
+    (void)ask_status(session->transport, &response, &failure);
+    return response ? health_of_status(response->status) : NULL;
 }
 
 static uint64_t highest_commit_index(const Raftkv__V1__StatusResponse *status) {
@@ -82,7 +81,7 @@ static int ask_strictly(struct transport *transport, uint64_t give_up, Raftkv__V
         int r = ask_status(transport, &response, failure);
         bool catching_up;
 
-        if (r != 0)
+        if (!response)
             return r;
         target = target ?: highest_commit_index(response->status);
         catching_up = is_catching_up(response->status, target);
@@ -193,7 +192,8 @@ int run_health(struct session *session, const struct arguments *arguments) {
         output_unhealthy(&session->output, error_name(failure.code), failure.message, NULL);
         return report_failure(session->errors, &failure);
     }
-    if (arguments->strict && (health->state != HEALTHY || health->tolerated_failures == 0))
+    if (arguments->strict && health &&
+        (health->state != HEALTHY || health->tolerated_failures == 0))
         return report_unsafe(session, health);
     output_led(&session->output, response->verify_leader, health);
     fflush(session->output.file);
