@@ -68,7 +68,8 @@ def test_the_guide_leads_to_a_firing_alert(make_cluster):
     try:
         for _, command, shown in steps:
             machine.follow(command, shown)
-        machine.follow("promtool query instant http://127.0.0.1:9090 ALERTS", [""])
+        others = 'ALERTS{alertname!="RaftkvDiskFillingUp"}'  # other programs write to this disk, too
+        machine.follow(f"promtool query instant http://127.0.0.1:9090 '{others}'", [""])
     finally:
         if machine.prometheus:
             machine.prometheus.kill()
