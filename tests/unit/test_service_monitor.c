@@ -114,6 +114,9 @@ static void readiness_names_what_is_missing(void **state) {
     assert_contains(service_why_not_ready(world.service), "no leader");
     follow(NODE_B);
     assert_null(service_why_not_ready(world.service));
+    world.view.stalled = true;
+    assert_contains(service_why_not_ready(world.service), "disk");
+    world.view.stalled = false;
     world.unlinked[NODE_B & 15] = true;
     assert_contains(service_why_not_ready(world.service), "no connection");
     world.view.readable = false;
