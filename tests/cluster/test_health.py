@@ -73,7 +73,7 @@ def test_a_cluster_is_unavailable_while_its_leader_completes_no_write(make_clust
             assert metrics_of(leader)["ready"] == 0
     finally:
         switch.unlink()
-    wait_for_verdict(leader, "healthy", 0)
+    wait_until("it serves", lambda: metrics_of(leader)['health{state="unavailable"}'] == 0)
 
 
 @pytest.mark.parametrize("key", ["ListenMetrics", "ListenEtcd"])
