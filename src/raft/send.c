@@ -370,6 +370,16 @@ static void say_higher_term(const struct member *member, struct raft_request_vot
         result->term = member->raft.current_term;
 }
 
+/*
+ * Hazard L39: while libraft probes a server, it asks for the same entries again and again, in place
+ * of heartbeats. The server hears nothing if they wait for this disk.
+ */
+static bool probe_waits_for_disk(const struct member *member, const struct sender *sender,
+                                 const struct raft_append_entries *append) {
+    return sender->last_previous == append->prev_log_index &&
+           (sender->loading || append->prev_log_index >= send_last_sendable(member));
+}
+
 static void send_message(struct member *member, struct raft_message *message) {
     struct raft_append_entries *append = &message->append_entries;
     uint8_t *data;
@@ -384,9 +394,13 @@ static void send_message(struct member *member, struct raft_message *message) {
         struct sender *sender = sender_for(member, message->server_id);
 
         if (append->n_entries > 0) {
+            bool waits = probe_waits_for_disk(member, sender, append);
+
             extend_range(member, sender, append->prev_log_index + 1,
                          append->prev_log_index + 1 + append->n_entries);
-            return;
+            if (!waits)
+                return;
+            append->n_entries = 0;
         }
         anchor_heartbeat(member, sender, append);
         note_commit_index(sender, append->leader_commit, append->prev_log_index);

@@ -237,6 +237,16 @@ static void L38_a_leader_is_elected_although_votes_take_longer_than_the_timeout(
     assert_true(world_run(another_leads, 30 * ELECTION_MS));
 }
 
+static void L39_followers_get_heartbeats_while_a_change_waits_for_the_disk(void **state) {
+    (void)state;
+    world_node(first)->hold_writes = true;
+    world_change(first, &change, CHANGE_DEMOTE, world_node(other(1))->identity.name);
+    world_node(first)->cut = true; /* long enough for libraft to start probing */
+    world_pass(3 * HEARTBEAT_MS);
+    world_node(first)->cut = false;
+    assert_leadership_stays();
+}
+
 #define WITH(voters, test) cmocka_unit_test_setup_teardown(test, start_##voters, stop)
 
 int main(void) {
@@ -254,6 +264,7 @@ int main(void) {
         WITH(three, a_handicapped_voter_with_the_only_complete_log_is_elected_and_hands_over),
         WITH(three, the_state_is_not_sent_while_a_fitter_voter_can_send_its_own),
         WITH(three, L38_a_leader_is_elected_although_votes_take_longer_than_the_timeout),
+        WITH(three, L39_followers_get_heartbeats_while_a_change_waits_for_the_disk),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
