@@ -11,6 +11,8 @@ static const uint64_t SLOW_JOB = 3 * (uint64_t)SECOND;
 static const uint64_t OBSERVATION = 15 * (uint64_t)SECOND;
 static const uint64_t RECOVERY_LIMIT = 60 * (uint64_t)SECOND;
 
+enum { CALM_SECONDS = 5 };
+
 static void step(void) {
     must(world_step(), "nothing is left to happen");
 }
@@ -38,22 +40,23 @@ static bool write_within(struct machine *machine, uint64_t limit) {
     return done;
 }
 
-static bool has_recovered(void) {
+static bool is_calm(void) {
     for (unsigned i = 1; i <= machine_count; i++)
-        if (machine_up(&machines[i]) && machines[i].node->slow_disk.slow)
+        if (!machine_up(&machines[i]) || machines[i].node->slow_disk.slow)
             return false;
     return clients_idle() && oracle_agree();
 }
 
+/* A machine that has just started may still ask to join, and the leader learns of a recovery with
+ * the next heartbeat. */
 static void recover(void) {
     uint64_t end = world_now() + RECOVERY_LIMIT;
 
     faults_repair_lanes();
-    do {
+    for (unsigned calm = 0; calm < CALM_SECONDS; calm = is_calm() ? calm + 1 : 0) {
         must(world_now() < end, "the cluster does not recover with its disks");
         pass(SECOND);
-    } while (!has_recovered());
-    pass(SECOND); /* until the leader has heard of it */
+    }
 }
 
 /* NULL if the other voters are no majority. */
