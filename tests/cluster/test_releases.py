@@ -211,14 +211,39 @@ def test_released_and_current_nodes_send_each_other_snapshots(make_cluster, rele
     cluster = make_cluster(0, SHORT_LOG)
     cluster.program = programs.pop(sender == "current")
     (first,) = cluster.start(1).nodes
-    Writers([first], count=4, writes=100, repeat=4000).start().join()  # several log files
-    wait_until("the log is compacted", lambda: first.status().first_index > 1)
     cluster.program = programs.pop()
     second = cluster.make_node()
+    second.start()
+    # An older release cannot join after a write that only current members have seen.
+    cluster.change("add_nonvoter", name=second.name, peer_address=second.peer_address)
+    second.stop()
+    joined = first.status().applied_index
+    Writers([first], count=4, writes=100, repeat=4000).start().join()  # several log files
+    wait_until("the log is compacted", lambda: first.status().first_index > joined + 1)
     second.start()
     cluster.add(second)
     cluster.wait_until_all_are_equal()
     assert second.contents() == first.contents() != {}
+
+
+def test_times_are_recorded_only_after_the_last_upgrade_which_makes_it_final(released_cluster):
+    cluster = released_cluster(LATEST, 2)
+    first, last = cluster.nodes
+
+    def restart_and_write(node, program):
+        node.stop()
+        node.program = program
+        node.start()
+        cluster.wait_until_all_have_met()
+        cluster.put(cluster.leader(), b"key", b"value")
+        cluster.wait_until_all_are_equal()
+
+    for program in RAFTKVD, daemon_of(LATEST), RAFTKVD:
+        restart_and_write(first, program)
+    restart_and_write(last, RAFTKVD)
+    first.stop()
+    first.program = daemon_of(LATEST)
+    assert "has format 6" in first.fails_to_start()[1]
 
 
 def test_a_migrated_node_sends_its_history_with_its_state(released_cluster):

@@ -55,6 +55,7 @@ def test_a_large_delete_on_a_full_disk_makes_room_across_a_restart(node, deleted
     keys = next(batches(b"deleted", count))
     with own_disk(node, (count + 130) * MIB) as disk:
         node.start()
+        wait_until("it has its ballast", lambda: (disk.path / "ballast").stat().st_size >= 32 * MIB)
         with node.client() as client:
             lease = client.call("grant_lease", ttl_ms=5000).lease if deleted_by == "expiry" else 0
             for key in keys:
@@ -108,7 +109,8 @@ def test_scattered_deletes_make_room(node, size):
         with node.client() as client:
             keys = fill(client, b"old", count, size)
             assert len(keys) * size > 24 * MIB
-            wait_until("the history of new keys is cut too", lambda: node.status().compacted_revision > 1)
+            if len(keys) > 10_000:  # the changes of fewer keys are not worth removing
+                wait_until("the history of new keys is cut", lambda: node.status().compacted_revision > 1)
             delete_all(client, [key for key in keys if not key.endswith(b"0")])
             assert_fits(client, len(keys) // 2, count, size)
         node.stop()
