@@ -185,7 +185,7 @@ foreach defect, how : {
   'gap-hides-deletes': ['200'],
   'range-removed-late': ['200'],
   'progress-while-behind': ['60'],
-  'delete-hidden-by-put': ['400'],
+  'delete-hidden-by-put': ['500'],
   'allowed-by-older-roles': ['100'],
   'old-roles-trusted': ['600'],
   'hash-of-latest-revision': ['150'],
