@@ -5,6 +5,7 @@
 #include "proto/bytes.h"
 #include "service/core/clients.h"
 #include "service/core/core.h"
+#include "service/watch/watcher.h"
 
 enum { CALLERS = 3000, BURST = 20, OTHER = CALLERS - 1, MILLION = 1000 * 1000 };
 
@@ -226,6 +227,57 @@ static void long_reads_take_turns_by_connection(void **state) {
     assert_body(&callers[OTHER], RAFTKV__V1__RESPONSE__BODY_LIST);
 }
 
+/* ---- watches ---- */
+
+static bool takes(void *data) {
+    (void)data;
+    return true;
+}
+
+static void count_response(void *count, const Raftkv__V1__Response *response) {
+    assert_null(response->error);
+    ++*(size_t *)count;
+}
+
+/* Each has so many keys that few fit into a slice of the history. */
+static struct watcher *start_old_watches(struct connection *connection, size_t count,
+                                         size_t *responses) {
+    const struct watcher_options options = {
+        .client = &connection->client, .send = count_response, .takes = takes, .data = responses};
+    struct watcher *watcher = watcher_new(world.service, &options);
+    Raftkv__V1__WatchRequest watch = RAFTKV__V1__WATCH_REQUEST__INIT;
+    ProtobufCBinaryData keys[WATCH_KEYS_MAX];
+    uint8_t names[WATCH_KEYS_MAX];
+
+    for (size_t i = 0; i < WATCH_KEYS_MAX; i++) {
+        names[i] = (uint8_t)i;
+        keys[i] = bytes_field(&names[i], 1);
+    }
+    watch.keys = keys;
+    watch.n_keys = WATCH_KEYS_MAX;
+    watch.from_revision = 1;
+    for (size_t i = 0; i < count; i++) {
+        Raftkv__V1__Request *request = new_request(RAFTKV__V1__REQUEST__BODY_WATCH, &watch.base);
+
+        request->id = i + 1;
+        watcher_handle(watcher, request);
+    }
+    return watcher;
+}
+
+static void watches_that_are_behind_take_turns_by_connection(void **state) {
+    size_t of_busy = 0, of_other = 0;
+    struct watcher *many = start_old_watches(&busy, 300, &of_busy);
+    struct watcher *one = start_old_watches(&other, 1, &of_other);
+
+    (void)state;
+    for (size_t i = 0; i < 4; i++)
+        run_jobs();
+    assert_true(of_other > 0 && of_busy < 150);
+    watcher_free(many);
+    watcher_free(one);
+}
+
 #define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
 
 int main(void) {
@@ -238,6 +290,7 @@ int main(void) {
         TEST(the_leader_tells_the_connections_of_a_follower_apart),
         TEST(a_read_does_not_wait_for_the_backlog_of_another_connection),
         TEST(long_reads_take_turns_by_connection),
+        TEST(watches_that_are_behind_take_turns_by_connection),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

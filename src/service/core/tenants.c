@@ -60,22 +60,23 @@ bool tenant_is_anonymous(const struct tenant *tenant) {
     return strcmp(tenant->key.user, NO_USER) == 0;
 }
 
-/* A local connection keeps its tenant, which saves a search for each request. */
-struct tenant *tenant_of_call(struct call *call) {
-    struct service_client *client = call->client;
+struct tenant *tenant_of_client(struct service *service, struct service_client *client) {
+    if (!client->tenant)
+        client->tenant = acquire(&service->tenants, &(struct tenant_key){.connection = client->id});
+    return client->tenant;
+}
 
+struct tenant *tenant_of_call(struct call *call) {
     if (call->tenant)
         return call->tenant;
-    if (client && client->tenant) {
-        call->tenant = client->tenant;
+    if (call->client) {
+        call->tenant = tenant_of_client(call->service, call->client);
+        call->tenant->references++;
     } else {
         call->tenant =
             acquire(&call->service->tenants,
                     &(struct tenant_key){.member = call->from, .connection = call->connection});
-        if (client)
-            client->tenant = call->tenant;
     }
-    call->tenant->references += client != NULL;
     return call->tenant;
 }
 

@@ -42,6 +42,9 @@ struct tenant {
     uint64_t long_read_turn; /* the lowest is next; 0: it has had no long read */
     size_t long_read_bytes;
 
+    /* watch_history.c */
+    uint64_t history_slice; /* the last one that was its turn */
+
     /* write_queue.c */
     struct tenant_queue writes;
     uint64_t write_work;        /* on the queue's clock */
@@ -58,6 +61,8 @@ struct tenants {
  * without a user share one tenant, the anonymous one. */
 struct tenant *tenant_of_user(struct service *service, const struct asker *asker);
 bool tenant_is_anonymous(const struct tenant *tenant);
+/* The connection keeps the reference until it is closed. */
+struct tenant *tenant_of_client(struct service *service, struct service_client *client);
 /* Returns call->tenant, after setting it to the call's connection if it is not a user. */
 struct tenant *tenant_of_call(struct call *call);
 /* Takes NULL. */

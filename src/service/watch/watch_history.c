@@ -164,13 +164,42 @@ static void join(struct history_job *history, struct watch *watch) {
     history->key_bytes += watch->bytes;
 }
 
-/* Alternates between the watch that is farthest behind, which collects others on its way, and the
- * one that has waited longest, so that a long catch-up delays no other watch. */
+/* NULL for a watch without a user or a connection. */
+static struct tenant *tenant_of(const struct watch *watch) {
+    const struct watcher *watcher = watch->watcher;
+
+    if (watch->charge.tenant || !watcher->options.client)
+        return watch->charge.tenant;
+    return tenant_of_client(watcher->service, watcher->options.client);
+}
+
+/* The watch that has waited longest, of the tenant whose last turn is longest ago. */
+static struct watch *take_turn(const struct watches *watches) {
+    struct watch *first = container_of(watches->behind.next, struct watch, link);
+    struct tenant *chosen = tenant_of(first);
+
+    if (!chosen)
+        return first;
+    for (struct list *i = watches->behind.next; i != &watches->behind; i = i->next) {
+        struct watch *watch = container_of(i, struct watch, link);
+        struct tenant *tenant = tenant_of(watch);
+
+        if (tenant && tenant->history_slice < chosen->history_slice) {
+            first = watch;
+            chosen = tenant;
+        }
+    }
+    chosen->history_slice = watches->slices;
+    return first;
+}
+
+/* Alternates between the watch that is farthest behind, which collects others on its way, and one
+ * of the next tenant, so that neither a long catch-up nor many of them delay another's watch. */
 static struct watch *choose_first(const struct watches *watches) {
     struct watch *first = container_of(watches->behind.next, struct watch, link);
 
     if (watches->slices % 2 == 0)
-        return first;
+        return take_turn(watches);
     for (struct list *i = watches->behind.next; i != &watches->behind; i = i->next) {
         struct watch *watch = container_of(i, struct watch, link);
 
