@@ -283,13 +283,18 @@ static bool majority_has(const struct voters *voters, uint64_t index, uint64_t t
     return count > voters->count / 2;
 }
 
+/* A leader may commit entries and step down within one event. */
+static bool has_led_this_term(const struct seen *seen, const struct member *member) {
+    return seen->leads != 0 && seen->leads == member->raft.current_term;
+}
+
 /* What a leader commits by counting is on the disks of a majority (dissertation, section 3.6). */
 static void check_majority(struct machine *machine, const struct member *member) {
     struct seen *seen = &oracle.seen[machine->number];
     uint64_t commit = member->commit_index, term = entries_term(&member->entries, commit);
     struct voters voters = voters_of(member);
 
-    if (member->raft.state == RAFT_LEADER && commit > seen->committed &&
+    if (has_led_this_term(seen, member) && commit > seen->committed &&
         term == member->raft.current_term)
         must(majority_has(&voters, commit, term) || majority_has(&seen->voters, commit, term),
              "%s commits entry %" PRIu64 " of term %" PRIu64
@@ -305,7 +310,7 @@ static void look_at_commit(struct machine *machine, const struct member *member)
 
     must(commit >= seen->committed, "%s's commit index falls from %" PRIu64 " to %" PRIu64,
          machine->name, seen->committed, commit);
-    if (member->raft.state != RAFT_LEADER)
+    if (!has_led_this_term(seen, member))
         return;
     must(commit <= member->entries.last_index, "%s commits what it does not have", machine->name);
     for (uint64_t i = seen->committed + 1; i <= commit; i++) {
