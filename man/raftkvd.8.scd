@@ -14,6 +14,8 @@ raftkvd - a node of a replicated key-value store
 
 *raftkvd* *--recover* [*--yes*] [*--min-revision*=_N_] _NAME_
 
+*raftkvd* *--salvage*=_FILE_ _NAME_
+
 # DESCRIPTION
 
 *raftkvd* runs the node _NAME_. It stores the log and the data in the node's data directory, replicates them within the
@@ -66,7 +68,17 @@ terminal and as a service.
 *--recover*
 	Make the stopped node the only member of a new cluster, keeping its data, and exit. Use this after the permanent loss
 	of a majority. Writes that only the lost members had stored are lost, and those members cannot rejoin with their old
-	data. The command asks for confirmation, and requires *--yes* if there is no terminal.
+	data. The command asks for confirmation, and requires *--yes* if there is no terminal. It refuses a damaged
+	directory, unless the damage is confined to old versions of keys.
+
+*--salvage*=_FILE_
+	Write everything that is readable in the data directory of a stopped node to the new backup _FILE_, and exit. Use this
+	with *--restore*= when the only copy of the data is damaged. The directory is not changed, and may lack its log and its
+	history. Readable log entries are applied.
+
+	Lines that start with _Missing_ name the revisions, key ranges, leases, users and roles that the backup lacks. A version
+	that may be outdated is left out, and access control stays on if roles may be lost. The exit status is 0 whenever a
+	backup was written. The state of release 0.1.0 is converted in _$TMPDIR_ or _/var/tmp_.
 
 *--min-revision*=_N_
 	With *--restore*= or *--recover*, make all new revisions, fencing tokens and lease IDs higher than _N_ (at most 2^52).

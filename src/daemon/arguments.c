@@ -21,6 +21,7 @@ enum {
     VERIFY,
     RESTORE,
     RECOVER,
+    SALVAGE,
     MINIMUM,
     YES,
     VERSION,
@@ -44,6 +45,9 @@ static const struct command_option options[OPTIONS_COUNT] = {
     [RECOVER] = {"recover",
                  .help = "After the permanent loss of a majority, make this stopped node the only "
                          "member of a new cluster, keeping its data, and exit"},
+    [SALVAGE] = {"salvage", "FILE",
+                 .help = "Write all that is readable in the data directory of a stopped node to a "
+                         "new backup file, list what is missing, and exit"},
     [MINIMUM] = {"min-revision", "N",
                  .help = "With --restore or --recover: make all new revisions higher than N"},
     [YES] = {"yes", .help = "Do not ask for confirmation with --recover"},
@@ -120,15 +124,18 @@ static int name_parse(struct arguments *arguments, const char *name) {
 
 static int work_parse(struct arguments *arguments, enum work work) {
     if (arguments->work != WORK_RUN && arguments->work != work)
-        return wrong("only one of --check-config, --verify, --restore and --recover is allowed",
-                     NULL);
+        return wrong(
+            "only one of --check-config, --verify, --restore, --recover and --salvage is allowed",
+            NULL);
     arguments->work = work;
     return -1;
 }
 
-static int backup_parse(struct arguments *arguments, const char *file) {
+static int backup_parse(struct arguments *arguments, enum work work, const char *file) {
     arguments->backup = file;
-    return *file ? work_parse(arguments, WORK_RESTORE) : wrong("--restore= needs a file", NULL);
+    if (*file)
+        return work_parse(arguments, work);
+    return wrong(work == WORK_RESTORE ? "--restore= needs a file" : "--salvage= needs a file", NULL);
 }
 
 static int min_revision_parse(struct arguments *arguments, const char *text) {
@@ -186,7 +193,10 @@ int arguments_parse(struct arguments *ret, int argc, char **argv) {
             status = work_parse(ret, WORK_VERIFY);
             break;
         case RESTORE:
-            status = backup_parse(ret, value);
+            status = backup_parse(ret, WORK_RESTORE, value);
+            break;
+        case SALVAGE:
+            status = backup_parse(ret, WORK_SALVAGE, value);
             break;
         case RECOVER:
             status = work_parse(ret, WORK_RECOVER);

@@ -6,7 +6,7 @@
 
 enum { EXIT_WRONG_USAGE = 2 }; /* EXIT_INVALIDARGUMENT of systemd */
 
-enum work { WORK_RUN, WORK_CHECK_CONFIG, WORK_VERIFY, WORK_RESTORE, WORK_RECOVER };
+enum work { WORK_RUN, WORK_CHECK_CONFIG, WORK_VERIFY, WORK_RESTORE, WORK_RECOVER, WORK_SALVAGE };
 
 struct arguments {
     const char *name;   /* of the node; NULL: the file of --config= says it */
@@ -14,7 +14,7 @@ struct arguments {
     const char *bus;    /* "system", "session" or an address; NULL: no bus */
     bool bus_required;  /* asked for with --bus= */
     enum work work;
-    const char *backup;    /* WORK_RESTORE: from this file */
+    const char *backup;    /* WORK_RESTORE: from this file; WORK_SALVAGE: to it */
     bool yes;              /* WORK_RECOVER: don't ask */
     uint64_t min_revision; /* WORK_RESTORE, WORK_RECOVER; 0: not given */
 };

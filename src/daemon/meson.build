@@ -33,3 +33,9 @@ raftkvd = executable(
   install_dir: get_option('sbindir'),
 )
 
+install_data(
+  'completion/raftkvd.bash',
+  rename: 'raftkvd',
+  install_dir: get_option('datadir') / 'bash-completion' / 'completions',
+)
+install_data('completion/_raftkvd', install_dir: get_option('datadir') / 'zsh' / 'vendor-completions')

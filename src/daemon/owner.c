@@ -83,8 +83,12 @@ static int check_files(const char *path, struct failure *failure) {
     return 0;
 }
 
+int owner_become_reader(const char *path, struct failure *failure) {
+    return geteuid() == 0 ? become_owner(path, failure) : 0;
+}
+
 int owner_become(const char *path, struct failure *failure) {
-    int r = geteuid() == 0 ? become_owner(path, failure) : 0;
+    int r = owner_become_reader(path, failure);
 
     return r != 0 || geteuid() == 0 ? r : check_files(path, failure);
 }

@@ -11,3 +11,5 @@
  * in the directory.
  */
 int owner_become(const char *path, struct failure *failure);
+/* The same without checking the files. */
+int owner_become_reader(const char *path, struct failure *failure);

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +15,7 @@
 #include "base/cleanup.h"
 #include "daemon/owner.h"
 #include "offline/offline.h"
+#include "store/fs/sync.h"
 
 /* ---- what they share ---- */
 
@@ -230,6 +232,84 @@ static int recover(const struct options *options, const struct arguments *argume
     return r;
 }
 
+/* ---- --salvage= ---- */
+
+static bool is_within(const char *path, const char *directory) {
+    _cleanup_free_ char *inner = realpath(path, NULL), *outer = realpath(directory, NULL);
+    size_t size = outer ? strlen(outer) : 0;
+
+    return inner && outer && strncmp(inner, outer, size) == 0 &&
+           (inner[size] == '/' || inner[size] == '\0');
+}
+
+/* Returns the descriptor, or -1 with the failure. */
+static int create_backup(const char *file, const char *data_directory, struct failure *failure) {
+    _cleanup_free_ char *copy = xstrdup(file);
+    const char *parent = dirname(copy);
+    int fd;
+
+    if (is_within(parent, data_directory)) {
+        failure_set(failure, ERROR_INVALID_ARGUMENT, "%s must be outside the data directory.", file);
+        return -1;
+    }
+    fd = open(file, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (fd < 0)
+        failure_set(failure, ERROR_INTERNAL, "Cannot create %s: %s.", file, strerror(errno));
+    else
+        (void)store_sync_directory(parent);
+    return fd;
+}
+
+static void report_salvaged(const struct salvaged *salvaged, const char *file) {
+    printf("Saved %" PRIu64 " keys, %" PRIu64 " bytes of keys and values, of revision %" PRIu64
+           " to %s.\n",
+           salvaged->backup.records, salvaged->backup.bytes, salvaged->backup.header.snapshot.index,
+           file);
+    if (salvaged->complete)
+        puts("Nothing is missing.");
+    fflush(stdout);
+    if (!salvaged->complete)
+        fputs("raftkvd: warning: the backup may be incomplete; see the lines that start with "
+              "\"Missing\".\n",
+              stderr);
+}
+
+/* The file is created by the caller, since the owner of the directory may not be allowed to. */
+static int salvage(const struct options *options, const char *file) {
+    struct progress progress = progress_begin();
+    struct failure failure = {0};
+    _cleanup_close_ int backup = create_backup(file, options->data_directory, &failure);
+    const struct salvage_options salvage_options = {
+        .path = options->data_directory,
+        .name = options->name,
+        .backup = backup,
+        .temporary = getenv("TMPDIR") ?: "/var/tmp",
+        .now = (uint64_t)time(NULL),
+        .say = say,
+        .progress = progress_show,
+        .data = &progress,
+    };
+    struct salvaged salvaged;
+    int r;
+
+    if (backup < 0)
+        return refuse(ERROR_INTERNAL, &failure);
+    r = owner_become_reader(options->data_directory, &failure);
+    if (r == 0)
+        r = offline_salvage(&salvage_options, &salvaged, &failure);
+    progress_end(&progress);
+    if (r == 0) {
+        report_salvaged(&salvaged, file);
+        backup_summary_deinit(&salvaged.backup);
+        return EXIT_SUCCESS;
+    }
+    if (r < 0)
+        failure_set(&failure, ERROR_INTERNAL, "Cannot write %s: %s.", file, strerror(-r));
+    if (unlink(file) < 0)
+        fprintf(stderr, "raftkvd: %s is not a valid backup; remove it.\n", file);
+    return refuse(r, &failure);
+}
+
 /* ---- which one ---- */
 
 int tools_run(const struct options *options, const struct arguments *arguments) {
@@ -237,6 +317,8 @@ int tools_run(const struct options *options, const struct arguments *arguments) 
     struct failure failure = {0};
     int r;
 
+    if (arguments->work == WORK_SALVAGE)
+        return salvage(options, arguments->backup);
     /* Opened by who was asked: the owner of the directory may not be allowed to. */
     if (arguments->work == WORK_RESTORE) {
         backup = open(arguments->backup, O_RDONLY | O_CLOEXEC);

@@ -2,7 +2,7 @@
 
 #include "kv/shared.h"
 
-static bool is_omitted(struct bytes name) {
+bool kv_backup_omits(struct bytes name) {
     return name.data[0] == SHARED_HISTORY || name.data[0] == SHARED_MEMBERS ||
            name.data[0] == SHARED_TIME;
 }
@@ -19,7 +19,7 @@ static uint32_t protocol_of(struct bytes name) {
     case SHARED_CLOCK:
         return PROTOCOL_OF_LEASE_CHECKPOINTS;
     default:
-        return is_omitted(name) ? 0 : PROTOCOL_0_2;
+        return kv_backup_omits(name) ? 0 : PROTOCOL_0_2;
     }
 }
 
@@ -39,6 +39,6 @@ int kv_open_backup(struct snapshot **ret, struct state *state) {
     if (r == 0)
         r = snapshot_open(ret, state);
     if (r == 0)
-        snapshot_restrict(*ret, is_omitted, protocol < applied ? protocol : applied);
+        snapshot_restrict(*ret, kv_backup_omits, protocol < applied ? protocol : applied);
     return r;
 }

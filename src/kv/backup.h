@@ -9,3 +9,5 @@
  * by itself, so they must not keep older clients from taking and checking backups.
  */
 int kv_open_backup(struct snapshot **ret, struct state *state);
+/* Whether a shared record is one of those. */
+bool kv_backup_omits(struct bytes name);

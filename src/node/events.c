@@ -29,11 +29,13 @@ void node_fatal(struct node *node, const char *what, int error) {
 }
 
 void node_state_fatal(struct node *node, const char *what, int error) {
-    char message[256], reason[512];
+    char message[256], reason[640];
 
     state_last_message(node->state, message, sizeof message);
-    snprintf(reason, sizeof reason, "%s: %s. Run raftkvd --verify %s to check for damage.", what,
-             message[0] ? message : strerror(-error), node->identity.name);
+    snprintf(reason, sizeof reason,
+             "%s: %s. Run raftkvd --verify %s to check for damage. If no other member has the "
+             "data, save it with raftkvd --salvage=FILE.",
+             what, message[0] ? message : strerror(-error), node->identity.name);
     scrubbing_note_fatal(node);
     node->host->fatal(node->host, reason);
 }

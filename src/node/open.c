@@ -205,7 +205,7 @@ static int name_failure(int result, const struct node *node, struct failure *fai
     if (result < 0 && node->state)
         state_last_message(node->state, message, sizeof message);
     if (message[0])
-        return failure_set(failure, ERROR_INTERNAL, "%s. " STATE_REJOIN, message);
+        return failure_set(failure, ERROR_INTERNAL, "%s. " DAMAGE_ADVICE, message);
     if (result < 0)
         return failure_set(failure, ERROR_INTERNAL, "%s can't be opened: %s.",
                            node->directory.path ? node->directory.path : "The data directory",

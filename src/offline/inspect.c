@@ -10,7 +10,6 @@
 
 #include "base/memory.h"
 #include "raft/configuration.h"
-#include "store/state/current.h"
 #include "upgrade/upgrade.h"
 
 /* The directory under inspection, and who is told of it. */
@@ -71,7 +70,8 @@ static bool read_state(struct inspection *inspection) {
         return true;
     }
     if (r == ERROR_NOT_FOUND)
-        say(inspection, true, "%s/current is missing: the state is lost.", directory->state_path);
+        say(inspection, true, "%s/current is missing: the state is lost. " DAMAGE_ADVICE,
+            directory->state_path);
     else if (r != 0)
         say_failure(inspection, directory->state_path, r, &failure);
     if (r != 0)
@@ -83,7 +83,7 @@ static bool read_state(struct inspection *inspection) {
         old ? "record" : "page");
     if (state->spare_damage[0])
         say(inspection, inspection->strict, "%s. No current key is affected.%s",
-            state->spare_damage, inspection->strict ? " " STATE_REJOIN : "");
+            state->spare_damage, inspection->strict ? " " DAMAGE_ADVICE : "");
     if (old)
         say(inspection, false, "A start will migrate the state to the current format.");
     return true;

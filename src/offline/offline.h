@@ -1,8 +1,8 @@
 /*
  * offline: what an administrator does with the data directory of a node that is stopped: restores
- * it from a backup, has all of it read, makes it the sole voter of a new cluster when the others
- * are gone for good. It never touches a directory in use, asks nobody, and never prints. May use
- * base, proto, store, kv and the configurations of raft.
+ * it from a backup, verifies it, salvages it, or makes it the sole voter of a new cluster when the
+ * others are gone for good. It never touches a directory in use, asks nobody, and never prints. May
+ * use base, proto, format, store, kv, upgrade and the configurations of raft.
  */
 #pragma once
 
@@ -57,6 +57,29 @@ int offline_verify(const char *path, const char *name, offline_say say, offline_
  */
 int offline_recover(struct offline *offline, const struct identity *identity,
                     const struct revision_options *options, struct revision_choice *ret,
+                    struct failure *failure);
+
+struct salvage_options {
+    const char *path, *name; /* of the data directory and its node */
+    int backup;              /* an empty file, open for reading and writing */
+    const char *temporary;   /* a directory in which the state of an earlier release is converted */
+    uint64_t now;            /* seconds since 1970 */
+    offline_say say;         /* gets what was read, and each thing that is missing */
+    offline_progress progress;
+    void *data;
+};
+
+struct salvaged {
+    struct backup_summary backup; /* free with backup_summary_deinit() */
+    bool complete;                /* nothing was reported as missing */
+};
+
+/*
+ * Writes a backup of all that can be read in a data directory, syncs it and checks it. Changes
+ * nothing in the directory, which may lack any part. ERROR_BUSY: a node runs on it. ERROR_NOT_FOUND:
+ * nothing can be read. A negative errno is that of the backup's file.
+ */
+int offline_salvage(const struct salvage_options *options, struct salvaged *ret,
                     struct failure *failure);
 
 struct restored {

@@ -164,7 +164,7 @@ static int load_version(struct rebuild *rebuild, struct bytes key, const struct 
     if (!value)
         return failure_set(rebuild->old->failure, ERROR_INTERNAL,
                            "Cannot read the value of log entry %" PRIu64
-                           ", to which %s refers: %s. " STATE_REJOIN,
+                           ", to which %s refers: %s. " DAMAGE_ADVICE,
                            version->modify_revision, rebuild->old->path,
                            r < 0 ? strerror(-r) : "the entry has no such put");
     record.value = value->data;

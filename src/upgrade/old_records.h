@@ -12,6 +12,8 @@ struct old_visitor {
     int (*shared)(void *data, struct bytes name, struct bytes content);
     int (*changes)(void *data, struct change_place last, struct bytes changes);
     void *data;
+    /* If set, the walk skips damage, and reports the readable keys around it; empty: none. */
+    void (*gap)(void *data, enum old_tree tree, struct bytes after, struct bytes before);
 };
 
 /* Visits the keys, the shared records, and the pieces of changes above old->summary.floor. */

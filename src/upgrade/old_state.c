@@ -15,7 +15,7 @@
 enum { CACHE_SIZE = 8 * 1024 * 1024, OLD_LOG_FILE_SIZE = 8 * 1024 * 1024 };
 
 int old_state_damaged(const struct old_state *old, const char *file, const char *reason) {
-    return failure_set(old->failure, ERROR_INTERNAL, "%s/%s is damaged: %s%s%s. " STATE_REJOIN,
+    return failure_set(old->failure, ERROR_INTERNAL, "%s/%s is damaged: %s%s%s. " DAMAGE_ADVICE,
                        old->path, file, reason, old->message[0] ? ": " : "", old->message);
 }
 
@@ -24,9 +24,9 @@ static int cannot_open(const struct old_state *old, const char *file, int error)
         return failure_set(old->failure, ERROR_NO_SPACE,
                            "Cannot read the state in %s: there is no space for temporary files.",
                            old->path);
-    return failure_set(old->failure, ERROR_INTERNAL, "%s/%s can't be opened: %s%s%s. " STATE_REJOIN,
-                       old->path, file, strerror(-error), old->message[0] ? ": " : "",
-                       old->message);
+    return failure_set(old->failure, ERROR_INTERNAL,
+                       "%s/%s can't be opened: %s%s%s. " DAMAGE_ADVICE, old->path, file,
+                       strerror(-error), old->message[0] ? ": " : "", old->message);
 }
 
 /* ENOMEM means that the cache cannot be written out. */
@@ -165,11 +165,13 @@ int old_state_open(struct old_state *old, const char *directory, struct failure 
         return failure_set(failure, ERROR_INTERNAL, "Can't read %s/current: %s.", directory,
                            strerror(-r));
     store_hooks_init();
-    old->scratch = xasprintf("%s/" OLD_SCRATCH, directory);
     /* If `current` is an old copy, another directory is the state, and must not be removed. */
     if (access(old->path, F_OK) < 0)
         return cannot_open(old, "", -errno);
-    r = state_remove_leftovers(directory, strrchr(old->path, '/') + 1);
+    if (!old->scratch) {
+        old->scratch = xasprintf("%s/" OLD_SCRATCH, directory);
+        r = state_remove_leftovers(directory, strrchr(old->path, '/') + 1);
+    }
     if (r == 0 && mkdir(old->scratch, 0700) < 0)
         r = -errno;
     if (r < 0)

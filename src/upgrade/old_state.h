@@ -23,8 +23,9 @@ struct old_state {
     uint64_t keys;
 };
 
-/* *old must be zeroed, and closed even after a failure. This function and all that take an old
- * state explain positive error codes in *failure. */
+/* *old must be zeroed, and closed even after a failure. If `scratch` is set, nothing is written to
+ * `directory`. This function and all that take an old state explain positive error codes in
+ * *failure. */
 int old_state_open(struct old_state *old, const char *directory, struct failure *failure);
 /* Removes the temporary files. */
 void old_state_close(struct old_state *old);

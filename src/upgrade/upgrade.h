@@ -6,6 +6,7 @@
 #pragma once
 
 #include "store/fs/directory.h"
+#include "store/state/gaps.h"
 #include "store/state/state.h"
 
 /* Whether this state directory has an old format. state_open() reports an unreadable one. */
@@ -22,3 +23,12 @@ int upgrade_verify(const char *directory, state_progress progress, void *data,
  */
 int upgrade_migrate(const struct directory *directory, void (*status)(const char *text),
                     struct failure *failure);
+
+/*
+ * Copies the readable keys and shared records of an old state into a new one in `target`, an empty
+ * directory elsewhere, and appends the gaps. Changes nothing in `directory`. *ret_keys: how many
+ * keys there should be; UINT64_MAX if that record is lost, and with it the applied index, for which
+ * the newest revision of a key then stands.
+ */
+int upgrade_salvage(const char *directory, const char *target, struct gaps *gaps,
+                    uint64_t *ret_keys, struct failure *failure);

@@ -39,7 +39,8 @@ static int skip_changes(void *data, struct change_place last, struct bytes chang
 }
 
 static int read_all(struct verification *verification) {
-    const struct old_visitor visitor = {add_key, add_shared, skip_changes, verification};
+    const struct old_visitor visitor = {
+        .key = add_key, .shared = add_shared, .changes = skip_changes, .data = verification};
     const struct loader_summary *found = &verification->old.summary;
     int r = old_records_read_summary(&verification->old);
 

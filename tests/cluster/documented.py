@@ -19,6 +19,9 @@ class Operator:
     def _command(self, words):
         if words[:2] == ["rm", "-rf"]:
             return self._node_of(words[2].removeprefix("/var/lib/raftkv/")).remove_data()
+        if words[0] == "mv":
+            data = self._node_of(words[1].removeprefix("/var/lib/raftkv/")).data
+            return data.rename(data.with_name(words[2].removeprefix("/var/lib/raftkv/")))
         if words[0] == "raftkvctl":
             return self._raftkvctl(words[1:])
         assert words[0] == "raftkvd", words

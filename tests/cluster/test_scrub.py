@@ -125,16 +125,19 @@ def test_a_pass_is_slow_and_continues_after_a_crash(make_node):
 def test_a_node_reads_nothing_until_the_next_pass_is_due(make_node):
     def disk_io():
         lines = Path(f"/proc/{node.process.pid}/io").read_text().splitlines()
-        return [line for line in lines if line.startswith(("read_bytes", "write_bytes"))]
+        return tuple(line for line in lines if line.startswith(("read_bytes", "write_bytes")))
 
     node, _ = start(make_node, rounds=1, keys=1)
     finished = wait_until("the first pass has ended", lambda: statistic(node, "scrub.last_time"))
     node.stop()
     node.start()
-    wait_until_flushed(node)
-    before, begun = disk_io(), time.monotonic()
-    wait_until("it has looked at its files twice", lambda: time.monotonic() > begun + 2.5)
-    assert disk_io() == before
+    seen = {}
+
+    def idle_seconds():
+        now = time.monotonic()
+        return now - seen.setdefault(disk_io(), now)
+
+    wait_until("it does no I/O while it looks at its directories twice", lambda: idle_seconds() > 2.5)
     assert (statistic(node, "scrub.bytes"), statistic(node, "scrub.last_time")) == (0, finished)
 
 

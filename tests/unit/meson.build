@@ -28,7 +28,7 @@ test_state_fixture = static_library(
   dependencies: [cmocka, libdb],
   include_directories: includes,
 )
-foreach name : ['state', 'state_damage', 'state_merge', 'state_model', 'state_shared']
+foreach name : ['state', 'state_damage', 'state_merge', 'state_model', 'state_salvage', 'state_shared']
   test(
     name,
     executable(

@@ -75,7 +75,7 @@ static void expect_code(struct test_log *test, int code, int file, const char *w
         if (code == ERROR_INTERNAL) {
             assert_non_null(strstr(message, "raftkvctl remove-server NAME"));
             assert_non_null(strstr(message, "raftkvctl add-voter NAME ADDRESS"));
-            assert_non_null(strstr(message, "restored from a backup."));
+            assert_non_null(strstr(message, "--salvage=FILE NAME`."));
         }
     }
     after = snapshot(test);

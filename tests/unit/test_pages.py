@@ -113,6 +113,12 @@ def check_raftkvd(page, raftkvd):
     yield from compare("raftkvd.8", documented, known)
 
 
+def check_completions_of_raftkvd(raftkvd, bash, zsh):
+    known = names(options_of(output(raftkvd, "--help")))
+    yield from compare("raftkvd.bash", names(re.search(r"local options='(.*)'", bash)[1].split()), known)
+    yield from compare("_raftkvd", set(re.findall(r"'(--[a-z-]+)[=\[]", zsh)), known)
+
+
 def check_exit_statuses_of_raftkvd(page, raftkvd):
     said = output(raftkvd, "--help").partition("\nExit status:\n")[2]
     known = {": ".join(row) for row in re.findall(r"^  (\d+) +(.*)$", said, re.MULTILINE)}
@@ -248,6 +254,9 @@ def main():
             raftkvctl, text("src/client/completion/raftkvctl.bash"), text("src/client/completion/_raftkvctl")
         ),
         *check_raftkvd(text("man/raftkvd.8.scd"), raftkvd),
+        *check_completions_of_raftkvd(
+            raftkvd, text("src/daemon/completion/raftkvd.bash"), text("src/daemon/completion/_raftkvd")
+        ),
         *check_exit_statuses_of_raftkvd(text("man/raftkvd.8.scd"), raftkvd),
         *check_journal(text("man/raftkvd.8.scd"), text("src/base/message_ids.h"), text("systemd/raftkv.catalog")),
         *check_ids_of_messages(repository),

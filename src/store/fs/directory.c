@@ -63,7 +63,8 @@ static int check_empty(const struct directory *directory, struct failure *failur
         if (data)
             return failure_set(failure, ERROR_INVALID_ARGUMENT,
                                "%s is not empty and has no file `identity`, so it is not a valid "
-                               "raftkvd data directory.",
+                               "raftkvd data directory. If it was one, save its data with `raftkvd "
+                               "--salvage=FILE NAME`.",
                                directory->path);
     }
     return 0;
@@ -157,11 +158,7 @@ int directory_read_identity(struct directory *directory, const char *name,
         r = parse_identity(text, directory);
     if (r < 0)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "%s/" DIRECTORY_IDENTITY
-                           " is damaged. To rejoin: run `raftkvctl remove-server NAME` on "
-                           "another node; move the data directory away; start this one; run "
-                           "`raftkvctl add-voter NAME ADDRESS`.",
-                           directory->path);
+                           "%s/" DIRECTORY_IDENTITY " is damaged. " DAMAGE_ADVICE, directory->path);
     if (name && strcmp(directory->name, name) != 0)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "%s is the data directory of node %s, not of %s.", directory->path,
@@ -208,20 +205,26 @@ void directory_begin_run(struct directory *directory, uint64_t run) {
     directory->incarnation++;
 }
 
-int directory_take_lock(struct directory *directory, struct failure *failure) {
-    _cleanup_free_ char *path = xasprintf("%s/lock", directory->path);
-
-    directory->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    if (directory->lock_fd < 0)
-        return directory_refused(failure, directory->path, "can't be locked", -errno);
-    if (flock(directory->lock_fd, LOCK_EX | LOCK_NB) == 0) {
-        directory->ballast = ballast_open(directory->path);
+int directory_lock(const struct directory *directory, struct failure *failure) {
+    if (flock(directory->lock_fd, LOCK_EX | LOCK_NB) == 0)
         return 0;
-    }
     if (errno == EWOULDBLOCK)
         return failure_set(failure, ERROR_BUSY, "%s is in use by another process.",
                            directory->path);
     return directory_refused(failure, directory->path, "can't be locked", -errno);
+}
+
+int directory_take_lock(struct directory *directory, struct failure *failure) {
+    _cleanup_free_ char *path = xasprintf("%s/lock", directory->path);
+    int r;
+
+    directory->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (directory->lock_fd < 0)
+        return directory_refused(failure, directory->path, "can't be locked", -errno);
+    r = directory_lock(directory, failure);
+    if (r == 0)
+        directory->ballast = ballast_open(directory->path);
+    return r;
 }
 
 int directory_make(const char *path) {
@@ -299,7 +302,7 @@ int directory_check_parts(const struct directory *directory, struct failure *fai
         if (r < 0 || !S_ISDIR(st.st_mode))
             return failure_set(failure, ERROR_INVALID_ARGUMENT,
                                "%s is missing or not a directory, though the data directory has "
-                               "an identity.",
+                               "an identity. " DAMAGE_ADVICE,
                                paths[i]);
     }
     return 0;

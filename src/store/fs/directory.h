@@ -12,6 +12,12 @@
 #include "base/host.h"
 #include "base/limits.h"
 
+/* How a message about a damaged data directory ends. */
+#define DAMAGE_ADVICE                                                                           \
+    "To rejoin: run `raftkvctl remove-server NAME` on another node; move the data directory "   \
+    "away; start this one; run `raftkvctl add-voter NAME ADDRESS`. If no other member has the " \
+    "data, save it with `raftkvd --salvage=FILE NAME`."
+
 /* What a tool was doing with the directory when it was interrupted. */
 enum directory_work { DIRECTORY_FINISHED, DIRECTORY_RESTORING, DIRECTORY_RECOVERING };
 
@@ -71,6 +77,10 @@ void directory_deinit(struct directory *directory);
  * ERROR_NOT_FOUND: there is no data directory.
  */
 int directory_open_stopped(struct directory *ret, const char *path, const char *name,
+                           struct failure *failure);
+/* The same for a directory that may lack any part, and may be read-only. Without a readable identity
+ * the ids are 0. Only directory_deinit() may follow. */
+int directory_open_damaged(struct directory *ret, const char *path, const char *name,
                            struct failure *failure);
 /* Durably marks the directory as being recovered, in another cluster. Negative errno. */
 int directory_begin_recovery(struct directory *directory, uint64_t cluster_id);

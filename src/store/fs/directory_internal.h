@@ -22,6 +22,9 @@ int directory_replace_identity(struct directory *directory, const struct directo
 /* Raises the incarnation and puts the number of the new run before the others. */
 void directory_begin_run(struct directory *directory, uint64_t run);
 
+/* Locks directory->lock_fd. */
+int directory_lock(const struct directory *directory, struct failure *failure);
+/* Creates the file if necessary, locks it, and opens the ballast. */
 int directory_take_lock(struct directory *directory, struct failure *failure);
 /* Makes a directory, or finds that there is one. Negative errno. */
 int directory_make(const char *path);

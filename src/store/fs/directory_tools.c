@@ -2,7 +2,7 @@
 #include "store/fs/directory_internal.h"
 
 #include <errno.h>
-#include <ftw.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -10,9 +10,8 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "store/fs/files.h"
 #include "store/fs/sync.h"
-
-enum { WALK_DESCRIPTORS = 8 };
 
 /* ---- an existing directory ---- */
 
@@ -48,6 +47,32 @@ int directory_open_stopped(struct directory *ret, const char *path, const char *
     return 0;
 }
 
+static int open_damaged(struct directory *directory, const char *name, struct failure *failure) {
+    _cleanup_free_ char *lock = xasprintf("%s/lock", directory->path), *text = NULL;
+    int r = 0;
+
+    if (access(directory->path, R_OK | X_OK) < 0)
+        return directory_refused(failure, directory->path, "can't be read", -errno);
+    directory->lock_fd = open(lock, O_RDONLY | O_CLOEXEC);
+    if (directory->lock_fd >= 0)
+        r = directory_lock(directory, failure);
+    if (r == 0 && store_read_file(directory->path, DIRECTORY_IDENTITY, &text) == 0)
+        r = directory_read_identity(directory, name, failure);
+    return r;
+}
+
+int directory_open_damaged(struct directory *ret, const char *path, const char *name,
+                           struct failure *failure) {
+    struct directory directory = directory_at(path);
+    int r = open_damaged(&directory, name, failure);
+
+    if (r == 0)
+        *ret = directory;
+    else
+        directory_deinit(&directory);
+    return r;
+}
+
 int directory_begin_recovery(struct directory *directory, uint64_t cluster_id) {
     struct directory changed = *directory;
 
@@ -77,19 +102,6 @@ int directory_finish(struct directory *directory) {
 
 /* ---- a new directory, for a restore ---- */
 
-static int remove_one(const char *path, const struct stat *status, int type, struct FTW *ftw) {
-    (void)status;
-    (void)type;
-    (void)ftw;
-    return remove(path) < 0 && errno != ENOENT ? -1 : 0;
-}
-
-static int remove_all(const char *path) {
-    if (nftw(path, remove_one, WALK_DESCRIPTORS, FTW_DEPTH | FTW_PHYS) < 0 && errno != ENOENT)
-        return -errno;
-    return 0;
-}
-
 /* All but the lock. The identity, which says that the rest is nothing yet, goes last. */
 static int remove_content(const struct directory *directory) {
     _cleanup_free_ char *identity = xasprintf("%s/" DIRECTORY_IDENTITY, directory->path);
@@ -98,7 +110,7 @@ static int remove_content(const struct directory *directory) {
                                  identity};
 
     for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
-        int r = remove_all(paths[i]);
+        int r = store_remove_tree(paths[i]);
 
         if (r == 0)
             r = store_sync_directory(directory->path);

@@ -1,9 +1,13 @@
 #include "store/fs/files.h"
 
 #include <errno.h>
+#include <ftw.h>
+#include <stdio.h>
 
 #include "base/cleanup.h"
 #include "base/without_const.h"
+
+enum { WALK_DESCRIPTORS = 8 };
 
 int store_each_entry(const char *path, int (*visit)(void *data, const char *name), void *data) {
     _cleanup_closedir_ DIR *directory = opendir(path);
@@ -35,4 +39,17 @@ int store_remove_directory(const char *path) {
     if (r < 0)
         return r;
     return rmdir(path) < 0 ? -errno : 0;
+}
+
+static int remove_one(const char *path, const struct stat *status, int type, struct FTW *ftw) {
+    (void)status;
+    (void)type;
+    (void)ftw;
+    return remove(path) < 0 && errno != ENOENT ? -1 : 0;
+}
+
+int store_remove_tree(const char *path) {
+    if (nftw(path, remove_one, WALK_DESCRIPTORS, FTW_DEPTH | FTW_PHYS) < 0 && errno != ENOENT)
+        return -errno;
+    return 0;
 }

@@ -7,3 +7,5 @@ int store_each_entry(const char *path, int (*visit)(void *data, const char *name
 int store_remove_file(const char *directory, const char *name);
 /* Removes a directory that contains only files. */
 int store_remove_directory(const char *path);
+/* Removes a file, or a directory with all that is in it. A missing one is no error. */
+int store_remove_tree(const char *path);

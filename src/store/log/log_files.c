@@ -12,6 +12,7 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "store/fs/directory.h"
 #include "store/fs/sync.h"
 
 /* How the library begins each file: the header of a record (offset of the previous one, length,
@@ -45,8 +46,8 @@ int log_damaged(struct failure *failure, const char *directory, uint32_t file, c
     vsnprintf(what, sizeof what, format, arguments);
     va_end(arguments);
     if (file == 0)
-        return failure_set(failure, ERROR_INTERNAL, "%s: %s. " LOG_REJOIN, directory, what);
-    return failure_set(failure, ERROR_INTERNAL, "%s/log.%010" PRIu32 ": %s. " LOG_REJOIN, directory,
+        return failure_set(failure, ERROR_INTERNAL, "%s: %s. " DAMAGE_ADVICE, directory, what);
+    return failure_set(failure, ERROR_INTERNAL, "%s/log.%010" PRIu32 ": %s. " DAMAGE_ADVICE, directory,
                        file, what);
 }
 
@@ -105,6 +106,14 @@ static int count_file(void *data, int directory, const char *name, uint32_t file
         count->last = file;
     count->count++;
     return 0;
+}
+
+void log_files_span(const char *directory, uint32_t *ret_first, uint32_t *ret_last) {
+    struct count count = {0};
+
+    (void)walk(directory, count_file, &count);
+    *ret_first = count.first;
+    *ret_last = count.last;
 }
 
 static bool all_zero(const uint8_t *data, size_t size) {

@@ -23,13 +23,7 @@ struct log_files {
     uint32_t file_size; /* of that file, as its header says */
 };
 
-/* How the failures about damage end: what an administrator can do. */
-#define LOG_REJOIN                                                                             \
-    "To rejoin: stop this node; run `raftkvctl remove-server NAME` on another one; move the "  \
-    "data directory away; start it; run `raftkvctl add-voter NAME ADDRESS`. A sole voter has " \
-    "to be restored from a backup."
-
-/* Fills the failure with file, what, and LOG_REJOIN. Returns ERROR_INTERNAL. */
+/* Fills the failure with file, what, and DAMAGE_ADVICE. Returns ERROR_INTERNAL. */
 int log_damaged(struct failure *failure, const char *directory, uint32_t file, const char *format,
                 ...) __attribute__((format(printf, 4, 5)));
 
@@ -39,6 +33,8 @@ int log_damaged(struct failure *failure, const char *directory, uint32_t file, c
  */
 int log_files_list(const char *directory, uint32_t first, struct log_files *ret,
                    struct failure *failure);
+/* The numbers of the first and the last file; both 0 if there is none. */
+void log_files_span(const char *directory, uint32_t *ret_first, uint32_t *ret_last);
 /* Checks the header and the size of a file that was begun. -EBADMSG: they are wrong. */
 int log_file_check_header(const char *directory, uint32_t file);
 char *log_file_path(const char *directory, uint32_t file);

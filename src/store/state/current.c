@@ -23,7 +23,7 @@
 enum { FORMAT_OF_BTREES = 1, FORMAT_OF_FILES = 5, FORMAT_OF_TIMES = 6 };
 
 static int damaged(struct failure *failure, const char *directory, const char *reason) {
-    return failure_set(failure, ERROR_INTERNAL, "%s/" CURRENT " is damaged: %s. " STATE_REJOIN,
+    return failure_set(failure, ERROR_INTERNAL, "%s/" CURRENT " is damaged: %s. " DAMAGE_ADVICE,
                        directory, reason);
 }
 
@@ -61,7 +61,7 @@ int state_read_current(const char *directory, char **ret_name, struct failure *f
     if (format != FORMAT_OF_FILES && format != FORMAT_OF_TIMES)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "%s/" CURRENT " says that the state has format %" PRIu64
-                           ", but this raftkvd reads formats %d and %d only. " STATE_REJOIN,
+                           ", but this raftkvd reads formats %d and %d only. " DAMAGE_ADVICE,
                            directory, format, FORMAT_OF_FILES, FORMAT_OF_TIMES);
     if (store_text_get(text, "directory", name, sizeof name) < 0 || !is_name(name))
         return damaged(failure, directory, "it does not name the state's directory");

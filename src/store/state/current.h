@@ -3,12 +3,8 @@
 #pragma once
 
 #include "base/error.h"
+#include "store/fs/directory.h"
 #include "store/lsm/layout.h"
-
-/* What an administrator does with a node whose state can't be used. */
-#define STATE_REJOIN                                                                          \
-    "To rejoin: stop this node; run `raftkvctl remove-server NAME` on another one; move the " \
-    "data directory away; start it; run `raftkvctl add-voter NAME ADDRESS`."
 
 /* The caller frees the name. -ENOENT: there is no `current`. Other errors as for state_open(). */
 int state_read_current(const char *directory, char **ret_name, struct failure *failure);

@@ -25,11 +25,11 @@ static int read_layout(struct state *state, struct layout **ret, struct failure 
 
     if (r < 0)
         return failure_set(failure, ERROR_INTERNAL,
-                           "%s (named in %s/current) can't be used: %s. " STATE_REJOIN, state->path,
-                           state->directory, strerror(-r));
+                           "%s (named in %s/current) can't be used: %s. " DAMAGE_ADVICE,
+                           state->path, state->directory, strerror(-r));
     r = manifest_read(state->path, ret);
     if (r < 0)
-        return failure_set(failure, ERROR_INTERNAL, "%s/" MANIFEST_NAME " %s: %s. " STATE_REJOIN,
+        return failure_set(failure, ERROR_INTERNAL, "%s/" MANIFEST_NAME " %s: %s. " DAMAGE_ADVICE,
                            state->path, r == -EBADMSG ? "is damaged" : "cannot be read",
                            r == -EBADMSG ? "its contents are invalid" : strerror(-r));
     return 0;
@@ -43,7 +43,7 @@ static int check_files(struct state *state, const struct layout *layout, struct 
         const struct file *file = files.items[i].file;
 
         if (pages_check_size(state->reader.pages, file) < 0 && file->kind != FILE_HISTORY)
-            return failure_set(failure, ERROR_INTERNAL, "%s. " STATE_REJOIN, state->error.message);
+            return failure_set(failure, ERROR_INTERNAL, "%s. " DAMAGE_ADVICE, state->error.message);
     }
     r = state_remove_unlisted(state->path, &files);
     if (r < 0)
@@ -59,21 +59,14 @@ static size_t open_files_max(void) {
     return MIN(MAX(limit.rlim_max / 64, OPEN_FILES_MIN), STATE_OPEN_FILES_MAX);
 }
 
-int state_load(struct state *state, const char *name, struct failure *failure) {
-    struct layout *layout = NULL;
-    int r;
-
-    state->path = xasprintf("%s/%s", state->directory, name);
+/* Takes the path over. */
+static void set_path(struct state *state, char *path) {
+    state->path = path;
     state->reader.pages = pages_new(state->path, open_files_max() - MERGE_FILES_MAX, &state->error);
     state->maintenance.reader.pages = pages_new(state->path, MERGE_FILES_MAX, &state->error);
-    r = read_layout(state, &layout, failure);
-    if (!layout)
-        return r;
-    r = check_files(state, layout, failure);
-    if (r != 0) {
-        layout_unref(layout);
-        return r;
-    }
+}
+
+static void set_layout(struct state *state, struct layout *layout) {
     state->layout = layout;
     state->header = layout->header;
     state->protocol = (uint32_t)layout->header.protocol;
@@ -81,7 +74,22 @@ int state_load(struct state *state, const char *name, struct failure *failure) {
     state->tables[STATE_ACTIVE] = table_new(layout->next_value_id, state->sizes.large_value);
     state->maintenance.wants_merge = layout->next_file_number > 1;
     state_measure_files(state);
-    return 0;
+}
+
+int state_load(struct state *state, const char *name, struct failure *failure) {
+    struct layout *layout = NULL;
+    int r;
+
+    set_path(state, xasprintf("%s/%s", state->directory, name));
+    r = read_layout(state, &layout, failure);
+    if (!layout)
+        return r;
+    r = check_files(state, layout, failure);
+    if (r == 0)
+        set_layout(state, layout);
+    else
+        layout_unref(layout);
+    return r;
 }
 
 void state_unload(struct state *state) {
@@ -105,7 +113,7 @@ static int create_first(const char *directory, struct failure *failure) {
     if (r == -EEXIST)
         return failure_set(
             failure, ERROR_INTERNAL,
-            "%s/current is missing, but the directory contains state data. " STATE_REJOIN,
+            "%s/current is missing, but the directory contains state data. " DAMAGE_ADVICE,
             directory);
     if (r == 0) {
         struct layout *layout = layout_new();
@@ -168,6 +176,15 @@ int state_open(struct state **ret, const struct state_options *options, struct f
         state_say_left_over(state->directory, r);
     *ret = state;
     return 0;
+}
+
+struct state *state_open_unchecked(const char *path, struct layout *layout) {
+    struct state *state =
+        new_state(&(struct state_options){.directory = path, .merges_later = true});
+
+    set_path(state, xstrdup(path));
+    set_layout(state, layout);
+    return state;
 }
 
 struct state *state_abandon(struct state *state) {

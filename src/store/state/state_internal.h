@@ -105,6 +105,9 @@ static inline void copy_configuration(struct buffer *to, struct bytes from) {
 
 /* Opens the files in state->directory/name. */
 int state_load(struct state *state, const char *name, struct failure *failure);
+/* A state in memory, on top of the files in `path`, which it neither checks nor changes. Takes the
+ * layout over. Close it with state_abandon(). */
+struct state *state_open_unchecked(const char *path, struct layout *layout);
 /* Closes them, and drops the tables, the prepared step and the views. */
 void state_unload(struct state *state);
 

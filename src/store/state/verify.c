@@ -207,8 +207,8 @@ static int check_all(struct verification *verification, struct failure *failure)
     const char *wrong;
 
     if (verification->reason[0])
-        return failure_set(failure, ERROR_INTERNAL, "%s is damaged: %s. " STATE_REJOIN, state->path,
-                           verification->reason);
+        return failure_set(failure, ERROR_INTERNAL, "%s is damaged: %s. " DAMAGE_ADVICE,
+                           state->path, verification->reason);
     if (r == 0)
         r = check_files(verification);
     if (r == 0 && verification->summary.spare_damage[0])
@@ -218,11 +218,11 @@ static int check_all(struct verification *verification, struct failure *failure)
     for (size_t i = 0; r == 0 && i < state->layout->history.count; i++)
         r = count_rows(state, &state->layout->history.items[i], &recount);
     if (r != 0 && state->error.message[0])
-        return failure_set(failure, ERROR_INTERNAL, "%s. " STATE_REJOIN, state->error.message);
+        return failure_set(failure, ERROR_INTERNAL, "%s. " DAMAGE_ADVICE, state->error.message);
     wrong = r != 0 ? "it lacks a file of values" : wrong_with_manifest(state->layout, &recount);
     if (wrong)
         return failure_set(failure, ERROR_INTERNAL,
-                           "%s/" MANIFEST_NAME " is damaged: %s. " STATE_REJOIN, state->path,
+                           "%s/" MANIFEST_NAME " is damaged: %s. " DAMAGE_ADVICE, state->path,
                            wrong);
     return 0;
 }

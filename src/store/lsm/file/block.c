@@ -83,26 +83,24 @@ struct block *block_unref(struct block *block) {
 static bool decode_entry(struct block *block, struct bytes *rest,
                          const struct block_entry *previous, struct block_entry *entry) {
     uint64_t key_at = (uint64_t)previous->key_at + previous->key_size;
-    uint64_t space, shared, suffix, number, size;
+    struct stored_entry stored;
+    uint64_t key_size;
 
-    if (!varint_take(rest, &space) || !varint_take(rest, &shared) || !varint_take(rest, &suffix) ||
-        !varint_take(rest, &number) || !varint_take(rest, &size))
+    if (!stored_entry_take(rest, &stored) || stored.shared > previous->key_size)
         return false;
-    if (shared > previous->key_size || suffix > rest->size || size > rest->size - suffix ||
-        shared + suffix > UINT16_MAX ||
-        key_at + shared + suffix > block->address.size + block->address.key_bytes)
+    key_size = stored.shared + stored.suffix.size;
+    if (key_size > UINT16_MAX || key_at + key_size > block->address.size + block->address.key_bytes)
         return false;
-    memmove(block->data + key_at, block->data + previous->key_at, shared);
-    memmove(block->data + key_at + shared, rest->data, suffix);
+    memmove(block->data + key_at, block->data + previous->key_at, stored.shared);
+    memmove(block->data + key_at + stored.shared, stored.suffix.data, stored.suffix.size);
     *entry = (struct block_entry){
-        .number = number - 1,
+        .number = stored.number,
         .key_at = (uint32_t)key_at,
-        .payload_at = (uint32_t)(rest->data + suffix - block->data),
-        .payload_size = (uint32_t)size,
-        .key_size = (uint16_t)(shared + suffix),
-        .space = (uint8_t)space,
+        .payload_at = (uint32_t)(stored.payload.data - block->data),
+        .payload_size = (uint32_t)stored.payload.size,
+        .key_size = (uint16_t)key_size,
+        .space = (uint8_t)stored.space,
     };
-    *rest = (struct bytes){rest->data + suffix + size, rest->size - suffix - size};
     return true;
 }
 

@@ -33,6 +33,27 @@ void block_builder_add(struct block_builder *builder, const struct row_key *key,
 void block_builder_reset(struct block_builder *builder);
 void block_builder_deinit(struct block_builder *builder);
 
+/* An entry as it is stored: its key lacks the prefix that it shares with the previous one. */
+struct stored_entry {
+    uint64_t space, shared, number;
+    struct bytes suffix, payload;
+};
+
+/* Consumes an entry from `rest`. False: it is incomplete. */
+static inline bool stored_entry_take(struct bytes *rest, struct stored_entry *ret) {
+    uint64_t suffix, size;
+
+    if (!varint_take(rest, &ret->space) || !varint_take(rest, &ret->shared) ||
+        !varint_take(rest, &suffix) || !varint_take(rest, &ret->number) ||
+        !varint_take(rest, &size) || suffix > rest->size || size > rest->size - suffix)
+        return false;
+    ret->number--;
+    ret->suffix = (struct bytes){rest->data, suffix};
+    ret->payload = (struct bytes){rest->data + suffix, size};
+    *rest = (struct bytes){rest->data + suffix + size, rest->size - suffix - size};
+    return true;
+}
+
 /* Belongs to one lane. */
 struct block {
     unsigned references;

@@ -35,6 +35,7 @@ struct open_file {
 struct pages {
     char *directory;
     struct file_error *error;
+    struct raw_pages *raw;
     DB_ENV *environment; /* opened on demand */
     struct open_file *open;
     size_t open_count, open_max;
@@ -259,8 +260,8 @@ static int read_record(struct pages *pages, const struct file *file, struct open
     return 0;
 }
 
-int pages_read(struct pages *pages, const struct file *file, uint64_t offset, uint8_t *data,
-               size_t size) {
+static int read_records(struct pages *pages, const struct file *file, uint64_t offset,
+                        uint8_t *data, size_t size) {
     struct open_file *open = NULL;
     int r = find_or_open(pages, file, &open);
 
@@ -277,6 +278,19 @@ int pages_read(struct pages *pages, const struct file *file, uint64_t offset, ui
         offset += part;
         size -= part;
     }
+    return 0;
+}
+
+void pages_use_raw(struct pages *pages, struct raw_pages *raw) {
+    pages->raw = raw;
+}
+
+int pages_read(struct pages *pages, const struct file *file, uint64_t offset, uint8_t *data,
+               size_t size) {
+    if (!pages->raw)
+        return read_records(pages, file, offset, data, size);
+    if (raw_pages_read(pages->raw, pages->directory, file, offset, data, size) < size)
+        return pages_damaged(pages, file, "a page is unreadable");
     return 0;
 }
 

@@ -11,7 +11,7 @@
 
 #include <pthread.h>
 
-#include "store/lsm/file/file.h"
+#include "store/lsm/file/raw_pages.h"
 
 /* The description of the last failure, shared by the lanes. */
 struct file_error {
@@ -25,6 +25,9 @@ struct pages;
 struct pages *pages_new(const char *directory, size_t open_files_max, struct file_error *error);
 /* Takes NULL; returns NULL. */
 struct pages *pages_free(struct pages *pages);
+
+/* From now on reads go through `raw`, which is borrowed. */
+void pages_use_raw(struct pages *pages, struct raw_pages *raw);
 
 /* Marks a file as damaged, records why, and returns file_read_error(). */
 int pages_damaged(struct pages *pages, const struct file *file, const char *reason);

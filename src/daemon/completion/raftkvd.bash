@@ -1,0 +1,34 @@
+# shellcheck shell=bash
+# bash completion for raftkvd. tests/unit/test_pages.py compares the options with those of --help.
+
+_raftkvd() {
+    local options='--config= --bus= --check-config --verify --restore= --recover --salvage= --min-revision= --yes --version --help'
+    local current=${COMP_WORDS[COMP_CWORD]} option=${COMP_WORDS[COMP_CWORD - 1]} file names=
+
+    # bash makes "=" a word of its own.
+    if [ "$current" = = ]; then
+        current=
+    elif [ "$option" = = ]; then
+        option=${COMP_WORDS[COMP_CWORD - 2]}
+    fi
+    case $option:$current in
+    --config:* | --restore:* | --salvage:*)
+        compopt -o filenames
+        mapfile -t COMPREPLY < <(compgen -f -- "$current")
+        ;;
+    --bus:*) mapfile -t COMPREPLY < <(compgen -W 'system session none' -- "$current") ;;
+    --min-revision:*) COMPREPLY=() ;;
+    *:-*)
+        mapfile -t COMPREPLY < <(compgen -W "$options" -- "$current")
+        [[ ${COMPREPLY[0]} != *= ]] || compopt -o nospace
+        ;;
+    *)
+        for file in /etc/raftkv/*.conf; do
+            [ ! -e "$file" ] || names+=" $(basename "$file" .conf)"
+        done
+        mapfile -t COMPREPLY < <(compgen -W "$names" -- "$current")
+        ;;
+    esac
+}
+
+complete -F _raftkvd raftkvd

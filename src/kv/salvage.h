@@ -1,0 +1,44 @@
+/*
+ * salvage: makes shared records that fit the keys rescued from a damaged state. Otherwise a lease
+ * with a lost key could never end, and lost roles would turn access control off.
+ */
+#pragma once
+
+#include "base/entry.h"
+#include "format/snapshot.h"
+
+enum { SALVAGED_LEASE_TTL_MS = 60 * 1000 }; /* of a lease whose record is lost */
+
+struct salvaged_records {
+    struct snapshot_shared *items; /* name and data are one allocation, at the name */
+    size_t count;
+};
+
+/* Zero-initialize it. Add all shared records, then all keys, and finish it. */
+struct kv_salvage {
+    struct salvaged_records records; /* once it is finished: those of the backup, in order */
+    uint64_t recreated_leases;
+
+    struct salvaged_records leases, lease_keys;
+    struct buffer deletes; /* pointers to the unfinished range deletes */
+};
+
+/* Whether an entry may change users or roles. */
+bool kv_salvage_changes_access(const struct log_entry *entry);
+
+/* Unless it is `current`, a later version or a deletion may be lost. Returns false if it is a user
+ * or role that is left out for that reason. */
+bool kv_salvage_add_shared(struct kv_salvage *salvage, struct bytes name, struct bytes data,
+                           bool current);
+/* Whether a range delete had deleted this version, but not yet removed it. */
+bool kv_salvage_is_deleted(const struct kv_salvage *salvage, struct bytes key,
+                           const struct state_record *record);
+/* For each key that goes into the backup. */
+void kv_salvage_add_key(struct kv_salvage *salvage, struct bytes key,
+                        const struct state_record *record);
+
+/* Adds a role that administers and that no user has. It keeps access control on. */
+void kv_salvage_add_role(struct kv_salvage *salvage, const char *name, uint64_t revision);
+/* `ends_sessions`: answers may be lost, so a repeated write could take effect twice. */
+void kv_salvage_finish(struct kv_salvage *salvage, bool ends_sessions);
+void kv_salvage_deinit(struct kv_salvage *salvage);

@@ -1,0 +1,40 @@
+/* What the files of offline_salvage() share. */
+#pragma once
+
+#include "offline/offline.h"
+#include "store/state/damaged.h"
+
+struct salvage_report {
+    const struct salvage_options *options;
+    bool has_loss;
+};
+
+/* The state to save, with as much of the log applied as possible. Zero-initialize it. */
+struct salvage_source {
+    struct damaged_state *state;
+    struct gaps gaps;
+    bool has_all_access; /* the log shows that the gaps hide no change to users or roles */
+    char *temporary;     /* the directory of a converted state; NULL: it is not one */
+    /* Of a converted state, whose own totals lack what was lost: */
+    bool lacks_rows;
+    uint64_t keys; /* as from upgrade_salvage() */
+};
+
+/* salvage_source.c */
+
+/* Reports the revisions that it lacks. Close it even after a failure. */
+int salvage_source_open(struct salvage_source *source, const struct directory *directory,
+                        struct salvage_report *report, struct failure *failure);
+void salvage_source_close(struct salvage_source *source);
+
+/* salvage_report.c */
+
+void salvage_note(const struct salvage_report *report, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* The line starts with "Missing ". */
+void salvage_missing(struct salvage_report *report, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+void salvage_missing_range(struct salvage_report *report, const struct gap *gap);
+/* In double quotes, with \xNN for quotes, backslashes and all but printable ASCII. The caller frees
+ * it. */
+char *salvage_quote(struct bytes key);

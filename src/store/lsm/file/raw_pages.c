@@ -1,0 +1,69 @@
+#include "store/lsm/file/raw_pages.h"
+
+#include <fcntl.h>
+#include <sys/param.h>
+
+#include "base/cleanup.h"
+#include "store/fs/sync.h"
+#include "store/lsm/file/page_format.h"
+
+#define MEMORY_OFFSET (UINT64_MAX / 4) /* beyond the end of every file */
+
+/* Copies from the page that holds `offset`. 0: it is not intact, or pages have another size. */
+static size_t read_page(int fd, const struct file *file, size_t page_size, uint64_t offset,
+                        uint8_t *data, size_t size) {
+    uint8_t page[PAGE_SIZE_MAX];
+    const struct bytes content = {page + PAGE_CONTENT_AT, page_content_size(page_size)};
+    uint64_t number = offset / content.size + 1;
+    size_t start = offset % content.size;
+
+    if (store_read_at(fd, page, page_size, (off_t)(number * page_size)) != (ssize_t)page_size ||
+        !page_content_is_intact(file, (uint32_t)number, content))
+        return 0;
+    size = MIN(size, content.size - start);
+    memcpy(data, content.data + start, size);
+    return size;
+}
+
+/* The checksum tells the right size of pages from the others. */
+static size_t read_any_page(struct raw_pages *raw, int fd, const struct file *file, uint64_t offset,
+                            uint8_t *data, size_t size) {
+    size_t n = raw->page_size > 0 ? read_page(fd, file, raw->page_size, offset, data, size) : 0;
+
+    for (size_t other = PAGE_SIZE_MAX; n == 0 && other >= PAGE_SIZE_MIN; other /= 2) {
+        n = other != raw->page_size ? read_page(fd, file, other, offset, data, size) : 0;
+        if (n > 0)
+            raw->page_size = other;
+    }
+    return n;
+}
+
+static size_t read_file(struct raw_pages *raw, const char *directory, const struct file *file,
+                        uint64_t offset, uint8_t *data, size_t size) {
+    _cleanup_free_ char *path = file_path(file, directory);
+    _cleanup_close_ int fd = open(path, O_RDONLY | O_CLOEXEC);
+    size_t done = 0;
+
+    for (size_t n = 1; fd >= 0 && n > 0 && done < size; done += n)
+        n = read_any_page(raw, fd, file, offset + done, data + done, size - done);
+    return done;
+}
+
+size_t raw_pages_read(struct raw_pages *raw, const char *directory, const struct file *file,
+                      uint64_t offset, uint8_t *data, size_t size) {
+    if (offset < MEMORY_OFFSET)
+        return read_file(raw, directory, file, offset, data, size);
+    if (offset - MEMORY_OFFSET + size > raw->memory.size)
+        return 0;
+    memcpy(data, raw->memory.data + (offset - MEMORY_OFFSET), size);
+    return size;
+}
+
+uint64_t raw_pages_add(struct raw_pages *raw, struct bytes data) {
+    buffer_append(&raw->memory, data.data, data.size);
+    return MEMORY_OFFSET + raw->memory.size - data.size;
+}
+
+void raw_pages_deinit(struct raw_pages *raw) {
+    buffer_deinit(&raw->memory);
+}

@@ -1,0 +1,23 @@
+/*
+ * raw_pages: reads the content of sorted files without Berkeley DB, which gives up on a file whose
+ * first page is damaged. It also serves blocks from memory, in place of lost ones.
+ */
+#pragma once
+
+#include "store/lsm/file/file.h"
+
+/* An offset at which no file can be read. */
+#define RAW_PAGES_NOWHERE (UINT64_MAX / 2)
+
+/* Zero-initialized is ready. */
+struct raw_pages {
+    struct buffer memory;
+    size_t page_size; /* of the last intact page */
+};
+
+/* Returns how many bytes it has read; fewer than `size` if a page is damaged or missing. */
+size_t raw_pages_read(struct raw_pages *raw, const char *directory, const struct file *file,
+                      uint64_t offset, uint8_t *data, size_t size);
+/* Copies bytes, and returns the offset at which they can be read as part of any file. */
+uint64_t raw_pages_add(struct raw_pages *raw, struct bytes data);
+void raw_pages_deinit(struct raw_pages *raw);

@@ -1,0 +1,20 @@
+/*
+ * rescue: makes the intact parts of a damaged file readable, through a new index in memory. The
+ * file on the disk stays as it is.
+ */
+#pragma once
+
+#include "store/lsm/file/raw_pages.h"
+
+/* The rows after `from`, up to and including `to`, are unreadable. At the start of the file, `from`
+ * is its first row, and is lost too. */
+typedef void (*rescue_visit_gap)(void *data, const struct row_key *from, bool at_start,
+                                 const struct row_key *to);
+
+/*
+ * Reads all of a file, and reports its gaps in order. From then on, readers that use `raw` fail
+ * only on rows in a gap. Returns a reference to a variant of the file in which they skip the gaps
+ * instead: the file itself if it has none, NULL if it has nothing else.
+ */
+struct file *file_rescue(struct raw_pages *raw, const char *directory, struct file *file,
+                         rescue_visit_gap visit, void *data);

@@ -1,0 +1,42 @@
+/*
+ * damaged: reads what is left of a state, and writes nothing. Transactions work as usual, but stay
+ * in memory; one that needs a lost row fails with -EIO.
+ */
+#pragma once
+
+#include "store/state/gaps.h"
+#include "store/state/state.h"
+
+struct damaged_state;
+
+/*
+ * Reads all key and value files, and appends the gaps of the former. Uses the newest state with a
+ * readable manifest if `current` does not lead to one. ERROR_INTERNAL: there is none. Other errors
+ * are those of state_open().
+ */
+int damaged_state_open(struct damaged_state **ret, const char *directory, struct gaps *gaps,
+                       struct failure *failure);
+/* An empty one, for replaying a log from its first entry. */
+struct damaged_state *damaged_state_new(void);
+/* Takes NULL; returns NULL. */
+struct damaged_state *damaged_state_close(struct damaged_state *damaged);
+
+struct state *damaged_state_get(const struct damaged_state *damaged);
+/* Whether all of its key and value files could be read. */
+bool damaged_state_is_whole(const struct damaged_state *damaged);
+/* The gaps hide only changes to shared records that are later than this revision. */
+uint64_t damaged_state_hidden_after(const struct damaged_state *damaged);
+/* What a walk finds in an intact state: the number of keys, or the bytes of the shared names. */
+uint64_t damaged_state_total(const struct damaged_state *damaged, bool shared);
+
+enum certainty {
+    RECORD_CURRENT,
+    RECORD_WITHOUT_VALUE, /* current, but its value is lost */
+    RECORD_DOUBTFUL, /* a gap may hide a later version or a deletion; a key has no value then */
+};
+
+/* Visits the newest readable version of each key or shared record, in order. The callback returns 0
+ * or the error with which the walk ends. */
+typedef int (*damaged_visit)(void *data, struct bytes key, const struct state_record *record,
+                             enum certainty certainty);
+int damaged_state_walk(struct damaged_state *damaged, bool shared, damaged_visit visit, void *data);
