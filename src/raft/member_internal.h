@@ -427,6 +427,7 @@ bool space_is_there(const struct member *member, uint64_t id);
 bool space_holds_values(const struct member *member, const struct sender *sender);
 /* Leader: whether a majority has room for an entry of that size that makes the state grow. */
 bool space_accepts(const struct member *member, size_t size);
+const char *space_explain_refusal(const struct member *member);
 
 /* replacement.c */
 /* To be called now and then. */

@@ -67,9 +67,7 @@ void member_propose(struct member *member, struct proposal *proposal) {
              PROPOSALS_IN_FLIGHT_MAX)
         refuse(member, proposal, ERROR_BUSY, "Too many writes are in flight.");
     else if (proposal->grows && !space_accepts(member, proposal->size))
-        refuse(member, proposal, ERROR_NO_SPACE,
-               "Fewer than a majority of the voters have enough disk space; nothing happened. "
-               "Delete keys or free disk space.");
+        refuse(member, proposal, ERROR_NO_SPACE, space_explain_refusal(member));
     else
         accept_proposal(member, proposal);
 }

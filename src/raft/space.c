@@ -137,6 +137,14 @@ bool space_accepts(const struct member *member, size_t size) {
     return !member->growth_refused && member->growing + size < member->room / TIMES_WRITTEN;
 }
 
+const char *space_explain_refusal(const struct member *member) {
+    if (member->room == 0 && room_of_majority(member, true) > 0)
+        return "Too many voters cannot write although their disks have space, for example for lack "
+               "of inodes or quota; nothing happened. Their alarms name the cause.";
+    return "Fewer than a majority of the voters have enough disk space; nothing happened. "
+           "Delete keys or free disk space.";
+}
+
 /*
  * A large value that a follower has no room for it could not apply, and its log would take the
  * space that it needs to come back: for deletions, for a smaller state, for a restart. So it waits,

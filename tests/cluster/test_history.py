@@ -218,6 +218,8 @@ def test_a_lack_of_inodes_is_named_and_leaves_the_history_alone(make_node):
                 client.put(b"key", b"to be flushed")
             wait_until("it names the cause", lambda: "has no free inodes" in node.said())
             assert node.status().alarm == "no-space" and "is full" not in node.said()
+            with pytest.raises(Refused, match="although their disks have space"):
+                client.put(b"key", b"refused")
             disk.empty()
             wait_until("the alarm ends", lambda: node.status().alarm == "")
             assert client.get(b"key", revision=first) == b"first"
