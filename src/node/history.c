@@ -87,6 +87,8 @@ void history_start(struct node *node) {
     if (history->loaded.unmarked)
         timeline_add(&history->timeline, (struct timeline_mark){history->loaded.applied, now}, 0);
     wall_time_start(node, history->loaded.applied);
+    if (stored)
+        service_set_common_history(node->service, stored->common_revision, stored->agreed);
     kv_stored_history_free(&history->loaded.stored);
     set_extent(node, history->loaded.extent);
 }
@@ -182,6 +184,15 @@ static void hold(struct node *node) {
     history->held.until = now_of(node) + (int64_t)(history->plan.retention.age / STEP_FRACTION);
 }
 
+/* The first compaction is needed even if the tail keeps everything (service/history/agreement.c).
+ */
+static bool plan_needs_command(const struct node *node) {
+    const struct node_history *history = &node->history;
+
+    return history->plan.floor > history->extent.state.floor ||
+           (history->plan.held && !service_has_common_history(node->service));
+}
+
 static void plan_done(struct job *job) {
     struct node *node = container_of(job, struct node, history.plan.job);
     struct node_history *history = &node->history;
@@ -195,8 +206,7 @@ static void plan_done(struct job *job) {
         history->compactions += history->plan.extent.state.floor > history->extent.state.floor;
         merge_note_applied(node, &history->plan.backlog); /* only a flush frees the space */
         set_extent(node, history->plan.extent);
-    } else if (history->plan.floor > history->extent.state.floor &&
-               known_members_speak(node, PROTOCOL_OF_HISTORY)) {
+    } else if (plan_needs_command(node) && known_members_speak(node, PROTOCOL_OF_HISTORY)) {
         propose(node, history->plan.floor);
     }
     kv_compacted_deletes_free(&history->plan.deletes);

@@ -317,6 +317,27 @@ static void members_that_trimmed_alone_agree_before_a_transaction_reads_the_past
     assert_int_equal(floor_of(1), floor_of(3));
 }
 
+static void a_quiet_cluster_reads_the_past_in_transactions_while_a_member_is_down(void **state) {
+    uint64_t revision;
+
+    (void)state;
+    start(NODES);
+    for (unsigned i = 1; i <= NODES; i++)
+        world_node(i)->history.min_changes = 20;
+    put(10);
+    world_pass(2 * MINUTE);
+    revision = put(10);
+    for (unsigned i = 1; i <= NODES; i++) {
+        restart(i, false);
+        world_node(i)->history.min_changes = 20;
+        assert_true(world_run(world_agrees, 30000));
+    }
+    world_isolate(3, true);
+    world_pass(10000);
+    assert_int_equal(floor_of(1), 0);
+    assert_int_equal(write_and_read_at(revision), ERROR_OK);
+}
+
 static void note_code(void *data, const Raftkv__V1__Response *response) {
     *(int *)data = response->error ? (int)response->error->code : ERROR_OK;
 }
@@ -411,6 +432,8 @@ int main(void) {
         cmocka_unit_test_teardown(low_disk_space_shortens_the_history, stop),
         cmocka_unit_test_teardown(
             members_that_trimmed_alone_agree_before_a_transaction_reads_the_past, stop),
+        cmocka_unit_test_teardown(
+            a_quiet_cluster_reads_the_past_in_transactions_while_a_member_is_down, stop),
     };
 
     journal_set_level(LOG_EMERG);

@@ -23,7 +23,7 @@ struct agreement_proposal {
 
 struct history_agreement {
     bool agreed;
-    uint64_t compaction; /* the index of the first compaction applied in this run; 0: none */
+    uint64_t compaction; /* the index of the first compaction, unless agreed; 0: none */
     struct list calls;
     struct agreement_proposal *proposed; /* in flight; NULL: none */
     bool collecting;
@@ -118,6 +118,15 @@ bool history_is_common(struct call *call, uint64_t revision) {
     call->stage = &stage_agreeing;
     list_append(&agreement->calls, &call->link);
     return false;
+}
+
+void service_set_common_history(struct service *service, uint64_t revision, bool agreed) {
+    service->history_agreement->compaction = revision + 1;
+    service->history_agreement->agreed = agreed;
+}
+
+bool service_has_common_history(const struct service *service) {
+    return service->history_agreement->compaction > 0;
 }
 
 static uint64_t deadline(const struct service *service) {

@@ -16,6 +16,10 @@ bool history_is_common(struct call *call, uint64_t revision);
 
 /* For the node: the revision that Compacted errors report. */
 void service_set_compacted_revision(struct service *service, uint64_t revision);
+/* For the node, when it has loaded a state: the fields of its StoredHistory. */
+void service_set_common_history(struct service *service, uint64_t revision, bool agreed);
+/* Whether a compaction has been applied, so that all members have the revisions after it. */
+bool service_has_common_history(const struct service *service);
 
 /* ---- private to this folder ---- */
 
