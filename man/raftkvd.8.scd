@@ -195,6 +195,9 @@ _5ac83f8327164f139299c65ce3de1218_
 _bd23b93e629f48288bc69c4e26d328ef_
 	The disk is responding normally again. RAFTKV_TERM, RAFTKV_CLUSTER.
 
+_ddddc984d83d486fb1e79a21ba7f48a2_
+	The time that the leader records for revisions is ahead of this machine's clock.
+
 _8545f91c7d0f4acdb5af74442c3c4012_
 	The data directory is an outdated copy, and the node stops. RAFTKV_TERM, RAFTKV_MEMBER, RAFTKV_PEER.
 
@@ -349,6 +352,9 @@ _ccdb8c535f0447ba984e9fb7b80f026f_
 
 _5d0e7c1f8b9a4c63a2f4716e0bd83c95_
 	Clients are refused because _MaxConnections_= was reached. Logged at most once a minute. RAFTKV_CONNECTIONS, RAFTKV_PORT.
+
+_37e408f5387742a684e9e559e9099b4b_
+	Requests of a user are refused because they exceed that user's share of memory. Logged at most once a minute. RAFTKV_PORT.
 
 _94ce07c8222b45e7aeab2027a39177ac_
 	A request took at least _SlowRequestSec_=. RAFTKV_USER, RAFTKV_REQUEST, RAFTKV_PEER, RAFTKV_MILLISECONDS.

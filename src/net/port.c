@@ -23,15 +23,17 @@ static bool may_log(const struct port *port, uint64_t *logged) {
 
 static void on_overfull(struct network *network) {
     struct port *port = container_of(network, struct port, network);
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_REQUESTS_EVICTED);
     char name[USER_NAME_MAX + 1];
 
-    if (accounts_evict(&network->accounts, network->held, network->held_max, name) &&
-        may_log(port, &port->eviction_logged))
-        journal(
-            LOG_WARNING,
-            "Refusing requests from %s on port %u: they exceed their share of the %zu bytes for "
-            "requests in memory.",
-            name, port->listener.port, network->held_max);
+    if (!accounts_evict(&network->accounts, network->held, network->held_max, name) ||
+        !may_log(port, &port->eviction_logged))
+        return;
+    journal_field(&event, "RAFTKV_PORT=%u", port->listener.port);
+    journal_with(LOG_WARNING, event.fields,
+                 "Refusing requests from %s on port %u: they exceed their share of the %zu bytes "
+                 "for requests in memory.",
+                 name, port->listener.port, network->held_max);
 }
 
 void port_count_input(struct port *port, struct connection *connection,

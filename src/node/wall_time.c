@@ -40,14 +40,15 @@ void wall_time_stamp(void *data, struct proposal *proposal) {
 }
 
 static void check_agreement(struct node *node, uint64_t recorded) {
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_CLOCK_BEHIND);
     uint64_t own = node->host->wall_clock(node->host) / SECOND_MS;
     bool disagrees = recorded > own + DISAGREEMENT_SEC;
 
     if (disagrees && !node->wall_time.disagrees)
-        journal(LOG_WARNING,
-                "The time that the leader records for revisions is %" PRIu64
-                " s ahead of this machine's clock. Synchronize the clocks of all members.",
-                recorded - own);
+        journal_with(LOG_WARNING, event.fields,
+                     "The time that the leader records for revisions is %" PRIu64
+                     " s ahead of this machine's clock. Synchronize the clocks of all members.",
+                     recorded - own);
     node->wall_time.disagrees = disagrees;
 }
 
