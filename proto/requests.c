@@ -195,7 +195,7 @@ bool renewal_has_failed(const Raftkv__V1__RenewLeasesResponse *renewal, struct f
     if (renewal->n_ended == 0)
         return false;
     if (renewal->n_refused > 0)
-        failure_set(ret, ERROR_PERMISSION_DENIED,
+        failure_set(ret, ERROR_NOT_FOUND,
                     "Lease %llu belongs to another user, or has a key that you may not write.",
                     (unsigned long long)renewal->refused[0]);
     else

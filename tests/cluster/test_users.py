@@ -218,6 +218,8 @@ def test_a_lease_is_not_renewed_while_it_has_a_key_of_others(make_cluster: Any) 
         def ended() -> list[int]:
             return list(worker.call("renew_leases", leases=leases).ended)
 
+        with pytest.raises(Refused, match="NOT_FOUND.*another user"):
+            worker.call("revoke_lease", lease=admin.call("grant_lease", ttl_ms=3_600_000).lease)
         admin.put(b"work/1", b"", lease=leases[0])
         assert ended() == []
         admin.put(b"secret", b"", lease=leases[0])

@@ -36,9 +36,9 @@ static void fail_missing(struct call *call, const struct kv_result *result) {
 static void fail_foreign_lease(struct call *call) {
     struct failure failure;
 
-    failure_set(&failure, ERROR_PERMISSION_DENIED,
-                "The %s request uses a lease that belongs to another user; nothing happened.",
-                call->kind->name);
+    failure_set_reason(&failure, ERROR_NOT_FOUND, REASON(LEASE_OF_OTHER_USER),
+                       "The %s request uses another user's lease; nothing happened.",
+                       call->kind->name);
     refuse_call(call, &failure);
 }
 

@@ -29,7 +29,8 @@ static void fail_missing(struct call *call, unsigned long long lease) {
 static void fail_foreign(struct call *call, unsigned long long lease) {
     struct failure failure;
 
-    failure_set(&failure, ERROR_PERMISSION_DENIED, "Lease %llu belongs to another user.", lease);
+    failure_set_reason(&failure, ERROR_NOT_FOUND, REASON(LEASE_OF_OTHER_USER),
+                       "Lease %llu belongs to another user.", lease);
     refuse_call(call, &failure);
 }
 

@@ -1,7 +1,5 @@
 #include "api/etcd/core/errors.h"
 
-#include "proto/reason.h"
-
 #define TIMED_OUT "etcdserver: request timed out"
 
 /*
@@ -13,6 +11,7 @@ const struct etcd_status etcd_outcome_unknown = {RPC_UNKNOWN, TIMED_OUT};
 static const struct etcd_status by_reason[] = {
     [REASON(KEY_NOT_FOUND)] = {RPC_INVALID_ARGUMENT, ETCD_KEY_NOT_FOUND},
     [REASON(LEASE_NOT_FOUND)] = {RPC_NOT_FOUND, ETCD_LEASE_NOT_FOUND},
+    [REASON(LEASE_OF_OTHER_USER)] = {RPC_PERMISSION_DENIED, ETCD_PERMISSION_DENIED},
     [REASON(FUTURE_REVISION)] = {RPC_OUT_OF_RANGE,
                                  "etcdserver: mvcc: required revision is a future revision"},
     [REASON(EMPTY_KEY)] = {RPC_INVALID_ARGUMENT, ETCD_EMPTY_KEY},

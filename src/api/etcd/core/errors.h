@@ -2,6 +2,7 @@
 #pragma once
 
 #include "api/rpc/rpc.h"
+#include "proto/reason.h"
 
 #define ETCD_EMPTY_KEY "etcdserver: key is not provided"
 #define ETCD_KEY_NOT_FOUND "etcdserver: key not found"
@@ -28,6 +29,8 @@ struct etcd_status etcd_status_of(const Raftkv__V1__Error *error, const struct a
 /* For a caller who is no user. */
 struct etcd_status etcd_unauthenticated(const struct asker *asker, bool has_token);
 
+/* Another user's lease does not count as missing, because etcd's clients take that for expired. */
 static inline bool etcd_error_is(const Raftkv__V1__Response *response, enum error_code code) {
-    return response->error && (enum error_code)response->error->code == code;
+    return response->error && (enum error_code)response->error->code == code &&
+           response->error->reason != REASON(LEASE_OF_OTHER_USER);
 }
