@@ -114,7 +114,11 @@ void inventory_deinit(struct inventory *inventory) {
     free(inventory->items);
     free(inventory->state_path);
     layout_unref(inventory->layout);
-    *inventory = (struct inventory){.directory = inventory->directory};
+    inventory->items = NULL;
+    inventory->count = 0;
+    inventory->state_path = NULL;
+    inventory->layout = NULL;
+    inventory->complete = false;
 }
 
 const struct item *inventory_find(const struct inventory *inventory, const char *name) {

@@ -84,7 +84,7 @@ static void note_key_gap(void *data, const struct row_key *from, bool at_start,
     }
     survey->found = survey->damaged->has_key_gaps = true;
     survey->found_shared |= to->space == SPACE_SHARED;
-    for (uint8_t space = from->space; space <= MIN(to->space, SPACE_SHARED); space++)
+    for (int space = from->space; space <= MIN(to->space, SPACE_SHARED); space++)
         gaps_add(survey->gaps, survey->path, space == SPACE_SHARED,
                  space == from->space ? from->bytes : none, at_start,
                  space == to->space ? to->bytes : none, true);

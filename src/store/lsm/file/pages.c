@@ -265,7 +265,7 @@ static int read_records(struct pages *pages, const struct file *file, uint64_t o
     struct open_file *open = NULL;
     int r = find_or_open(pages, file, &open);
 
-    if (r != 0)
+    if (!open)
         return r;
     while (size > 0) {
         size_t start = offset % open->content_size, part = MIN(size, open->content_size - start);
