@@ -595,6 +595,9 @@ void runs_load(struct node *node);
 const struct past_run *runs_past(const struct node *node, uint64_t id);
 /* A member was met in another run, or the members have changed. */
 void runs_note(struct node *node);
+/* On the background lane. */
+bool runs_file_is_missing(const struct node *node);
+void runs_write_again(struct node *node);
 void runs_deinit(struct node *node);
 
 /* copies.c */

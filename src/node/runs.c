@@ -11,6 +11,7 @@
 
 #include "base/defect.h"
 #include "node/node_internal.h"
+#include "store/fs/files.h"
 #include "store/fs/sync.h"
 
 #define RUNS_FILE "runs"
@@ -101,6 +102,17 @@ void runs_note(struct node *node) {
     runs->writing = true;
     runs->job = (struct job){.run = run_write, .done = write_done};
     node->host->submit(node->host, LANE_BACKGROUND, &runs->job);
+}
+
+bool runs_file_is_missing(const struct node *node) {
+    return store_is_missing(node->directory.path, RUNS_FILE);
+}
+
+void runs_write_again(struct node *node) {
+    if (node->runs.writing || !node->runs.text)
+        return;
+    free(TAKE(node->runs.text));
+    runs_note(node);
 }
 
 void runs_deinit(struct node *node) {

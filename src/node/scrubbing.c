@@ -44,6 +44,8 @@ static void run_step(struct job *job) {
     scrubbing->options.log_end = log_store_durable_end(node->log);
     scrubbing->options.suspect = state_take_damaged_file(node->state);
     scrub_step(scrubbing->scrub, &scrubbing->options);
+    scrubbing->lacks_runs = scrub_get_status(scrubbing->scrub).looks != scrubbing->status.looks &&
+                            runs_file_is_missing(node);
 }
 
 static void step_done(struct job *job) {
@@ -53,6 +55,8 @@ static void step_done(struct job *job) {
 
     scrubbing->under_way = false;
     update_alarm(node);
+    if (scrubbing->lacks_runs)
+        runs_write_again(node);
     if (scrubbing->options.looks)
         scrubbing->look_at = now + LOOK_MS + scrubbing->status.files;
     cost = MAX(scrubbing->status.bytes - before, STEP_BYTES_DEFAULT);

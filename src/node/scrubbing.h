@@ -18,6 +18,7 @@ struct scrubbing {
     bool under_way;
     struct job job;
     struct scrub_options options;
+    bool lacks_runs; /* the job has found that file missing */
 };
 
 /* Raises the alarm for what earlier runs have found. Needs the service. */

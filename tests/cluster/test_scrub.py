@@ -104,6 +104,22 @@ def test_a_deleted_file_is_noticed_between_passes(make_node, pattern):
     wait_until("the alarm is raised", lambda: alarm(node) == f"{file.relative_to(node.data)} is missing")
 
 
+def test_the_findings_are_written_again_if_their_file_is_deleted(make_node):
+    node, _ = start(make_node, ["ScrubSec=0"], rounds=1, keys=3)
+    (node.data / "lock").unlink()
+    record = node.data / "scrub"
+    wait_until("the finding is saved", record.exists)
+    record.unlink()
+    wait_until("it is saved again", lambda: record.exists() and "lock" in record.read_text())
+
+
+def test_the_runs_of_the_members_are_written_again_if_their_file_is_deleted(cluster):
+    runs = cluster.nodes[0].data / "runs"
+    wait_until("the runs are saved", runs.exists)
+    runs.unlink()
+    wait_until("they are saved again", runs.exists)
+
+
 def test_a_pass_is_slow_and_continues_after_a_crash(make_node):
     node, _ = start(make_node, ["ScrubSec=0"], rounds=1, keys=6, size=1000_000)
     node.stop()

@@ -22,6 +22,12 @@ int store_each_entry(const char *path, int (*visit)(void *data, const char *name
     return r != 0 ? r : -errno;
 }
 
+bool store_is_missing(const char *directory, const char *name) {
+    _cleanup_free_ char *path = xasprintf("%s/%s", directory, name);
+
+    return access(path, F_OK) < 0 && errno == ENOENT;
+}
+
 int store_remove_file(const char *directory, const char *name) {
     _cleanup_free_ char *path = xasprintf("%s/%s", directory, name);
 

@@ -1,8 +1,11 @@
 /* files: listing and removing directories. Errors are negative errnos. */
 #pragma once
 
+#include <stdbool.h>
+
 /* Calls `visit` with each name in the directory, until it returns other than 0; returns that. */
 int store_each_entry(const char *path, int (*visit)(void *data, const char *name), void *data);
+bool store_is_missing(const char *directory, const char *name);
 /* A missing file is no error. */
 int store_remove_file(const char *directory, const char *name);
 /* Removes a directory that contains only files. */

@@ -29,7 +29,7 @@ struct scrub {
     char doubted[ITEM_NAME_SIZE]; /* the finding that is being read again */
     struct item_check doubted_check;
 
-    uint64_t bytes, saved_bytes, passes;
+    uint64_t bytes, saved_bytes, passes, looks;
 };
 
 static uint64_t now_ms(void) {
@@ -120,6 +120,9 @@ static void look(struct scrub *scrub) {
     if (stamp != 0 && stamp == scrub->stamp)
         return;
     scrub->stamp = stamp;
+    scrub->looks++;
+    if (scrub->record.finding_count > 0)
+        scrub->unsaved |= store_is_missing(scrub->directory->path, SCRUB_RECORD_NAME);
     reload(scrub);
     find_absent(scrub, &names);
     if (names.size > 0)
@@ -303,6 +306,7 @@ struct scrub_status scrub_get_status(const struct scrub *scrub) {
         .has_more = record->kind != ITEM_KINDS || first_doubtful(scrub),
         .bytes = scrub->bytes,
         .passes = scrub->passes,
+        .looks = scrub->looks,
         .finished_at = record->finished_at / 1000,
     };
 

@@ -24,6 +24,7 @@ struct scrub_status {
     bool has_more;        /* to read */
     uint64_t bytes;       /* read since scrub_open() */
     uint64_t passes;      /* finished since then */
+    uint64_t looks;       /* how often a directory was found changed */
     uint64_t finished_at; /* the end of the last pass, in seconds since 1970; 0: there was none */
 };
 

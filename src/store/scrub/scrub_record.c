@@ -6,8 +6,6 @@
 #include "base/defect.h"
 #include "store/fs/sync.h"
 
-#define RECORD_NAME "scrub"
-
 enum { STORED_FINDINGS_MAX = 32 }; /* they fit into a small file */
 
 static void read_findings(const char *text, struct scrub_record *record) {
@@ -29,7 +27,7 @@ struct scrub_record scrub_record_read(const char *directory) {
     _cleanup_free_ char *text = NULL;
     uint64_t kind, log_offset;
 
-    if (store_read_file(directory, RECORD_NAME, &text) < 0 ||
+    if (store_read_file(directory, SCRUB_RECORD_NAME, &text) < 0 ||
         store_text_get_number(text, "finished", &record.finished_at) < 0 ||
         store_text_get_number(text, "kind", &kind) < 0 || kind > ITEM_KINDS ||
         store_text_get_number(text, "number", &record.number) < 0 ||
@@ -58,7 +56,7 @@ int scrub_record_write(const char *directory, const struct scrub_record *record)
         text = xasprintf("%sdamaged-%zu=%s\nerror-%zu=%d\n", before, i, record->findings[i].name, i,
                          -record->findings[i].error);
     }
-    return store_replace_file(directory, RECORD_NAME, text);
+    return store_replace_file(directory, SCRUB_RECORD_NAME, text);
 }
 
 void scrub_record_deinit(struct scrub_record *record) {

@@ -4,6 +4,8 @@
 #include "store/scrub/inventory.h"
 
 /* A damaged file. */
+#define SCRUB_RECORD_NAME "scrub"
+
 struct finding {
     char name[ITEM_NAME_SIZE]; /* of its item */
     int error;                 /* of its check */
