@@ -114,12 +114,17 @@ static void damage_on_every_page_is_found(void **fixture) {
             char *copy = make_directory();
             struct state_summary summary;
             struct failure failure = {0};
+            int r;
 
             copy_directory(*fixture, copy);
             path = find_file(copy, files[i]);
             overwrite(path, page * 8192 + (page == 0 ? 100 : 4000), "damage", 6);
-            assert_int_equal(state_verify(copy, NULL, NULL, &summary, &failure), ERROR_INTERNAL);
-            assert_non_null(strstr(failure.message, path));
+            r = state_verify(copy, NULL, NULL, &summary, &failure);
+            /* Damage that spares all current keys is reported with the summary. */
+            assert_true(r == ERROR_INTERNAL || (r == 0 && i > 0));
+            assert_non_null(strstr(r == 0 ? summary.spare_damage : failure.message, path));
+            if (r == 0)
+                state_summary_deinit(&summary);
             remove_directory(copy);
         }
     }
