@@ -94,6 +94,8 @@ struct member_view {
     uint64_t removed_index;
 };
 void member_get_view(const struct member *member, struct member_view *ret);
+/* The same as member_view.state == MEMBER_LEADER, and cheaper. */
+bool member_is_leader(const struct member *member);
 /* MiB of its own disk that are left for writes, at most UINT16_MAX. */
 uint16_t member_capacity(const struct member *member);
 /* Raises member_view.access_revision, which a leader announces to its followers. */

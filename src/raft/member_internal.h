@@ -243,7 +243,6 @@ void member_delay_election(struct member *member, uint64_t ms);
 
 /* view.c */
 uint64_t member_now(const struct member *member);
-bool member_is_leader(const struct member *member);
 /* Whether the leader was heard from within two election timeouts. */
 bool member_leader_recent(const struct member *member);
 /* By the newest configuration, committed or not; NULL: it does not name this server. */

@@ -114,6 +114,11 @@ void member_event_at(struct journal_event *event, const struct member *member, c
     journal_field(event, "RAFTKV_PEER=%s", peer_address);
 }
 
+bool member_is_leader(const struct member *member) {
+    (void)member;
+    return world.view.state == MEMBER_LEADER;
+}
+
 void member_get_view(const struct member *member, struct member_view *ret) {
     (void)member;
     *ret = world.view;

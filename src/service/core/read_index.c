@@ -146,10 +146,8 @@ static void begin_round(struct service *service) {
 
 void read_index_wait(struct call *call) {
     struct service *service = call->service;
-    struct member_view view;
 
-    member_get_view(service->member, &view);
-    if (view.state != MEMBER_LEADER) {
+    if (!member_is_leader(service->member)) {
         read_index_ask(call);
         return;
     }
