@@ -32,7 +32,7 @@ static bool remembers(const struct machine *other, const struct identity *identi
     const struct runs *runs = &other->node->runs;
     char line[80];
 
-    snprintf(line, sizeof line, "%016" PRIx64 "=%" PRIu64 " %" PRIx64 "\n", identity->member_id,
+    snprintf(line, sizeof line, "%016" PRIx64 "=%" PRIu64 " %" PRIx64 " ", identity->member_id,
              identity->incarnation, identity->runs[0]);
     return !runs->writing && runs->text && strstr(runs->text, line);
 }
