@@ -148,7 +148,7 @@ foreach defect, how : {
   'lost-truncate': ['50'],
   'torn-tail-accepted': ['150', '--faults=tear'],
   'damage-accepted': ['30'],
-  'write-sent-twice': ['60'],
+  'write-sent-twice': ['200'],
   'cut-before-flush': ['50'],
   'manifest-before-files': ['30', '--faults=crash,crash-all'],
   'scrub-ignores-pages': ['100'],
@@ -188,10 +188,10 @@ foreach defect, how : {
   'delete-hidden-by-put': ['500'],
   'allowed-by-older-roles': ['100'],
   'old-roles-trusted': ['600'],
-  'hash-of-latest-revision': ['150'],
+  'hash-of-latest-revision': ['400'],
   'frozen-table-not-read': ['30'],
   'merge-drops-tombstones': ['30'],
-  'farewell-to-all': ['1500', '--seconds=10', '--faults=stop,break,block,heal'],
+  'farewell-to-all': ['2000', '--seconds=10', '--faults=stop,break,block,heal'],
 }
   options = []
   foreach option : how
