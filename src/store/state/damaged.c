@@ -106,8 +106,9 @@ static void survey_run(struct survey *survey, const struct sorted_run *run,
     survey->start = &run->start.key;
     for (size_t i = 0; i < run->files.count; i++) {
         struct file *file = run->files.items[i].file;
-        _cleanup_free_ char *path = survey->path = file_path(file, damaged->state->path);
+        _cleanup_free_ char *path = file_path(file, damaged->state->path);
 
+        survey->path = path;
         file = file_rescue(&damaged->raw, damaged->state->path, file, note_key_gap, survey);
         if (file)
             file_list_append(readable, file);
