@@ -62,8 +62,6 @@ struct call {
     struct quota_charge charge;
     struct tenant *tenant;   /* NULL until tenant_of_call(), unless it is a user */
     uint64_t connection;     /* its ID on the node that received the request; 0: none */
-    bool unordered;          /* as in struct flow, on that node */
-    bool has_turn;           /* the write queue is routing it */
     uint64_t work;           /* of a write; 0: it is light */
     uint64_t work_term;      /* in which that was proposed */
     struct flow *flow;       /* may be NULL; not valid once the call has ended */
@@ -71,6 +69,8 @@ struct call {
     uint64_t reserved_term;  /* ... and when they were reserved */
     uint32_t response_limit; /* as in ForwardRequest */
     bool exceeded_limit;     /* an earlier attempt exceeded its response limit */
+    bool unordered;          /* as in struct flow, on the node that received the request */
+    bool has_turn;           /* the write queue is routing it */
     const struct stage *stage;
     bool ended;
     unsigned holds;

@@ -43,6 +43,7 @@ static void applied(struct call *call, const struct kv_result *result) {
 static void written(struct proposal *proposal, const struct failure *failure, const void *result) {
     struct call *call = container_of(proposal, struct call, proposal);
 
+    check(call->service || call->ended);
     if (call->work > 0 && call->service)
         write_queue_completed(call, result);
     /* An ended call was only kept for the proposal's sake. */
