@@ -1,5 +1,6 @@
 #include "service/core/write.h"
 
+#include "base/check.h"
 #include "base/memory.h"
 #include "service/core/core.h"
 #include "service/core/protocol.h"
