@@ -149,7 +149,8 @@ groups:
           summary: 'A file of {{ $labels.instance }} is damaged or missing'
           description: >-
             The node may not start again, so take a backup before you stop it. The journal names the file.
-            Check the machine's disk, and replace the member as in guide/recovery.md.
+            Check the machine's disk, and replace the member as in guide/recovery.md. If only .history files
+            are affected, "raftkvctl compact" is enough; see reference/damage.md.
 
       - alert: RaftkvDiskTooSlow
         expr: raftkv_alarm{alarm="disk-slow"} == 1

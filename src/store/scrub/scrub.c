@@ -49,6 +49,16 @@ static char *describe(const char *name, int error) {
     return xasprintf("%s cannot be read (%s)", name, strerror(-error));
 }
 
+static const char *advice_for(const char *name) {
+    const char *suffix = strrchr(name, '.');
+
+    if (suffix && strcmp(suffix, ".history") == 0)
+        return "No current key is affected. Run raftkvctl compact with the current revision, or "
+               "wait until this history expires. Check the disk.";
+    return "Replace this member. If it is the only voter, take a backup before you stop it: it may "
+           "not start again.";
+}
+
 static void log_finding(const struct scrub *scrub, const struct finding *finding) {
     _cleanup_free_ char *path = xasprintf("%s/%s", scrub->directory->path, finding->name);
     _cleanup_free_ char *description = describe(path, finding->error);
@@ -56,10 +66,7 @@ static void log_finding(const struct scrub *scrub, const struct finding *finding
 
     journal_field(&event, "RAFTKV_PATH=%s", path);
     journal_field(&event, "RAFTKV_ALARM=file-damaged");
-    journal_with(LOG_ERR, event.fields,
-                 "%s. Replace this member. If it is the only voter, take a backup before you stop "
-                 "it: it may not start again.",
-                 description);
+    journal_with(LOG_ERR, event.fields, "%s. %s", description, advice_for(finding->name));
 }
 
 static struct finding *note(struct scrub *scrub, const char *name, int error) {
