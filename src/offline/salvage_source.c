@@ -32,7 +32,7 @@ static int convert(struct salvage_source *source, const char *directory, const c
 
 static int open_state(struct salvage_source *source, const char *directory, const char *parent,
                       struct failure *failure) {
-    int r = upgrade_is_needed(directory) ? convert(source, directory, parent, failure) : 0;
+    int r = upgrade_can_salvage(directory) ? convert(source, directory, parent, failure) : 0;
 
     if (r == 0)
         r = damaged_state_open(&source->state, source->temporary ?: directory, &source->gaps,

@@ -7,6 +7,7 @@
 #include "base/cleanup.h"
 #include "store/fs/files.h"
 #include "store/fs/sync.h"
+#include "upgrade/overlay.h"
 
 /* That of `current`. The formats 1 to 4 of the state differ only inside the trees. */
 enum { OLD_CURRENT_FORMAT = 1 };
@@ -33,6 +34,30 @@ int old_files_find(const char *directory, char **ret_environment) {
     if (format != OLD_CURRENT_FORMAT || !is_numbered(name, "state-"))
         return -EPROTO;
     *ret_environment = xasprintf("%s/%s", directory, name);
+    return 0;
+}
+
+static int note_only_state(void *data, const char *name) {
+    char **only = data;
+
+    if (!is_numbered(name, "state-"))
+        return 0;
+    if (*only)
+        return -ENOTUNIQ;
+    *only = xstrdup(name);
+    return 0;
+}
+
+int old_files_find_damaged(const char *directory, char **ret_environment) {
+    _cleanup_free_ char *name = NULL, *path = NULL;
+    int r = old_files_find(directory, ret_environment);
+
+    if (r == 0 || r == -EPROTO || store_each_entry(directory, note_only_state, &name) != 0 || !name)
+        return r;
+    path = xasprintf("%s/%s", directory, name);
+    if (store_is_missing(path, old_tree_name(OLD_KEYS)))
+        return r;
+    *ret_environment = TAKE(path);
     return 0;
 }
 

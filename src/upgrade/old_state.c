@@ -96,6 +96,8 @@ static int check_end_of_log(struct old_state *old, DB_LSN end) {
         r = store_text_get_number(text, "log-file", &file);
     if (r == 0)
         r = store_text_get_number(text, "log-offset", &offset);
+    if (r < 0 && old->salvaging)
+        return 0;
     if (r == -EBADMSG)
         return old_state_damaged(old, "flushed", "its contents are invalid");
     if (r < 0 && r != -ENOENT)
@@ -158,7 +160,7 @@ static int recover(struct old_state *old) {
 }
 
 int old_state_open(struct old_state *old, const char *directory, struct failure *failure) {
-    int r = old_files_find(directory, &old->path);
+    int r = (old->salvaging ? old_files_find_damaged : old_files_find)(directory, &old->path);
 
     old->failure = failure;
     if (r != 0)

@@ -12,6 +12,7 @@
 
 struct old_state {
     char *path, *scratch; /* of the environment, and of the temporary files */
+    bool salvaging;       /* do without `current` and `flushed` if they are damaged */
     DB_ENV *environment;
     DB *trees[OLD_TREES];
     char message[200]; /* Berkeley DB's first */

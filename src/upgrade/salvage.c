@@ -57,9 +57,16 @@ static int copy_records(struct copy *copy, const char *target) {
     return r != 0 ? r : loader_make_current(copy->loader, &done);
 }
 
+bool upgrade_can_salvage(const char *directory) {
+    _cleanup_free_ char *environment = NULL;
+
+    return old_files_find_damaged(directory, &environment) == 0;
+}
+
 int upgrade_salvage(const char *directory, const char *target, struct gaps *gaps,
                     uint64_t *ret_keys, struct failure *failure) {
-    struct copy copy = {.old.scratch = xasprintf("%s/" OLD_SCRATCH, target), .gaps = gaps};
+    struct copy copy = {
+        .old.scratch = xasprintf("%s/" OLD_SCRATCH, target), .old.salvaging = true, .gaps = gaps};
     int r = old_state_open(&copy.old, directory, failure);
 
     if (r == 0)

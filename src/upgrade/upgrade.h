@@ -24,6 +24,9 @@ int upgrade_verify(const char *directory, state_progress progress, void *data,
 int upgrade_migrate(const struct directory *directory, void (*status)(const char *text),
                     struct failure *failure);
 
+/* Like upgrade_is_needed(), but also recognizes an old state whose `current` is damaged. */
+bool upgrade_can_salvage(const char *directory);
+
 /*
  * Copies the readable keys and shared records of an old state into a new one in `target`, an empty
  * directory elsewhere, and appends the gaps. Changes nothing in `directory`. *ret_keys: how many

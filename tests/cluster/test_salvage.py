@@ -199,7 +199,7 @@ def test_a_key_whose_lease_is_lost_gets_a_short_one(node):
 
 
 @pytest.mark.parametrize("release", [OLDEST, LAST_0_1])
-@pytest.mark.parametrize("damaged", [False, True], ids=["intact", "damaged"])
+@pytest.mark.parametrize("damaged", ["nothing", "keys", "metadata"])
 def test_the_directory_of_an_earlier_release_is_salvaged(make_node, release, damaged):
     node = make_node(bootstrap=True)
     node.program = build_release(release) / "src/daemon/raftkvd"
@@ -213,11 +213,14 @@ def test_the_directory_of_an_earlier_release_is_salvaged(make_node, release, dam
     node.program = RAFTKVD
     remove_log(node)
     file = next(node.data.glob("state/*/keys"))
-    for value in (b"value 100 ", b"value 200 ") if damaged else ():
+    for value in (b"value 100 ", b"value 200 ") if damaged == "keys" else ():
         for match in re.finditer(value, file.read_bytes()):
             flip(file, match.start())
+    if damaged == "metadata":
+        flip(node.data / "state/current", 10)
+        flip(file.with_name("flushed"), 10)
     report = salvage(node, variables=WITHOUT_LEAKS)
-    if damaged:
+    if damaged == "keys":
         assert len(assert_names_the_loss(report, before, node.contents())) < 60
     else:
         assert node.contents() == before and "Missing key" not in report
