@@ -1,5 +1,6 @@
 #include "service/cluster/readiness.h"
 
+#include "proto/copy.h"
 #include "service/cluster/cluster.h"
 #include "service/core/core.h"
 
@@ -7,6 +8,7 @@ enum {
     READY_LAG_MAX = 100000, /* far more than a loaded node has in its pipeline */
     READY_STALL_MS = DUE_MS,
     LIVE_STALL_MS = 30000, /* the unit's WatchdogSec= */
+    CONFIRM_TIMEOUT_MS = 3000,
 };
 
 static const char disk_hangs[] = "a disk operation hangs";
@@ -54,8 +56,14 @@ const char *service_why_not_readable(const struct service *service) {
     struct member_view view;
 
     member_get_view(service->member, &view);
-    return why_no_requests(service, &view)
-               ?: (view.readable && service->roles.known ? NULL : catching_up);
+    if (why_no_requests(service, &view))
+        return why_no_requests(service, &view);
+    if (!view.readable || !service->roles.known)
+        return catching_up;
+    if (service_avoids_own_state(&view) && view.state != MEMBER_LEADER &&
+        (view.leader == 0 || !service->host->linked(service->host, view.leader)))
+        return "the data differs, and there is no leader to read from";
+    return NULL;
 }
 
 const char *service_why_not_serving(const struct service *service) {
@@ -85,4 +93,30 @@ const char *service_why_not_voter(const struct service *service) {
 
     member_get_view(service->member, &view);
     return view.role == MEMBER_VOTER ? NULL : "the node is not a voter";
+}
+
+bool service_leader_may_hang(const struct service *service) {
+    struct member_view view;
+
+    member_get_view(service->member, &view);
+    return view.leader != 0 && view.state != MEMBER_LEADER &&
+           service->node->member_protocol(service->node->data, view.leader) < PROTOCOL_0_3;
+}
+
+struct call *service_confirm_leader(struct service *service, const struct service_caller *caller) {
+    Raftkv__V1__VerifyLeaderRequest body = RAFTKV__V1__VERIFY_LEADER_REQUEST__INIT;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+
+    request.timeout_ms = CONFIRM_TIMEOUT_MS;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_VERIFY_LEADER;
+    request.verify_leader = &body;
+    return service_handle_for(service, message_copy(&request.base), caller);
+}
+
+const char *service_why_not_confirmed(const Raftkv__V1__Response *response) {
+    /* The first releases require a user for this, but only a leader refuses it. */
+    if (!response->error ||
+        response->error->code == RAFTKV__V1__ERROR_CODE__ERROR_CODE_UNAUTHENTICATED)
+        return NULL;
+    return "the leader does not answer";
 }

@@ -18,6 +18,14 @@ service_check service_why_not_serving;
 service_check service_why_not_ready;
 service_check service_why_not_voter;
 
+/* Whether the leader is of a release that keeps leading while its disk hangs. Its followers can
+ * find that out only with service_confirm_leader(). */
+bool service_leader_may_hang(const struct service *service);
+/* Sends verify-leader with a short timeout. Returns as service_handle_for(). */
+struct call *service_confirm_leader(struct service *service, const struct service_caller *caller);
+/* Returns NULL if that succeeded, or else a static reason. */
+const char *service_why_not_confirmed(const Raftkv__V1__Response *response);
+
 /* Returns for how many milliseconds the current job of a lane has been running; 0: it is idle. */
 typedef uint64_t (*service_job_age)(void *data, enum lane lane);
 /* Without this, the checks assume that no disk operation hangs. */

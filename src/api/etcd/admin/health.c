@@ -4,8 +4,6 @@
 #include "api/etcd/admin/admin.h"
 #include "service/cluster/readiness.h"
 
-enum { CONFIRM_TIMEOUT_MS = 3000 };
-
 #define NO_LEADER "RAFT NO LEADER"
 
 static void respond_json(struct http_stream *stream, unsigned status, const char *text) {
@@ -50,24 +48,23 @@ static void probe_aborted(void *data) {
 static void probe_answered(void *data, const Raftkv__V1__Response *response) {
     struct probe *probe = data;
 
-    if (probe->stream)
-        respond_health(probe->stream, response->error ? NO_LEADER : "");
+    if (probe->stream && response->error &&
+        response->error->code == RAFTKV__V1__ERROR_CODE__ERROR_CODE_NO_LEADER)
+        respond_health(probe->stream, NO_LEADER);
+    else if (probe->stream)
+        respond_check(probe->stream, service_why_not_confirmed(response));
     free(probe);
 }
 
 static void confirm_leader(struct etcd *etcd, struct http_stream *stream) {
     static const struct http_stream_events events = {.aborted = probe_aborted};
-    Raftkv__V1__VerifyLeaderRequest verify = RAFTKV__V1__VERIFY_LEADER_REQUEST__INIT;
     struct probe *probe = xmalloc(sizeof *probe);
     const struct service_caller caller = {
         .door = ETCD_DOOR, .reply = probe_answered, .data = probe};
 
     probe->stream = stream;
     http_stream_attach(stream, &events, probe);
-    service_handle_for(etcd->service,
-                       etcd_copy_request(NATIVE(VERIFY_LEADER, verify_leader, &verify,
-                                                .timeout_ms = CONFIRM_TIMEOUT_MS)),
-                       &caller);
+    service_confirm_leader(etcd->service, &caller);
 }
 
 static bool fails_for(const struct http_stream *stream, const Raftkv__V1__MemberStatus *status,
