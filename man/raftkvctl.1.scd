@@ -425,12 +425,16 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	members that other machines can reach without TLS; in JSON they have _"unprotected": true_.
 
 *health*
-	Exits with 0 if a majority of the voters confirms the leader, so that the cluster can serve reads and writes. Otherwise exits
-	with 15 (NoLeader) or 17 (Timeout), or with 1 if no node can be reached. Intended for scripts and load balancers. The default timeout is 5 s.
-	The JSON output has _healthy_, and either _leader_ and _term_ or _error_ and _message_.
+	Exits with 0 if a majority of the voters confirms the leader. Otherwise exits with 15 (NoLeader) or 17 (Timeout), or with 1 if
+	no node can be reached. The default timeout is 5 s. The JSON output has _healthy_, which is true exactly if the exit status
+	is 0, and either _leader_ and _term_ or _error_ and _message_.
 
-	If there is a leader, it also reports the cluster's health as *status* does, without changing the exit status. In JSON, that
-	adds _state_, _tolerated\_failures_ and _problems_. Unless the output is a terminal, problems go to standard error, and
+	Status 0 and _healthy_ do not mean that writes succeed: a majority also confirms a leader while disks are full or hang. A
+	monitor should read _state_ from the JSON output, and a load balancer should use the page _/readyz_ of each node.
+
+	_state_, _tolerated\_failures_ and _problems_ give the cluster's health as in *status*, and do not change the exit status.
+	The state is _unavailable_ also if no leader is confirmed or no node can be reached. It is _unknown_, without the other two,
+	if the verdict is refused or does not arrive in time. Unless the output is a terminal, problems go to standard error, and
 	members have only half a second to answer.
 
 	*--strict*

@@ -3,7 +3,8 @@
 import json
 
 import pytest
-from cluster import RAFTKVCTL
+from cluster import RAFTKVCTL, RAFTKVD
+from releases import LAST_0_1, LATEST, OLDEST, build_release
 from scraping import fetch, listen, metrics_of
 from terminal import Terminal
 from test_metrics import ctl, needs_preload, start_on_hanging_disk, wait_until_ready
@@ -24,6 +25,13 @@ def verdicts(node):
 
 def wait_for_verdict(node, state, tolerated):
     wait_until(f"the cluster is {state}", lambda: verdicts(node) == {(state, tolerated)}, LIMIT + 10)
+
+
+def health_of(node, *options):
+    """The exit status of the command health, the state and the tolerated failures."""
+    result = ctl(node, "-o", "json", "health", *options)
+    health = json.loads(result.stdout)
+    return result.returncode, health["state"], health.get("tolerated_failures")
 
 
 def on_terminal(node, command):
@@ -47,6 +55,68 @@ def test_all_interfaces_agree_as_members_fail(make_cluster):
 
     first.stop()
     wait_for_verdict(leader, "unavailable", 0)
+    assert health_of(leader, "--timeout=0.5") in [(15, "unavailable", 0), (17, "unavailable", 0)]
+    assert health_of(first, "--timeout=0.5") == (1, "unavailable", 0)
+
+
+def start_released(make_cluster, release):
+    cluster = make_cluster(0, PATIENT)
+    cluster.program = build_release(release) / "src/daemon/raftkvd"
+    return cluster.start(3)
+
+
+def upgrade(node):
+    """Returns the port of its probes."""
+    node.stop()
+    node.program = RAFTKVD
+    port = listen(node)
+    node.start()
+    return port
+
+
+@pytest.mark.parametrize("release", [OLDEST, LAST_0_1, LATEST])
+def test_members_of_earlier_releases_get_a_verdict(make_cluster, release):
+    cluster = start_released(make_cluster, release)
+    old, (new, third) = cluster.leader(), cluster.followers()
+    wait_until("raftkvctl judges by itself", lambda: health_of(old) == (0, "healthy", 1))
+    upgrade(new)
+    wait_for_verdict(new, "healthy", 1)
+    for node in old, new:
+        wait_until("a member can be stopped", lambda node=node: health_of(node, "--strict")[0] == 0)
+
+    third.stop()
+    wait_for_verdict(new, "degraded", 0)
+    wait_until("raftkvctl agrees", lambda: health_of(old) == (0, "degraded", 0))
+    assert health_of(old, "--strict") == (22, "degraded", 0)
+
+    new.stop()
+    assert health_of(old, "--timeout=0.5")[1] == "unavailable"
+    assert json.loads(ctl(old, "-o", "json", "status").stdout)["health"]["state"] == "unavailable"
+
+
+@needs_preload
+def test_a_follower_is_not_ready_while_the_leader_of_an_earlier_release_hangs(make_cluster):
+    cluster = start_released(make_cluster, LATEST)
+    follower, old = cluster.followers()
+    old.stop()
+    switch = start_on_hanging_disk(old)
+    etcd_port = listen(follower, "ListenEtcd")
+    port = upgrade(follower)
+    cluster.wait_until_all_have_met()
+    cluster.change("transfer_leadership", name=old.name)
+    cluster.put(old, b"key", b"value")
+    wait_until_ready(port)
+    switch.touch()
+    try:
+        with old.client() as client:
+            client.send("put", timeout_ms=LIMIT * 2000, key=b"key", value=b"waits")
+            reason = "the leader does not answer"
+            wait_until("it is not ready", lambda: fetch(port, "/readyz") == (503, f"{reason}\n"))
+            assert f"RANGE ERROR:{reason}" in fetch(etcd_port, "/health")[1]
+            assert fetch(port, "/readyz?exclude=linearizable_read") == (200, "ok\n")
+    finally:
+        switch.unlink()
+    wait_until_ready(port)
 
 
 def test_it_is_not_safe_to_stop_one_of_two_voters(make_cluster):

@@ -134,10 +134,12 @@ const struct command commands[] = {
      "A lost majority is reported on standard error, but the exit status is still 0; use health in "
      "scripts.",
      0, 0, 0, run_exchange},
-    {"health", "", "Check whether the cluster is available",
-     "Exits with 0 if a majority of the voters follows a leader, so that the cluster can serve "
-     "reads and writes. Otherwise exits with the status of the error. Intended for scripts and "
-     "load balancers. The default timeout is 5 seconds. With --strict, also fails with "
+    {"health", "", "Check whether a majority follows a leader",
+     "Exits with 0, and prints \"healthy\": true in JSON, if a majority of the voters follows a "
+     "leader. Otherwise exits with the status of the error. Status 0 does not mean that writes "
+     "succeed: disks may be full or hang. A monitor should read \"state\" from --output=json "
+     "(healthy, degraded, unavailable or unknown), and a load balancer should use /readyz. "
+     "The default timeout is 5 seconds. With --strict, also fails with "
      "Unavailable unless it is safe to stop a member: the cluster must be healthy, and tolerate "
      "the failure of a voter.",
      OPTION_BIT(OPTION_STRICT), 0, 0, run_health},

@@ -114,8 +114,7 @@ static void output_led(const struct output *output,
         json_add_boolean(object, "healthy", true);
         json_add_string(object, "leader", response->leader);
         json_add_number(object, "term", response->term);
-        if (health)
-            json_add_health(object, health);
+        json_add_health(object, health);
         json_print(output, object);
         return;
     }
@@ -139,9 +138,29 @@ static void output_unhealthy(const struct output *output, const char *error, con
     json_add_boolean(object, "healthy", false);
     json_object_object_add(object, "error", error ? json_object_new_string(error) : NULL);
     json_add_string(object, "message", message);
-    if (health)
-        json_add_health(object, health);
+    json_add_health(object, health);
     json_print(output, object);
+}
+
+/* `r` is the error of a request. Some errors, such as a wrong password, allow no verdict. */
+static int report_unanswered(struct session *session, int r, bool has_leader,
+                             const struct failure *failure) {
+    _cleanup_(health_free) Raftkv__V1__Health *health = NULL;
+
+    if (!has_leader &&
+        (r < 0 || r == ERROR_NO_LEADER || r == ERROR_TIMEOUT || r == ERROR_UNAVAILABLE)) {
+        health = xmalloc(sizeof *health);
+        raftkv__v1__health__init(health);
+        health->state = UNAVAILABLE;
+        health_add_problem(health,
+                           r < 0 ? "no node can be reached" : "no majority confirms a leader");
+    }
+    output_unhealthy(&session->output, r < 0 ? NULL : error_name(failure->code), failure->message,
+                     health);
+    if (r > 0)
+        return report_failure(session->errors, failure);
+    fprintf(session->errors, "raftkvctl: no node could be reached: %s\n", failure->message);
+    return EXIT_STATUS_LOCAL;
 }
 
 static int report_unsafe(struct session *session, const Raftkv__V1__Health *health) {
@@ -183,15 +202,8 @@ int run_health(struct session *session, const struct arguments *arguments) {
     else if (r == 0)
         health = ask_once(session, start + timeout_ms);
     progress_end();
-    if (r < 0) {
-        output_unhealthy(&session->output, NULL, failure.message, NULL);
-        fprintf(session->errors, "raftkvctl: no node could be reached: %s\n", failure.message);
-        return EXIT_STATUS_LOCAL;
-    }
-    if (r > 0) {
-        output_unhealthy(&session->output, error_name(failure.code), failure.message, NULL);
-        return report_failure(session->errors, &failure);
-    }
+    if (r != 0)
+        return report_unanswered(session, r, response && !response->error, &failure);
     if (arguments->strict && health &&
         (health->state != HEALTHY || health->tolerated_failures == 0))
         return report_unsafe(session, health);

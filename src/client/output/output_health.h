@@ -9,7 +9,8 @@
 Raftkv__V1__Health *health_of_status(const Raftkv__V1__StatusResponse *status);
 void health_free(Raftkv__V1__Health **health);
 
-/* Adds "state", "tolerated_failures" and "problems" to the object. */
+/* Adds "state", "tolerated_failures" and "problems" to the object; for NULL, only the state
+ * "unknown". */
 void json_add_health(struct json_object *object, const Raftkv__V1__Health *health);
 /* For a terminal: a line with the verdict, and one for each problem. */
 void output_health(const struct output *output, const Raftkv__V1__Health *health);
