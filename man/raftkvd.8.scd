@@ -57,7 +57,8 @@ terminal and as a service.
 
 *--verify*
 	Read the entire data directory of a stopped node, print a summary or all problems found, and exit. The exit status is 0
-	only if the directory is intact. Progress is shown on a terminal. The state of an earlier release is left as it is,
+	only if the directory is intact and the member does not have the alarm _data-differs_. Progress is shown on a terminal.
+	The state of an earlier release is left as it is,
 	whereas a start or *--recover* migrates it to the current format, which that release cannot open.
 
 *--restore*=_FILE_
@@ -69,7 +70,8 @@ terminal and as a service.
 	Make the stopped node the only member of a new cluster, keeping its data, and exit. Use this after the permanent loss
 	of a majority. Writes that only the lost members had stored are lost, and those members cannot rejoin with their old
 	data. The command asks for confirmation, and requires *--yes* if there is no terminal. It refuses a damaged
-	directory, unless the damage is confined to old versions of keys.
+	directory, unless the damage is confined to old versions of keys. It warns if the member has the alarm _data-differs_;
+	use another member then.
 
 *--salvage*=_FILE_
 	Write everything that is readable in the data directory of a stopped node to the new backup _FILE_, and exit. Use this
@@ -78,7 +80,8 @@ terminal and as a service.
 
 	Lines that start with _Missing_ name the revisions, key ranges, leases, users and roles that the backup lacks. A version
 	that may be outdated is left out, and access control stays on if roles may be lost. The exit status is 0 whenever a
-	backup was written. The state of release 0.1.0 is converted in _$TMPDIR_ or _/var/tmp_.
+	backup was written. The state of release 0.1.0 is converted in _$TMPDIR_ or _/var/tmp_. With the alarm _data-differs_,
+	a warning says that the saved data may be wrong.
 
 *--min-revision*=_N_
 	With *--restore*= or *--recover*, make all new revisions, fencing tokens and lease IDs higher than _N_ (at most 2^52).
@@ -382,7 +385,7 @@ _7d3c61e0b94f4a85a2c7e51f08d6b39a_
 	The leader has compared the data of the members. RAFTKV_INDEX.
 
 _c25e8f47a1d0436b9e6a3b70f4c9d182_
-	The data of a member differs. Logged by the leader. RAFTKV_SUBJECT, RAFTKV_INDEX.
+	The data of a member differs. RAFTKV_SUBJECT; from the leader RAFTKV_INDEX, and from the member itself RAFTKV_ALARM.
 
 ## The disk
 

@@ -69,6 +69,11 @@ static void say(void *data, bool wrong, const char *sentence) {
     fprintf(wrong ? stderr : stdout, "%s%s\n", wrong ? "raftkvd: " : "", sentence);
 }
 
+static void warn_of_differing_data(void) {
+    fflush(stdout);
+    fputs("raftkvd: warning: " DATA_DIFFERS_WARNING "\n", stderr);
+}
+
 static uint64_t random_id(void) {
     uint64_t id = 0;
 
@@ -178,6 +183,8 @@ static void say_what_recovery_does(const struct offline *offline) {
             printf("Member %s at %s will be removed and cannot rejoin with its data.\n",
                    server->name, server->peer_address);
     }
+    if (offline->differs)
+        warn_of_differing_data();
 }
 
 static bool is_confirmed(void) {
@@ -265,7 +272,9 @@ static void report_salvaged(const struct salvaged *salvaged, const char *file) {
            " to %s.\n",
            salvaged->backup.records, salvaged->backup.bytes, salvaged->backup.header.snapshot.index,
            file);
-    if (salvaged->complete)
+    if (salvaged->differs)
+        warn_of_differing_data();
+    else if (salvaged->complete)
         puts("Nothing is missing.");
     fflush(stdout);
     if (!salvaged->complete)

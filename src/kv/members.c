@@ -4,7 +4,9 @@
 
 #include "base/error.h"
 #include "base/limits.h"
+#include "kv/command.h"
 #include "kv/shared.h"
+#include "base/entry.h"
 
 static struct bytes record_name(struct buffer *memory) {
     return shared_name(SHARED_MEMBERS, 0, (struct bytes){0}, memory);
@@ -66,4 +68,18 @@ int kv_update_members(struct state *state, const Raftkv__V1__UpdateMembersComman
     raftkv__v1__stored_members__free_unpacked(old, NULL);
     r = state_put_shared(state, record_name(&memory), (struct bytes){data, size});
     return r != 0 ? r : kv_read_members(state, ret);
+}
+
+bool kv_member_differs_after(const struct log_entry *entry, uint64_t id, bool differs) {
+    ARENA_ON_STACK(arena, 1024);
+    const Raftkv__V1__Command *command =
+        entry->type == ENTRY_COMMAND ? command_decode(&arena, entry->data, entry->size) : NULL;
+    Raftkv__V1__StoredMember member = kv_member(NULL, 0, id);
+
+    if (!command || command->body_case != RAFTKV__V1__COMMAND__BODY_UPDATE_MEMBERS)
+        return differs;
+    member.differs = differs;
+    for (size_t i = 0; i < command->update_members->n_updates; i++)
+        apply_update(&member, command->update_members->updates[i]);
+    return member.differs;
 }

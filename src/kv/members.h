@@ -5,6 +5,7 @@
 
 #include "proto/unpack.h"
 
+struct log_entry;
 struct state;
 
 /* On the state lane. *ret is NULL if nothing is stored; the caller frees it. */
@@ -12,6 +13,8 @@ int kv_read_members(struct state *state, Raftkv__V1__StoredMembers **ret);
 /* Applies the command, and returns the new records. */
 int kv_update_members(struct state *state, const Raftkv__V1__UpdateMembersCommand *command,
                       Raftkv__V1__StoredMembers **ret);
+/* Returns whether the member's data differs once the entry is applied, without applying it. */
+bool kv_member_differs_after(const struct log_entry *entry, uint64_t id, bool differs);
 
 /* Returns the member's record, or an empty one. `all` may be NULL. */
 static inline Raftkv__V1__StoredMember kv_member(const Raftkv__V1__StoredMembers *all,

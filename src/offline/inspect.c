@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "offline/differs.h"
 #include "raft/configuration.h"
 #include "upgrade/upgrade.h"
 
@@ -281,6 +282,30 @@ static void check_agreement(struct inspection *inspection) {
     check_membership(inspection);
 }
 
+/* ---- the alarm data-differs ---- */
+
+/* The releases whose states need a migration do not have the alarm. */
+static void read_alarm(struct inspection *inspection) {
+    struct offline *offline = inspection->offline;
+    const struct directory *directory = &offline->directory;
+    const struct state_options options = {.directory = directory->state_path};
+    struct failure failure;
+    struct state *state;
+    int r;
+
+    if (directory->cluster_id == 0 || upgrade_is_needed(directory->state_path))
+        return;
+    r = state_open(&state, &options, &failure);
+    if (r != 0) {
+        say_failure(inspection, directory->state_path, r, &failure);
+        return;
+    }
+    offline->differs = offline_data_differs(directory, state, directory->name);
+    state_close(state);
+    if (offline->differs && (inspection->strict || inspection->wrong))
+        say(inspection, true, DATA_DIFFERS_WARNING);
+}
+
 /* ---- all of it ---- */
 
 static void inspect(struct inspection *inspection) {
@@ -291,6 +316,8 @@ static void inspect(struct inspection *inspection) {
     log_known = read_log(inspection, state_known);
     if (state_known && log_known)
         check_agreement(inspection);
+    if (state_known)
+        read_alarm(inspection);
 }
 
 static int open_inspected(struct offline *ret, const char *path, const char *name,

@@ -18,6 +18,11 @@
 #include "store/log/log.h"
 #include "store/state/state.h"
 
+#define DATA_DIFFERS_WARNING \
+    "The data of this member was found to differ from that of other members (alarm " \
+    "data-differs), so keys and values may be wrong or missing. Use another member or an " \
+    "earlier backup if you can."
+
 /* Told what was read, in one sentence, or what is wrong. */
 typedef void (*offline_say)(void *data, bool wrong, const char *sentence);
 
@@ -31,6 +36,7 @@ struct offline {
     struct state_summary state; /* zero when there is no state yet */
     struct log_verification log;
     struct configuration configuration; /* the newest one in log or state; count 0: none */
+    bool differs; /* the member has the alarm data-differs */
 };
 
 /*
@@ -38,14 +44,14 @@ struct offline {
  * (every page and record), log (every record), and whether they agree. Says all of it, and each
  * thing that is wrong. 0: sound, and *ret to be closed by offline_close(). ERROR_INTERNAL: damaged.
  * Other codes: it could not be looked at (ERROR_BUSY: in use; ERROR_NOT_FOUND: there is none ...).
- * Neither an interrupted recovery nor damage that affects no current key is wrong here. Recovers
- * the state as a start does; changes nothing else. progress may be NULL.
+ * An interrupted recovery, damage that affects no current key, and the alarm data-differs are not
+ * wrong here. Recovers the state as a start does; changes nothing else. progress may be NULL.
  */
 int offline_open(struct offline *ret, const char *path, const char *name, offline_say say,
                  offline_progress progress, void *data);
 void offline_close(struct offline *offline);
 
-/* The same, closed again; those two are wrong here. */
+/* The same, closed again; those three are wrong here. */
 int offline_verify(const char *path, const char *name, offline_say say, offline_progress progress,
                    void *data);
 
@@ -72,6 +78,7 @@ struct salvage_options {
 struct salvaged {
     struct backup_summary backup; /* free with backup_summary_deinit() */
     bool complete;                /* nothing was reported as missing */
+    bool differs; /* the member has the alarm data-differs */
 };
 
 /*

@@ -11,6 +11,7 @@
 #include "format/snapshot_write.h"
 #include "kv/backup.h"
 #include "kv/salvage.h"
+#include "offline/differs.h"
 #include "store/fs/sync.h"
 #include "store/state/snapshot.h"
 
@@ -273,8 +274,11 @@ int offline_salvage(const struct salvage_options *options, struct salvaged *ret,
         r = -errno;
     if (r == 0)
         r = backup_check(options->backup, NULL, NULL, &ret->backup, failure);
-    if (r == 0)
+    if (r == 0) {
         ret->complete = !salvage.report.has_loss;
+        ret->differs = offline_data_differs(&directory, damaged_state_get(salvage.source.state),
+                                            options->name);
+    }
     salvage_source_close(&salvage.source);
     kv_salvage_deinit(&salvage.shared);
     backup_writer_deinit(&salvage.backup);

@@ -6,6 +6,9 @@ import pytest
 from client import Refused
 from cluster import RAFTKVCTL, run
 from damage import FRAGILE, damage_unnoticed
+from documented import raftkvd
+from scraping import fetch, listen
+from secured import says
 from test_metrics import needs_preload
 from waiting import BUILD, LIMIT, PATIENT, wait_until
 from watching import Ended, Watch
@@ -140,6 +143,33 @@ def test_a_member_that_differs_neither_leads_nor_serves_its_data(make_cluster, d
         other.stop()
     last = directory / "last"
     wait_until("it can be backed up", lambda: ctl(node, "backup", "--stale", last).returncode == 0)
+
+
+def test_the_journal_the_probes_and_the_tools_say_that_a_member_differs(make_cluster, directory):
+    cluster = make_cluster(3, PATIENT)
+    node, *others = cluster.nodes
+    port = listen(node)
+    cluster.put(node, b"key", FRAGILE)
+    damage(cluster, node)
+    says(node, "This member has the alarm data-differs")
+    wait_until("another member leads", lambda: cluster.leader() is not node)
+    wait_until("it forwards reads", lambda: fetch(port, "/readyz/serializable_read")[0] == 200)
+    for other in others:
+        other.kill()
+    wait_until("it cannot", lambda: "no leader to read from" in fetch(port, "/readyz/serializable_read")[1])
+
+    warning = "was found to differ"
+    node.kill()  # the alarm is only in the log
+    assert warning in raftkvd(node, "--verify", status=1)
+    assert "is sound" in raftkvd(others[0], "--verify")
+    for each in cluster.nodes:
+        each.start()
+    wait_until("it has the alarm", lambda: alarms(node) == ["data-differs"])
+    node.stop()
+    assert warning in raftkvd(node, "--verify", status=1)
+    report = raftkvd(node, f"--salvage={directory}/salvaged")
+    assert warning in report and "Nothing is missing" not in report
+    assert warning in raftkvd(node, "--recover", "--yes")
 
 
 def test_members_that_all_differ_keep_serving_but_replace_no_backup(make_cluster, directory):

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/address.h"
+#include "base/journal.h"
 #include "kv/members.h"
 #include "proto/copy.h"
 #include "service/auth/audit.h"
@@ -150,13 +151,30 @@ static void abandon_load(struct service *service) {
         TAKE(service->cluster->records.load)->service = NULL;
 }
 
+static void update_alarm(struct service *service) {
+    bool differs = record_of(service, service->identity->member_id).differs;
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_DATA_DIFFERS);
+
+    if (differs == (service->cluster->alarms[ALARM_DATA_DIFFERS] != NULL))
+        return;
+    service_set_alarm(service, ALARM_DATA_DIFFERS,
+                      differs ? "the data differs from that of other members" : NULL);
+    if (!differs) {
+        journal(LOG_NOTICE, "The alarm data-differs has ended.");
+        return;
+    }
+    journal_field(&event, "RAFTKV_SUBJECT=%s", service->identity->name);
+    journal_field(&event, "RAFTKV_ALARM=%s", alarm_name(ALARM_DATA_DIFFERS));
+    journal_with(LOG_ERR, event.fields,
+                 "This member has the alarm data-differs: its data differs from that of other "
+                 "members. Confirm it with raftkvctl verify, and replace this member. Use another "
+                 "member for a backup or a recovery.");
+}
+
 static void take_records(struct service *service, Raftkv__V1__StoredMembers *members) {
     raftkv__v1__stored_members__free_unpacked(service->members, NULL);
     service->members = members;
-    service_set_alarm(service, ALARM_DATA_DIFFERS,
-                      record_of(service, service->identity->member_id).differs
-                          ? "the data differs from that of other members"
-                          : NULL);
+    update_alarm(service);
     member_records_check(service);
     service_notice(service);
 }
