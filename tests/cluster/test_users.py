@@ -252,5 +252,5 @@ def test_without_a_leader_a_user_gets_the_status_and_the_cause(make_cluster: Any
     assert node.name in run(*login, "status", input=TOKEN).stdout
     get = [*login, "--timeout=1", "get", "key"]
     wait_until("a get fails as NoLeader", lambda: run(*get, input=TOKEN).returncode == 15)
-    backup = [*login, "--timeout=1", "backup", "-"]
+    backup = [*login, "--timeout=2", "backup", "-"]  # longer than the shortest login, to get its error
     wait_until("a backup says why", lambda: "A login needs a leader" in run(*backup, input=TOKEN).stderr)
