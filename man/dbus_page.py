@@ -106,7 +106,7 @@ $ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.KV Grant
 $ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.KV PutWithOptions 'vva{sv}' s workers/1 s up 1 lease t $(cat lease.id)
 a{sv} 2 "revision" t 8 "created" b true
 $ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.KV RenewLeases 'ata{sv}' 1 $(cat lease.id) 0
-a{sv} 3 "ended" at 0 "ttl_ms" at 0 "revision" t 8
+a{sv} 4 "ended" at 0 "ttl_ms" at 0 "revision" t 8 "refused" at 0
 $ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.KV RevokeLease 'ta{sv}' $(cat lease.id) 0
 a{sv} 2 "revision" t 9 "deleted" t 1
 ```
