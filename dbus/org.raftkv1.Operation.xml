@@ -73,7 +73,8 @@
     <property name="State" type="s" access="read"/>
 
     <!--
-        Phase: a description of the current step; may be empty.
+        Phase: a description of the current step; may be empty. It is "outcome unknown" if
+        the operation has failed but may still take effect.
     -->
     <property name="Phase" type="s" access="read"/>
 

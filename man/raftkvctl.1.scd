@@ -542,7 +542,8 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 *operations*
 	Lists the node's membership changes, leadership transfers, snapshots and backups that are running or finished in the last
 	5 minutes, with their progress and tokens. *await* and *cancel* accept a token as shown here, the operation's D-Bus path, or
-	the decimal number at the end of that path. D-Bus paths also accept the 16 digits shown here.
+	the decimal number at the end of that path. D-Bus paths also accept the 16 digits shown here. A failed operation
+	with the phase _outcome unknown_ may still take effect; check with *members*.
 
 *await* _TOKEN_
 	Waits for an operation on the node to finish, and reports the same result or error as the command that started it. For a backup,

@@ -548,6 +548,8 @@ def test_who_waits_is_told_when_it_is_cancelled(crippled_door, with_a_silent_vot
         crippled_door.ask(asked, "cancel", token=newest_operation(asked)["token"])
         assert caller.result(LIMIT) == "Unavailable"
         assert [each.result(LIMIT) for each in awaiting] == ["Unavailable"] * len(DOORS)
+    with asked.client() as client:
+        assert client.call("operations").operations[-1].phase == "outcome unknown"
     # What was begun goes on.
     silent.resume()
     wait_until("it is done", lambda: crippled.member_roles()[answering.name] == "nonvoter")

@@ -196,6 +196,8 @@ void operation_end(struct service *service, struct operation *operation,
     operation->running = false;
     operation->ended = service->host->now(service->host);
     operation->failed = response->error;
+    if (response->error && response->error->outcome_unknown)
+        snprintf(operation->phase, sizeof operation->phase, "outcome unknown");
     operation->result_size = raftkv__v1__response__get_packed_size(response);
     operation->result = xmalloc(operation->result_size);
     raftkv__v1__response__pack(response, operation->result);
