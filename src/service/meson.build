@@ -83,6 +83,7 @@ lib_service = static_library(
     'service.c',
     'watch/watch.c',
     'watch/watch_begin.c',
+    'watch/watch_defer.c',
     'watch/watch_feed.c',
     'watch/watch_gap.c',
     'watch/watch_grace.c',

@@ -1,7 +1,9 @@
 """Locks and elections with several contenders."""
 
+from damage import FRAGILE
 from etcd_client import error_of, prefix
-from waiting import wait_until
+from test_withdrawal import damage
+from waiting import PATIENT, wait_until
 
 
 def queue_length(client, name):
@@ -35,6 +37,19 @@ def test_waiters_that_leave_do_not_release_the_lock(etcd):
     wait_until("both have left", lambda: queue_length(etcd, b"leave") == 2)
     released = etcd.call("Unlock", key=holder.key).header.revision
     assert last.receive().header.revision >= released
+
+
+def test_a_waiter_on_a_member_that_differs_gets_the_lock(make_cluster, connect):
+    cluster = make_cluster(3, PATIENT)
+    sick, healthy, _ = cluster.nodes
+    cluster.put(sick, b"key", FRAGILE)
+    damage(cluster, sick)
+    wait_until("another member leads", lambda: cluster.leader() is not sick)
+    etcd = connect(healthy)
+    holder = etcd.call("Lock", name=b"door")
+    _, waiter = contend(connect(sick), "Lock", b"door")
+    released = etcd.call("Unlock", key=holder.key).header.revision
+    assert waiter.receive().header.revision >= released
 
 
 def test_an_observer_sees_each_leader_and_value(cluster, connect, etcd, transport):

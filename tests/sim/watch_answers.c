@@ -184,6 +184,13 @@ void watch_answers_check_error(struct watched *watched, const struct machine *ma
         watch_answers_check_resume(watched, error->resume_revision);
     switch (error->code) {
     case RAFTKV__V1__ERROR_CODE__ERROR_CODE_COMPACTED:
+        if (strstr(error->message, "cannot report changes")) {
+            must(watched->request->watch->keys_only && watched->request->watch->without_puts,
+                 "%s ends watch #%" PRIu64 " as if it were a lock's", machine->name,
+                 id_of(watched));
+            watched->next = 0;
+            break;
+        }
         must(!is_retained(machine, watched->next),
              "%s has the changes from revision %" PRIu64 " on, but ends watch #%" PRIu64,
              machine->name, watched->next, id_of(watched));

@@ -68,6 +68,7 @@ static struct watch *new_watch(struct watcher *watcher, const Raftkv__V1__Reques
         watch->parts |= KV_PREVIOUS_LEASE | (wanted->keys_only ? 0 : KV_PREVIOUS_VALUE);
     watch->without_puts = wanted->without_puts;
     watch->without_deletes = wanted->without_deletes;
+    watch->of_lock = watch_is_of_lock(wanted);
     watch->bytes = bytes;
     watch->range_count = count;
     copy_ranges(watch, wanted, (uint8_t *)&watch->ranges[count]);
@@ -184,7 +185,7 @@ static int check_watch(struct watcher *watcher, const Raftkv__V1__Request *reque
     if (service->draining)
         return failure_set(failure, ERROR_UNAVAILABLE, "Member %s is stopping; use another member.",
                            service->identity->name);
-    if (service_avoids_own_state(&service->seen))
+    if (service_avoids_own_state(&service->seen) && !watch_is_of_lock(request->watch))
         return service_explain_avoided_state(service, &service->seen, failure);
     r = validate_watch(request->watch, failure);
     if (r == 0 && roles_known_for(service, &watcher->options.asker))
@@ -227,6 +228,10 @@ static void begin_watch(struct watcher *watcher, const Raftkv__V1__Request *requ
     watch->next.revision = from ? from : watches->newest + 1;
     watch->requested_at = service->host->now(service->host);
     watch->expires_at = deadline_of(service, request);
+    if (service_avoids_own_state(&service->seen)) {
+        watch_defer(watch);
+        return;
+    }
     if (!roles_known_for(service, &watcher->options.asker)) {
         watch_suspend(watch);
         return;

@@ -20,8 +20,12 @@ static void suspend_all(struct service *service) {
 
         if (roles_known_for(service, &watcher->options.asker))
             continue;
-        for (struct list *j = watcher->watches.next; j != &watcher->watches; j = j->next)
-            watch_suspend(container_of(j, struct watch, of_watcher));
+        for (struct list *j = watcher->watches.next; j != &watcher->watches; j = j->next) {
+            struct watch *watch = container_of(j, struct watch, of_watcher);
+
+            if (watch->stage != WATCH_DEFERRED)
+                watch_suspend(watch);
+        }
     }
 }
 

@@ -83,7 +83,7 @@ void watch_move_to(struct watch *watch, enum watch_stage stage) {
         [WATCH_EARLY] = &watches->early,   [WATCH_LIVE] = &watches->live,
         [WATCH_BEHIND] = &watches->behind, [WATCH_HELD] = &watch->watcher->held,
         [WATCH_ENDED] = &watches->ended,   [WATCH_SUSPENDED] = &watches->suspended,
-        [WATCH_IN_GAP] = &watches->in_gap,
+        [WATCH_IN_GAP] = &watches->in_gap, [WATCH_DEFERRED] = &watches->deferred,
     };
 
     if (stage == WATCH_EARLY) {
@@ -233,7 +233,7 @@ uint64_t watch_resume_revision(const struct watch *watch) {
                                                                         : watch->next.revision;
 }
 
-static void end_all(struct service *service, const struct failure *failure) {
+static void end_all(struct service *service, const struct failure *failure, bool defer_locks) {
     struct watches *watches = service->watches;
     struct list *next;
 
@@ -245,7 +245,10 @@ static void end_all(struct service *service, const struct failure *failure) {
             struct watch *watch = container_of(of, struct watch, of_watcher);
 
             next = of->next;
-            watch_end(watch, failure, watch_resume_revision(watch));
+            if (!defer_locks || !watch->of_lock)
+                watch_end(watch, failure, watch_resume_revision(watch));
+            else if (watch->stage != WATCH_DEFERRED)
+                watch_defer(watch);
         }
     }
 }
@@ -293,7 +296,7 @@ void watches_drain(struct service *service) {
     failure_set(&failure, ERROR_UNAVAILABLE,
                 "Member %s is stopping; resume the watch on another member.",
                 service->identity->name);
-    end_all(service, &failure);
+    end_all(service, &failure, false);
     watch_progress_answer(service);
 }
 
@@ -303,7 +306,7 @@ void watches_view_changed(struct service *service) {
     if (!service_avoids_own_state(&service->seen))
         return;
     service_explain_avoided_state(service, &service->seen, &failure);
-    end_all(service, &failure);
+    end_all(service, &failure, true);
     watch_progress_answer(service);
 }
 
@@ -365,6 +368,7 @@ void watches_init(struct service *service) {
     list_init(&watches->in_gap);
     list_init(&watches->in_grace);
     list_init(&watches->suspended);
+    list_init(&watches->deferred);
     list_init(&watches->live);
     list_init(&watches->ended);
     list_init(&watches->progress);
@@ -509,6 +513,7 @@ void watches_tick(struct service *service) {
     }
     expire_early(service, now);
     watches_expire_suspended(service);
+    watches_expire_deferred(service);
     watch_grace_tick(service);
     watch_progress_answer(service);
     sweep(watches, SWEEP_RANGES);

@@ -8,6 +8,7 @@
  * watch_history.c reads the history for those that are behind
  * watch_gap.c     lets those that are behind the history go on if they have missed nothing
  * watch_grace.c   retains the history for those that a large batch has left behind
+ * watch_defer.c   keeps locks moving while the node avoids its own state
  *
  * A watch is in one list, by its stage:
  *
@@ -17,6 +18,7 @@
  * WATCH_HELD   the same once its watcher takes more; nothing is kept for it but `next`
  * WATCH_IN_GAP `next` is before the history; it waits to learn whether it has missed anything
  * WATCH_SUSPENDED it waits until the node knows the current roles
+ * WATCH_DEFERRED it belongs to a lock, and the node cannot serve it
  * WATCH_ENDED  it has no watcher, and waits for its ranges to be removed from the index
  */
 #pragma once
@@ -34,6 +36,7 @@ enum watch_stage {
     WATCH_HELD,
     WATCH_IN_GAP,
     WATCH_SUSPENDED,
+    WATCH_DEFERRED,
     WATCH_ENDED
 };
 
@@ -64,9 +67,10 @@ struct watch {
     bool no_leader;          /* as of its last answer */
     bool more;               /* its last response left a revision incomplete */
     bool without_puts, without_deletes;
+    bool of_lock;             /* see watch_is_of_lock() */
     unsigned parts;           /* enum kv_event_part */
     uint64_t slice;           /* the last slice of the history that was read for it */
-    uint64_t suspended_until; /* WATCH_SUSPENDED: host time at which it fails */
+    uint64_t suspended_until; /* WATCH_SUSPENDED, WATCH_DEFERRED: host time at which it fails */
     struct kv_gap *gap;       /* WATCH_IN_GAP: in the job that checks it; NULL: in none yet */
 
     struct {
@@ -114,7 +118,7 @@ struct watch_answer;
 struct watches {
     struct watch_index indexes[WATCH_FILTERS];
     struct list watchers;
-    struct list early, behind, suspended, ended;
+    struct list early, behind, suspended, deferred, ended;
     uint64_t early_revision, early_expiry; /* before these, no early watch needs attention */
     struct list live;                      /* who was sent nothing for longest first */
     uint64_t newest; /* the revision up to which all was given to live watches */
@@ -150,12 +154,19 @@ struct watches {
     uint64_t pin_check_at; /* host time */
 };
 
+/* watch_defer.c */
+/* Whether the request has the form that locks use to wait until keys are deleted. */
+bool watch_is_of_lock(const Raftkv__V1__WatchRequest *request);
+void watch_defer(struct watch *watch);
+void watches_expire_deferred(struct service *service);
+
 /* watches.c */
 void watches_init(struct service *service);
 void watches_deinit(struct service *service);
 /* The node stops. */
 void watches_drain(struct service *service);
-/* Ends all watches if this node's state is wrong or stalled, so that they resume elsewhere. */
+/* Ends or defers all watches if this node's state is wrong or stalled, so that they resume
+ * elsewhere. */
 void watches_view_changed(struct service *service);
 /* Ends the watches that their users are no longer allowed. */
 void watches_check_rights(struct service *service);

@@ -108,7 +108,7 @@ static void wait_for_delete(struct entry *entry, ProtobufCBinaryData predecessor
     watch.keys = keys;
     watch.n_keys = 2;
     watch.from_revision = revision + 1;
-    watch.without_puts = true;
+    watch.keys_only = watch.without_puts = true;
     entry->watcher = etcd_start_watcher(entry->call, &watch, on_watched, always_takes, entry);
 }
 

@@ -4,6 +4,7 @@
 #include <search.h>
 
 #include "api/etcd/watch/stream.h"
+#include "base/crc32c.h"
 
 static int compare_ids(const void *a, const void *b) {
     int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
@@ -179,6 +180,35 @@ static void start_watch(struct etcd_watch *watch, const Etcd__WatchCreateRequest
                                         etcd_watch_takes, watch);
 }
 
+/* One watch that a connection has been refused again and again. */
+struct retries {
+    uint32_t checksum;    /* of its key and start revision */
+    uint64_t first, last; /* loop time */
+};
+
+/*
+ * Records a refusal. The Go client retries a refused watch forever and without telling the program,
+ * so a Mutex would keep its place in the queue and never take the lock. With another usable
+ * endpoint, the client does not keep coming back with the same watch.
+ */
+static bool has_no_other_endpoint(struct etcd_call *call, const Etcd__WatchCreateRequest *request) {
+    enum { PAUSE_MS = 2000, RETRYING_MS = 5000 };
+    uint32_t checksum =
+        crc32c((uint32_t)request->start_revision, key_of(request).data, key_of(request).len);
+    struct retries *retries = rpc_connection_data(call->rpc);
+    uint64_t now = uv_now(call->etcd->tick.loop);
+
+    if (!retries) {
+        retries = xcalloc(1, sizeof *retries);
+        rpc_set_connection_data(call->rpc, retries, free);
+    }
+    if (now - retries->last > PAUSE_MS)
+        *retries = (struct retries){.checksum = checksum, .first = now};
+    if (retries->checksum == checksum)
+        retries->last = now;
+    return retries->last - retries->first >= RETRYING_MS;
+}
+
 /* Answers at once, because clients match `created` responses to their requests by order. */
 static void create_watch(struct etcd_stream *stream, const Etcd__WatchCreateRequest *request) {
     const char *refusal = validate(stream, request);
@@ -190,10 +220,15 @@ static void create_watch(struct etcd_stream *stream, const Etcd__WatchCreateRequ
     }
     watch = new_watch(stream, request);
     start_watch(watch, request);
-    if (watch->error)
-        report_error(watch);
-    else
+    if (!watch->error) {
         etcd_watch_announce(watch);
+    } else if (service_position(stream->call->etcd->service).avoids_own_state &&
+               has_no_other_endpoint(stream->call, request)) {
+        send_canceled(stream, watch, watch->error->message);
+        free_watch(watch);
+    } else {
+        report_error(watch);
+    }
 }
 
 /* ---- the stream ---- */
