@@ -220,6 +220,12 @@ static bool node_data_differs(const struct transfer *transfer) {
     return false;
 }
 
+/* Ends at the last endpoint if the data of all others differs. */
+static void skip_differing_nodes(const struct transfer *transfer, size_t endpoints) {
+    for (size_t i = 1; i < endpoints && node_data_differs(transfer); i++)
+        transport_tcp_leave(transfer->session->transport);
+}
+
 /* Older backups are removed only once the new one is verified and durable. */
 static int rotate(struct transfer *transfer, uint64_t keep, struct failure *failure) {
     int r = target_read_back(&transfer->target, NULL, failure);
@@ -265,6 +271,8 @@ static int back_up(struct session *session, const struct arguments *arguments,
         free(transfer.target.final);
         return say_local(session, transfer.target.path, r);
     }
+    if (!arguments->bus)
+        skip_differing_nodes(&transfer, arguments->endpoints_count);
     status = arguments->stale ? 0 : catch_up(&transfer, require_leader);
     if (status == 0)
         status = receive_all(&transfer);

@@ -62,6 +62,13 @@ int transport_tcp_client(struct transport *base, struct raftkv_client **ret,
     return r;
 }
 
+void transport_tcp_leave(struct transport *base) {
+    const struct tcp_transport *t = container_of(base, struct tcp_transport, base);
+
+    if (t->client && t->client->current)
+        client_leave(t->client->current);
+}
+
 int transport_tcp_result(const struct raftkv_client *client, const struct raftkv_failure *failure,
                          struct failure *ret) {
     failure_set(ret, ERROR_INTERNAL, "%s", failure->message);

@@ -39,6 +39,8 @@ struct transport *transport_tcp_new(const char *const *endpoints, size_t count, 
 /* The libraftkv client of a TCP transport, which keeps owning it. Returns 0 or a negative errno. */
 int transport_tcp_client(struct transport *transport, struct raftkv_client **ret,
                          struct failure *failure);
+/* Makes a TCP transport send its next call to the next endpoint. */
+void transport_tcp_leave(struct transport *transport);
 /* Converts a failure that this client has just reported to the result of transport_call(). */
 int transport_tcp_result(const struct raftkv_client *client, const struct raftkv_failure *failure,
                          struct failure *ret);

@@ -15,6 +15,7 @@
 #include "base/check.h"
 #include "format/backup.h"
 #include "proto/bytes.h"
+#include "service/cluster/readiness.h"
 
 enum { BLOB_SIZE = 128 * 1024, PADDED_TO = 512 };
 
@@ -88,6 +89,19 @@ static int encode_header(struct download *download, ProtobufCBinaryData encoded,
     return 0;
 }
 
+/* Returns whether the response is an error, which has then ended the call. etcdctl repeats the call
+ * on the same node without a pause after Unavailable, so a lasting refusal needs another code. */
+static bool has_failed(struct etcd_call *call, const Raftkv__V1__Response *response) {
+    const struct service *service = call->etcd->service;
+
+    if (etcd_error_is(response, ERROR_UNAVAILABLE) &&
+        (service_why_corrupt(service) || service_position(service).avoids_own_state))
+        etcd_fail(call, RPC_FAILED_PRECONDITION, response->error->message);
+    else if (response->error)
+        etcd_fail_native(call, response->error);
+    return response->error != NULL;
+}
+
 static void read_chunk(struct etcd_call *call);
 
 static void chunk_read(struct etcd_call *call, const Raftkv__V1__Response *response) {
@@ -97,6 +111,8 @@ static void chunk_read(struct etcd_call *call, const Raftkv__V1__Response *respo
     struct failure failure;
     int r = 0;
 
+    if (has_failed(call, response))
+        return;
     download->token = backup->token;
     if (download->sequence++ == 0)
         r = encode_header(download, backup->header, &content, &failure);
@@ -125,7 +141,7 @@ static void read_chunk(struct etcd_call *call) {
         return;
     backup.token = download->token;
     backup.sequence = download->sequence;
-    etcd_submit(call, NATIVE(BACKUP, backup, &backup, .timeout_ms = BACKUP_IDLE_MS), chunk_read);
+    etcd_try(call, NATIVE(BACKUP, backup, &backup, .timeout_ms = BACKUP_IDLE_MS), chunk_read);
 }
 
 /* Only its revision matters. */
@@ -141,7 +157,8 @@ static Raftkv__V1__ListRequest cheap_read(void) {
 static void caught_up(struct etcd_call *call, const Raftkv__V1__Response *response) {
     struct download *download = call->data;
 
-    (void)response;
+    if (has_failed(call, response))
+        return;
     download->confirmed = true;
     read_chunk(call);
 }
@@ -155,7 +172,7 @@ static void revision_read(struct etcd_call *call, const Raftkv__V1__Response *re
     }
     list.stale = true;
     list.min_revision = response->list->revision;
-    etcd_submit(call, NATIVE(LIST, list, &list), caught_up);
+    etcd_try(call, NATIVE(LIST, list, &list), caught_up);
 }
 
 static void handle_snapshot(struct etcd_call *call) {
