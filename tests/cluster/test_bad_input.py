@@ -274,7 +274,7 @@ def hello(cluster, **changes):
         peer_address="127.0.0.1:1",
         client_address="127.0.0.1:2",
         protocol_min=1,
-        protocol_max=1,
+        protocol_max=100,  # a cluster refuses members that are older than its log
     )
     message = peer.Hello(identity=identity, purpose=peer.LINK_PURPOSE_MEMBER)
     for name, value in changes.items():
