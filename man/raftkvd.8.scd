@@ -133,7 +133,7 @@ _/etc/raftkv/NAME.conf_, _/etc/raftkv/NAME.conf.d/\*.conf_
 	The configuration.
 
 _/etc/raftkv/NAME/tls.crt_, _tls.key_, _ca.crt_, _ca.crl_
-	The node's certificate and key, its trusted CAs, and their optional revocation lists. They enable TLS on both ports; see
+	The node's certificate and key, its trusted CAs, and their optional revocation lists. They enable TLS on the client and peer ports; see
 	*raftkv.conf*(5).
 
 _/var/lib/raftkv/NAME_
