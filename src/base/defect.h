@@ -1,5 +1,5 @@
 /*
- * Deliberate defects: the simulator has to find each of them (docs/internals/testing.md). They
+ * Deliberate defects: the simulator has to find each of them (tests/sim/meson.build). They
  * exist in one program of the tests only; everywhere else DEFECT() is the constant false.
  */
 #pragma once

@@ -134,63 +134,116 @@ test(
   timeout: 300,
 )
 
-# The defects, and the seeds that are run at most until one is found: at least five times what the worst of six ranges
-# took (docs/internals/testing.md), because every change of the code shifts what a seed does. After the number come the faults that are
-# wanted, where all of them together take longer.
+# Each defect with the number of seeds within which it must be found, and options such as the faults that it needs. Allow five times
+# the number that it takes, because every change of the code shifts what a seed does.
 foreach defect, how : {
+  # A write counts as durable without the flush. Symptom: the log ends below the applied index.
   'acknowledge-before-flush': ['30'],
+  # Term and vote are not written. Symptom: an impossible log position between peers.
   'vote-not-synced': ['30'],
+  # The leader reads without asking a majority. Symptom: an answer older than what was answered before.
   'stale-read': ['60', '--faults=pause,block'],
+  # The leader gives another member a read index without asking a majority. Symptom: an answer older than what was answered before.
   'read-index-without-round': ['150', '--seconds=20', '--faults=split,drift'],
+  # Entries are applied up to the commit index, even if not yet durable. Symptom: the entry is not on this disk.
   'apply-above-durable': ['30'],
+  # A leader changes the membership before committing an entry of its term (L3). Symptom: a configuration too early.
   'skip-barrier': ['100'],
+  # A CHANGE among other entries (L1). Symptom: libraft takes another entry for it.
   'change-in-the-middle': ['30'],
+  # Entries that replace others are not written. Symptom: the log's own invariant, or the same leader twice.
   'lost-truncate': ['50'],
+  # The space after the end of the log is not zeroed. Symptom: a record of an earlier run follows a later one.
   'torn-tail-accepted': ['150', '--faults=tear'],
+  # Frame checksums are not verified. Symptom: a corrupt message is accepted.
   'damage-accepted': ['30'],
+  # A forwarded write is sent again when the link breaks. Symptom: it took effect twice, or after it was refused.
   'write-sent-twice': ['200'],
+  # The log is compacted before the state is flushed. Symptom: the state ends before the log.
   'cut-before-flush': ['50'],
+  # The manifest names files that are not synced. Symptom: the state does not open.
   'manifest-before-files': ['30', '--faults=crash,crash-all'],
+  # A scrub accepts a page with a wrong checksum. Symptom: no alarm names the decayed file.
   'scrub-ignores-pages': ['100'],
+  # A start ignores the findings of the last run. Symptom: the alarm is gone after a crash.
   'damage-forgotten': ['30'],
+  # The old state is removed before current names the new one. Symptom: the state does not open.
   'switch-not-atomic': ['400', '--faults=crash,lag'],
+  # A restart after installing a snapshot keeps the old log. Symptom: the log ends below the state, or contradicts it.
   'log-not-reset': ['100', '--faults=crash,lag'],
+  # A snapshot includes changes made while it is read. Symptom: the state differs at the same index.
   'view-sees-later-writes': ['300', '--faults=slow,lag'],
+  # A removed member's answers count for another one. Symptom: a commit that is not on the disks of a majority.
   'removed-counts': ['400', '--faults=slow,block,heal'],
+  # A new directory gets its member's old id, and its incarnation is not checked. Symptom: the members can't be changed any more.
   'wiped-under-old-id': ['700', '--faults=wipe,crash,block'],
+  # No entry is dropped from memory. Symptom: more bytes of applied entries than the limit.
   'cache-without-limit': ['30'],
+  # Snapshot chunks are sent without waiting for acknowledgements. Symptom: 17 chunks, and 16 is the limit.
   'window-without-limit': ['150', '--faults=lag'],
+  # A node on a copy of a member's disk links to the others, and they let it in. Symptom: a leader counts entries that the original does not have.
   'copy-takes-part': ['100', '--faults=copy'],
+  # A node with Bootstrap=yes and an empty disk ignores its former peers. Symptom: it serves after one of them has connected.
   'second-cluster-serves': ['30', '--faults=bootstrap'],
+  # A restarted member forgets the latest runs of the others. Symptom: a member takes part with the disk of an earlier run.
   'runs-forgotten': ['100', '--faults=old'],
+  # Metrics wait for the log and state lanes without a limit. Symptom: a scrape is not answered in time.
   'scrape-waits-for-disk': ['30', '--faults=slow'],
+  # A leader keeps leading with a slow or hanging disk. Symptom: writes do not resume in time.
   'hung-leader-stays': ['60', '--seconds=5'],
+  # A leader keeps leading with the alarm data-differs. Symptom: it leads with data that differs.
   'differing-leader-stays': ['60', '--seconds=5'],
+  # A slow leader hands over without comparing disks. Symptom: leadership moves although all disks are slow.
   'slow-disks-circle': ['60', '--seconds=5'],
+  # One of a transaction's puts is lost. Symptom: the state at its revision differs from the model.
   'transaction-in-part': ['30'],
+  # Later slices of a read use the latest revision. Symptom: a list differs from the model at its revision.
   'slice-reads-latest': ['100'],
+  # A held revision is not pinned. Symptom: a read of that revision fails as compacted.
   'hold-ignored': ['200'],
+  # The leader proposes expensive writes at once. Symptom: a write waits for another connection's burst.
   'writes-in-order-of-arrival': ['100'],
+  # Nested conditions see the transaction's writes. Symptom: a transaction takes the wrong branch.
   'nested-compare-after-writes': ['30'],
+  # A range includes its end key. Symptom: a delete reports the wrong number of keys.
   'range-end-included': ['30'],
+  # A write is executed again when its caller has no room. Symptom: a write that takes effect twice.
   'write-deferred-like-a-read': ['30'],
+  # A watch becomes live before it has caught up. Symptom: a missed change.
   'watch-skips-at-the-switch': ['60'],
+  # A node that loses its leader sends its watches nothing. Symptom: a watch that is not told in time.
   'watch-silent-without-leader': ['60'],
+  # A new leader treats the leases that it inherits as expired. Symptom: a lease that ended early.
   'lease-kept-by-its-old-end': ['60'],
+  # A leader renews leases without asking a majority. Symptom: a leader renews a lease after another one was elected.
   'renewal-without-round': ['150', '--faults=pause,block'],
+  # A renewal does not clear the expiry that a checkpoint saved. Symptom: a new leader would end a lease early.
   'renewal-keeps-saved-expiry': ['100'],
+  # A snapshot lacks the stored responses of sessions. Symptom: the state differs at the same index.
   'answers-not-in-snapshots': ['60', '--faults=lag'],
+  # A received state lacks its old versions. Symptom: a member has fewer versions than the model.
   'history-not-in-snapshots': ['60', '--faults=lag'],
+  # The time of a leader whose clock is behind is accepted. Symptom: a change has another time than in the model.
   'time-runs-backwards': ['100'],
+  # A watch from before the history goes on although a key was deleted. Symptom: a missed change.
   'gap-hides-deletes': ['200'],
+  # Keys of a deleted range end at the revision that removes them. Symptom: a version ends at the wrong revision.
   'range-removed-late': ['200'],
+  # A progress mark is sent while a watch is behind. Symptom: a mark ahead of the events.
   'progress-while-behind': ['60'],
+  # A watch without puts is not told of a deleted key that is put again before it is removed. Symptom: a missed change.
   'delete-hidden-by-put': ['500'],
+  # A write takes effect although the roles have changed since it was allowed. Symptom: a write that the model has refused.
   'allowed-by-older-roles': ['100'],
+  # A node answers from its own state although it knows that its roles are out of date. Symptom: an answer older than the roles that the node has heard of.
   'old-roles-trusted': ['600'],
+  # Verify hashes a later revision than it reports. Symptom: a false alarm.
   'hash-of-latest-revision': ['400'],
+  # Lists leave out the table that is being merged. Symptom: states that differ at one index.
   'frozen-table-not-read': ['30'],
+  # A merge drops tombstones that still hide older rows. Symptom: states that differ at one index.
   'merge-drops-tombstones': ['30'],
+  # A stopping node reports that it received no requests. Symptom: a write took effect twice, or after it was refused.
   'farewell-to-all': ['2000', '--seconds=10', '--faults=stop,break,block,heal'],
 }
   options = []
