@@ -58,7 +58,8 @@ def test_a_waiter_gets_the_lock_although_the_disk_of_its_member_starts_to_hang(p
 
 def test_waiters_on_a_member_that_differs_get_the_lock_or_leave_the_queue(programs, differing):
     healthy, sick = differing
-    start_in_queue(programs, healthy, b"gate/", "etcdctl", f"--endpoints={healthy.etcd_address}", "lock", "gate")
+    hold = ["etcdctl", f"--endpoints={healthy.etcd_address}", "lock", "gate"]
+    start_in_queue(programs, healthy, b"gate/", *hold)
     go_waiter = programs.start("etcdctl", "etcdctl", f"--endpoints={sick.etcd_address}", "lock", "gate")
     holder, waiter = queue_up(programs, healthy, sick)
     holder.process.terminate()
