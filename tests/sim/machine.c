@@ -578,6 +578,7 @@ void machine_turn(struct machine *machine) {
         machine_crash(machine, "it is a copy");
         return;
     }
-    rot_check(machine);
+    if (machine->number <= machine_count) /* a copy starts with the alarms of its original */
+        rot_check(machine);
     oracle_look(machine);
 }
