@@ -645,3 +645,5 @@ test(
   suite: 'unit',
   timeout: 240,
 )
+
+test('unrun', find_program('test_unrun.py'), args: [meson.project_source_root(), meson.project_build_root()], suite: 'unit')
