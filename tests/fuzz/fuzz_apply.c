@@ -85,10 +85,11 @@ static struct kv_result model_command(const uint8_t *data, size_t size, uint64_t
     return result;
 }
 
-/* Transactions have a model of their own, in tests/unit/test_kv_transactions.c. */
-static bool is_transaction(const uint8_t *data, size_t size) {
+/* Transactions, leases, sessions and roles have models of their own, in tests/unit/test_kv_*.c. */
+static bool has_other_model(const uint8_t *data, size_t size) {
     Raftkv__V1__Command *command = raftkv__v1__command__unpack(NULL, size, data);
-    bool result = command && command->body_case == RAFTKV__V1__COMMAND__BODY_TRANSACTION;
+    bool result = command && (command->body_case > RAFTKV__V1__COMMAND__BODY_DELETE ||
+                              command->session != 0 || command->access != 0);
 
     if (command)
         raftkv__v1__command__free_unpacked(command, NULL);
@@ -131,7 +132,7 @@ static void make_entry(struct input *input, uint8_t kind, struct log_entry *ret)
         break;
     default:
         raw = take_part(input, take_byte(input));
-        size = is_transaction(raw.data, raw.size) ? 0 : raw.size;
+        size = has_other_model(raw.data, raw.size) ? 0 : raw.size;
         data = xmemdup(raw.data, size);
     }
     ret->data = data;
