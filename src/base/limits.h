@@ -150,20 +150,22 @@ enum {
     JOIN_KEPT_MS = 20 * 1000,          /* after one has asked last */
     UNREACHED_MS = 30 * 1000,          /* until a node that could not be asked who it is is asked */
     UNREACHED_MAX_MS = 10 * 60 * 1000, /* again by itself; twice as long each time, up to this */
-    PROTOCOL_MIN = 1,
-    PROTOCOL_MAX = 6,
-    PROTOCOL_OF_TRANSACTIONS = 2, /* the first that knows them */
-    PROTOCOL_OF_CONFIRMATIONS = 2,
-    PROTOCOL_OF_NESTED_TRANSACTIONS = 5, /* and of chosen lease IDs and response limits */
-    PROTOCOL_OF_LEASES = 2,         /* and of sessions */
-    PROTOCOL_OF_USERS = 3,          /* and of roles */
-    PROTOCOL_OF_ACCESS_EDITS = 5,   /* and of tickets */
-    PROTOCOL_OF_MEMBER_RECORDS = 5, /* and of hashes */
-    PROTOCOL_OF_HISTORY = 5,
-    PROTOCOL_OF_LEASE_CHECKPOINTS = 4,
-    PROTOCOL_0_2 = 5, /* the newest that release 0.2.0 speaks */
-    PROTOCOL_0_3 = 6,
     FORMAT_VERSION = 1, /* of the data directory */
 };
 
 #define LEASE_TTL_MAX_MS 9000000000000ull
+
+/* The versions of the protocol between nodes, and what each one added. */
+enum {
+    PROTOCOL_V1 = 1, /* put, get, delete, list, membership, backups */
+    PROTOCOL_V2 = 2, /* conditions, transactions, range deletes, watches, leases, sessions,
+                        confirmation of leadership without a log entry */
+    PROTOCOL_V3 = 3, /* users and roles */
+    PROTOCOL_V4 = 4, /* lease checkpoints */
+    PROTOCOL_V5 = 5, /* release 0.2.0: replicated history, nested transactions, chosen lease IDs,
+                        response limits, access edits, tickets, member records, hashes */
+    PROTOCOL_V6 = 6, /* release 0.3.0: the time of revisions, summaries of compacted deletes,
+                        tickets bound to the cluster, reports of slow disks and damage */
+    PROTOCOL_MIN = PROTOCOL_V1,
+    PROTOCOL_MAX = PROTOCOL_V6,
+};

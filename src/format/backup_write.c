@@ -44,13 +44,13 @@ void backup_header_encode(const struct backup_header *header, struct buffer *buf
 
 /* The oldest format that can hold the state, so that older releases read what they understand. */
 static uint32_t format_of(uint32_t protocol) {
-    if (protocol >= PROTOCOL_OF_HISTORY)
+    if (protocol >= PROTOCOL_V5)
         return BACKUP_FORMAT_OF_CHOSEN_LEASES;
-    if (protocol >= PROTOCOL_OF_LEASE_CHECKPOINTS)
+    if (protocol >= PROTOCOL_V4)
         return BACKUP_FORMAT_OF_LEASE_CHECKPOINTS;
-    if (protocol >= PROTOCOL_OF_USERS)
+    if (protocol >= PROTOCOL_V3)
         return BACKUP_FORMAT_OF_USERS;
-    return protocol >= PROTOCOL_OF_LEASES ? BACKUP_FORMAT_OF_LEASES : BACKUP_FORMAT;
+    return protocol >= PROTOCOL_V2 ? BACKUP_FORMAT_OF_LEASES : BACKUP_FORMAT;
 }
 
 void backup_writer_begin(struct backup_writer *writer, const struct backup_header *header,

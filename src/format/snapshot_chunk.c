@@ -112,8 +112,8 @@ static int check_record(const Raftkv__V1__SnapshotChunk *message,
         item->modify_revision > message->index || item->version == 0 ||
         item->version > INT64_MAX)
         return bad(failure, "A record has an invalid revision or version.");
-    /* Since then, clients can choose the ID of a lease. */
-    if (item->lease >= item->modify_revision && message->protocol < PROTOCOL_OF_HISTORY)
+    /* Since protocol 5, clients can choose the ID of a lease. */
+    if (item->lease >= item->modify_revision && message->protocol < PROTOCOL_V5)
         return bad(failure, "A record's lease is not older than the record.");
     return 0;
 }

@@ -112,7 +112,7 @@ static bool is_plain(const Raftkv__V1__Command *command) {
 static uint32_t protocol_of_user(const Raftkv__V1__SetUserCommand *command) {
     bool has_ticket = command->password && command->password->ticket_hash.len > 0;
 
-    return has_ticket || command->only_new ? PROTOCOL_OF_ACCESS_EDITS : PROTOCOL_OF_USERS;
+    return has_ticket || command->only_new ? PROTOCOL_V5 : PROTOCOL_V3;
 }
 
 /* The version of the peers' protocol that came with a command that is not plain. */
@@ -121,23 +121,22 @@ static uint32_t protocol_of(const Raftkv__V1__Command *command) {
     case RAFTKV__V1__COMMAND__BODY_SET_ROLE:
     case RAFTKV__V1__COMMAND__BODY_REMOVE_ROLE:
     case RAFTKV__V1__COMMAND__BODY_REMOVE_USER:
-        return PROTOCOL_OF_USERS;
+        return PROTOCOL_V3;
     case RAFTKV__V1__COMMAND__BODY_TRANSACTION:
-        return command->protocol > 0 ? PROTOCOL_OF_NESTED_TRANSACTIONS : PROTOCOL_OF_TRANSACTIONS;
+        return command->protocol > 0 ? PROTOCOL_V5 : PROTOCOL_V2;
     case RAFTKV__V1__COMMAND__BODY_GRANT_LEASE:
-        return command->grant_lease->lease ? PROTOCOL_OF_NESTED_TRANSACTIONS : PROTOCOL_OF_LEASES;
+        return command->grant_lease->lease ? PROTOCOL_V5 : PROTOCOL_V2;
     case RAFTKV__V1__COMMAND__BODY_COMPACT:
-        return command->compact->deletes ? PROTOCOL_0_3 : PROTOCOL_OF_HISTORY;
+        return command->compact->deletes ? PROTOCOL_V6 : PROTOCOL_V5;
     case RAFTKV__V1__COMMAND__BODY_SET_USER:
         return protocol_of_user(command->set_user);
     case RAFTKV__V1__COMMAND__BODY_EDIT_ACCESS:
-        return PROTOCOL_OF_ACCESS_EDITS;
     case RAFTKV__V1__COMMAND__BODY_UPDATE_MEMBERS:
-        return PROTOCOL_OF_MEMBER_RECORDS;
+        return PROTOCOL_V5;
     case RAFTKV__V1__COMMAND__BODY_LEASE_CHECKPOINT:
-        return PROTOCOL_OF_LEASE_CHECKPOINTS;
+        return PROTOCOL_V4;
     default:
-        return PROTOCOL_OF_LEASES;
+        return PROTOCOL_V2;
     }
 }
 
@@ -182,7 +181,7 @@ static int apply_command(struct writer *writer, const struct log_entry *entry,
         return r < 0 ? r : 0;
     }
     writer->user = command->user;
-    writer->extended = command->protocol >= PROTOCOL_OF_NESTED_TRANSACTIONS;
+    writer->extended = command->protocol >= PROTOCOL_V5;
     writer->response_limit = command->response_limit;
     if (is_plain(command) && !command->session)
         return apply_body(writer, command, result);

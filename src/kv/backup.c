@@ -11,15 +11,15 @@ bool kv_backup_omits(struct bytes name) {
 static uint32_t protocol_of(struct bytes name) {
     switch (name.data[0]) {
     case SHARED_COUNT:
-        return PROTOCOL_OF_LEASES;
+        return PROTOCOL_V2;
     case SHARED_ACCESS:
     case SHARED_ROLE:
     case SHARED_USER:
-        return PROTOCOL_OF_USERS;
+        return PROTOCOL_V3;
     case SHARED_CLOCK:
-        return PROTOCOL_OF_LEASE_CHECKPOINTS;
+        return PROTOCOL_V4;
     default:
-        return kv_backup_omits(name) ? 0 : PROTOCOL_0_2;
+        return kv_backup_omits(name) ? 0 : PROTOCOL_V5;
     }
 }
 
@@ -29,7 +29,7 @@ static bool raise_protocol(void *data, struct bytes name, struct bytes content) 
     (void)content;
     if (*protocol < protocol_of(name))
         *protocol = protocol_of(name);
-    return *protocol < PROTOCOL_0_2;
+    return *protocol < PROTOCOL_V5;
 }
 
 int kv_open_backup(struct snapshot **ret, struct state *state) {

@@ -41,7 +41,7 @@ static void record_rest(const struct writer *writer, Raftkv__V1__StoredDelete *s
     };
 
     stored->whole_range = true;
-    state_set_protocol(writer->state, PROTOCOL_OF_HISTORY);
+    state_set_protocol(writer->state, PROTOCOL_V5);
     recorder_add(writer->recorder, &change, (struct bytes){0}, NULL);
 }
 

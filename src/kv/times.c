@@ -87,7 +87,7 @@ int kv_advance_time(struct state *state, uint64_t revision, uint64_t time, uint6
     stored.current = (struct kv_moment){revision, time};
     if (reset)
         stored.reset = stored.current;
-    state_set_protocol(state, PROTOCOL_0_3);
+    state_set_protocol(state, PROTOCOL_V6);
     *ret = time;
     return write_time(state, &stored);
 }

@@ -40,7 +40,7 @@ static void try_another_connection(struct connection *connection, const struct f
 static void conclude_without_leader(struct connection *connection, const struct failure *failure) {
     struct raftkv_pending *call, *next;
 
-    conclude(connection, PROTOCOL_OF_USERS);
+    conclude(connection, PROTOCOL_V3);
     connection->protocol = PROTOCOL_MIN;
     if (connection->client->current != connection)
         return;
@@ -61,7 +61,7 @@ static void take_trial(void *data, Raftkv__V1__Response **response, const struct
         conclude(data, PROTOCOL_MIN);
     else if (!failure || failure->code == ERROR_UNAUTHENTICATED ||
              failure->code == ERROR_PERMISSION_DENIED)
-        conclude(data, PROTOCOL_OF_USERS);
+        conclude(data, PROTOCOL_V3);
     else
         conclude_without_leader(data, failure);
 }

@@ -140,7 +140,8 @@ static void propose(struct node *node, uint64_t floor) {
     ages.n_revisions = ages.n_milliseconds = count;
     command.revision = floor + 1;
     command.ages = &ages;
-    command.deletes = known_members_speak(node, PROTOCOL_0_3) ? history->plan.deletes : NULL;
+    command.deletes =
+        service_members_speak(node->service, PROTOCOL_V6) ? history->plan.deletes : NULL;
     history->proposing = true;
     history->proposal = (struct proposal){.type = ENTRY_COMMAND, .done = proposal_done};
     kv_encode_compact(&command, &history->proposal.data, &history->proposal.size);
@@ -206,7 +207,7 @@ static void plan_done(struct job *job) {
         history->compactions += history->plan.extent.state.floor > history->extent.state.floor;
         merge_note_applied(node, &history->plan.backlog); /* only a flush frees the space */
         set_extent(node, history->plan.extent);
-    } else if (plan_needs_command(node) && known_members_speak(node, PROTOCOL_OF_HISTORY)) {
+    } else if (plan_needs_command(node) && service_members_speak(node->service, PROTOCOL_V5)) {
         propose(node, history->plan.floor);
     }
     kv_compacted_deletes_free(&history->plan.deletes);
@@ -229,7 +230,7 @@ static uint64_t affordable_bytes(struct member_room room) {
 /* Returns false if it is not for this node to compact. */
 static bool find_retention(struct node *node, struct retention *ret) {
     const struct node_history *history = &node->history;
-    bool can_compact = known_members_speak(node, PROTOCOL_OF_HISTORY);
+    bool can_compact = service_members_speak(node->service, PROTOCOL_V5);
     struct member_room room = member_room(node->member);
     struct member_view view;
 
@@ -250,8 +251,8 @@ static bool find_retention(struct node *node, struct retention *ret) {
         return true;
     /* Once the state needs that protocol, every leader compacts.
      * A node that is replaying the log may yet meet a command that reads what it would trim. */
-    if (kv_protocol(node->state) >= PROTOCOL_OF_HISTORY || !view.readable ||
-        view.role == MEMBER_NONE || view.installing)
+    if (kv_protocol(node->state) >= PROTOCOL_V5 || !view.readable || view.role == MEMBER_NONE ||
+        view.installing)
         return false;
     ret->local = true;
     /* Leave it to the leader, unless that has not met every member and so does not act. */
@@ -293,7 +294,8 @@ static void start_plan(struct node *node, const struct retention *retention, boo
     history->plan.time = inherits ? wall_time_ended_by(&node->wall_time, expired_at) : 0;
     history->plan.inherited = node->wall_time.inherited;
     history->plan.bytes = retention->bytes - (too_large ? retention->bytes / STEP_FRACTION : 0);
-    history->plan.summarizes = !retention->local && known_members_speak(node, PROTOCOL_0_3);
+    history->plan.summarizes =
+        !retention->local && service_members_speak(node->service, PROTOCOL_V6);
     node->host->submit(node->host, LANE_STATE, &history->plan.job);
 }
 

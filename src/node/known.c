@@ -69,7 +69,7 @@ static uint32_t least_protocol_of(const struct node *node, uint64_t id) {
 
     if (known)
         return known->protocol;
-    return past && past->protocol >= PROTOCOL_0_2 ? PROTOCOL_0_2 : 0;
+    return past && past->protocol >= PROTOCOL_V5 ? PROTOCOL_V5 : 0;
 }
 
 static uint32_t find_common_protocol(const struct node *node) {
@@ -93,8 +93,4 @@ uint32_t known_common_protocol(void *data) {
         node->common_protocol_of = version;
     }
     return node->common_protocol;
-}
-
-bool known_members_speak(struct node *node, uint32_t protocol) {
-    return kv_protocol(node->state) >= protocol || known_common_protocol(node) >= protocol;
 }

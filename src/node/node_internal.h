@@ -627,8 +627,6 @@ uint64_t known_cluster_of(const struct node *node, uint64_t member_id);
 /* The newest version of the peers' protocol that all members speak, as they said when they were
  * met; 0: not all were. */
 uint32_t known_common_protocol(void *data);
-/* Whether a command of this version may be written to the log. */
-bool known_members_speak(struct node *node, uint32_t protocol);
 uint32_t known_member_protocol(void *data, uint64_t member_id);
 
 /* doors.c */

@@ -40,7 +40,7 @@ static bool replaces(const struct node *node, const struct identity *from,
     /* A node that is being added starts with the first entry of its cluster, too. */
     if (members.count != 1 || members.servers[0].id != node->identity.member_id)
         return false;
-    if (from->protocol < PROTOCOL_0_3)
+    if (from->protocol < PROTOCOL_V6)
         return is_new;
     return strcmp(expected->name, node->identity.name) == 0 &&
            (is_new || strcmp(expected->address, members.servers[0].peer_address) == 0);

@@ -337,7 +337,7 @@ void streams_want(void *data, uint64_t id) {
         .phase = STREAM_OPENING,
         .number = number,
         .to = id,
-        .with_history = known_member_protocol(node, id) >= PROTOCOL_OF_HISTORY,
+        .with_history = known_member_protocol(node, id) >= PROTOCOL_V5,
         .progress = progress_begin(node, 0), /* the total is known when it is open */
         .last_heard = now,
         .resend_after = RESEND_MS,

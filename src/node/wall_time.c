@@ -32,7 +32,7 @@ void wall_time_stamp(void *data, struct proposal *proposal) {
     member_get_view(node->member, &view);
     if ((time == wall->stamped_time && view.term == wall->stamped_term) ||
         proposal->size + KV_TIME_SIZE_MAX > ENTRY_SIZE_MAX ||
-        !known_members_speak(node, PROTOCOL_0_3))
+        !service_members_speak(node->service, PROTOCOL_V6))
         return;
     kv_encode_time(time, &proposal->data, &proposal->size);
     wall->stamped_term = view.term;

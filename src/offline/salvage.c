@@ -78,8 +78,8 @@ static void begin_backup(struct salvage *salvage, uint64_t cluster_id) {
         .stale = true,
     };
 
-    if (salvage->lacks_shared && header.snapshot.protocol < PROTOCOL_0_2)
-        header.snapshot.protocol = PROTOCOL_0_2; /* for the records that take their place */
+    if (salvage->lacks_shared && header.snapshot.protocol < PROTOCOL_V5)
+        header.snapshot.protocol = PROTOCOL_V5; /* for the records that take their place */
     snprintf(header.version, sizeof header.version, "%s", raftkv_version);
     state_applied(state, &header.snapshot.index, &header.snapshot.term);
     backup_writer_begin(&salvage->backup, &header, &salvage->output);
@@ -135,7 +135,7 @@ static bool may_lack_access(const struct salvage *salvage, uint64_t lost_bytes) 
     const struct gaps *gaps = &salvage->source.gaps;
 
     if (salvage->source.has_all_access ||
-        state_protocol(damaged_state_get(salvage->source.state)) < PROTOCOL_OF_USERS ||
+        state_protocol(damaged_state_get(salvage->source.state)) < PROTOCOL_V3 ||
         (!salvage->has_access &&
          (lost_bytes < ACCESS_NAMES_MIN || !gaps_touch_shared(gaps, SHARED_ACCESS))))
         return false;

@@ -1,7 +1,6 @@
 #include "service/position.h"
 
 #include "service/core/core.h"
-#include "service/core/protocol.h"
 
 struct service_position service_position(const struct service *service) {
     struct member_view view;
@@ -17,8 +16,4 @@ struct service_position service_position(const struct service *service) {
         .readable = view.readable,
         .avoids_own_state = service_avoids_own_state(&view),
     };
-}
-
-bool service_members_speak(const struct service *service, uint32_t protocol) {
-    return members_all_speak(service, protocol);
 }

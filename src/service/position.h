@@ -14,5 +14,3 @@ struct service_position {
 };
 
 struct service_position service_position(const struct service *service);
-/* Whether every member is known to understand this version of the protocol. */
-bool service_members_speak(const struct service *service, uint32_t protocol);

@@ -98,6 +98,11 @@ void service_hold_revision(struct service *service, struct revision_hold *hold, 
  * semantics: strings are owned by the message. */
 Raftkv__V1__MemberStatus *service_local_status(struct service *service);
 
+/* Whether a command of this protocol version may be written to the log: the state already needs
+ * that version, or every member is known to speak it. A member that is down counts with the version
+ * that it is known to have; one of unknown version makes the result false. */
+bool service_members_speak(const struct service *service, uint32_t protocol);
+
 /* Whether the node is in no cluster, and neither asks to join one nor is being added. */
 bool service_is_outside(struct service *service);
 /* Says so, and the ways into one, in a sentence or two. */

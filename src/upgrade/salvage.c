@@ -42,7 +42,7 @@ static int copy_records(struct copy *copy, const char *target) {
 
     if (!has_summary) {
         *summary = (struct loader_summary){
-            .applied_index = UINT64_MAX, .applied_term = 1, .protocol = PROTOCOL_0_2};
+            .applied_index = UINT64_MAX, .applied_term = 1, .protocol = PROTOCOL_V5};
         copy->old.keys = UINT64_MAX;
     }
     store_skip_library_syncs(true); /* it syncs its temporary log for each damaged page it meets */

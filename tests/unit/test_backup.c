@@ -258,7 +258,7 @@ static void the_first_release_is_read_and_written_unchanged(void **fixture) {
     backup_summary_deinit(&summary);
     /* With more than that release knows, it refuses the file. */
     assert_int_equal(state_begin(state), 0);
-    state_set_protocol(state, PROTOCOL_OF_LEASES);
+    state_set_protocol(state, PROTOCOL_V2);
     assert_int_equal(state_commit(state, 100, 1), 0);
     file = make_backup(state, 1, SNAPSHOT_CHUNK_BYTES);
     assert_int_equal(file.data[8], BACKUP_FORMAT_OF_LEASES);

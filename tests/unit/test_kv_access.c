@@ -173,9 +173,9 @@ static void the_first_user_keeps_older_members_out(void **data) {
 
     kv_encode_put((const uint8_t *)"key", 3, NULL, 0, &put, &size);
     assert_int_equal(apply_data(fixture, put, size), ERROR_OK);
-    assert_true(kv_protocol(fixture->state) < PROTOCOL_OF_USERS);
+    assert_true(kv_protocol(fixture->state) < PROTOCOL_V3);
     assert_int_equal(set_user(fixture, "alice", 7, NULL, NULL), ERROR_OK);
-    assert_int_equal(kv_protocol(fixture->state), PROTOCOL_OF_USERS);
+    assert_int_equal(kv_protocol(fixture->state), PROTOCOL_V3);
 }
 
 static void an_account_belongs_to_one_user(void **data) {

@@ -150,7 +150,7 @@ static void a_lease_takes_its_keys_with_it(void **data) {
     assert_int_equal(result.code, ERROR_NOT_FOUND);
     assert_int_equal(result.ended_lease, 0);
     assert_int_equal(result.deleted, 0);
-    assert_int_equal(kv_protocol(fixture->state), PROTOCOL_OF_LEASES);
+    assert_int_equal(kv_protocol(fixture->state), PROTOCOL_V2);
 }
 
 static void a_lease_has_so_many_keys_and_not_one_more(void **data) {
@@ -362,7 +362,7 @@ static void a_checkpoint_saves_the_clock_and_expiries_in_order(void **data) {
     state_close(fixture->state);
     fixture->state = open_state(fixture->directory, 0);
 
-    assert_int_equal(kv_protocol(fixture->state), PROTOCOL_OF_LEASE_CHECKPOINTS);
+    assert_int_equal(kv_protocol(fixture->state), PROTOCOL_V4);
     assert_int_equal(kv_read_lease_clock(fixture->state, &clock), 0);
     assert_int_equal(clock, 500);
     assert_int_equal(kv_read_leases(fixture->state, 0, 3, leases, &count), 0);

@@ -291,7 +291,7 @@ static void members_that_trimmed_alone_agree_before_a_transaction_reads_the_past
     (void)state;
     start(NODES);
     for (unsigned i = 1; i <= NODES; i++)
-        set_protocol_of_peers(i, PROTOCOL_OF_HISTORY - 1);
+        set_protocol_of_peers(i, PROTOCOL_V4);
     first = put(2000);
     put(10);
     recent = put(10);

@@ -179,7 +179,7 @@ static void a_get_reads_once_its_barrier_is_applied(void **state) {
     struct caller caller = {0};
 
     (void)state;
-    world.common_protocol = PROTOCOL_OF_CONFIRMATIONS - 1;
+    world.common_protocol = PROTOCOL_V1;
     become_leader();
     ask(&caller, get_request("key", false));
     assert_int_equal(world.proposed_count, 1);
@@ -258,7 +258,7 @@ static void reads_whose_barrier_lost_its_leader_go_to_the_next_one(void **state)
     struct caller callers[3] = {0};
 
     (void)state;
-    world.common_protocol = PROTOCOL_OF_CONFIRMATIONS - 1;
+    world.common_protocol = PROTOCOL_V1;
     become_leader();
     for (size_t i = 0; i < 3; i++)
         ask(&callers[i], get_request("key", false));
@@ -444,7 +444,7 @@ static void while_older_members_are_there_a_continuation_replaces_from(void **st
     Raftkv__V1__Request *request = list_request("k");
 
     (void)state;
-    world.common_protocol = PROTOCOL_OF_TRANSACTIONS - 1;
+    world.common_protocol = PROTOCOL_V1;
     request->list->stale = true;
     request->list->from = (ProtobufCBinaryData){2, xmemdup("k0", 2)};
     request->list->continuation = (ProtobufCBinaryData){3, xmemdup("k22", 3)};

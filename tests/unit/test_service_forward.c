@@ -519,7 +519,7 @@ static void many_questions_each_get_their_own_answer(void **state) {
 static int setup(void **state) {
     int result = world_setup(state);
 
-    world.common_protocol = PROTOCOL_OF_CONFIRMATIONS - 1;
+    world.common_protocol = PROTOCOL_V1;
     return result;
 }
 

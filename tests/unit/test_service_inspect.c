@@ -81,7 +81,7 @@ static void old_members_are_not_asked(void **state) {
     struct caller caller = {0};
 
     (void)state;
-    world.leader_protocol = PROTOCOL_OF_MEMBER_RECORDS - 1;
+    world.leader_protocol = PROTOCOL_V4;
     become_leader();
     start_verify(&caller);
     assert_int_equal(world.sent_count, 0);

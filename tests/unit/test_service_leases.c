@@ -344,7 +344,7 @@ static void leases_need_members_that_know_them(void **state) {
                                        leases_request(0, 0)};
 
     (void)state;
-    world.common_protocol = PROTOCOL_OF_LEASES - 1;
+    world.common_protocol = PROTOCOL_V1;
     become_leader();
     for (size_t i = 0; i < 4; i++) {
         struct caller caller = {0};
@@ -424,7 +424,7 @@ static void assert_ends_after(uint64_t ms) {
 
 /* Lease 1 has just been granted. */
 static void lead_with_checkpoints(void) {
-    world.common_protocol = PROTOCOL_OF_LEASE_CHECKPOINTS;
+    world.common_protocol = PROTOCOL_V4;
     become_leader();
     world.lease_count = 1;
     apply(&(struct kv_result){.revision = 1, .granted_ttl_ms = LEASE_TTL});
@@ -581,7 +581,7 @@ static void nothing_is_saved_on_full_disks(void **state) {
 static int setup(void **state) {
     int r = world_setup(state);
 
-    world.common_protocol = PROTOCOL_OF_LEASE_CHECKPOINTS - 1;
+    world.common_protocol = PROTOCOL_V3;
     return r;
 }
 

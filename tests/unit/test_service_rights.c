@@ -488,7 +488,7 @@ static void users_need_members_that_all_know_them(void **state) {
     struct caller caller = {0};
 
     (void)state;
-    world.common_protocol = PROTOCOL_OF_USERS - 1;
+    world.common_protocol = PROTOCOL_V2;
     become_leader();
     ask_as(&caller, &nobody, make_request("set_user user.name=u"));
     assert_error(&caller, ERROR_UNAVAILABLE);
@@ -541,7 +541,7 @@ static void the_leader_checks_a_ticket_whose_password_a_follower_lacks(void **st
 
 static void the_leader_checks_an_unbound_ticket_too(void **state) {
     (void)state;
-    check_forwarded_tickets(PROTOCOL_OF_ACCESS_EDITS);
+    check_forwarded_tickets(PROTOCOL_V5);
     assert_int_equal(question(0)->asker->ticket_issued, 0);
 }
 
@@ -563,7 +563,7 @@ static void a_ticket_is_bound_to_its_cluster_and_time(void **state) {
     password->hash = bytes_field_of(xstrdup("hash"));
     password->ticket_hash = ticket_hash_new(&secret);
     kv_find_user(world.access, "writer")->stored->password = password;
-    world.leader_protocol = PROTOCOL_OF_ACCESS_EDITS;
+    world.leader_protocol = PROTOCOL_V5;
     ticket_issue(world.service, "writer", &secret, unbound);
     world.leader_protocol = 0; /* no member has been met */
     world.now += 5000;
@@ -590,7 +590,7 @@ static void a_ticket_is_bound_to_its_cluster_and_time(void **state) {
     assert_false(is_valid(bound));
     world.now -= 2000;
     assert_false(is_valid(bound) || is_valid(unbound));
-    world.leader_protocol = PROTOCOL_OF_ACCESS_EDITS;
+    world.leader_protocol = PROTOCOL_V5;
     assert_true(is_valid(unbound));
 }
 

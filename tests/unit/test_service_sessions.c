@@ -131,7 +131,7 @@ static void sessions_need_members_that_know_them(void **state) {
     struct caller caller = {0};
 
     (void)state;
-    world.common_protocol = PROTOCOL_OF_LEASES - 1;
+    world.common_protocol = PROTOCOL_V1;
     become_leader();
     ask(&caller, write_of_session(3));
     assert_error(&caller, ERROR_UNAVAILABLE);

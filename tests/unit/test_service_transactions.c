@@ -183,12 +183,12 @@ static void conditions_wait_until_all_members_know_them(void **state) {
 
     (void)state;
     become_leader();
-    world.common_protocol = PROTOCOL_OF_TRANSACTIONS - 1;
+    world.common_protocol = PROTOCOL_V1;
     ask(&caller, put_if_absent("key"));
     assert_int_equal(world.proposed_count, 0);
     assert_error(&caller, ERROR_UNAVAILABLE);
     caller_clear(&caller);
-    world.applied_protocol = PROTOCOL_OF_TRANSACTIONS;
+    world.applied_protocol = PROTOCOL_V2;
     ask(&caller, put_if_absent("key"));
     assert_int_equal(world.proposed_count, 1);
     fail_proposal(ERROR_TIMEOUT, true);

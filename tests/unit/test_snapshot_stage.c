@@ -160,13 +160,13 @@ static void a_switch_brings_what_a_member_must_understand(void **fixture) {
     struct stage *stage;
 
     assert_int_equal(state_begin(pair->sender), 0);
-    state_set_protocol(pair->sender, PROTOCOL_OF_LEASES);
+    state_set_protocol(pair->sender, PROTOCOL_V2);
     assert_int_equal(state_commit(pair->sender, 400, 4), 0);
     stage = make_stage(pair, pair->to);
     assert_int_equal(stage_finish(stage, NULL), 0);
     switch_to(state, stage);
     stage_discard(stage);
-    assert_int_equal(state_protocol(state), PROTOCOL_OF_LEASES);
+    assert_int_equal(state_protocol(state), PROTOCOL_V2);
     assert_int_equal(state_get_stats(pair->sender, &sent), 0);
     assert_int_equal(state_get_stats(state, &received), 0);
     assert_int_equal(received.keys, sent.keys);

@@ -54,7 +54,7 @@ static int begin(struct copy *copy, const struct keyspace *keyspace) {
         .snapshot.index = keyspace->revision,
         .snapshot.term = keyspace->term, /* Patroni refuses a term that falls */
         .snapshot.records_estimate = keyspace->count,
-        .snapshot.protocol = PROTOCOL_OF_HISTORY,
+        .snapshot.protocol = PROTOCOL_V5,
         .taken = MIN((uint64_t)time(NULL), BACKUP_TAKEN_MAX),
     };
 

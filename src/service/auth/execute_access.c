@@ -73,7 +73,7 @@ static void propose_user(struct call *call) {
     set.user = &user;
     set.password = call->new_password;
     /* The member that hashed the password may not have known of an older one. */
-    if (set.password && !members_all_speak(call->service, PROTOCOL_OF_ACCESS_EDITS))
+    if (set.password && !service_members_speak(call->service, PROTOCOL_V5))
         set.password->ticket_hash.len = 0;
     set.only_new = call->request->set_user->only_new;
     set.only_password = call->request->set_user->only_password;
@@ -102,7 +102,7 @@ static void execute_change_of_access(struct call *call) {
     Raftkv__V1__RemoveRoleCommand remove_role;
     Raftkv__V1__RemoveUserCommand remove_user;
 
-    if (!members_speak(call, PROTOCOL_OF_USERS, "users and roles"))
+    if (!call_require_protocol(call, PROTOCOL_V3, "users and roles"))
         return;
     switch (request->body_case) {
     case RAFTKV__V1__REQUEST__BODY_SET_ROLE:
@@ -135,7 +135,7 @@ static void execute_change_of_access(struct call *call) {
 static void execute_edit(struct call *call) {
     Raftkv__V1__Command command = RAFTKV__V1__COMMAND__INIT;
 
-    if (!members_speak(call, PROTOCOL_OF_ACCESS_EDITS, "edits of users and roles"))
+    if (!call_require_protocol(call, PROTOCOL_V5, "edits of users and roles"))
         return;
     if (call->request->edit_access->edit == EDIT(ENABLE) && !may_be_first_role(call)) {
         fail_for_administrator(call);

@@ -10,7 +10,6 @@
 #include "service/auth/auth.h"
 #include "service/auth/ticket.h"
 #include "service/core/core.h"
-#include "service/core/protocol.h"
 
 enum {
     SALT_SIZE = 16,
@@ -58,7 +57,7 @@ static void take_hash(const struct password_job *work) {
     hash->salt = bytes_field(xmemdup(work->salt, SALT_SIZE), SALT_SIZE);
     hash->hash = bytes_field(xmemdup(work->made, HASH_SIZE), HASH_SIZE);
     hash->cost = work->cost;
-    if (members_all_speak(work->call->service, PROTOCOL_OF_ACCESS_EDITS))
+    if (service_members_speak(work->call->service, PROTOCOL_V5))
         hash->ticket_hash = ticket_hash_new(&work->secret);
     work->call->new_password = hash;
     OPENSSL_cleanse(password, strlen(password));

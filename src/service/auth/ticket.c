@@ -94,7 +94,7 @@ static bool has_older_member(const struct service *service) {
         uint32_t protocol =
             service->node->member_protocol(service->node->data, members->servers[i].id);
 
-        if (protocol != 0 && protocol < PROTOCOL_0_3)
+        if (protocol != 0 && protocol < PROTOCOL_V6)
             return true;
     }
     return false;

@@ -125,7 +125,7 @@ void member_records_tick(struct service *service) {
     if (records->check_at > service->host->now(service->host))
         return;
     if (needs_publication(service) && service->seen.applied_index >= records->published &&
-        members_all_speak(service, PROTOCOL_OF_MEMBER_RECORDS))
+        service_members_speak(service, PROTOCOL_V5))
         publish(service);
     else
         check_after(service, PUBLISH_RETRY_MS);
@@ -204,7 +204,7 @@ void member_records_reload(struct service *service, uint64_t index) {
     struct records_load *load;
 
     (void)index;
-    if (kv_protocol(service->state) < PROTOCOL_OF_MEMBER_RECORDS)
+    if (kv_protocol(service->state) < PROTOCOL_V5)
         return;
     abandon_load(service);
     load = service->cluster->records.load = xmalloc(sizeof *load);
@@ -267,7 +267,7 @@ static void execute_updates(struct call *call) {
     uint8_t *data;
     size_t size;
 
-    if (!members_speak(call, PROTOCOL_OF_MEMBER_RECORDS, "member records"))
+    if (!call_require_protocol(call, PROTOCOL_V5, "member records"))
         return;
     for (size_t i = 0; i < configuration->count; i++)
         ids[i] = configuration->servers[i].id;

@@ -100,7 +100,7 @@ bool service_leader_may_hang(const struct service *service) {
 
     member_get_view(service->member, &view);
     return view.leader != 0 && view.state != MEMBER_LEADER &&
-           service->node->member_protocol(service->node->data, view.leader) < PROTOCOL_0_3;
+           service->node->member_protocol(service->node->data, view.leader) < PROTOCOL_V6;
 }
 
 struct call *service_confirm_leader(struct service *service, const struct service_caller *caller) {

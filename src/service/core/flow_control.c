@@ -5,7 +5,6 @@
 #include "base/defect.h"
 #include "proto/reason.h"
 #include "service/core/core.h"
-#include "service/core/protocol.h"
 #include "proto/encode.h"
 
 enum {
@@ -43,8 +42,7 @@ static uint32_t response_limit(const struct call *call) {
     size_t limit = MAX(2 * queue_of(call)->recent, RESPONSE_LIMIT_MIN);
 
     if (!call->writes || !call->flow->unordered || call->exceeded_limit ||
-        limit >= WRITE_ESTIMATE_MIN ||
-        !members_all_speak(call->service, PROTOCOL_OF_NESTED_TRANSACTIONS))
+        limit >= WRITE_ESTIMATE_MIN || !service_members_speak(call->service, PROTOCOL_V5))
         return 0;
     return (uint32_t)limit;
 }

@@ -333,7 +333,7 @@ static bool lacks_size_reason(const struct call *call, uint64_t from, const Raft
 
     return error && error->code == RAFTKV__V1__ERROR_CODE__ERROR_CODE_TOO_LARGE &&
            error->reason == REASON(NONE) &&
-           node->member_protocol(node->data, from) < PROTOCOL_OF_NESTED_TRANSACTIONS;
+           node->member_protocol(node->data, from) < PROTOCOL_V5;
 }
 
 static void forwarded_call_answered(struct call *call, uint64_t from,

@@ -127,8 +127,7 @@ static void end_round(struct proposal *barrier, const struct failure *failure, c
 
 static void begin_round(struct service *service) {
     struct read_index_round *round = xcalloc(1, sizeof *round);
-    bool all_know =
-        service->node->common_protocol(service->node->data) >= PROTOCOL_OF_CONFIRMATIONS;
+    bool all_know = service->node->common_protocol(service->node->data) >= PROTOCOL_V2;
 
     round->service = service;
     round->barrier =

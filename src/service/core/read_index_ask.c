@@ -17,7 +17,6 @@
 #include "base/memory.h"
 #include "proto/versions.h"
 #include "service/core/core.h"
-#include "service/core/protocol.h"
 #include "service/core/read.h"
 #include "service/core/read_index.h"
 #include "service/core/route.h"
@@ -70,7 +69,7 @@ void read_index_ask_flush(struct service *service) {
 
 bool read_index_suffices(const struct call *call) {
     return call->handler->reads_state && !call->writes && !call->leader_reads &&
-           service_has_transactions(call->service);
+           service_members_speak(call->service, PROTOCOL_V2);
 }
 
 void read_index_ask(struct call *call) {
@@ -91,7 +90,7 @@ bool read_can_be_left_to_leader(const struct call *call) {
     struct member_view view;
 
     member_get_view(call->service->member, &view);
-    return members_all_speak(call->service, needed) || view.state == MEMBER_LEADER ||
+    return service_members_speak(call->service, needed) || view.state == MEMBER_LEADER ||
            node->member_protocol(node->data, view.leader) >= needed;
 }
 

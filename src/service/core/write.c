@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "proto/versions.h"
 #include "service/core/core.h"
 #include "service/core/protocol.h"
 #include "service/core/route.h"
@@ -98,7 +99,10 @@ void write_propose(struct call *call, uint8_t *data, size_t size) {
     };
     uint64_t access = call->service->authorizer->version(call->service->access, &call->asker);
 
-    if (!members_understand_options(call)) {
+    /* Every member has to apply the options in the same way. */
+    if (!service_members_speak(call->service, PROTOCOL_MAX) &&
+        !call_require_protocol(call, request_newest_option(call->request).protocol,
+                               "the options of this request")) {
         free(data);
         return;
     }

@@ -112,8 +112,8 @@ bool history_is_common(struct call *call, uint64_t revision) {
 
     if (agreement->agreed || (agreement->compaction > 0 && revision >= agreement->compaction - 1))
         return true;
-    if (!members_speak(call, PROTOCOL_OF_HISTORY,
-                       "reads at a revision in transactions with writes"))
+    if (!call_require_protocol(call, PROTOCOL_V5,
+                               "reads at a revision in transactions with writes"))
         return false;
     call->stage = &stage_agreeing;
     list_append(&agreement->calls, &call->link);

@@ -103,7 +103,7 @@ static void execute_compact(struct call *call) {
     uint8_t *data;
     size_t size;
 
-    if (!members_speak(call, PROTOCOL_OF_HISTORY, "compactions of the history"))
+    if (!call_require_protocol(call, PROTOCOL_V5, "compactions of the history"))
         return;
     command.revision = call->request->compact->revision;
     command.requested = true;

@@ -4,7 +4,6 @@
 #include "proto/reason.h"
 #include "service/auth/rights.h"
 #include "service/core/core.h"
-#include "service/core/protocol.h"
 #include "service/core/read.h"
 #include "service/core/response.h"
 #include "service/keys/continuation.h"
@@ -132,7 +131,7 @@ static void answer_list(struct read *read) {
     list.items = pointers;
     if (page->list.more)
         continuation = continuation_make(
-            call->service->identity->cluster_id, !service_has_transactions(call->service),
+            call->service->identity->cluster_id, !service_members_speak(call->service, PROTOCOL_V2),
             &page->options, (struct bytes){page->list.last.data, page->list.last.size},
             (struct bytes){page->list.next.data, page->list.next.size});
     list.next = (ProtobufCBinaryData){page->list.next.size, page->list.next.data};
@@ -176,8 +175,8 @@ static void execute_list(struct call *call) {
     }
     if (list->continuation.len > 0 &&
         continuation_read(call->service->identity->cluster_id,
-                          !service_has_transactions(call->service), bytes_of(list->continuation),
-                          &options, &failure) != 0) {
+                          !service_members_speak(call->service, PROTOCOL_V2),
+                          bytes_of(list->continuation), &options, &failure) != 0) {
         call_fail(call, &failure);
         return;
     }

@@ -21,11 +21,11 @@ static void propose(struct call *call, const Raftkv__V1__TransactionRequest *tra
     uint8_t *data;
     size_t size;
 
-    if (!members_understand(call, "transactions and conditions"))
+    if (!call_require_protocol(call, PROTOCOL_V2, "transactions and conditions"))
         return;
     kv_encode_transaction(transaction, &data, &size);
-    if (members_all_speak(call->service, PROTOCOL_OF_NESTED_TRANSACTIONS))
-        kv_encode_rules(PROTOCOL_OF_NESTED_TRANSACTIONS, call->response_limit, &data, &size);
+    if (service_members_speak(call->service, PROTOCOL_V5))
+        kv_encode_rules(PROTOCOL_V5, call->response_limit, &data, &size);
     write_propose(call, data, size);
 }
 
@@ -192,8 +192,8 @@ static void complete_continuations(struct call *call, const Raftkv__V1__Transact
         last = &result->list->continuation;
         list = kv_list_options_of(operations[i]->list);
         made = continuation_make(call->service->identity->cluster_id,
-                                 !service_has_transactions(call->service), &list, bytes_of(*last),
-                                 bytes_of(result->list->next));
+                                 !service_members_speak(call->service, PROTOCOL_V2), &list,
+                                 bytes_of(*last), bytes_of(result->list->next));
         free(last->data);
         *last = (ProtobufCBinaryData){made.size, made.data};
     }

@@ -14,11 +14,11 @@ void range_delete_propose(struct call *call) {
     uint8_t *data;
     size_t size;
 
-    if (!members_understand(call, "range deletes"))
+    if (!call_require_protocol(call, PROTOCOL_V2, "range deletes"))
         return;
     kv_encode_delete_range(call->request->delete_->range, &call->service->range_deletes->step,
                            &data, &size);
-    if (members_all_speak(call->service, PROTOCOL_OF_HISTORY))
+    if (service_members_speak(call->service, PROTOCOL_V5))
         kv_encode_whole_ranges(&data, &size);
     write_propose(call, data, size);
 }

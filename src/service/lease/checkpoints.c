@@ -4,7 +4,6 @@
 
 #include "base/defect.h"
 #include "service/core/core.h"
-#include "service/core/protocol.h"
 
 enum {
     IDLE_MIN_MS = 2000,
@@ -156,7 +155,7 @@ static bool may_save(const struct service *service) {
     struct member_view view;
 
     if (!service->leases->known || service->leases->count == 0 ||
-        !members_all_speak(service, PROTOCOL_OF_LEASE_CHECKPOINTS))
+        !service_members_speak(service, PROTOCOL_V4))
         return false;
     member_get_view(service->member, &view);
     return !view.growth_refused;

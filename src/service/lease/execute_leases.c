@@ -64,7 +64,7 @@ static void execute_grant_lease(struct call *call) {
     uint8_t *data;
     size_t size;
 
-    if (!members_understand(call, "leases"))
+    if (!call_require_protocol(call, PROTOCOL_V2, "leases"))
         return;
     if (!kv_access_is_open(call->service->access) && !(leases_ready(call) && within_quota(call)))
         return;
@@ -103,7 +103,7 @@ static void execute_revoke_lease(struct call *call) {
     uint8_t *data;
     size_t size;
 
-    if (!members_understand(call, "leases"))
+    if (!call_require_protocol(call, PROTOCOL_V2, "leases"))
         return;
     kv_encode_end_lease(call->request->revoke_lease->lease, 0, &data, &size);
     write_propose(call, data, size);
@@ -161,7 +161,7 @@ static void answer_revoked(struct call *call, const struct kv_result *result) {
 static void answer_renewed(struct call *call);
 
 static void execute_renew_leases(struct call *call) {
-    if (!members_understand(call, "leases") || !leases_ready(call))
+    if (!call_require_protocol(call, PROTOCOL_V2, "leases") || !leases_ready(call))
         return;
     leases_renew(call);
     if (DEFECT(RENEWAL_WITHOUT_ROUND))
@@ -244,7 +244,7 @@ static void answer_renewed(struct call *call) {
 /* ---- looking at them ---- */
 
 static void execute_leases(struct call *call) {
-    if (members_understand(call, "leases") && leases_ready(call))
+    if (call_require_protocol(call, PROTOCOL_V2, "leases") && leases_ready(call))
         read_index_wait(call);
 }
 

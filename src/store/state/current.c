@@ -70,7 +70,7 @@ int state_read_current(const char *directory, char **ret_name, struct failure *f
 }
 
 int state_format_of(uint64_t protocol) {
-    return protocol >= PROTOCOL_0_3 ? FORMAT_OF_TIMES : FORMAT_OF_FILES;
+    return protocol >= PROTOCOL_V6 ? FORMAT_OF_TIMES : FORMAT_OF_FILES;
 }
 
 int state_write_current(const char *directory, const char *name, uint64_t protocol) {

@@ -7,7 +7,7 @@ uint64_t etcd_revision(const struct etcd *etcd) {
 }
 
 bool etcd_is_upgraded(const struct etcd *etcd) {
-    return service_members_speak(etcd->service, PROTOCOL_OF_NESTED_TRANSACTIONS);
+    return service_members_speak(etcd->service, PROTOCOL_V5);
 }
 
 void etcd_task_init(struct etcd_task *task, void (*run)(struct etcd_task *task)) {
