@@ -84,7 +84,7 @@ lib_client = static_library(
   ],
   dependencies: [dep_etcd_proto, openssl, libjson_c, libnghttp2, libsystemd, threads],
   include_directories: includes,
-  link_with: lib_dictionary,
+  link_with: lib_dbus_mapping,
 )
 
 client_rooms = [

@@ -11,7 +11,7 @@
 #include "api/dbus/connection.h"
 #include "base/journal.h"
 #include "base/memory.h"
-#include "dictionary/dictionary.h"
+#include "dbus_mapping/mapping.h"
 
 #define DENIED "org.raftkv1.Error.PermissionDenied"
 #define PROPERTIES "org.freedesktop.DBus.Properties"

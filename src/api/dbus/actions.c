@@ -2,7 +2,7 @@
 
 #include <stdbool.h>
 
-#include "dictionary/dictionary.h"
+#include "dbus_mapping/mapping.h"
 #include "proto/requests.h"
 #include "proto/transactions.h"
 

@@ -2,7 +2,7 @@
  * bus: the D-Bus door. Turns method calls into Requests for the service and Responses into replies,
  * and publishes the node's properties. The interfaces are documented in dbus/ (introspection XML),
  * which a test compares with what is served. It has no event loop: the daemon polls its file
- * descriptor. May use base, proto, service, dictionary and sd-bus.
+ * descriptor. May use base, proto, service, dbus_mapping and sd-bus.
  */
 #pragma once
 

@@ -18,7 +18,7 @@ struct method {
     enum method_kind kind;
     uint32_t timeout_ms; /* of the Request; 0: the default */
     /* Reads the arguments into the request and sets its body: malloc'd, as unpack() does. Negative
-     * errno. NULL: it is a method of src/dictionary. */
+     * errno. NULL: it is a method of src/dbus_mapping. */
     int (*read)(sd_bus_message *message, Raftkv__V1__Request *request);
     Raftkv__V1__Response__BodyCase body; /* that the Response must have */
     /* Appends the results. Negative errno, or a positive code with the failure to answer with.

@@ -6,7 +6,7 @@
 #include "api/dbus/connection.h"
 #include "api/dbus/text.h"
 #include "api/dbus/words.h"
-#include "dictionary/dictionary.h"
+#include "dbus_mapping/mapping.h"
 
 /* Reads what a change of a member says: its name, where it is added its address, and the expected
  * configuration index. */

@@ -4,7 +4,7 @@
 
 #include "api/dbus/call.h"
 #include "base/memory.h"
-#include "dictionary/dictionary.h"
+#include "dbus_mapping/mapping.h"
 #include "proto/requests.h"
 
 /* Each method has its own vtable; sd-bus merges those of one interface. */

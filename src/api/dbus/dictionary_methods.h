@@ -1,4 +1,4 @@
-/* Serves the methods listed in src/dictionary/methods.c, which need no code of their own. */
+/* Serves the methods listed in src/dbus_mapping/methods.c, which need no code of their own. */
 #pragma once
 
 struct bus;

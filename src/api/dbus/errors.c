@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "api/dbus/text.h"
-#include "dictionary/dictionary.h"
+#include "dbus_mapping/mapping.h"
 
 #define ERROR_PREFIX "org.raftkv1.Error."
 

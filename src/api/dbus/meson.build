@@ -26,7 +26,7 @@ lib_bus = static_library(
     'watches.c',
     'words.c',
   ],
-  link_with: [lib_dictionary, lib_statistics],
+  link_with: [lib_dbus_mapping, lib_statistics],
   dependencies: [dep_proto, libsystemd],
   include_directories: includes,
 )

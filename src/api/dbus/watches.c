@@ -5,7 +5,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "api/dbus/errors.h"
-#include "dictionary/dictionary.h"
+#include "dbus_mapping/mapping.h"
 
 #define _cleanup_message_ _cleanup_(sd_bus_message_unrefp)
 

@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "dictionary/fields.h"
+#include "dbus_mapping/fields.h"
 
 typedef Raftkv__V1__Request Request;
 
@@ -19,7 +19,7 @@ typedef Raftkv__V1__Request Request;
 #define PAGE "prefix", "from", "limit", "max_bytes", "continuation"
 
 /* The methods without options. The first row that matches a request is used. New requests belong in
- * src/dictionary/methods.c instead. */
+ * src/dbus_mapping/methods.c instead. */
 static const struct plain_method {
     Raftkv__V1__Request__BodyCase body;
     const char *flag; /* a boolean field that must be true, or NULL */

@@ -7,7 +7,7 @@
 #include <systemd/sd-bus.h>
 
 #include "client/transport/transport.h"
-#include "dictionary/dictionary.h"
+#include "dbus_mapping/mapping.h"
 
 /* A name that the node has. */
 #define BUS_NAME_PREFIX "org.raftkv1."

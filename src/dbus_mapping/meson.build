@@ -1,5 +1,5 @@
-lib_dictionary = static_library(
-  'dictionary',
+lib_dbus_mapping = static_library(
+  'dbus_mapping',
   ['append.c', 'fields.c', 'methods.c', 'read.c'],
   link_with: lib_proto,
   dependencies: [dep_proto, libsystemd],

@@ -1,4 +1,4 @@
-#include "dictionary/fields.h"
+#include "dbus_mapping/fields.h"
 
 #include <ctype.h>
 #include <stdio.h>

@@ -1,8 +1,8 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "dictionary/dictionary.h"
-#include "dictionary/fields.h"
+#include "dbus_mapping/mapping.h"
+#include "dbus_mapping/fields.h"
 
 #define NAMES(...) ((const char *const[]){__VA_ARGS__, NULL})
 #define NONE ((const char *const[]){NULL})

@@ -2,8 +2,8 @@
 #include <errno.h>
 
 #include "base/check.h"
-#include "dictionary/dictionary.h"
-#include "dictionary/fields.h"
+#include "dbus_mapping/mapping.h"
+#include "dbus_mapping/fields.h"
 #include "proto/requests.h"
 
 /* What is left out of dictionaries. */

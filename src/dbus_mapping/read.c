@@ -4,8 +4,8 @@
 
 #include "base/limits.h"
 #include "base/memory.h"
-#include "dictionary/dictionary.h"
-#include "dictionary/fields.h"
+#include "dbus_mapping/mapping.h"
+#include "dbus_mapping/fields.h"
 #include "proto/requests.h"
 
 /* Each level of a reply takes five containers, and the bus disconnects a sender above 64. */
