@@ -9,7 +9,7 @@
 
 #include "base/address.h"
 #include "base/limits.h"
-#include "api/dbus/text.h"
+#include "dbus_mapping/text.h"
 #include "base/utf8.h"
 #include "client/output/text.h"
 #include "daemon/option_values.h"

@@ -35,7 +35,7 @@ fuzz_targets = {
   'rpc_message': [[], [lib_rpc, lib_proto, lib_base], [dep_etcd_proto], 30000, 2048],
   'small_files': [[], fuzz_store, fuzz_store_dependencies, 5000, 1024],
   'snapshot': [['chunks.c'], fuzz_store, fuzz_store_dependencies, 20000, 2048],
-  'text': [[], [lib_bus, lib_client, lib_daemon, lib_base], [dep_proto, libsystemd, libuv], 30000, 512],
+  'text': [[], [lib_dbus_mapping, lib_client, lib_daemon, lib_base], [dep_proto, libsystemd, libuv], 30000, 512],
   'tls': [[], [lib_tls, lib_certificates, lib_base], [openssl, threads], 3000, 4096],
   'tls_files': [[], [lib_tls, lib_certificates, lib_base], [openssl, threads], 500, 4096],
 }

@@ -10,8 +10,8 @@
 
 #include "base/limits.h"
 #include "base/memory.h"
-#include "api/dbus/connection.h"
-#include "api/dbus/sender.h"
+#include "api/dbus/core/connection.h"
+#include "api/dbus/core/sender.h"
 
 #define BUSY "org.raftkv1.Error.Busy"
 

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "api/dbus/text.h"
+#include "dbus_mapping/text.h"
 
 #define PROPERTIES "org.freedesktop.DBus.Properties"
 

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "api/dbus/connection.h"
+#include "api/dbus/core/connection.h"
 #include "base/journal.h"
 #include "base/memory.h"
 #include "dbus_mapping/mapping.h"

@@ -6,8 +6,8 @@
 
 #include "base/limits.h"
 #include "base/memory.h"
-#include "api/dbus/call.h"
-#include "api/dbus/connection.h"
+#include "api/dbus/core/call.h"
+#include "api/dbus/core/connection.h"
 
 /* Connections of this many users, each with many calls. */
 enum { USERS = 6, CALLS_MAX = BUS_CALLS_MAX + USERS };

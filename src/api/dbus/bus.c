@@ -4,14 +4,14 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "api/dbus/authorize.h"
-#include "api/dbus/call.h"
-#include "api/dbus/connection.h"
-#include "api/dbus/dictionary_methods.h"
+#include "api/dbus/core/authorize.h"
+#include "api/dbus/core/call.h"
+#include "api/dbus/core/connection.h"
+#include "api/dbus/interfaces/dictionary_methods.h"
 #include "api/dbus/flush.h"
-#include "api/dbus/log_control.h"
-#include "api/dbus/objects.h"
-#include "api/dbus/watch_objects.h"
+#include "api/dbus/interfaces/log_control.h"
+#include "api/dbus/core/objects.h"
+#include "api/dbus/interfaces/watch_objects.h"
 #include "base/memory.h"
 #include "metrics/statistics.h"
 
