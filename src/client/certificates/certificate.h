@@ -6,7 +6,7 @@
 
 #include "certificates/trust.h"
 #include "client/certificates/certificate_files.h"
-#include "client/core/session.h"
+#include "client/core/invocation.h"
 
 int run_certificate(struct session *session, const struct arguments *arguments);
 

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "client/core/session.h"
+#include "client/core/invocation.h"
 
 enum { HEALTH_TIMEOUT_MS = 5000 }; /* for health, unless --timeout= is given */
 

@@ -1,7 +1,7 @@
 /* Observes an election without taking part. */
 #pragma once
 
-#include "client/core/session.h"
+#include "client/core/invocation.h"
 
 /* Runs elect --show or --follow. Returns an exit status. */
 int show_elected(struct session *session, const struct arguments *arguments);

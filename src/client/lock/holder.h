@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "client/core/session.h"
+#include "client/core/invocation.h"
 
 enum {
     EXIT_STATUS_LOST = 4,

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "client/core/session.h"
+#include "client/core/invocation.h"
 
 int run_lock(struct session *session, const struct arguments *arguments);
 int run_elect(struct session *session, const struct arguments *arguments);

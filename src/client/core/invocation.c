@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "client/core/session.h"
+#include "client/core/invocation.h"
 #include "client/output/text.h"
 #include "proto/bytes.h"
 
