@@ -16,6 +16,7 @@ node_dependencies = [libraft, libdb, libprotobuf_c, threads]
 
 # Tools for the directory of a stopped node.
 subdir('offline')
+subdir('tools')
 
 subdir('certificates')
 subdir('tls')

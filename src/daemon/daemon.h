@@ -4,7 +4,7 @@
 
 #include <stdbool.h>
 
-#include "daemon/options.h"
+#include "daemon/config/options.h"
 
 struct daemon_start {
     struct options *options; /* that were read from ... */

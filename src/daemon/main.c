@@ -7,13 +7,13 @@
 #include "base/journal.h"
 #include "base/memory.h"
 #include "daemon/arguments.h"
-#include "daemon/certificates.h"
+#include "daemon/ports/certificates.h"
 #include "daemon/daemon.h"
-#include "daemon/lanes.h"
-#include "daemon/log_sink.h"
-#include "daemon/notify.h"
-#include "daemon/options.h"
-#include "daemon/tools.h"
+#include "daemon/host/lanes.h"
+#include "daemon/systemd/log_sink.h"
+#include "daemon/systemd/notify.h"
+#include "daemon/config/options.h"
+#include "tools/tools.h"
 
 /* The fields are those that systemd itself uses for its files. */
 static void report(void *data, int priority, const char *file, unsigned line, const char *message) {

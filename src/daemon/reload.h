@@ -3,8 +3,8 @@
 
 #include <stdbool.h>
 
-#include "daemon/certificates.h"
-#include "daemon/options.h"
+#include "daemon/ports/certificates.h"
+#include "daemon/config/options.h"
 
 /*
  * Reads `file` and its drop-ins, takes over into *options what can change while the node runs, and

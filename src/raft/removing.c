@@ -2,7 +2,7 @@
  * removing: a member leaves the cluster, or a voter becomes a non-voter. No removal may leave the
  * cluster without a quorum. A removed server never receives its own removal through the log, so the
  * leader sends it a removal notice for a while: both ends of that are here. A member that was away
- * asks when it is back (src/node/announce.c).
+ * asks when it is back (src/node/peers/announce.c).
  */
 #include "raft/member_internal.h"
 

@@ -8,6 +8,7 @@ lib_store = static_library(
     'fs/files.c',
     'fs/gather.c',
     'fs/hooks.c',
+    'fs/owner.c',
     'fs/space.c',
     'fs/sync.c',
     'fs/uncached.c',

@@ -384,7 +384,7 @@ test(
   'node_backups',
   executable(
     'test_node_backups',
-    ['test_node_backups.c', '../../src/node/backups.c', '../../src/kv/backup.c'],
+    ['test_node_backups.c', '../../src/node/transfer/backups.c', '../../src/kv/backup.c'],
     link_with: [test_state_fixture, lib_store, lib_format, lib_proto, lib_proto_generated, lib_base],
     dependencies: [dep_proto, cmocka, libraft, libprotobuf_c, libdb, threads],
     include_directories: includes,

@@ -10,7 +10,7 @@
 #include <time.h>
 
 #include "base/memory.h"
-#include "daemon/lanes.h"
+#include "daemon/host/lanes.h"
 
 enum { JOBS = 200, WAIT_SECONDS = 10 };
 

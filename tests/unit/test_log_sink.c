@@ -15,7 +15,7 @@
 
 #include "base/escape.h"
 #include "base/journal.h"
-#include "daemon/log_sink.h"
+#include "daemon/systemd/log_sink.h"
 
 enum { MANY = 5000 }; /* more than a socket or a pipe holds */
 

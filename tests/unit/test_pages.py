@@ -200,7 +200,7 @@ def check_journal(page, ids, catalog):
 
 
 # Who may say something that has no id: nothing there is about elections, the membership, states or peers.
-PLAIN = ("src/base/", "src/api/dbus/", "src/daemon/", "src/service/", "src/node/space.c", "src/node/storage.c",
+PLAIN = ("src/base/", "src/api/dbus/", "src/daemon/", "src/service/", "src/node/storage/space.c", "src/node/storage/storage.c",
          "src/net/backpressure.c")  # fmt: skip
 
 

@@ -13,7 +13,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "daemon/start_timeout.h"
+#include "daemon/systemd/start_timeout.h"
 
 enum { INTERVAL_MS = 20, PATIENCE_MS = 30 * 1000 };
 

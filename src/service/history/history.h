@@ -1,6 +1,6 @@
 /*
  * service/history: the requests that show a key's versions and compact the history. It does not
- * decide how much is retained; node/history.c does. May use the core and auth.
+ * decide how much is retained; node/storage/history.c does. May use the core and auth.
  */
 #pragma once
 

@@ -1,2 +1,2 @@
 /* The same file, with the deliberate defects of base/defect.h. */
-#include "../../../src/node/copies.c"
+#include "../../../src/node/peers/copies.c"

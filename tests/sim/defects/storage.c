@@ -1,2 +1,2 @@
 /* The same file, with the deliberate defects of base/defect.h. */
-#include "../../../src/node/storage.c"
+#include "../../../src/node/storage/storage.c"

@@ -1,2 +1,2 @@
 /* The same file, with the deliberate defects of base/defect.h. */
-#include "../../../src/node/streams.c"
+#include "../../../src/node/transfer/snapshot_streams.c"

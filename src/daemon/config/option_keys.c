@@ -1,0 +1,215 @@
+/* The keys of the configuration, and what is allowed for each. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "daemon/config/option_values.h"
+#include "daemon/config/options.h"
+
+#define MIB (UINT64_C(1024) * 1024)
+#define AT(member) offsetof(struct options, member)
+
+const struct option_key option_keys[KEY_COUNT] = {
+    [KEY_NAME] = {"Node", "Name", OPTION_NAME, AT(name), "<NAME>", 0, 0,
+                  "Name of the node; must match the command line.", .reloads = false},
+    [KEY_LISTEN_CLIENTS] = {"Node", "ListenClients", OPTION_LISTEN, AT(listen_clients),
+                            "127.0.0.1:4711", 0, 0, "Address to listen on for clients.",
+                            .reloads = false},
+    [KEY_LISTEN_PEERS] = {"Node", "ListenPeers", OPTION_LISTEN, AT(listen_peers), "127.0.0.1:4712",
+                          0, 0, "Address to listen on for other nodes.", .reloads = false},
+    [KEY_LISTEN_ETCD] = {"Node", "ListenEtcd", OPTION_LISTEN, AT(listen_etcd), "<none>", 0, 0,
+                         "Address to listen on for clients of the etcd v3 API.", .reloads = false},
+    [KEY_ADVERTISE_CLIENTS] =
+        {"Node", "AdvertiseClients", OPTION_ADVERTISE, AT(advertise_clients), "<ListenClients=>", 0,
+         0, "Address that clients connect to; required when listening on a wildcard address.",
+         .reloads = false},
+    [KEY_ADVERTISE_PEERS] =
+        {"Node", "AdvertisePeers", OPTION_ADVERTISE, AT(advertise_peers), "<ListenPeers=>", 0, 0,
+         "Address that other nodes connect to; required when listening on a wildcard address.",
+         .reloads = false},
+    [KEY_ADVERTISE_ETCD] = {"Node", "AdvertiseEtcd", OPTION_URL, AT(advertise_etcd),
+                            "<ListenEtcd=>", 0, 0,
+                            "Address or URL of this node in the member list of the etcd v3 API.",
+                            .reloads = false},
+    [KEY_DATA_DIRECTORY] = {"Node", "DataDirectory", OPTION_PATH, AT(data_directory),
+                            "</var/lib/raftkv/NAME>", 0, 0, "Directory for the log and the state.",
+                            .reloads = false},
+    [KEY_BOOTSTRAP] =
+        {"Node", "Bootstrap", OPTION_BOOLEAN, AT(bootstrap), "no", 0, 0,
+         "Create a single-node cluster if the data directory is empty; otherwise ignored.",
+         .reloads = false},
+    [KEY_JOIN] = {"Node", "Join", OPTION_ADDRESSES, AT(join), "<none>", 0, 0,
+                  "Join the cluster of these nodes (HOST:PORT ...) if the data directory is empty.",
+                  .reloads = false},
+    [KEY_ALLOW_JOIN] =
+        {"Node", "AllowJoin", OPTION_POLICY, AT(allow_join), "ask", 0, 0,
+         "How this node, as leader, handles requests to join: no, ask, nonvoter or voter.",
+         .reloads = true},
+    [KEY_MAX_CONNECTIONS] = {"Node", "MaxConnections", OPTION_COUNT, AT(max_connections), "10000",
+                             1, CLIENT_CONNECTIONS_MAX, "Maximum number of client connections.",
+                             .reloads = true},
+    [KEY_MAX_IN_FLIGHT] =
+        {"Node", "MaxInFlight", OPTION_COUNT, AT(max_in_flight), "1024", 1, CLIENT_IN_FLIGHT_MAX,
+         "Maximum requests in flight per client connection; further requests wait.",
+         .reloads = true},
+    [KEY_PLAIN_PASSWORDS] = {"Node", "PlainPasswords", OPTION_BOOLEAN, AT(plain_passwords), "no", 0,
+                             0, "Accept unencrypted passwords from other machines.",
+                             .reloads = false},
+    [KEY_ETCD_TOKEN_LIFETIME] =
+        {"Node", "EtcdTokenLifetimeSec", OPTION_SPAN, AT(etcd_token_lifetime), "0",
+         0, UINT64_C(365) * 24 * 3600 * 1000,
+         "How long the etcd port accepts a token after the login. 0: no limit.", .reloads = true},
+    [KEY_ETCD_STATUS_REQUIRES_USER] =
+        {"Node", "EtcdStatusRequiresUser", OPTION_BOOLEAN, AT(etcd_status_requires_user), "no", 0,
+         0, "Refuse Status, MemberList and Alarm on the etcd port without a user.",
+         .reloads = false},
+    [KEY_STATE_CACHE_BYTES] = {"Node", "StateCacheBytes", OPTION_SIZE, AT(state_cache_size), "16M",
+                               1 * MIB, 65536 * MIB, "Size of the page cache for the state.",
+                               .reloads = false},
+    [KEY_ENTRY_CACHE_BYTES] = {"Node", "EntryCacheBytes", OPTION_SIZE, AT(entry_cache_size), "8M",
+                               1 * MIB, 65536 * MIB,
+                               "Size of the cache of recent log entries, used for replication.",
+                               .reloads = false},
+    [KEY_STOP_TIMEOUT] = {"Node", "StopTimeoutSec", OPTION_SPAN, AT(stop_timeout), "10s", 0, 600000,
+                          "How long a shutdown waits for requests in flight.", .reloads = true},
+    [KEY_RESERVE_BYTES] =
+        {"Node", "ReserveBytes", OPTION_SIZE, AT(reserve_bytes), "64M", 32 * MIB, 65536 * MIB,
+         "Minimum free disk space. Puts fail unless a majority of the voters has this much.", true},
+    [KEY_SCRUB] = {"Node", "ScrubSec", OPTION_SPAN, AT(scrub_interval), "1d", 0,
+                   UINT64_C(365) * 24 * 3600 * 1000,
+                   "How often the node reads all of its files to find damage. 0 disables.",
+                   .reloads = true},
+    [KEY_LISTEN_METRICS] = {"Node", "ListenMetrics", OPTION_LISTEN, AT(listen_metrics), "<none>", 0,
+                            0, "Address on which to serve /metrics, /livez and /readyz over HTTP.",
+                            .reloads = false},
+    [KEY_SLOW_REQUEST] = {"Node", "SlowRequestSec", OPTION_SPAN, AT(slow_request), "500ms", 0,
+                          3600000, "Log requests that take at least this long. 0 disables.",
+                          .reloads = true},
+    [KEY_ELECTION_TIMEOUT] =
+        {"Raft", "ElectionTimeoutSec", OPTION_SPAN, AT(election_timeout), "1s", 50, 60000,
+         "How long a follower waits for the leader before it starts an election.",
+         .reloads = false},
+    [KEY_HEARTBEAT] = {"Raft", "HeartbeatSec", OPTION_SPAN, AT(heartbeat), "100ms", 10, 20000,
+                       "Interval between heartbeats; at most a third of the election timeout.",
+                       .reloads = false},
+    [KEY_SNAPSHOT_ENTRIES] = {"Raft", "SnapshotEntries", OPTION_COUNT, AT(snapshot_entries),
+                              "100000", 10, 1000000000,
+                              "Take a snapshot and compact the log after this many entries.",
+                              .reloads = true},
+    [KEY_SNAPSHOT_BYTES] = {"Raft", "SnapshotBytes", OPTION_SIZE, AT(snapshot_bytes), "64M",
+                            1 * MIB, 65536 * MIB,
+                            "Take a snapshot and compact the log after this many bytes.", true},
+    [KEY_TRAILING_ENTRIES] =
+        {"Raft", "TrailingEntries", OPTION_COUNT, AT(trailing_entries), "10240", 1, 1000000000,
+         "Number of entries kept after compaction, for followers that lag behind.", true},
+    [KEY_TRAILING_BYTES] = {"Raft", "TrailingBytes", OPTION_SIZE, AT(trailing_bytes), "64M",
+                            1 * MIB, 65536 * MIB,
+                            "Maximum size of the entries kept after compaction.", .reloads = true},
+    [KEY_HISTORY] = {"Raft", "HistorySec", OPTION_SPAN, AT(history_ms), "15min", 1000,
+                     365ULL * 24 * 3600 * 1000, "How long old revisions can be read and watched.",
+                     .reloads = true},
+    [KEY_HISTORY_BYTES] = {"Raft", "HistoryBytes", OPTION_SIZE, AT(history_bytes), "1G", 1024,
+                           1024ULL * 1024 * MIB, "Maximum size of the old versions of keys.",
+                           .reloads = true},
+    [KEY_AUTO_PROMOTE] =
+        {"Raft", "AutoPromote", OPTION_COUNT, AT(auto_promote), "0", 0, MEMBERS_MAX,
+         "Desired number of responding voters; non-voters replace unresponsive ones. 0 disables.",
+         .reloads = true},
+    [KEY_AUTO_PROMOTE_AFTER] =
+        {"Raft", "AutoPromoteAfterSec", OPTION_SPAN, AT(auto_promote_after), "5min", 1000,
+         7 * 24 * 3600 * 1000,
+         "How long before an unresponsive voter is replaced; at least four election timeouts.",
+         .reloads = true},
+    [KEY_VERIFY] = {"Raft", "VerifySec", OPTION_SPAN, AT(verify_interval), "1d", 0,
+                    UINT64_C(365) * 24 * 3600 * 1000,
+                    "How often the leader compares the data of all members. 0 disables.",
+                    .reloads = true},
+    [KEY_TLS_CERTIFICATE] = {"TLS", "Certificate", OPTION_PATH, AT(tls_certificate),
+                             "</etc/raftkv/NAME/tls.crt>", 0, 0,
+                             "The node's certificate in PEM format, followed by its chain.",
+                             .reloads = false},
+    [KEY_TLS_KEY] = {"TLS", "Key", OPTION_PATH, AT(tls_key), "</etc/raftkv/NAME/tls.key>", 0, 0,
+                     "The private key of the certificate.", .reloads = false},
+    [KEY_TLS_AUTHORITY] = {"TLS", "Authority", OPTION_PATH, AT(tls_authority),
+                           "</etc/raftkv/NAME/ca.crt>", 0, 0,
+                           "The CA certificates that this node trusts.", .reloads = false},
+    [KEY_TLS_REVOCATION_LIST] = {"TLS", "RevocationList", OPTION_PATH, AT(tls_revocation_list),
+                                 "</etc/raftkv/NAME/ca.crl>", 0, 0,
+                                 "Certificate revocation lists (CRLs) in PEM or DER format.",
+                                 .reloads = false},
+    [KEY_TLS_CLIENT_CERTIFICATES] = {"TLS", "ClientCertificates", OPTION_DEMAND,
+                                     AT(client_certificates), "require", 0, 0,
+                                     "Whether clients need a certificate: no, allow or require.",
+                                     .reloads = true},
+    [KEY_TLS_ALLOW_PLAIN] =
+        {"TLS", "AllowPlain", OPTION_BOOLEAN, AT(allow_plain), "no", 0, 0,
+         "Also allow connections without TLS, while migrating a cluster to TLS.", .reloads = false},
+    [KEY_TLS_REQUIRED] = {"TLS", "Required", OPTION_BOOLEAN, AT(tls_required), "no", 0, 0,
+                          "Refuse to start without a certificate.", .reloads = false},
+    [KEY_TLS_ETCD_CERTIFICATE] = {"TLS", "EtcdCertificate", OPTION_PATH, AT(etcd_certificate),
+                                  "</etc/raftkv/NAME/etcd.crt>", 0, 0,
+                                  "A separate certificate for the etcd port.", .reloads = false},
+    [KEY_TLS_ETCD_KEY] = {"TLS", "EtcdKey", OPTION_PATH, AT(etcd_key),
+                          "</etc/raftkv/NAME/etcd.key>", 0, 0,
+                          "The private key of that certificate.", .reloads = false},
+    [KEY_TLS_ETCD_AUTHORITY] = {"TLS", "EtcdAuthority", OPTION_PATH, AT(etcd_authority),
+                                "</etc/raftkv/NAME/etcd-ca.crt>", 0, 0,
+                                "The CA certificates that the etcd port trusts.", .reloads = false},
+};
+
+const char *option_allowed(const struct option_key *key, char *buffer, size_t size) {
+    char minimum[VALUE_TEXT_MAX], maximum[VALUE_TEXT_MAX];
+
+    switch (key->type) {
+    case OPTION_NAME:
+        snprintf(buffer, size,
+                 "a name of letters, digits and _, not beginning with a digit, at most %d "
+                 "characters",
+                 MEMBER_NAME_MAX);
+        break;
+    case OPTION_LISTEN:
+        snprintf(buffer, size,
+                 "HOST:PORT with a port from 1 to 65535, such as 127.0.0.1:4711, [::1]:4711 or "
+                 "0.0.0.0:4711");
+        break;
+    case OPTION_ADVERTISE:
+        snprintf(buffer, size,
+                 "HOST:PORT that others can connect to, such as db1.example.org:4711, "
+                 "192.0.2.1:4711 or [2001:db8::1]:4711");
+        break;
+    case OPTION_URL:
+        snprintf(buffer, size,
+                 "HOST:PORT, http://HOST:PORT or https://HOST:PORT that others can connect to");
+        break;
+    case OPTION_ADDRESSES:
+        snprintf(buffer, size, "1 to %d peer addresses (HOST:PORT), separated by spaces",
+                 JOIN_ADDRESSES_MAX);
+        break;
+    case OPTION_POLICY:
+        snprintf(buffer, size, "no, ask, nonvoter or voter");
+        break;
+    case OPTION_DEMAND:
+        snprintf(buffer, size, "no, allow or require");
+        break;
+    case OPTION_PATH:
+        snprintf(buffer, size, "an absolute path of less than %d bytes", PATH_MAX);
+        break;
+    case OPTION_BOOLEAN:
+        snprintf(buffer, size, "yes or no");
+        break;
+    case OPTION_COUNT:
+        snprintf(buffer, size, "a whole number from %" PRIu64 " to %" PRIu64, key->minimum,
+                 key->maximum);
+        break;
+    case OPTION_SIZE:
+        snprintf(buffer, size, "a size from %s to %s, such as %s",
+                 size_format(key->minimum, minimum), size_format(key->maximum, maximum),
+                 key->preset);
+        break;
+    case OPTION_SPAN:
+        snprintf(buffer, size, "a time span from %s to %s, such as %s",
+                 span_format(key->minimum, minimum), span_format(key->maximum, maximum),
+                 key->preset);
+        break;
+    }
+    return buffer;
+}

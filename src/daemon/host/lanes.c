@@ -1,0 +1,118 @@
+#include "daemon/host/lanes.h"
+
+#include <malloc.h>
+
+#include "base/check.h"
+#include "base/memory.h"
+
+void lanes_share_memory(void) {
+    /* One for the loop, one for the lanes. With one each, every lane would keep what its largest
+     * job once needed. */
+    mallopt(M_ARENA_MAX, 2);
+}
+
+/* The semaphore and `finished` order memory between the lane's thread and the loop. */
+static void run_lane(void *data) {
+    struct lane_queue *queue = data;
+
+    for (uv_sem_wait(&queue->work); queue->running; uv_sem_wait(&queue->work)) {
+        for (struct job *job = queue->running; job; job = job->next) {
+            queue->since = uv_hrtime();
+            job->run(job);
+        }
+        queue->since = 0;
+        queue->finished = true;
+        check(uv_async_send(&queue->lanes->finished) == 0);
+    }
+}
+
+static void hand_over(struct lane_queue *queue) {
+    queue->running = TAKE(queue->waiting);
+    queue->waiting_end = &queue->waiting;
+    queue->since = uv_hrtime();
+    uv_ref((uv_handle_t *)&queue->lanes->finished);
+    uv_sem_post(&queue->work);
+}
+
+/* Keeps the lane busy first, so jobs that done() submits queue behind those that wait. */
+static void finish_jobs(struct lane_queue *queue) {
+    struct job *job = TAKE(queue->running);
+
+    if (queue->waiting)
+        hand_over(queue);
+    while (job) {
+        struct job *next = job->next; /* done() may free it or submit it again */
+
+        job->done(job);
+        job = next;
+    }
+}
+
+static void on_finished(uv_async_t *handle) {
+    struct lanes *lanes = container_of(handle, struct lanes, finished);
+
+    for (size_t i = 0; i < LANE_COUNT; i++)
+        if (atomic_exchange(&lanes->queues[i].finished, false))
+            finish_jobs(&lanes->queues[i]);
+    if (lanes_idle(lanes))
+        uv_unref((uv_handle_t *)handle);
+}
+
+void lanes_init(struct lanes *lanes, uv_loop_t *loop) {
+    check(uv_async_init(loop, &lanes->finished, on_finished) == 0);
+    uv_unref((uv_handle_t *)&lanes->finished);
+    for (size_t i = 0; i < LANE_COUNT; i++) {
+        struct lane_queue *queue = &lanes->queues[i];
+
+        *queue = (struct lane_queue){.lanes = lanes, .waiting_end = &queue->waiting};
+        check(uv_sem_init(&queue->work, 0) == 0);
+        check(uv_thread_create(&queue->thread, run_lane, queue) == 0);
+    }
+}
+
+void lanes_close(struct lanes *lanes) {
+    check(lanes_idle(lanes));
+    for (size_t i = 0; i < LANE_COUNT; i++) {
+        struct lane_queue *queue = &lanes->queues[i];
+
+        uv_sem_post(&queue->work);
+        check(uv_thread_join(&queue->thread) == 0);
+        uv_sem_destroy(&queue->work);
+    }
+    uv_close((uv_handle_t *)&lanes->finished, NULL);
+}
+
+void lanes_submit(struct lanes *lanes, enum lane lane, struct job *job) {
+    struct lane_queue *queue = &lanes->queues[lane];
+
+    job->next = NULL;
+    *queue->waiting_end = job;
+    queue->waiting_end = &job->next;
+    if (!queue->running)
+        hand_over(queue);
+}
+
+bool lanes_idle(const struct lanes *lanes) {
+    for (size_t i = 0; i < LANE_COUNT; i++)
+        if (lanes->queues[i].running)
+            return false;
+    return true;
+}
+
+uint64_t lanes_job_age(struct lanes *lanes, enum lane lane) {
+    uint64_t now = uv_hrtime(), since = lanes->queues[lane].since;
+
+    return since && since < now ? now - since : 0;
+}
+
+uint64_t lanes_longest(struct lanes *lanes) {
+    uint64_t longest = 0;
+
+    for (enum lane lane = 0; lane < LANE_COUNT; lane++) {
+        uint64_t age = lanes_job_age(lanes, lane);
+
+        if (age > longest)
+            longest = age;
+    }
+    return longest;
+}

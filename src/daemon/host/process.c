@@ -1,0 +1,73 @@
+#include "daemon/host/process.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/check.h"
+
+static void add_memory(struct statistics *statistics) {
+    uint64_t page_size = (uint64_t)sysconf(_SC_PAGESIZE);
+    int fd = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
+    char text[128] = "", *rest;
+
+    if (fd < 0)
+        return;
+    if (read(fd, text, sizeof text - 1) > 0) {
+        statistics_add(statistics, STATISTIC_PROCESS_VIRTUAL, NULL,
+                       strtoull(text, &rest, 10) * page_size);
+        statistics_add(statistics, STATISTIC_PROCESS_RESIDENT, NULL,
+                       strtoull(rest, NULL, 10) * page_size);
+    }
+    close(fd);
+}
+
+/* Returns 0 if the number is unknown. */
+static uint64_t list_descriptors(void) {
+    DIR *directory = opendir("/proc/self/fd");
+    uint64_t count = 0;
+
+    if (!directory)
+        return 0;
+    for (const struct dirent *entry; (entry = readdir(directory));)
+        count += entry->d_name[0] != '.';
+    closedir(directory);
+    return count - 1; /* that of the directory */
+}
+
+/* Since Linux 6.2 the directory's size is the number. Listing it takes milliseconds with thousands
+ * of connections, so on older kernels a result is reused for a second per thousand. */
+static uint64_t count_descriptors(void) {
+    static uint64_t count;
+    static time_t valid_until;
+    struct timespec now;
+    struct stat found;
+
+    if (stat("/proc/self/fd", &found) == 0 && found.st_size > 0)
+        return (uint64_t)found.st_size;
+    check(clock_gettime(CLOCK_MONOTONIC, &now) == 0);
+    if (now.tv_sec >= valid_until) {
+        count = list_descriptors();
+        valid_until = now.tv_sec + (time_t)(count / 1000);
+    }
+    return count;
+}
+
+void process_add_statistics(struct statistics *statistics) {
+    uint64_t descriptors = count_descriptors();
+    struct timespec cpu;
+    struct rlimit limit;
+
+    check(clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &cpu) == 0);
+    check(getrlimit(RLIMIT_NOFILE, &limit) == 0);
+    statistics_add(statistics, STATISTIC_PROCESS_CPU, NULL,
+                   (uint64_t)cpu.tv_sec * 1000000 + (uint64_t)cpu.tv_nsec / 1000);
+    statistics_add(statistics, STATISTIC_PROCESS_FDS_MAX, NULL, limit.rlim_cur);
+    if (descriptors > 0)
+        statistics_add(statistics, STATISTIC_PROCESS_FDS, NULL, descriptors);
+    add_memory(statistics);
+}

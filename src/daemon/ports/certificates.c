@@ -1,0 +1,410 @@
+#include "daemon/ports/certificates.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <libgen.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/address.h"
+#include "base/check.h"
+#include "base/journal.h"
+#include "base/memory.h"
+#include "metrics/statistics.h"
+#include "tls/expiry.h"
+#include "tls/validate.h"
+
+enum {
+    DAY = 24 * 3600,
+    /* The last tenth of a CA can be a year, during which the alarm would hide a missed renewal. */
+    ALARM_MAX = 90 * DAY,
+};
+
+struct place {
+    char *path;
+    bool is_set;   /* by the configuration */
+    bool is_there; /* or should be */
+    bool is_credential;
+};
+
+static void free_place(struct place *place) {
+    free(place->path);
+}
+
+static bool exists(const char *path) {
+    return access(path, F_OK) == 0 || (errno != ENOENT && errno != ENOTDIR);
+}
+
+static struct place find(const char *set, const char *name, const struct options *options,
+                         const char *file) {
+    const char *credentials = getenv("CREDENTIALS_DIRECTORY");
+    _cleanup_free_ char *copy = xstrdup(file);
+    struct place place = {.is_set = set[0], .is_there = true};
+
+    if (place.is_set) {
+        place.path = xstrdup(set);
+        return place;
+    }
+    if (credentials) {
+        place.path = xasprintf("%s/%s", credentials, name);
+        place.is_credential = exists(place.path);
+        if (place.is_credential)
+            return place;
+        free(place.path);
+    }
+    place.path = xasprintf("%s/%s/%s", dirname(copy), options->name, name);
+    place.is_there = exists(place.path);
+    return place;
+}
+
+/* systemd 252 does not show credentials to the commands of ExecReload=. */
+static bool credentials_are_hidden(void) {
+    const char *credentials = getenv("CREDENTIALS_DIRECTORY");
+
+    return credentials && access(credentials, R_OK | X_OK) < 0;
+}
+
+/* A key alone is what the drop-in credentials.conf gives a node that has no certificate yet. */
+static bool is_plain(const struct place *certificate, const struct place *key,
+                     const struct place *authority) {
+    if (certificate->is_there || authority->is_there || (key->is_there && !key->is_credential))
+        return false;
+    if (key->is_there)
+        journal(LOG_WARNING, "TLS is disabled: there is a key (%s) but no certificate.", key->path);
+    return true;
+}
+
+/* All that exist apply. A credential must not hide a file, as only a file can change at a reload.
+ */
+struct crl_paths {
+    char *configured; /* RevocationList=, or else next to Authority= */
+    char *credential;
+    char *usual;
+};
+
+static void free_crl_paths(struct crl_paths *paths) {
+    free(paths->configured);
+    free(paths->credential);
+    free(paths->usual);
+}
+
+static char *find_crl(const char *directory) {
+    _cleanup_free_ char *path = xasprintf("%s/ca.crl", directory);
+    struct stat ignored;
+
+    /* A dangling symbolic link is an error, not the absence of a CRL. */
+    return lstat(path, &ignored) == 0 ? TAKE(path) : NULL;
+}
+
+static struct crl_paths find_crls(const struct options *options, const char *file) {
+    const char *credentials = getenv("CREDENTIALS_DIRECTORY");
+    _cleanup_free_ char *copy = xstrdup(file), *authority = xstrdup(options->tls_authority);
+    _cleanup_free_ char *directory = xasprintf("%s/%s", dirname(copy), options->name);
+    struct crl_paths paths = {.credential = credentials ? find_crl(credentials) : NULL,
+                              .usual = find_crl(directory)};
+
+    if (options->tls_revocation_list[0])
+        paths.configured = xstrdup(options->tls_revocation_list);
+    else if (authority[0])
+        paths.configured = find_crl(dirname(authority));
+    if (paths.configured && paths.usual && strcmp(paths.configured, paths.usual) == 0)
+        free(TAKE(paths.usual));
+    return paths;
+}
+
+/* *ret is NULL if the node has no TLS files. */
+static int load_node(const struct options *options, const char *file, struct tls_credentials **ret,
+                     struct failure *failure) {
+    _cleanup_(free_place) struct place certificate =
+        find(options->tls_certificate, "tls.crt", options, file);
+    _cleanup_(free_place) struct place key = find(options->tls_key, "tls.key", options, file);
+    _cleanup_(free_place) struct place authority =
+        find(options->tls_authority, "ca.crt", options, file);
+    _cleanup_(free_crl_paths) struct crl_paths crls = find_crls(options, file);
+    const struct tls_files files = {
+        certificate.path, key.path, authority.path, {crls.configured, crls.credential, crls.usual}};
+    const struct place *missing = !certificate.is_there ? &certificate
+                                  : !key.is_there       ? &key
+                                                        : &authority;
+
+    if (options->tls_required && !missing->is_there)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "%.300s is missing, and TLS is required (Required=yes). Create it with "
+                           "\"raftkvctl certificate node %s\".",
+                           missing->path, options->name);
+    if (is_plain(&certificate, &key, &authority)) {
+        *ret = NULL;
+        return 0;
+    }
+    if (!missing->is_there)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "%.300s is missing. TLS needs a certificate, its key and a CA "
+                           "certificate. To disable TLS, remove all three.",
+                           missing->path);
+    return tls_credentials_load(ret, &files, failure);
+}
+
+/* *ret is NULL if the etcd port has no TLS files of its own. */
+static int load_etcd(const struct options *options, const char *file, struct tls_credentials **ret,
+                     struct failure *failure) {
+    _cleanup_(free_place) struct place certificate =
+        find(options->etcd_certificate, "etcd.crt", options, file);
+    _cleanup_(free_place) struct place key = find(options->etcd_key, "etcd.key", options, file);
+    _cleanup_(free_place) struct place authority =
+        find(options->etcd_authority, "etcd-ca.crt", options, file);
+    _cleanup_(free_crl_paths) struct crl_paths crls = find_crls(options, file);
+    const struct tls_files files = {
+        certificate.path, key.path, authority.path, {crls.configured, crls.credential, crls.usual}};
+    const struct place *missing = !certificate.is_there ? &certificate
+                                  : !key.is_there       ? &key
+                                                        : &authority;
+
+    if (!options->listen_etcd[0] || !(certificate.is_there || key.is_there || authority.is_there)) {
+        *ret = NULL;
+        return 0;
+    }
+    if (!missing->is_there)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "%.300s is missing. The etcd port needs EtcdCertificate=, EtcdKey= and "
+                           "EtcdAuthority= together, or none of them.",
+                           missing->path);
+    return tls_credentials_load(ret, &files, failure);
+}
+
+/* The caller releases *ret, even after an error. */
+static int load(const struct options *options, const char *file, struct certificates *ret,
+                struct failure *failure) {
+    int r = load_node(options, file, &ret->credentials, failure);
+
+    return r != 0 ? r : load_etcd(options, file, &ret->etcd, failure);
+}
+
+/* ---- validation ---- */
+
+static void log_warning(const char *message) {
+    journal(LOG_WARNING, "%s", message);
+}
+
+/* `name` is that of the node, or NULL for the etcd port. */
+static enum tls_verdict judge(const struct tls_credentials *credentials, const char *name,
+                              struct failure *failure) {
+    return name ? tls_validate(credentials, name, failure)
+                : tls_validate_server(credentials, failure);
+}
+
+/* A verdict up to `tolerated` is a warning, a worse one an error. */
+static int validate(const struct tls_credentials *credentials,
+                    const struct tls_credentials *current, const char *name,
+                    enum tls_verdict tolerated, struct failure *failure) {
+    enum tls_verdict verdict = judge(credentials, name, failure);
+    /* A CRL must take effect even if it lists the certificate that is already in use. */
+    bool just_revoked =
+        verdict == TLS_REVOKED && current && tls_credentials_same_chain(credentials, current);
+
+    if (verdict == TLS_UNUSABLE || (verdict > tolerated && !just_revoked))
+        return ERROR_INVALID_ARGUMENT;
+    if (verdict != TLS_VALID)
+        log_warning(failure->message);
+    tls_review_crls(credentials, current, log_warning);
+    return 0;
+}
+
+/* `advertised` is the value of the setting `key`: HOST:PORT or a URL. */
+static void review_address(const struct tls_credentials *credentials, const char *key,
+                           const char *advertised) {
+    static const char scheme[] = "https://";
+    bool is_url = strncmp(advertised, scheme, strlen(scheme)) == 0;
+    char host[ADDRESS_MAX + 1];
+    struct failure failure;
+    unsigned port;
+
+    /* An http:// URL does not split, and its clients see no certificate. */
+    if (credentials &&
+        address_split(advertised + (is_url ? strlen(scheme) : 0), host, &port) == 0 &&
+        tls_validate_host(credentials, host, &failure) != 0)
+        journal(LOG_WARNING, "%s Add the address, or change %s=.", failure.message, key);
+}
+
+/* Peers are not affected: they verify a member's name instead of its address. */
+static void review_addresses(const struct certificates *loaded, const struct options *options) {
+    review_address(loaded->credentials, "AdvertiseClients", options->advertise_clients);
+    if (options->listen_etcd[0])
+        review_address(loaded->etcd ?: loaded->credentials, "AdvertiseEtcd",
+                       options->advertise_etcd);
+}
+
+static int load_valid(const struct options *options, const char *file, enum tls_verdict tolerated,
+                      struct certificates *ret, struct failure *failure) {
+    int r = load(options, file, ret, failure);
+
+    if (r == 0 && ret->credentials)
+        r = validate(ret->credentials, NULL, options->name, tolerated, failure);
+    if (r == 0 && ret->etcd)
+        r = validate(ret->etcd, NULL, NULL, tolerated, failure);
+    if (r == 0)
+        review_addresses(ret, options);
+    return r;
+}
+
+int certificates_check(const struct options *options, const char *file, struct failure *failure) {
+    _cleanup_(certificates_release) struct certificates loaded = {0};
+
+    return credentials_are_hidden() ? 0 : load_valid(options, file, TLS_REVOKED, &loaded, failure);
+}
+
+/* The clock may be wrong at boot, and D-Bus needs no certificate: dates never prevent a start. */
+int certificates_open(struct certificates *certificates, const struct options *options,
+                      const char *file, struct failure *failure) {
+    return load_valid(options, file, TLS_OUT_OF_DATE, certificates, failure);
+}
+
+static int validate_change(struct tls_credentials **newer, const struct tls_credentials *current,
+                           const char *name, struct failure *failure) {
+    if (!current) {
+        if (*newer)
+            log_warning(name ? "This node now has a certificate. Restart it to enable TLS."
+                             : "The etcd port now has a certificate. Restart the node to use it.");
+        *newer = tls_credentials_free(*newer);
+        return 0;
+    }
+    if (!*newer)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT, "The TLS files have been removed.");
+    return validate(*newer, current, name, judge(current, name, NULL), failure);
+}
+
+int certificates_reread(const struct certificates *certificates, const struct options *options,
+                        const char *file, struct certificates *ret, struct failure *failure) {
+    int r = load(options, file, ret, failure);
+
+    if (r == 0)
+        r = validate_change(&ret->credentials, certificates->credentials, options->name, failure);
+    if (r == 0)
+        r = validate_change(&ret->etcd, certificates->etcd, NULL, failure);
+    if (r == 0)
+        review_addresses(ret, options);
+    else
+        certificates_release(ret);
+    return r;
+}
+
+/* ---- expiry ---- */
+
+struct survey {
+    int64_t now;
+    int64_t next; /* when to check again */
+    bool alarm;
+    int64_t expiries[TLS_CRL + 1];
+};
+
+static bool has_passed(struct survey *survey, int64_t time) {
+    if (time > survey->now && time < survey->next)
+        survey->next = time;
+    return time <= survey->now;
+}
+
+static void check_expiry(void *data, const struct tls_expiry *expiry) {
+    static const struct {
+        const char *subject, *advice;
+        bool vital; /* the node cannot be reached without it */
+    } kinds[] = {
+        [TLS_OWN_CERTIFICATE] = {"certificate of node", "Renew it", true},
+        [TLS_ISSUING_CA] = {"certificate of the issuing CA", "Replace it", true},
+        [TLS_OTHER_CA] = {"certificate of the trusted CA", "Replace or remove it", false},
+        [TLS_CRL] = {"CRL of", "It stays in force. Install a current one", false},
+    };
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_CERTIFICATE_ENDS);
+    struct survey *survey = data;
+    bool expired = has_passed(survey, expiry->end), vital = kinds[expiry->kind].vital;
+
+    if (survey->expiries[expiry->kind] == 0 || expiry->end < survey->expiries[expiry->kind])
+        survey->expiries[expiry->kind] = expiry->end;
+    if (!has_passed(survey, expiry->warn_from))
+        return;
+    survey->alarm |= vital && expiry->end - survey->now <= ALARM_MAX;
+    journal_field(&event, "RAFTKV_CERTIFICATE_ENDS=%" PRId64, expiry->end);
+    journal_with(expired && vital ? LOG_ERR : LOG_WARNING, event.fields,
+                 "The %s '%s' %s at %s. %s and reload the node.", kinds[expiry->kind].subject,
+                 expiry->name, expired ? "expired" : "expires", expiry->date,
+                 kinds[expiry->kind].advice);
+}
+
+static void check_expiries(uv_timer_t *timer) {
+    struct certificates *certificates = timer->data;
+    int64_t now = time(NULL);
+    struct survey survey = {.now = now, .next = now + DAY};
+
+    if (certificates->credentials)
+        tls_visit_expiries(certificates->credentials, check_expiry, &survey);
+    if (certificates->etcd)
+        tls_visit_expiries(certificates->etcd, check_expiry, &survey);
+    memcpy(certificates->expiries, survey.expiries, sizeof survey.expiries);
+    service_set_alarm(certificates->service, ALARM_CERTIFICATE_ENDS,
+                      survey.alarm ? "certificate expires soon" : NULL);
+    check(uv_timer_start(timer, check_expiries, (uint64_t)(survey.next - now) * 1000, 0) == 0);
+}
+
+void certificates_add_statistics(const struct certificates *certificates,
+                                 struct statistics *statistics) {
+    static const char *const kinds[] = {
+        [TLS_OWN_CERTIFICATE] = "node",
+        [TLS_ISSUING_CA] = "issuing_ca",
+        [TLS_OTHER_CA] = "other_ca",
+        [TLS_CRL] = "crl",
+    };
+
+    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++)
+        if (certificates->expiries[i] > 0)
+            statistics_add(statistics, STATISTIC_CERTIFICATE_EXPIRY, kinds[i],
+                           (uint64_t)certificates->expiries[i]);
+}
+
+/* ---- a running node ---- */
+
+void certificates_init(struct certificates *certificates, uv_loop_t *loop) {
+    *certificates = (struct certificates){0};
+    check(uv_timer_init(loop, &certificates->timer) == 0);
+    certificates->timer.data = certificates;
+}
+
+void certificates_watch(struct certificates *certificates, struct service *service) {
+    certificates->service = service;
+    check_expiries(&certificates->timer);
+}
+
+static struct secure_rules rules_with(const struct tls_credentials *credentials,
+                                      const struct options *options) {
+    return (struct secure_rules){
+        .credentials = credentials,
+        .plain_too = credentials && options->allow_plain,
+        .demand = (enum tls_demand)options->client_certificates,
+    };
+}
+
+struct secure_rules certificates_rules(const struct certificates *certificates,
+                                       const struct options *options) {
+    return rules_with(certificates->credentials, options);
+}
+
+struct secure_rules certificates_etcd_rules(const struct certificates *certificates,
+                                            const struct options *options) {
+    return rules_with(certificates->etcd ?: certificates->credentials, options);
+}
+
+void certificates_release(struct certificates *certificates) {
+    certificates->credentials = tls_credentials_free(certificates->credentials);
+    certificates->etcd = tls_credentials_free(certificates->etcd);
+}
+
+void certificates_replace(struct certificates *certificates, struct certificates *newer) {
+    certificates_release(certificates);
+    certificates->credentials = TAKE(newer->credentials);
+    certificates->etcd = TAKE(newer->etcd);
+    check_expiries(&certificates->timer);
+}
+
+void certificates_close(struct certificates *certificates) {
+    certificates_release(certificates);
+    uv_close((uv_handle_t *)&certificates->timer, NULL);
+}

@@ -1,0 +1,49 @@
+/* certificates: where a node has the files of TLS, and what is wrong with them. */
+#pragma once
+
+#include <uv.h>
+
+#include "daemon/config/options.h"
+#include "net/secure.h"
+#include "service/service.h"
+#include "tls/expiry.h"
+
+struct certificates {
+    struct tls_credentials *credentials; /* NULL: this node speaks no TLS */
+    struct tls_credentials *etcd;        /* NULL: the etcd port uses those of the node */
+    struct service *service;
+    uv_timer_t timer;              /* of the next expiry check */
+    int64_t expiries[TLS_CRL + 1]; /* the earliest of each kind, as Unix time; 0: none */
+};
+
+/*
+ * The next three load and validate the files that the options name. The others are taken from
+ * $CREDENTIALS_DIRECTORY, or else from the directory with the node's name next to its configuration
+ * `file`. They log warnings, and return 0 or ERROR_INVALID_ARGUMENT with a failure.
+ */
+
+/* For --check-config. */
+int certificates_check(const struct options *options, const char *file, struct failure *failure);
+/* For the start, after certificates_init(). */
+int certificates_open(struct certificates *certificates, const struct options *options,
+                      const char *file, struct failure *failure);
+/* For a reload: refuses files that are worse than those in use. Sets only the credentials of *ret.
+ */
+int certificates_reread(const struct certificates *certificates, const struct options *options,
+                        const char *file, struct certificates *ret, struct failure *failure);
+
+void certificates_init(struct certificates *certificates, uv_loop_t *loop);
+/* Starts the daily expiry warnings and the alarm. */
+void certificates_watch(struct certificates *certificates, struct service *service);
+void certificates_add_statistics(const struct certificates *certificates,
+                                 struct statistics *statistics);
+/* What the doors are to do. */
+struct secure_rules certificates_rules(const struct certificates *certificates,
+                                       const struct options *options);
+struct secure_rules certificates_etcd_rules(const struct certificates *certificates,
+                                            const struct options *options);
+/* Takes over other credentials, once the doors have their rules. */
+void certificates_replace(struct certificates *certificates, struct certificates *newer);
+/* Frees only the credentials. */
+void certificates_release(struct certificates *certificates);
+void certificates_close(struct certificates *certificates);

@@ -1,0 +1,101 @@
+#include "daemon/ports/etcd_port.h"
+
+#include "api/etcd/etcd.h"
+#include "base/journal.h"
+#include "metrics/statistics.h"
+
+static void warn_if_unprotected(struct etcd_port *port, const struct etcd_port_options *how) {
+    if (http_server_port(port->http)->listener.only_loopback ||
+        (how->rules.credentials && !how->rules.plain_too))
+        return;
+    journal(LOG_WARNING,
+            "ListenEtcd=%s is not loopback, and %s: anyone who can reach this port can read and "
+            "write everything",
+            how->options->listen_etcd,
+            how->rules.credentials ? "AllowPlain=yes is set" : "there is no TLS");
+    service_set_unprotected(how->service);
+}
+
+static void advertise(const struct etcd_port_options *how) {
+    const char *address = how->options->advertise_etcd;
+    const char *scheme = how->rules.credentials ? "https://" : "http://";
+    _cleanup_free_ char *url = xasprintf("%s%s", strchr(address, '/') ? "" : scheme, address);
+
+    service_set_etcd_url(how->service, url);
+}
+
+static void configure(struct etcd_port *port, const struct options *options) {
+    etcd_configure(port->etcd, &(struct etcd_settings){
+                                   .token_lifetime_ms = options->etcd_token_lifetime,
+                                   .status_requires_user = options->etcd_status_requires_user,
+                               });
+}
+
+int etcd_port_open(struct etcd_port *port, const struct etcd_port_options *how,
+                   struct failure *failure) {
+    const struct http_server_options http_options = {
+        .loop = how->loop,
+        .name = "etcd",
+        .listen = how->options->listen_etcd,
+        .max_connections = how->max_connections,
+        .rules = how->rules,
+    };
+    int r;
+
+    if (!http_options.listen[0])
+        return 0;
+    r = http_server_open(&port->http, &http_options, failure);
+    if (r != 0)
+        return r;
+    advertise(how);
+    warn_if_unprotected(port, how);
+    port->rpc = rpc_server_new(port->http, how->service, how->options->plain_passwords);
+    port->etcd = etcd_new(how->loop, how->service, port->rpc, port->http);
+    configure(port, how->options);
+    return 0;
+}
+
+void etcd_port_reload(struct etcd_port *port, const struct options *options,
+                      unsigned max_connections, const struct secure_rules *rules) {
+    if (!port->http)
+        return;
+    http_server_port(port->http)->max_connections = max_connections;
+    configure(port, options);
+    port_set_rules(http_server_port(port->http), rules);
+}
+
+void etcd_port_add_statistics(const struct etcd_port *port, struct statistics *statistics) {
+    const struct port *tcp;
+
+    if (!port->http)
+        return;
+    tcp = http_server_port(port->http);
+    statistics_add(statistics, STATISTIC_ETCD_CONNECTIONS, NULL, tcp->connections);
+    statistics_add(statistics, STATISTIC_ETCD_ACCEPTED, NULL, tcp->accepted_ever);
+    statistics_add(statistics, STATISTIC_ETCD_TURNED_AWAY, NULL, tcp->turned_away_ever);
+    statistics_add(statistics, STATISTIC_ETCD_RECEIVED, NULL, tcp->network.received);
+    statistics_add(statistics, STATISTIC_ETCD_SENT, NULL, tcp->network.sent);
+}
+
+void etcd_port_drain(struct etcd_port *port) {
+    if (port->http)
+        http_server_drain(port->http);
+}
+
+bool etcd_port_is_responding(const struct etcd_port *port) {
+    return port->http && http_server_is_responding(port->http);
+}
+
+static void on_closed(void *data) {
+    struct etcd_port *port = data;
+
+    port->http = NULL;
+}
+
+void etcd_port_close(struct etcd_port *port) {
+    if (!port->http)
+        return;
+    http_server_close(port->http, on_closed, port);
+    port->rpc = rpc_server_free(port->rpc);
+    port->etcd = etcd_free(port->etcd);
+}

@@ -1,0 +1,68 @@
+#include "daemon/ports/metrics_port.h"
+
+#include "daemon/ports/probes.h"
+#include "service/monitor/probes.h"
+
+struct page_scrape {
+    struct scrape scrape;
+    struct http_stream *stream;
+};
+
+static void scrape_done(struct scrape *scrape, const char *text) {
+    struct page_scrape *page = container_of(scrape, struct page_scrape, scrape);
+
+    http_respond(page->stream, 200, "text/plain; version=0.0.4; charset=utf-8",
+                 (struct bytes){(const uint8_t *)text, strlen(text)});
+    free(page);
+}
+
+static void scrape_aborted(void *data) {
+    struct page_scrape *page = data;
+
+    service_cancel_scrape(&page->scrape);
+    free(page);
+}
+
+static void serve_metrics(void *data, struct http_stream *stream) {
+    static const struct http_stream_events events = {.aborted = scrape_aborted};
+    const struct metrics_port *port = data;
+    struct page_scrape *page = xmalloc(sizeof *page);
+
+    *page = (struct page_scrape){.scrape.done = scrape_done, .stream = stream};
+    http_stream_attach(stream, &events, page);
+    service_scrape(port->service, &page->scrape);
+}
+
+void metrics_port_add_pages(struct metrics_port *port, struct http_server *server) {
+    http_server_add_page(server, "/metrics", serve_metrics, port);
+    probes_add_pages(server, port->service);
+}
+
+int metrics_port_open(struct metrics_port *port, uv_loop_t *loop, const char *address,
+                      struct failure *failure) {
+    const struct http_server_options options = {
+        .loop = loop,
+        .name = "metrics",
+        .listen = address,
+        .max_connections = METRICS_CONNECTIONS_MAX,
+    };
+    int r;
+
+    if (!address[0])
+        return 0;
+    r = http_server_open(&port->http, &options, failure);
+    if (r == 0)
+        metrics_port_add_pages(port, port->http);
+    return r;
+}
+
+static void on_closed(void *data) {
+    struct metrics_port *port = data;
+
+    port->http = NULL;
+}
+
+void metrics_port_close(struct metrics_port *port) {
+    if (port->http)
+        http_server_close(port->http, on_closed, port);
+}

@@ -1,0 +1,209 @@
+/*
+ * announce: a node announces itself to others that do not expect it. A member that was started at
+ * other addresses than the configuration has tells the members that it knows; one that hears of no
+ * leader asks them whether it still is a member; a node with an empty directory asks those of Join=
+ * to be added. Each goes from one to the next until one is the leader, and again until it is done.
+ * The leader believes nothing of it unchecked (announce_replies.c).
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/address.h"
+#include "node/node_internal.h"
+
+enum {
+    ANSWER_MS = 5000,
+    PAUSE_MS = 1000, /* after an answer */
+    JOIN_PAUSE_MS = 3000,
+    RETRY_MS = 200,        /* after none */
+    LONELY_ELECTIONS = 10, /* timeouts without a leader, which an election does not take */
+};
+
+static bool is_joining(const struct node *node) {
+    return node->identity.cluster_id == 0 && node->announcement.join_count > 0;
+}
+
+void announce_update_peers(struct node *node, const struct configuration *peers) {
+    const struct server *self = configuration_find(peers, node->identity.member_id);
+
+    node->announcement.misplaced =
+        self && !server_is_at(self, node->identity.peer_address, node->identity.client_address);
+}
+
+/* The host time from when on this member does without a leader for too long. */
+static uint64_t lonely_from(const struct node *node, const struct member_view *view) {
+    struct member_statistics statistics;
+    uint64_t heard = node->announcement.begun;
+
+    if (node->identity.cluster_id == 0 || view->state == MEMBER_LEADER || view->awaits_adding)
+        return UINT64_MAX;
+    member_get_statistics(node->member, &statistics);
+    if (statistics.leader_heard > heard)
+        heard = statistics.leader_heard;
+    return heard + node->announcement.patience;
+}
+
+static uint64_t wanted_from(const struct node *node) {
+    struct member_view view;
+
+    member_get_view(node->member, &view);
+    if (node->stopping || view.removed)
+        return UINT64_MAX;
+    if (is_joining(node) || node->announcement.misplaced)
+        return 0;
+    return lonely_from(node, &view);
+}
+
+void announce_init(struct node *node, const char *join, uint64_t election_timeout) {
+    struct announcement *announcement = &node->announcement;
+    _cleanup_free_ char *copy = xstrdup(join ? join : "");
+    char *rest = NULL;
+
+    announcement->begun = node->host->now(node->host);
+    announcement->patience = LONELY_ELECTIONS * election_timeout;
+    for (char *word = strtok_r(copy, " ", &rest); word; word = strtok_r(NULL, " ", &rest)) {
+        check(announcement->join_count < JOIN_ADDRESSES_MAX && address_valid(word));
+        strcpy(announcement->join[announcement->join_count++], word);
+    }
+}
+
+static void add_own_fields(const struct node *node, struct journal_event *event) {
+    member_event_at(event, node->member, node->identity.name, node->identity.peer_address);
+}
+
+static void say_not_found(const struct node *node, const char *text) {
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_MOVE_WAITS);
+
+    add_own_fields(node, &event);
+    journal_with(LOG_WARNING, event.fields,
+                 "The cluster does not know yet that this node is at %s: %s",
+                 node->identity.peer_address, text);
+}
+
+static void say(struct node *node, enum error_code code, const char *text) {
+    char *said = node->announcement.said;
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_JOIN_WAITS);
+
+    if (strcmp(said, text) == 0)
+        return;
+    snprintf(said, sizeof node->announcement.said, "%s", text);
+    add_own_fields(node, &event);
+    if (is_joining(node))
+        journal_with(code == ERROR_OK ? LOG_NOTICE : LOG_WARNING, event.fields,
+                     "This node asks to join a cluster: %s", text);
+    else if (node->announcement.misplaced && code != ERROR_OK)
+        say_not_found(node, text);
+}
+
+/* Not of each attempt: when none of those to ask has answered, of the last one. */
+static void say_unreachable(struct node *node, const struct failure *failure) {
+    struct announcement *announcement = &node->announcement;
+
+    announcement->unreached++;
+    if (!is_joining(node) || announcement->unreached < announcement->join_count)
+        return;
+    announcement->unreached = 0;
+    announcement->next_at += PAUSE_MS;
+    say(node, failure->code, failure->message);
+}
+
+static void answered(void *data, const struct announce_reply *announced,
+                     const struct failure *failure) {
+    struct node *node = data;
+    struct announcement *announcement = &node->announcement;
+    uint64_t now = node->host->now(node->host);
+
+    announcement->under_way = false;
+    announcement->next_at = now + (failure            ? RETRY_MS
+                                   : is_joining(node) ? JOIN_PAUSE_MS
+                                                      : PAUSE_MS);
+    if (failure) {
+        say_unreachable(node, failure);
+        return;
+    }
+    announcement->unreached = 0;
+    if (announced->copy)
+        copies_found(node, announced->said.message);
+    if (announced->configuration_index != 0)
+        member_expel(node->member, announced->configuration_index);
+    if (announced->leader_address[0] && !announcement->followed) {
+        strcpy(announcement->leader_address, announced->leader_address);
+        announcement->next_at = now;
+    }
+    announcement->followed = announcement->leader_address[0];
+    if (announced->said.code != ERROR_NOT_LEADER)
+        say(node, announced->said.code, announced->said.message);
+}
+
+/* Members that were added while this one was away have said hello to it all the same. */
+static void add_known(const struct node *node, struct configuration *members) {
+    for (size_t i = 0; i < node->known_count && members->count < MEMBERS_MAX; i++) {
+        const struct known_member *known = &node->known[i];
+        struct server *server = &members->servers[members->count];
+
+        if (configuration_find(members, known->id) ||
+            known->cluster_id != node->identity.cluster_id)
+            continue;
+        *server = (struct server){.id = known->id};
+        strcpy(server->peer_address, known->peer_address);
+        members->count++;
+    }
+}
+
+/* The leader, as far as it is known, then each of the others. */
+static void next_address(struct node *node, char *ret) {
+    struct announcement *announcement = &node->announcement;
+    unsigned turn = announcement->turn++;
+    struct configuration members;
+    const struct server *server;
+    struct member_view view;
+
+    if (is_joining(node)) {
+        strcpy(ret, announcement->join[turn % announcement->join_count]);
+        return;
+    }
+    member_get_view(node->member, &view);
+    member_peers(node->member, &members);
+    add_known(node, &members);
+    turn %= (unsigned)members.count + 1;
+    server = turn == 0 ? configuration_find(&members, view.leader) : &members.servers[turn - 1];
+    if (server && server->id != view.id)
+        strcpy(ret, server->peer_address);
+}
+
+void announce_tick(struct node *node) {
+    struct announcement *announcement = &node->announcement;
+    uint64_t now = node->host->now(node->host);
+    char address[ADDRESS_MAX + 1] = "";
+    struct member_view view;
+
+    if (now < announce_deadline(node))
+        return;
+    announcement->next_at = now + PAUSE_MS;
+    member_get_view(node->member, &view);
+    if (view.state == MEMBER_LEADER) {
+        announcement->next_at = now + RETRY_MS;
+        if (view.serving)
+            answers_move(node, &node->identity);
+        return;
+    }
+    strcpy(address, announcement->leader_address);
+    announcement->leader_address[0] = 0;
+    if (!address[0])
+        next_address(node, address);
+    if (!address[0]) {
+        announcement->next_at = now + RETRY_MS;
+        return;
+    }
+    announcement->under_way = true;
+    node->host->announce(node->host, address, ANSWER_MS, answered, node);
+}
+
+uint64_t announce_deadline(const struct node *node) {
+    uint64_t from;
+
+    if (node->announcement.under_way)
+        return UINT64_MAX;
+    from = wanted_from(node);
+    return from > node->announcement.next_at ? from : node->announcement.next_at;
+}

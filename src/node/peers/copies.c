@@ -1,0 +1,278 @@
+/*
+ * copies: two nodes with one identity. A clone of a machine, or an image of it that was restored,
+ * starts with the member id of the original, and could vote and confirm entries in its place. The
+ * one that runs and is reached stays; the other one ends.
+ *
+ * A node that is started at another address than the configuration has for it has moved, or is a
+ * copy. Before it links to others it asks who is at the address of the configuration, and asks
+ * again until the configuration has followed. It is a copy if another run of itself answers. If
+ * nobody does, the original may still have confirmed more than the copy has. So the node stays out
+ * of elections until a leader has sent it the configuration with its address, and with that all
+ * that was committed before; or until it has heard of no leader for long: voters that move together
+ * may need each other to elect one.
+ *
+ * The others know the last run of each member, also after a restart (incarnations.c). A later run
+ * is let in when the links to and from the last one have ended. While they are up, that one is
+ * asked whether it is there: if it answers, the later run is on a copy, and stays refused. A run
+ * that does not continue the last one is refused in any case, as it lacks what that one has
+ * confirmed; and so is one whose log ends below what an earlier run has confirmed to this leader.
+ * The leader tells them what they are (announce_replies.c).
+ *
+ * A copy remembers durably that it is one. The original goes on meanwhile, so that the copy must
+ * not take its place later either.
+ */
+#include <errno.h>
+#include <string.h>
+
+#include "base/defect.h"
+#include "node/node_internal.h"
+
+enum { ANSWER_MS = 1500, PAUSE_MS = 1000 };
+
+/* ---- runs of others ---- */
+
+enum succession { SAME_RUN, LATER_RUN, ANOTHER_HISTORY };
+
+/* How this identity continues the last known run of the same member. */
+static enum succession compare(const struct known_member *known, const struct identity *from) {
+    uint64_t later = from->incarnation - known->incarnation;
+
+    if (from->incarnation < known->incarnation)
+        return ANOTHER_HISTORY;
+    if (later < RUNS_KEPT && known->run != 0 && from->runs[later] != 0 &&
+        from->runs[later] != known->run)
+        return ANOTHER_HISTORY;
+    return later == 0 ? SAME_RUN : LATER_RUN;
+}
+
+/*
+ * As leader: whether the log of a member lacks, at the start of this run, what an earlier run has
+ * confirmed to this node in its present term. A disk can be set back to a time within one run.
+ */
+static bool was_set_back(const struct node *node, const struct identity *from) {
+    uint64_t match, contact;
+    struct member_view view;
+
+    member_get_view(node->member, &view);
+    return (from->start_term != 0 || from->start_index != 0) && from->start_term <= view.term &&
+           member_progress(node->member, from->member_id, &match, &contact) &&
+           from->start_index < match;
+}
+
+/* Also a later start of a copy. */
+static bool is_known_copy(const struct known_member *known, const struct identity *from) {
+    for (size_t i = 0; i < COPIES_KNOWN; i++)
+        for (size_t k = 0; k < RUNS_KEPT && known->copies[i] != 0; k++)
+            if (from->runs[k] == known->copies[i])
+                return true;
+    return false;
+}
+
+static void examined(void *data, const struct identity *there, const struct failure *failure) {
+    struct node *node = data;
+    struct copies *copies = &node->copies;
+    struct known_member *known = known_find(node, copies->examined_id);
+
+    (void)failure;
+    copies->examining = false;
+    copies->examine_at = node->host->now(node->host) + PAUSE_MS;
+    if (!there || !known || known->run == copies->examined_run)
+        return;
+    if (there->member_id != known->id || compare(known, there) != SAME_RUN)
+        known->ended = true;
+    else
+        known->copies[known->copy_count++ % COPIES_KNOWN] = copies->examined_run;
+}
+
+static int say_copy(const char *name, const char *where, struct failure *failure) {
+    return failure_set(failure, ERROR_ALREADY_EXISTS,
+                       "Member %s runs at %s: this is a copy of its data directory.", name, where);
+}
+
+/* Asks whether the last known run is still there, as another one claims to follow it. */
+static void examine(struct node *node, const struct known_member *known,
+                    const struct identity *from) {
+    struct copies *copies = &node->copies;
+
+    if (copies->examining || node->host->now(node->host) < copies->examine_at || node->stopping)
+        return;
+    copies->examining = true;
+    copies->examined_id = from->member_id;
+    copies->examined_run = from->runs[0];
+    node->host->identify(node->host, known->peer_address, ANSWER_MS, examined, node);
+}
+
+static int say_outdated(const struct known_member *known, const struct identity *from,
+                        struct failure *failure) {
+    if (!known->peer_address[0] || strcmp(known->peer_address, from->peer_address) == 0)
+        return failure_set(
+            failure, ERROR_ALREADY_EXISTS,
+            "Member %s has an outdated copy of its data directory, which may lack writes that it "
+            "acknowledged. Remove the member, and add it again with an empty directory.",
+            from->name);
+    return failure_set(failure, ERROR_ALREADY_EXISTS,
+                       "This data directory is outdated: member %s has since run on a copy of it "
+                       "at %s. To run the member at %s again, stop the copy, remove the member, "
+                       "and add it again with an empty directory.",
+                       from->name, known->peer_address, from->peer_address);
+}
+
+/* What an earlier run of this node has met has no links to this one. */
+static const struct known_member *find_last_run(struct node *node, uint64_t id,
+                                                struct known_member *past) {
+    const struct known_member *known = known_find(node, id);
+    const struct past_run *run = runs_past(node, id);
+
+    if (known || !run)
+        return known;
+    *past = (struct known_member){
+        .id = id,
+        .incarnation = run->incarnation,
+        .run = run->run,
+        .ended = true,
+    };
+    return past;
+}
+
+int copies_check(struct node *node, const struct identity *from, struct failure *failure) {
+    struct known_member past;
+    const struct known_member *known = find_last_run(node, from->member_id, &past);
+    enum succession succession = known ? compare(known, from) : SAME_RUN;
+
+    if (!known || DEFECT(WIPED_UNDER_OLD_ID) || DEFECT(COPY_TAKES_PART))
+        return 0;
+    if (is_known_copy(known, from))
+        return say_copy(from->name, known->peer_address, failure);
+    if (succession == ANOTHER_HISTORY || (succession == LATER_RUN && was_set_back(node, from)))
+        return say_outdated(known, from, failure);
+    if (succession == SAME_RUN || known->ended ||
+        (!node->host->hears(node->host, known->id) && !node->host->linked(node->host, known->id)))
+        return 0;
+    examine(node, known, from);
+    return failure_set(
+        failure, ERROR_BUSY,
+        "Member %s is already connected from %s. If it was restarted, that connection closes in a "
+        "few seconds; otherwise this is a copy of its data directory.",
+        from->name, known->peer_address);
+}
+
+/* ---- this node ---- */
+
+/* Where the newest configuration has this node, if that is not where it is. */
+static bool is_elsewhere(const struct node *node, char *ret_address) {
+    struct configuration members;
+    const struct server *self;
+
+    member_peers(node->member, &members);
+    self = configuration_find(&members, node->identity.member_id);
+    if (DEFECT(COPY_TAKES_PART) || !self || members.count < 2 ||
+        strcmp(self->peer_address, node->identity.peer_address) == 0)
+        return false;
+    strcpy(ret_address, self->peer_address);
+    return true;
+}
+
+void copies_update(struct node *node) {
+    struct copies *copies = &node->copies;
+    const struct announcement *announcement = &node->announcement;
+    uint64_t now = node->host->now(node->host);
+    char address[ADDRESS_MAX + 1];
+    bool abstains =
+        is_elsewhere(node, address) && now < announcement->begun + announcement->patience;
+
+    if (abstains == copies->abstains)
+        return;
+    copies->abstains = abstains;
+    member_abstain(node->member, abstains);
+}
+
+void copies_begin(struct node *node) {
+    char address[ADDRESS_MAX + 1];
+
+    node->copies.undecided = is_elsewhere(node, address);
+    member_hold(node->member, node->copies.undecided);
+    copies_update(node);
+}
+
+static void run_note(struct job *job) {
+    struct node *node = container_of(job, struct node, copies.job);
+
+    node->copies.result = directory_set_copy(&node->directory);
+}
+
+static void note_done(struct job *job) {
+    struct node *node = container_of(job, struct node, copies.job);
+    int result = node->copies.result;
+
+    /* Without space it finds out again at its next start. */
+    if (result < 0 && result != -ENOSPC && result != -EDQUOT)
+        node_fatal(node, "Cannot mark the data directory as a copy", result);
+    node->copies.noted = true;
+}
+
+void copies_found(struct node *node, const char *why) {
+    struct copies *copies = &node->copies;
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_NODE_IS_COPY);
+
+    if (copies->found)
+        return;
+    copies->found = copies->undecided = true;
+    member_hold(node->member, true);
+    member_event_at(&event, node->member, node->identity.name, node->identity.peer_address);
+    journal_with(LOG_ERR, event.fields,
+                 "%s This node (%s) is stopping and will not start with this directory again. To "
+                 "use the data in a separate cluster, run `raftkvd --recover %s`.",
+                 why, node->identity.peer_address, node->identity.name);
+    copies->job = (struct job){.run = run_note, .done = note_done};
+    node->host->submit(node->host, LANE_LOG, &copies->job);
+}
+
+static bool is_this_run(const struct node *node, const struct identity *there) {
+    return there->incarnation == node->identity.incarnation &&
+           there->runs[0] == node->identity.runs[0];
+}
+
+static void answered(void *data, const struct identity *there, const struct failure *failure) {
+    struct node *node = data;
+    struct copies *copies = &node->copies;
+    struct failure found;
+
+    (void)failure;
+    copies->asking = false;
+    copies->ask_at = node->host->now(node->host) + PAUSE_MS;
+    if (there && there->member_id == node->identity.member_id && !is_this_run(node, there)) {
+        say_copy(there->name, there->peer_address, &found);
+        copies_found(node, found.message);
+    } else if (copies->undecided && !copies->found) {
+        copies->undecided = false;
+        member_hold(node->member, false);
+    }
+}
+
+uint64_t copies_deadline(const struct node *node) {
+    const struct copies *copies = &node->copies;
+
+    if (copies->asking || copies->found || node->stopping ||
+        (!copies->undecided && !node->announcement.misplaced))
+        return UINT64_MAX;
+    return copies->ask_at;
+}
+
+void copies_tick(struct node *node) {
+    struct copies *copies = &node->copies;
+    uint64_t now = node->host->now(node->host);
+    char address[ADDRESS_MAX + 1];
+
+    if (now < copies_deadline(node))
+        return;
+    copies->ask_at = now + PAUSE_MS;
+    copies_update(node);
+    if (!is_elsewhere(node, address))
+        return;
+    copies->asking = true;
+    node->host->identify(node->host, address, ANSWER_MS, answered, node);
+}
+
+bool node_is_copy(const struct node *node) {
+    return node->copies.noted;
+}

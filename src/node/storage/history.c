@@ -1,0 +1,340 @@
+#include "node/storage/history.h"
+
+#include <sys/param.h>
+
+#include "kv/compacted_deletes.h"
+#include "metrics/statistics.h"
+#include "node/node_internal.h"
+#include "service/history/history.h"
+
+enum {
+    PAUSE_MS = 100, /* between two compactions */
+    /* A compaction removes at least this fraction of the limit, so that there are few of them. */
+    STEP_FRACTION = 16,
+    STORED_AGES = 32,
+    FULL_DISK_AGE_MS = 2000,
+    /* A full minority refuses no writes, so it must not cost the others all their history. */
+    MINORITY_ROOM_MIN = 24 * 1024 * 1024,
+    ROOM_MARGIN = 16 * 1024 * 1024, /* of the disk, that the history leaves for writes in flight */
+    BYTES_MIN = 256 * 1024,         /* not worth removing for space */
+};
+
+static int64_t now_of(const struct node *node) {
+    return (int64_t)node->host->now(node->host);
+}
+
+/* ---- following the state ---- */
+
+/* A time that cannot be read counts as recent until the floor moves, which only delays expiry. */
+struct history_extent history_look(struct node *node) {
+    struct history_extent *extent = &node->history.on_lane;
+
+    extent->state = kv_get_history(node->state);
+    if (extent->oldest.revision <= extent->state.floor &&
+        kv_moment_after(node->state, extent->state.floor, &extent->oldest) != 0)
+        extent->oldest = (struct kv_moment){extent->state.floor + 1, UINT64_MAX};
+    return *extent;
+}
+
+static void set_extent(struct node *node, struct history_extent extent) {
+    node->history.extent = extent;
+    timeline_forget(&node->history.timeline, extent.state.floor);
+    service_set_compacted_revision(node->service, extent.state.compacted_revision);
+}
+
+/* The host time by which the oldest retained change had been made. There must be one. */
+static int64_t oldest_at(const struct node *node) {
+    return MIN(node->history.timeline.marks[0].time,
+               wall_time_to_host(&node->wall_time, node->history.extent.oldest));
+}
+
+static size_t count_ages(const Raftkv__V1__StoredHistory *stored) {
+    return stored && stored->ages ? MIN(stored->ages->n_revisions, stored->ages->n_milliseconds)
+                                  : 0;
+}
+
+int history_load(struct node *node) {
+    struct node_history *history = &node->history;
+    uint64_t marked = state_floor(node->state), term;
+    size_t count;
+    int r = kv_read_stored_history(node->state, &history->loaded.stored);
+
+    if (r != 0)
+        return r;
+    count = count_ages(history->loaded.stored);
+    if (count > 0)
+        marked = MAX(marked, history->loaded.stored->ages->revisions[count - 1]);
+    r = kv_changed_since(node->state, marked, &history->loaded.unmarked);
+    state_applied(node->state, &history->loaded.applied, &term);
+    history->on_lane = (struct history_extent){0};
+    history->loaded.extent = history_look(node);
+    return r;
+}
+
+/* The stored ages serve for changes without a time. They omit the time since they were stored. */
+void history_start(struct node *node) {
+    struct node_history *history = &node->history;
+    const Raftkv__V1__StoredHistory *stored = history->loaded.stored;
+    int64_t now = now_of(node);
+
+    history->timeline.count = 0;
+    for (size_t i = 0; i < count_ages(stored); i++) {
+        int64_t age = (int64_t)MIN(stored->ages->milliseconds[i], INT64_MAX / 4);
+
+        timeline_add(&history->timeline,
+                     (struct timeline_mark){stored->ages->revisions[i], now - age}, 0);
+    }
+    if (history->loaded.unmarked)
+        timeline_add(&history->timeline, (struct timeline_mark){history->loaded.applied, now}, 0);
+    wall_time_start(node, history->loaded.applied);
+    if (stored)
+        service_set_common_history(node->service, stored->common_revision, stored->agreed);
+    kv_stored_history_free(&history->loaded.stored);
+    set_extent(node, history->loaded.extent);
+}
+
+void history_applied(struct node *node, const struct service_batch *batch,
+                     struct history_extent extent) {
+    struct node_history *history = &node->history;
+    uint64_t changed = 0;
+
+    for (size_t i = 0; i < batch->count; i++) {
+        if (batch->results[i].changed)
+            changed = batch->first_index + i;
+        if (batch->results[i].time > 0)
+            wall_time_applied(node,
+                              (struct kv_moment){batch->first_index + i, batch->results[i].time});
+    }
+    if (changed > 0)
+        timeline_add(&history->timeline, (struct timeline_mark){changed, now_of(node)},
+                     1 + history->max_age / (TIMELINE_MARKS_MAX / 2));
+    history->compactions += extent.state.floor > history->extent.state.floor;
+    set_extent(node, extent);
+}
+
+/* ---- compacting ---- */
+
+static void proposal_done(struct proposal *proposal, const struct failure *failure,
+                          const void *result) {
+    (void)failure, (void)result; /* a compaction that failed is still due */
+    container_of(proposal, struct node_history, proposal)->proposing = false;
+}
+
+/* The command carries a sample of the timeline, for nodes that restart or receive the state. */
+static void propose(struct node *node, uint64_t floor) {
+    Raftkv__V1__CompactCommand command = RAFTKV__V1__COMPACT_COMMAND__INIT;
+    Raftkv__V1__HistoryAges ages = RAFTKV__V1__HISTORY_AGES__INIT;
+    struct node_history *history = &node->history;
+    size_t count = MIN(history->timeline.count, STORED_AGES);
+    uint64_t revisions[STORED_AGES], milliseconds[STORED_AGES];
+
+    for (size_t i = 0; i < count; i++) {
+        struct timeline_mark mark =
+            history->timeline.marks[(i + 1) * history->timeline.count / count - 1];
+
+        revisions[i] = mark.revision;
+        milliseconds[i] = (uint64_t)(now_of(node) - mark.time);
+    }
+    ages.revisions = revisions;
+    ages.milliseconds = milliseconds;
+    ages.n_revisions = ages.n_milliseconds = count;
+    command.revision = floor + 1;
+    command.ages = &ages;
+    command.deletes =
+        service_members_speak(node->service, PROTOCOL_V6) ? history->plan.deletes : NULL;
+    history->proposing = true;
+    history->proposal = (struct proposal){.type = ENTRY_COMMAND, .done = proposal_done};
+    kv_encode_compact(&command, &history->proposal.data, &history->proposal.size);
+    member_propose(node->member, &history->proposal);
+}
+
+/* Damage to expired history must not keep it from being removed, so read errors are ignored. */
+static uint64_t find_expired(struct state *state, struct node_history *history) {
+    uint64_t expired = 0, floor;
+
+    if (history->plan.time > 0)
+        (void)kv_revision_at(state, history->plan.time, &expired);
+    floor = expired = MAX(history->plan.floor, MIN(expired, history->plan.inherited));
+    (void)kv_keep_tail(state, history->plan.retention.tail, &floor);
+    history->plan.held = floor < expired;
+    return floor;
+}
+
+static void run_plan(struct job *job) {
+    struct node *node = container_of(job, struct node, history.plan.job);
+    struct node_history *history = &node->history;
+    uint64_t expired = find_expired(node->state, history), floor = 0;
+    int r = state_floor_for_bytes(node->state, history->plan.bytes, &floor);
+
+    history->plan.floor = MAX(expired, floor);
+    if (r == 0 && history->plan.retention.local)
+        r = kv_trim_history(node->state, history->plan.floor);
+    else if (history->plan.summarizes && history->plan.floor > state_floor(node->state))
+        history->plan.deletes = kv_summarize_deletes(node->state, &history->plan.floor);
+    history->plan.extent = history_look(node);
+    history->plan.backlog = state_get_backlog(node->state);
+    history->plan.result = r;
+}
+
+static void hold(struct node *node) {
+    struct node_history *history = &node->history;
+    bool removes = history->plan.floor > history->extent.state.floor;
+
+    history->held.retention = history->plan.retention;
+    history->held.revision = removes ? 0 : history->plan.last_change;
+    history->held.until = now_of(node) + (int64_t)(history->plan.retention.age / STEP_FRACTION);
+}
+
+/* The first compaction is needed even if the tail keeps everything (service/history/agreement.c).
+ */
+static bool plan_needs_command(const struct node *node) {
+    const struct node_history *history = &node->history;
+
+    return history->plan.floor > history->extent.state.floor ||
+           (history->plan.held && !service_has_common_history(node->service));
+}
+
+static void plan_done(struct job *job) {
+    struct node *node = container_of(job, struct node, history.plan.job);
+    struct node_history *history = &node->history;
+
+    history->planning = false;
+    if (history->plan.held)
+        hold(node);
+    if (history->plan.result != 0) {
+        node_state_fatal(node, "Cannot compact the history", history->plan.result);
+    } else if (history->plan.retention.local) {
+        history->compactions += history->plan.extent.state.floor > history->extent.state.floor;
+        merge_note_applied(node, &history->plan.backlog); /* only a flush frees the space */
+        set_extent(node, history->plan.extent);
+    } else if (plan_needs_command(node) && service_members_speak(node->service, PROTOCOL_V5)) {
+        propose(node, history->plan.floor);
+    }
+    kv_compacted_deletes_free(&history->plan.deletes);
+}
+
+/* ---- the policy ---- */
+
+static int64_t overdue_at(const struct node *node, uint64_t age) {
+    return oldest_at(node) + (int64_t)(age + age / STEP_FRACTION);
+}
+
+/* The history takes at most two thirds of the space that it shares with future writes. */
+static uint64_t affordable_bytes(struct member_room room) {
+    uint64_t least = MAX(room.least, MINORITY_ROOM_MIN);
+    uint64_t bytes = MIN(MIN(room.majority, least), UINT64_MAX / 4);
+
+    return bytes > ROOM_MARGIN ? 2 * (bytes - ROOM_MARGIN) : BYTES_MIN;
+}
+
+/* Returns false if it is not for this node to compact. */
+static bool find_retention(struct node *node, struct retention *ret) {
+    const struct node_history *history = &node->history;
+    bool can_compact = service_members_speak(node->service, PROTOCOL_V5);
+    struct member_room room = member_room(node->member);
+    struct member_view view;
+
+    member_get_view(node->member, &view);
+    *ret = (struct retention){
+        .age = history->max_age,
+        .bytes = MIN(history->max_bytes, affordable_bytes(room)),
+        .tail = {history->min_changes, UINT64_MAX},
+    };
+    /* The changes of new keys take space too, but only old versions count as bytes. What is too
+     * small to matter stays, unless it has expired anyway. */
+    if (room.majority <= ROOM_MARGIN &&
+        (history->min_changes > 0 || now_of(node) < overdue_at(node, ret->age))) {
+        ret->age = MIN(ret->age, FULL_DISK_AGE_MS);
+        ret->tail = (struct kv_tail){UINT64_MAX, BYTES_MIN};
+    }
+    if (view.serving && can_compact)
+        return true;
+    /* Once the state needs that protocol, every leader compacts.
+     * A node that is replaying the log may yet meet a command that reads what it would trim. */
+    if (kv_protocol(node->state) >= PROTOCOL_V5 || !view.readable || view.role == MEMBER_NONE ||
+        view.installing)
+        return false;
+    ret->local = true;
+    /* Leave it to the leader, unless that has not met every member and so does not act. */
+    if (can_compact) {
+        ret->age = 2 * MAX(history->max_age, HISTORY_MS_DEFAULT);
+        ret->bytes = 2 * MAX(history->max_bytes, HISTORY_BYTES_DEFAULT);
+        ret->tail = (struct kv_tail){history->min_changes, UINT64_MAX};
+    }
+    return true;
+}
+
+static uint64_t last_change(const struct node_history *history) {
+    return history->timeline.marks[history->timeline.count - 1].revision;
+}
+
+/* The host time of the next compaction by age; INT64_MAX: not before the next change. */
+static int64_t expiry_due_at(const struct node *node, const struct retention *retention) {
+    const struct node_history *history = &node->history;
+    const struct retention *held = &history->held.retention;
+    int64_t due = overdue_at(node, retention->age);
+
+    if (held->age != retention->age || held->tail.changes != retention->tail.changes)
+        return due;
+    return history->held.revision == last_change(history) ? INT64_MAX
+                                                          : MAX(due, history->held.until);
+}
+
+static void start_plan(struct node *node, const struct retention *retention, bool too_large) {
+    struct node_history *history = &node->history;
+    int64_t now = now_of(node), expired_at = now - (int64_t)retention->age;
+    bool inherits = wall_time_to_host(&node->wall_time, history->extent.oldest) <= expired_at;
+
+    history->not_before = (uint64_t)now + PAUSE_MS;
+    history->planning = true;
+    history->plan.job = (struct job){.run = run_plan, .done = plan_done};
+    history->plan.retention = *retention;
+    history->plan.last_change = last_change(history);
+    history->plan.floor = timeline_revision_at(&history->timeline, expired_at);
+    history->plan.time = inherits ? wall_time_ended_by(&node->wall_time, expired_at) : 0;
+    history->plan.inherited = node->wall_time.inherited;
+    history->plan.bytes = retention->bytes - (too_large ? retention->bytes / STEP_FRACTION : 0);
+    history->plan.summarizes =
+        !retention->local && service_members_speak(node->service, PROTOCOL_V6);
+    node->host->submit(node->host, LANE_STATE, &history->plan.job);
+}
+
+void history_advance(struct node *node) {
+    struct node_history *history = &node->history;
+    struct retention retention;
+    int64_t now, due;
+    bool too_large;
+
+    history->deadline = UINT64_MAX;
+    if (history->timeline.count == 0 || history->planning || history->proposing || node->stopping ||
+        !find_retention(node, &retention))
+        return;
+    now = now_of(node);
+    too_large = history->extent.state.bytes > retention.bytes;
+    due = too_large ? now : expiry_due_at(node, &retention);
+    due = MAX(due, (int64_t)history->not_before);
+    if (now >= due)
+        start_plan(node, &retention, too_large);
+    else if (due != INT64_MAX)
+        history->deadline = (uint64_t)due;
+}
+
+/* ---- reporting ---- */
+
+void history_fill_status(const struct node *node, Raftkv__V1__MemberStatus *status) {
+    const struct node_history *history = &node->history;
+
+    status->compacted_revision = history->extent.state.compacted_revision;
+    status->history_bytes = history->extent.state.bytes;
+    if (history->timeline.count > 0)
+        status->history_milliseconds = (uint64_t)(now_of(node) - oldest_at(node));
+}
+
+void history_add_statistics(const struct node *node, struct statistics *statistics) {
+    const struct node_history *history = &node->history;
+
+    statistics_add(statistics, STATISTIC_HISTORY_REVISION, NULL,
+                   history->extent.state.compacted_revision);
+    statistics_add(statistics, STATISTIC_HISTORY_BYTES, NULL, history->extent.state.bytes);
+    statistics_add(statistics, STATISTIC_HISTORY_COMPACTIONS, NULL, history->compactions);
+}

@@ -1,0 +1,79 @@
+/*
+ * history: keeps the history within HistorySec=, HistoryBytes= and the free disk space. The leader
+ * proposes compactions. While it cannot, because a member is too old, each node trims its own.
+ */
+#pragma once
+
+#include "kv/history.h"
+#include "kv/times.h"
+#include "node/storage/timeline.h"
+#include "service/service.h"
+#include "store/state/maintenance.h"
+
+struct node;
+struct statistics;
+
+struct history_extent {
+    struct kv_history state;
+    struct kv_moment oldest; /* the first retained change that has a time */
+};
+
+/* The limits in force. */
+struct retention {
+    uint64_t age, bytes;
+    struct kv_tail tail; /* does not expire by age */
+    bool local;          /* trim without a command */
+};
+
+struct node_history {
+    uint64_t max_age, max_bytes, min_changes;
+    struct history_extent extent;  /* as last reported by the state lane */
+    struct history_extent on_lane; /* belongs to the state lane */
+    struct timeline timeline;
+    uint64_t compactions;
+    uint64_t deadline, not_before; /* host time */
+
+    /* After the tail has stopped a compaction, only further changes allow the next. */
+    struct {
+        struct retention retention;
+        uint64_t revision; /* the last change at that time; 0 if some history was removed */
+        int64_t until;     /* host time */
+    } held;
+
+    /* From history_load() to history_start(): */
+    struct {
+        struct history_extent extent;
+        Raftkv__V1__StoredHistory *stored;
+        uint64_t applied;
+        bool unmarked; /* `stored` lacks the age of a change */
+    } loaded;
+
+    /* One compaction at a time: a job that finds the new floor, then perhaps a proposal. */
+    bool planning, proposing;
+    struct {
+        struct job job;
+        struct retention retention;
+        uint64_t last_change;
+        uint64_t floor, bytes;
+        uint64_t time, inherited; /* changes up to both of these have expired too */
+        bool summarizes, held;
+        Raftkv__V1__CompactedDeletes *deletes;
+        struct history_extent extent;
+        struct state_backlog backlog;
+        int result;
+    } plan;
+    struct proposal proposal;
+};
+
+/* On the state lane, for a state that was just opened or installed. */
+int history_load(struct node *node);
+/* Follows it on the loop thread. */
+void history_start(struct node *node);
+/* On the state lane, after applying. */
+struct history_extent history_look(struct node *node);
+void history_applied(struct node *node, const struct service_batch *batch,
+                     struct history_extent extent);
+/* Starts a compaction if one is due, and sets the deadline. */
+void history_advance(struct node *node);
+void history_fill_status(const struct node *node, Raftkv__V1__MemberStatus *status);
+void history_add_statistics(const struct node *node, struct statistics *statistics);

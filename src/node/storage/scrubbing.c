@@ -1,0 +1,102 @@
+#include "node/storage/scrubbing.h"
+
+#include <sys/param.h>
+
+#include "metrics/statistics.h"
+#include "node/node_internal.h"
+
+enum {
+    BYTES_PER_SECOND = 8 * 1024 * 1024,
+    STEP_BYTES_DEFAULT = 512 * 1024, /* a sync of the log waits behind no more */
+    LOOK_MS = 1000,                  /* and a millisecond for each file */
+};
+
+static void update_alarm(struct node *node) {
+    struct scrubbing *scrubbing = &node->scrubbing;
+    const struct scrub_status *status = &scrubbing->status;
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_FILE_DAMAGE_ENDED);
+    bool was_raised = status->damaged_files > 0;
+    _cleanup_free_ char *message = NULL;
+
+    scrubbing->status = scrub_get_status(scrubbing->scrub);
+    if (status->damaged_files == 1)
+        message = xstrdup(status->damage);
+    else if (status->damaged_files > 1)
+        message = xasprintf("%s (%zu files are affected)", status->damage, status->damaged_files);
+    service_set_alarm(node->service, ALARM_FILE_DAMAGED, message);
+    node->changed |= was_raised != (message != NULL);
+    if (!was_raised || message)
+        return;
+    journal_field(&event, "RAFTKV_PATH=%s", node->directory.path);
+    journal_with(LOG_NOTICE, event.fields, "No damaged file is in use any more.");
+}
+
+void scrubbing_start(struct node *node, size_t step_bytes) {
+    node->scrubbing.scrub = scrub_open(&node->directory);
+    node->scrubbing.step_bytes = step_bytes ?: STEP_BYTES_DEFAULT;
+    update_alarm(node);
+}
+
+static void run_step(struct job *job) {
+    struct node *node = container_of(job, struct node, scrubbing.job);
+    struct scrubbing *scrubbing = &node->scrubbing;
+
+    scrubbing->options.log_end = log_store_durable_end(node->log);
+    scrubbing->options.suspect = state_take_damaged_file(node->state);
+    scrub_step(scrubbing->scrub, &scrubbing->options);
+    scrubbing->lacks_runs = scrub_get_status(scrubbing->scrub).looks != scrubbing->status.looks &&
+                            runs_file_is_missing(node);
+}
+
+static void step_done(struct job *job) {
+    struct node *node = container_of(job, struct node, scrubbing.job);
+    struct scrubbing *scrubbing = &node->scrubbing;
+    uint64_t now = node->host->now(node->host), before = scrubbing->status.bytes, cost;
+
+    scrubbing->under_way = false;
+    update_alarm(node);
+    if (scrubbing->lacks_runs)
+        runs_write_again(node);
+    if (scrubbing->options.looks)
+        scrubbing->look_at = now + LOOK_MS + scrubbing->status.files;
+    cost = MAX(scrubbing->status.bytes - before, STEP_BYTES_DEFAULT);
+    scrubbing->step_at = now + howmany(cost * 1000, BYTES_PER_SECOND);
+    if (!scrubbing->status.has_more)
+        scrubbing->step_at = MAX(scrubbing->step_at, scrubbing->look_at);
+}
+
+uint64_t scrubbing_deadline(const struct node *node) {
+    return node->scrubbing.under_way || node->stopping ? UINT64_MAX : node->scrubbing.step_at;
+}
+
+void scrubbing_tick(struct node *node) {
+    struct scrubbing *scrubbing = &node->scrubbing;
+    uint64_t now = node->host->now(node->host);
+
+    if (now < scrubbing_deadline(node))
+        return;
+    scrubbing->under_way = true;
+    scrubbing->options = (struct scrub_options){
+        .interval = scrubbing->interval,
+        .budget = scrubbing->step_bytes,
+        .looks = now >= scrubbing->look_at,
+    };
+    scrubbing->job = (struct job){.run = run_step, .done = step_done};
+    node->host->submit(node->host, LANE_BACKGROUND, &scrubbing->job);
+}
+
+void scrubbing_note_fatal(struct node *node) {
+    uint64_t suspect = state_take_damaged_file(node->state);
+
+    if (suspect != 0)
+        scrub_leave_suspect(&node->directory, suspect);
+}
+
+void scrubbing_add_statistics(const struct node *node, struct statistics *statistics) {
+    const struct scrub_status *status = &node->scrubbing.status;
+
+    statistics_add(statistics, STATISTIC_SCRUB_PASSES, NULL, status->passes);
+    statistics_add(statistics, STATISTIC_SCRUB_BYTES, NULL, status->bytes);
+    statistics_add(statistics, STATISTIC_SCRUB_TIME, NULL, status->finished_at);
+    statistics_add(statistics, STATISTIC_SCRUB_DAMAGED, NULL, status->damaged_files);
+}

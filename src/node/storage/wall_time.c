@@ -1,0 +1,75 @@
+#include "node/storage/wall_time.h"
+
+#include <inttypes.h>
+#include <sys/param.h>
+
+#include "node/node_internal.h"
+
+enum { SECOND_MS = 1000, DISAGREEMENT_SEC = 60 };
+
+/* Keeps the arithmetic in range, whatever a command says. */
+#define TIME_MAX (UINT64_C(1) << 40)
+
+static int64_t end_of(uint64_t time) {
+    return (int64_t)(MIN(time, TIME_MAX) + 1) * SECOND_MS;
+}
+
+void wall_time_start(struct node *node, uint64_t applied) {
+    struct host *host = node->host;
+    struct member_view view;
+
+    member_get_view(node->member, &view);
+    node->wall_time.inherited = MAX(applied, view.last_index);
+    node->wall_time.offset = (int64_t)host->wall_clock(host) - (int64_t)host->now(host);
+}
+
+void wall_time_stamp(void *data, struct proposal *proposal) {
+    struct node *node = data;
+    struct wall_time *wall = &node->wall_time;
+    uint64_t time = node->host->wall_clock(node->host) / SECOND_MS;
+    struct member_view view;
+
+    member_get_view(node->member, &view);
+    if ((time == wall->stamped_time && view.term == wall->stamped_term) ||
+        proposal->size + KV_TIME_SIZE_MAX > ENTRY_SIZE_MAX ||
+        !service_members_speak(node->service, PROTOCOL_V6))
+        return;
+    kv_encode_time(time, &proposal->data, &proposal->size);
+    wall->stamped_term = view.term;
+    wall->stamped_time = time;
+}
+
+static void check_agreement(struct node *node, uint64_t recorded) {
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_CLOCK_BEHIND);
+    uint64_t own = node->host->wall_clock(node->host) / SECOND_MS;
+    bool disagrees = recorded > own + DISAGREEMENT_SEC;
+
+    if (disagrees && !node->wall_time.disagrees)
+        journal_with(LOG_WARNING, event.fields,
+                     "The time that the leader records for revisions is %" PRIu64
+                     " s ahead of this machine's clock. Synchronize the clocks of all members.",
+                     recorded - own);
+    node->wall_time.disagrees = disagrees;
+}
+
+/* If this machine's clock is ahead of the leader's, it must not make the history look older. */
+void wall_time_applied(struct node *node, struct kv_moment moment) {
+    struct wall_time *wall = &node->wall_time;
+
+    if (moment.revision <= wall->inherited)
+        return;
+    wall->offset = MIN(wall->offset, end_of(moment.time) - (int64_t)node->host->now(node->host));
+    check_agreement(node, moment.time);
+}
+
+int64_t wall_time_to_host(const struct wall_time *wall, struct kv_moment moment) {
+    if (moment.revision == 0 || moment.revision > wall->inherited)
+        return INT64_MAX;
+    return end_of(moment.time) - wall->offset;
+}
+
+uint64_t wall_time_ended_by(const struct wall_time *wall, int64_t host_time) {
+    int64_t time = (host_time + wall->offset) / SECOND_MS - 1;
+
+    return time > 0 ? (uint64_t)time : 0;
+}

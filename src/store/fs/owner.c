@@ -1,0 +1,94 @@
+#include "store/fs/owner.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <fts.h>
+#include <grp.h>
+#include <libgen.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+
+/* Data that root has written into somebody else's directory, as in a container, stays root's. */
+static int look_at(const char *path, struct stat *ret) {
+    _cleanup_free_ char *copy = xstrdup(path);
+    _cleanup_free_ char *identity = xasprintf("%s/identity", path);
+
+    if (lstat(identity, ret) == 0 || stat(path, ret) == 0)
+        return 0;
+    if (errno != ENOENT)
+        return -errno;
+    return stat(dirname(copy), ret) < 0 ? -errno : 0;
+}
+
+static int become_owner(const char *path, struct failure *failure) {
+    struct stat status;
+    int r = look_at(path, &status);
+
+    if (r < 0)
+        return failure_set(failure, ERROR_INTERNAL, "Cannot access %s: %s.", path, strerror(-r));
+    if (status.st_uid == 0)
+        return 0;
+    if (setgroups(0, NULL) < 0 || setresgid(status.st_gid, status.st_gid, status.st_gid) < 0 ||
+        setresuid(status.st_uid, status.st_uid, status.st_uid) < 0)
+        return failure_set(failure, ERROR_INTERNAL,
+                           "Cannot switch to the owner of %s (user %ju, group %ju): %s.", path,
+                           (uintmax_t)status.st_uid, (uintmax_t)status.st_gid, strerror(errno));
+    return 0;
+}
+
+/* Others may lie beside them, such as lost+found where a disk begins. */
+static bool is_ours(const FTSENT *entry) {
+    static const char *const names[] = {"identity", "lock", "log", "state"};
+
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (strcmp(entry->fts_name, names[i]) == 0)
+            return true;
+    return entry->fts_level != 1;
+}
+
+static void close_tree(FTS **tree) {
+    if (*tree)
+        fts_close(*tree);
+}
+
+/* Whether this user may use the file or directory as a node does. */
+static bool is_usable(const FTSENT *entry) {
+    int mode = entry->fts_info == FTS_D ? R_OK | W_OK | X_OK : R_OK | W_OK;
+
+    if (entry->fts_info == FTS_DNR)
+        return false;
+    if (entry->fts_info != FTS_D && entry->fts_info != FTS_F)
+        return true; /* no file of a node, or one that is gone */
+    return faccessat(AT_FDCWD, entry->fts_accpath, mode, AT_EACCESS) == 0 || errno != EACCES;
+}
+
+static int check_files(const char *path, struct failure *failure) {
+    _cleanup_free_ char *copy = xstrdup(path);
+    _cleanup_(close_tree) FTS *tree =
+        fts_open((char *const[]){copy, NULL}, FTS_COMFOLLOW | FTS_PHYSICAL | FTS_NOCHDIR, NULL);
+
+    for (FTSENT *entry; tree && (entry = fts_read(tree));) {
+        if (!is_ours(entry))
+            fts_set(tree, entry, FTS_SKIP);
+        else if (!is_usable(entry))
+            return failure_set(failure, ERROR_INTERNAL,
+                               "%s belongs to user %ju, but the node runs as user %ju and needs "
+                               "read and write access. Change the owner: chown -R USER: %s",
+                               entry->fts_path, (uintmax_t)entry->fts_statp->st_uid,
+                               (uintmax_t)geteuid(), path);
+    }
+    return 0;
+}
+
+int owner_become_reader(const char *path, struct failure *failure) {
+    return geteuid() == 0 ? become_owner(path, failure) : 0;
+}
+
+int owner_become(const char *path, struct failure *failure) {
+    int r = owner_become_reader(path, failure);
+
+    return r != 0 || geteuid() == 0 ? r : check_files(path, failure);
+}
