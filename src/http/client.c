@@ -1,5 +1,4 @@
-/* A connection: which version of HTTP it speaks, its turn of the loop, and its end. */
-#include "base/message_ids.h"
+/* A connection: which version of HTTP it speaks, its turn of the loop, and draining. */
 #include "http/private.h"
 
 enum {
@@ -26,54 +25,15 @@ void *http_client_data(const struct http_client *client) {
     return client->data;
 }
 
-/* ---- ending ---- */
-
-static void log_closed(struct http_client *client, const char *reason) {
-    struct journal_event event = JOURNAL_EVENT(MESSAGE_CLIENT_REFUSED);
-    struct http_server *server = client->server;
-    char address[64];
-
-    connection_describe(&client->connection, address, sizeof address);
-    journal_field(&event, "RAFTKV_PEER=%s", address);
-    complain(&server->complaints, http_now(server), &event,
-             "Closed a connection from %s to the %s port: %s.", address, server->name, reason);
-}
-
-static void end(struct http_client *client) {
-    list_remove(&client->link);
-    if (client->protocol)
-        client->protocol->stop(client);
-    client->protocol = NULL;
-    client->account = account_unref(client->account);
-    if (client->release)
-        TAKE(client->release)(client->data);
-}
-
-static void close_now(struct http_client *client) {
-    end(client);
-    connection_close(&client->connection);
-}
-
-static void close_when_read(struct http_client *client) {
-    end(client);
-    if (client->input_ended && connection_pending(&client->connection) == 0)
-        connection_close(&client->connection);
-    else
-        connection_finish(&client->connection);
-}
-
-void http_client_drop(struct http_client *client, const char *reason) {
-    log_closed(client, reason);
-    close_now(client);
-}
+/* ---- draining ---- */
 
 void http_client_finish(struct http_client *client) {
     if (client->protocol)
         client->protocol->flush(client, SIZE_MAX);
     if (client->protocol == &http2_protocol || connection_pending(&client->connection) > 0)
-        close_when_read(client);
+        http_close_when_read(client);
     else
-        close_now(client);
+        http_close_now(client);
 }
 
 void http_client_drain(struct http_client *client, const char *reason) {
@@ -125,7 +85,7 @@ static void review_client(struct http_client *client, uint64_t now) {
     uint64_t idle_max = client->established ? server->idle_timeout_ms : server->request_timeout_ms;
 
     if (client->close_at != 0 && now >= client->close_at) {
-        close_now(client);
+        http_close_now(client);
     } else if (is_idle && now - client->idle_since >= idle_max) {
         http_client_drain(client, "The connection was idle for too long.");
         http_client_finish(client);
@@ -160,7 +120,7 @@ static bool detect_protocol(struct http_client *client, struct bytes input) {
         return false;
     }
     if (tls_begins_with(input.data[0]))
-        log_closed(client, "the other side speaks TLS, and this port has no certificate");
+        http_log_closed(client, "the other side speaks TLS, and this port has no certificate");
     client->protocol = matches ? &http2_protocol : &http1_protocol;
     client->protocol->start(client);
     if (matched > 0)
@@ -189,7 +149,7 @@ static void on_turn(struct connection *connection) {
     goes_on = client->protocol->flush(client, WRITE_BYTES);
     after = connection_pending(connection);
     if (!goes_on && after == 0)
-        close_when_read(client);
+        http_close_when_read(client);
     /* A write that completes at once is not followed by another turn. */
     else if (after > before && (!goes_on || after >= WRITE_BYTES || !list_empty(&client->waiting)))
         connection_touch(connection);
@@ -199,10 +159,10 @@ static void on_turn(struct connection *connection) {
 static void on_refused(struct connection *connection, const char *reason) {
     static const uint8_t response[] = "HTTP/1.0 400 Bad Request\r\n\r\nThis port requires TLS.\n";
 
-    log_closed(client_of(connection), reason);
+    http_log_closed(client_of(connection), reason);
     if (!connection_wants_tls(connection))
         connection_write(connection, (struct bytes){response, sizeof response - 1});
-    close_when_read(client_of(connection));
+    http_close_when_read(client_of(connection));
 }
 
 static void on_distrusted(struct connection *connection, const char *reason) {
@@ -210,7 +170,7 @@ static void on_distrusted(struct connection *connection, const char *reason) {
 
     if (client->close_at != 0)
         return;
-    log_closed(client, reason);
+    http_log_closed(client, reason);
     client->close_at = http_now(client->server) + GRACE_MS;
     http_client_drain(client, "The node no longer trusts this connection. Reconnect with a valid "
                               "certificate; the request had no effect.");
@@ -231,11 +191,11 @@ static void on_ended(struct connection *connection, int status) {
 
     client->input_ended = true;
     if (status != UV_EOF)
-        close_now(client);
+        http_close_now(client);
     else if (awaits_response(client))
         connection_touch(connection);
     else
-        close_when_read(client);
+        http_close_when_read(client);
 }
 
 static void on_closed(struct connection *connection) {
@@ -282,5 +242,5 @@ void http_client_accept(struct http_server *server, enum port_admission admissio
         admission == PORT_OVERRUN || has_stopped_explaining(server) ||
         connection_start(&client->connection, CONNECTION_ACCEPTED, HTTP_STALL_TIMEOUT_MS / 1000) <
             0)
-        close_now(client);
+        http_close_now(client);
 }

@@ -124,16 +124,21 @@ void http_client_drain(struct http_client *client, const char *reason);
 bool http_client_is_responding(const struct http_client *client);
 /* Sends what is ready, aborts the rest, and closes. */
 void http_client_finish(struct http_client *client);
-/* Closes at once, and logs why. */
-void http_client_drop(struct http_client *client, const char *reason);
+
+/* ---- close.c ---- */
+
+void http_log_closed(struct http_client *client, const char *reason);
+void http_close_now(struct http_client *client);
+/* Closes once the client has read the pending output. */
+void http_close_when_read(struct http_client *client);
+/* For struct holder. */
+bool http_stream_evict(struct holder *holder);
+bool http_client_evict(struct holder *holder);
 
 /* ---- memory.c ---- */
 
 /* Sets `counted`, which is the stream's own_memory or handler_memory. */
 void http_count_memory(struct http_stream *stream, size_t *counted, size_t size);
-/* For struct holder. */
-bool http_stream_evict(struct holder *holder);
-bool http_client_evict(struct holder *holder);
 
 /* ---- route.c ---- */
 
