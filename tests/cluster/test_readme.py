@@ -148,7 +148,7 @@ def test_the_log_is_cut_and_the_state_saved_as_shown(make_cluster):
 
 
 def test_the_examples_of_a_configuration_are_valid(directory):
-    for path, heading, kind in [("docs/guide/configuration.md", "## Configure a node", "ini"), ("man/raftkv.conf.5.scd", "# EXAMPLE", "")]:
+    for path, heading, kind in [("docs/guide/running.md", "## Configure a node", "ini"), ("man/raftkv.conf.5.scd", "# EXAMPLE", "")]:
         [example] = blocks(section(path, heading), kind)
         file = directory / "nodeA.conf"
         file.write_text(example)
