@@ -316,7 +316,7 @@ def test_a_lease_is_granted_shown_renewed_and_ended(ctl, cluster):
 
 
 def test_the_page_for_people_who_come_from_etcd_is_right(cluster, tmp_path):
-    page = (REPOSITORY / "docs/guide/etcd.md").read_text()
+    page = (REPOSITORY / "docs/guide/etcdctl.md").read_text()
     where = {"RAFTKV_ENDPOINTS": cluster.nodes[0].client_address}
 
     def shell(script):

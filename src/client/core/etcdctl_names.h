@@ -1,4 +1,4 @@
-/* Points users who type one of etcdctl's commands to its equivalent (docs/guide/etcd.md). */
+/* Points users who type one of etcdctl's commands to its equivalent (docs/guide/etcdctl.md). */
 #pragma once
 
 #include <stdbool.h>
