@@ -53,9 +53,9 @@ def journal_fields():
     return {message_id: re.findall(r"RAFTKV_[A-Z_]+", text) for message_id, text in listed}
 
 
-def documented_rights(title="## What a role allows"):
-    """Of each request: its name, and who may make it, a letter (y or n) for each column of docs/guide/users.md."""
-    table = section("docs/guide/users.md", title)
+def documented_rights(title="## Requests over TCP and D-Bus"):
+    """Maps each request in a table of docs/reference/permissions.md to a letter (y or n) for each column."""
+    table = section("docs/reference/permissions.md", title)
     lines = [line for line in table.splitlines() if line.startswith("| ")]
     rows = [[cell.strip() for cell in line.strip("|").split("|")] for line in lines]
-    return {request: "".join(cell[0] for cell in who) for request, *who in rows[1:]}
+    return {name: "".join(cell[0] for cell in who) for names, *who in rows[1:] for name in names.split("; ")}

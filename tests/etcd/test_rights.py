@@ -1,4 +1,4 @@
-"""The table of who may call which method, in docs/guide/users.md."""
+"""The table of who may call which method, in docs/reference/permissions.md."""
 
 import re
 
@@ -12,11 +12,7 @@ from releases import REPOSITORY
 PASSWORD = fast_password(1)
 ROLES = dict(reader=(READ, b"a/"), other=(READ, b"b/"), writer=(WRITE, b"a/"), both=(READWRITE, b"a/"))
 COLUMNS = [None, *ROLES, "root"]
-TABLE = {
-    row: who
-    for rows, who in documented_rights("## Users on the etcd port").items()
-    for row in rows.split(", ")
-}
+TABLE = documented_rights("## Methods of the etcd port")
 STREAMS = ("Watch", "Observe", "LeaseKeepAlive", "Snapshot", "Health.Watch")
 REFUSALS = ("permission denied", "user name is empty", "invalid auth token")
 UNIMPLEMENTED = 12

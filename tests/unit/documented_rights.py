@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Writes what docs/guide/users.md says of who may do what as the initializers of an array in C."""
+"""Writes the first table of docs/reference/permissions.md as the initializers of a C array."""
 
 import sys
 from pathlib import Path

@@ -349,7 +349,7 @@ documented_rights = custom_target(
   'documented-rights',
   output: 'documented_rights.inc',
   command: find_program('documented_rights.py'),
-  depend_files: ['../documents.py', '../../docs/guide/users.md'],
+  depend_files: ['../documents.py', '../../docs/reference/permissions.md'],
   capture: true,
 )
 test(

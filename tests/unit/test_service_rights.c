@@ -1,5 +1,5 @@
-/* Who may do what, through each door, as docs/guide/users.md has it; and what becomes of rights
- * that are taken away. */
+/* Who may do what, through each door, as docs/reference/permissions.md has it; and what becomes of
+ * rights that are taken away. */
 #include "test_service_world.h"
 
 #include <stdio.h>
@@ -297,7 +297,7 @@ static const char *documented_for(const char *row) {
     for (size_t i = 0; i < sizeof documented / sizeof *documented; i++)
         if (strcmp(documented[i].row, row) == 0)
             return documented[i].who;
-    fail_msg("docs/guide/users.md has no row \"%s\"", row);
+    fail_msg("docs/reference/permissions.md has no row \"%s\"", row);
     return NULL;
 }
 
@@ -395,7 +395,7 @@ static void each_kind_of_request_is_in_the_documentation(void **state) {
             rows += strncmp(requests[j].request, field->name, length) == 0 &&
                     strchr(" ", requests[j].request[length]);
         if (rows == 0)
-            fail_msg("docs/guide/users.md does not say who may make the request %s", field->name);
+            fail_msg("docs/reference/permissions.md lacks the request %s", field->name);
         request.body_case = (Raftkv__V1__Request__BodyCase)field->id;
         assert_non_null(request_kind(request.body_case));
         assert_non_null(features_find_handler(request.body_case));
