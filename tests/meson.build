@@ -3,6 +3,6 @@ if cmocka.found()
   subdir('unit')
   subdir('cost')
 endif
-subdir('cluster')
+subdir('lib/programs')
 subdir('sim')
 subdir('fuzz')

@@ -10,8 +10,8 @@ from selenium.common.exceptions import NoSuchElementException, StaleElementRefer
 from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.common.by import By
 
-from cluster import make_directory
-from waiting import LIMIT, GaveUp, wait_until
+from lib.cluster import make_directory
+from lib.waiting import LIMIT, GaveUp, wait_until
 
 FLAGS = """--headless --disable-gpu --disable-quic --no-first-run --disable-background-networking
     --disable-component-update --disable-sync --disable-dev-shm-usage --window-size=1280,960""".split()

@@ -8,10 +8,10 @@ import socket
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from cluster import free_port, make_directory
 from documents import REPOSITORY
-from processes import start_process
-from waiting import LIMIT, wait_until
+from lib.cluster import free_port, make_directory
+from lib.processes import start_process
+from lib.waiting import LIMIT, wait_until
 
 INSTALLED = Path("/usr/share/cockpit")
 USER = pwd.getpwnam("nobody")

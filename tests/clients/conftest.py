@@ -1,19 +1,11 @@
 """Other projects' programs against real nodes, with the fixtures and hooks of the cluster tests."""
 
-import runpy
-import sys
-from pathlib import Path
-
 import pytest
 
-sys.dont_write_bytecode = True
-CLUSTER_TESTS = Path(__file__).resolve().parents[1] / "cluster"
-sys.path.append(str(CLUSTER_TESTS))
-_shared = runpy.run_path(CLUSTER_TESTS / "conftest.py")
-globals().update({name: value for name, value in _shared.items() if not name.startswith("__")})
+from lib.cluster import Node
+from programs import Programs
 
-from cluster import Node  # noqa: E402
-from programs import Programs  # noqa: E402
+pytest_plugins = ["lib.fixtures"]
 
 
 @pytest.fixture

@@ -7,8 +7,8 @@ import requests
 import yaml
 
 import kubernetes_programs
-from cluster import free_port
-from waiting import LIMIT, wait_until
+from lib.cluster import free_port
+from lib.waiting import LIMIT, wait_until
 
 PATHS = kubernetes_programs.find()
 NAMESPACE = "/api/v1/namespaces/shop"

@@ -2,8 +2,8 @@
 
 import subprocess
 
-from processes import start_process
-from waiting import LIMIT, wait_until
+from lib.processes import start_process
+from lib.waiting import LIMIT, wait_until
 
 # No proxy, endpoint or credential of the user's environment reaches a program.
 ENVIRONMENT = {"PATH": "/usr/bin:/bin", "LC_ALL": "C.UTF-8"}

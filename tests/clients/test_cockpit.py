@@ -9,10 +9,11 @@ from selenium.webdriver.common.keys import Keys
 from selenium.webdriver.support.select import Select
 
 import cockpit_server
-import load
-from cluster import make_directory
 from cockpit_page import Page, chromium
-from waiting import BUILD, SANITIZED
+from lib import load
+from lib.cluster import make_directory
+from lib.faults import FAILING_DISK
+from lib.waiting import SANITIZED
 
 pytestmark = pytest.mark.skipif(not cockpit_server.can_run(), reason="needs root and a network namespace")
 
@@ -290,7 +291,7 @@ def test_the_page_is_not_healthy_while_writes_hang(page, cluster):
     switch = leader.configuration.with_suffix(".hangs")
     for node in cluster.followers():
         node.stop()
-        node.start(LD_PRELOAD=BUILD / "tests/cluster/failing-disk.so", HANGING_DISK=switch)
+        node.start(LD_PRELOAD=FAILING_DISK, HANGING_DISK=switch)
         cluster.wait_until_all_have_met()
     page.shows("Healthy")
     switch.touch()

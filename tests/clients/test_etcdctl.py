@@ -5,8 +5,8 @@ import json
 
 import pytest
 
+from lib.waiting import LIMIT, PATIENT, wait_until
 from programs import kill_leader
-from waiting import LIMIT, PATIENT, wait_until
 
 
 class Etcdctl:

@@ -5,8 +5,8 @@ import signal
 from pathlib import Path
 
 from kubernetes_programs import cache
+from lib.waiting import LIMIT
 from programs import kill_leader
-from waiting import LIMIT
 
 GOPATH = Path("/usr/share/gocode")
 

@@ -2,7 +2,6 @@
 
 import re
 import shlex
-import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -10,15 +9,13 @@ import pytest
 import yaml
 
 import kubernetes_programs
-from cluster import RAFTKVCTL, RAFTKVD
 from control_plane import CONFIG_MAPS, DEPLOYMENTS, NAMESPACE, PATHS, ControlPlane, WatchExpired, version_of
-from documents import REPOSITORY, blocks, commands, section
+from documents import blocks, commands, section
+from lib.cluster import RAFTKVCTL, RAFTKVD
+from lib.real_etcd import RealEtcd
+from lib.secured import ask
+from lib.waiting import wait_until
 from programs import kill_leader, with_addresses
-from secured import ask
-from waiting import wait_until
-
-sys.path.append(str(REPOSITORY / "tests/etcd"))
-from real_etcd import RealEtcd  # noqa: E402
 
 pytestmark = pytest.mark.skipif(not PATHS, reason=kubernetes_programs.MISSING)
 

@@ -11,10 +11,10 @@ import psycopg2
 import pytest
 import yaml
 
-from cluster import RAFTKVCTL, free_port, run
 from documents import blocks, commands, section
+from lib.cluster import RAFTKVCTL, free_port, run
+from lib.waiting import LIMIT, wait_until
 from programs import kill_leader, with_addresses
-from waiting import LIMIT, wait_until
 
 GUIDE = "docs/guide/patroni.md"
 SCOPE = "/service/shop"

@@ -8,8 +8,8 @@ import pytest
 from etcd3gw.client import Etcd3Client
 from etcd3gw.watch import Watcher
 
+from lib.waiting import LIMIT, PATIENT, wait_until
 from programs import kill_leader
-from waiting import LIMIT, PATIENT, wait_until
 
 
 @pytest.fixture

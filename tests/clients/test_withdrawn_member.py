@@ -2,11 +2,10 @@
 
 import pytest
 
-from cluster import RAFTKVCTL
-from damage import FRAGILE
-from test_metrics import needs_preload
-from test_withdrawal import ctl, damage, make_leader, restart_with_fault
-from waiting import PATIENT, wait_until
+from lib.cluster import RAFTKVCTL
+from lib.damage import FRAGILE
+from lib.faults import ctl, damage, make_leader, needs_preload, restart_with_fault
+from lib.waiting import PATIENT, wait_until
 
 
 def queue_length(node, prefix):

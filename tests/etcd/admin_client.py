@@ -4,7 +4,7 @@ import os
 import subprocess
 
 from etcd_client import METHODS, define
-from waiting import LIMIT
+from lib.waiting import LIMIT
 
 ETCDCTL = os.environ.get("RAFTKV_ETCDCTL", "/usr/bin/etcdctl")
 READ, WRITE, READWRITE = range(3)

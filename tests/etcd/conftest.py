@@ -1,20 +1,12 @@
 """Tests of the etcd port. They use the nodes, fixtures and hooks of the cluster tests."""
 
-import runpy
-import sys
-from pathlib import Path
-
 import pytest
 
-sys.dont_write_bytecode = True
-CLUSTER_TESTS = Path(__file__).resolve().parents[1] / "cluster"
-sys.path.append(str(CLUSTER_TESTS))
-_shared = runpy.run_path(CLUSTER_TESTS / "conftest.py")
-globals().update({name: value for name, value in _shared.items() if not name.startswith("__")})
+from etcd_client import Grpc, Json
+from lib.cluster import Node
+from lib.real_etcd import RealEtcd
 
-from cluster import Node  # noqa: E402
-from etcd_client import Grpc, Json  # noqa: E402
-from real_etcd import RealEtcd  # noqa: E402
+pytest_plugins = ["lib.fixtures"]
 
 Node.serves_etcd = True
 

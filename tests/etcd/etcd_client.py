@@ -12,8 +12,9 @@ from collections import namedtuple
 
 import grpc
 from google.protobuf import descriptor_pb2, json_format, message_factory
-from protocol import SCHEMAS
-from waiting import LIMIT
+
+from lib.protocol import SCHEMAS
+from lib.waiting import LIMIT
 
 
 def _load_messages():

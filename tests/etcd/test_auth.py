@@ -3,12 +3,12 @@
 from concurrent.futures import ThreadPoolExecutor
 
 from admin_client import READ, READWRITE, WRITE, etcdctl, fast_password
-from cluster import RAFTKVD
 from documents import blocks, commands, section
 from etcd_client import EtcdError, Json, error_of, prefix
-from releases import LAST_0_1, build_release
-from secured import says
-from waiting import PATIENT, wait_until
+from lib.cluster import RAFTKVD
+from lib.releases import LAST_0_1, build_release
+from lib.secured import says
+from lib.waiting import PATIENT, wait_until
 
 PASSWORD = fast_password(1)
 DENIED = (7, "etcdserver: permission denied")

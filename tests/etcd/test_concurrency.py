@@ -1,9 +1,9 @@
 """Locks and elections with several contenders."""
 
-from damage import FRAGILE
 from etcd_client import error_of, prefix
-from test_withdrawal import damage
-from waiting import PATIENT, wait_until
+from lib.damage import FRAGILE
+from lib.faults import damage
+from lib.waiting import PATIENT, wait_until
 
 
 def queue_length(client, name):

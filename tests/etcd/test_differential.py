@@ -6,9 +6,10 @@ from base64 import b64decode
 from collections import defaultdict
 
 import pytest
+
 from etcd_client import EtcdError, Grpc
+from lib.waiting import PATIENT
 from random_calls import RandomCalls, ReadRevision, Revision
-from waiting import PATIENT
 
 EVERYTHING = dict(key=b"\0", range_end=b"\0")
 

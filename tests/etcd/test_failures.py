@@ -2,13 +2,14 @@
 
 import os
 
-import admin_client  # noqa: F401 (defines Snapshot)
 import pytest
-from cluster import RAFTKVD
+
+import admin_client  # noqa: F401 (defines Snapshot)
 from etcd_client import Json, error_of, fill, prefix
-from releases import LAST_0_1, build_release
-from waiting import PATIENT, wait_until
-from writers import Writers
+from lib.cluster import RAFTKVD
+from lib.releases import LAST_0_1, build_release
+from lib.waiting import PATIENT, wait_until
+from lib.writers import Writers
 
 NO_LEADER = (14, "etcdserver: no leader")
 WATCH = dict(create_request=dict(key=b"k"))

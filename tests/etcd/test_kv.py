@@ -1,8 +1,9 @@
 """KV and Lease calls that the comparison with etcd cannot cover: large ones, and raftkv's own limits."""
 
 import pytest
+
 from etcd_client import error_of, fill, prefix
-from waiting import wait_until
+from lib.waiting import wait_until
 
 MIB = 1024 * 1024
 

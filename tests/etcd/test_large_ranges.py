@@ -6,9 +6,10 @@ import json
 import signal
 
 import pytest
+
 from etcd_client import EtcdError, Json, fill, prefix, state_bytes
-from small_disks import needs_mounts, own_disk
-from waiting import PATIENT, wait_until
+from lib.small_disks import needs_mounts, own_disk
+from lib.waiting import PATIENT, wait_until
 
 MIB = 1024 * 1024
 VALUE = b"v" * 100_000

@@ -7,13 +7,13 @@ import os
 from contextlib import closing
 
 import pytest
+
 from admin_client import etcdctl
-from cluster import RAFTKVCTL, RAFTKVD, run
-from damage import FRAGILE, damage_unnoticed
 from etcd_client import Json, error_of
-from small_disks import needs_mounts
-from test_space import small_disks  # noqa: F401
-from waiting import LIMIT, PATIENT, wait_until
+from lib.cluster import RAFTKVCTL, RAFTKVD, run
+from lib.damage import FRAGILE, damage_unnoticed
+from lib.small_disks import needs_mounts
+from lib.waiting import LIMIT, PATIENT, wait_until
 
 HEALTHY = (200, {"health": "true", "reason": ""})
 
@@ -133,7 +133,7 @@ def test_a_member_that_differs_is_corrupt_until_the_alarm_is_disarmed(make_clust
 
 
 @needs_mounts
-def test_nospace_is_listed_only_while_writes_are_refused(small_disks, connect):  # noqa: F811
+def test_nospace_is_listed_only_while_writes_are_refused(small_disks, connect):
     cluster, disks = small_disks
     client, (first, second) = connect(cluster.leader()), cluster.followers()
     disks[first.name].fill(leave=0)

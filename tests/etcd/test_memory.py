@@ -7,12 +7,13 @@ import socket
 from contextlib import ExitStack, suppress
 
 import pytest
+from hyperframe.frame import HeadersFrame, PingFrame
+
 from admin_client import READWRITE, fast_password
 from etcd_client import Json, error_of, prefix
-from http_clients import MIB, Http2, framed
-from hyperframe.frame import HeadersFrame, PingFrame
-from protocol import raftkv
-from waiting import LIMIT, deferred_to_plain_build, wait_until
+from lib.http_clients import MIB, Http2, framed
+from lib.protocol import raftkv
+from lib.waiting import LIMIT, deferred_to_plain_build, wait_until
 
 PASSWORD = fast_password(1)
 LARGEST = bytes(4 * MIB)

@@ -13,13 +13,14 @@ import threading
 from pathlib import Path
 
 import pytest
+
 from admin_client import ETCDCTL, READ, READWRITE, WRITE, etcdctl, fast_password
-from cluster import RAFTKVCTL, RAFTKVD, environment, free_port, run
-from documented import raftkvd
 from documents import blocks, commands, form, section
 from etcd_client import error_of
-from real_etcd import PROGRAM, RealEtcd
-from waiting import LIMIT, wait_until
+from lib.cluster import RAFTKVCTL, RAFTKVD, environment, free_port, run
+from lib.documented import raftkvd
+from lib.real_etcd import PROGRAM, RealEtcd
+from lib.waiting import LIMIT, wait_until
 
 GUIDE = "docs/guide/move-from-etcd.md"
 ALL = {"key": b"\0", "range_end": b"\0"}

@@ -3,11 +3,12 @@
 import re
 
 import pytest
+
 from admin_client import READ, READWRITE, WRITE, fast_password
-from client import Refused
 from documents import documented_rights
 from etcd_client import METHODS, EtcdError, Grpc, Json, error_of, prefix
-from releases import REPOSITORY
+from lib.client import Refused
+from lib.releases import REPOSITORY
 
 PASSWORD = fast_password(1)
 ROLES = dict(reader=(READ, b"a/"), other=(READ, b"b/"), writer=(WRITE, b"a/"), both=(READWRITE, b"a/"))

@@ -3,11 +3,11 @@
 from signal import SIGHUP
 
 from admin_client import fast_password
-from cluster import RAFTKVCTL, RAFTKVD, run
-from documented import raftkvd
 from etcd_client import EtcdError, error_of
-from releases import build_release
-from waiting import PATIENT, wait_until
+from lib.cluster import RAFTKVCTL, RAFTKVD, run
+from lib.documented import raftkvd
+from lib.releases import build_release
+from lib.waiting import PATIENT, wait_until
 
 PASSWORD = fast_password(1)
 INVALID_TOKEN = (16, "etcdserver: invalid auth token")

@@ -3,8 +3,9 @@
 from pathlib import Path
 
 import pytest
+
 from etcd_client import Json, fill, prefix, state_bytes
-from waiting import PATIENT, deferred_to_plain_build, wait_until
+from lib.waiting import PATIENT, deferred_to_plain_build, wait_until
 
 MIB = 1024 * 1024
 

@@ -2,20 +2,16 @@
 installed, and a cluster of one node on each. scripts/test system runs them (isolation.py)."""
 
 import os
-import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-sys.path.append(str(Path(__file__).resolve().parents[1]))  # documents.py
+import pytest
 
-import pytest  # noqa: E402
-
-import isolation  # noqa: E402
-from cluster import Cluster, Node  # noqa: E402
-from hosts import Host, make_network  # noqa: E402
-from packages import build, in_directory  # noqa: E402
-from roots import pristine_root  # noqa: E402
+import isolation
+from cluster import Cluster, Node
+from hosts import Host, make_network
+from packages import build, in_directory
+from roots import pristine_root
 
 HOSTS = 3
 JOURNAL_LINES = 60

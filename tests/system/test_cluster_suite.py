@@ -15,8 +15,9 @@ LIMIT = 1800  # seconds
 PASSED_AT_LEAST = 150  # tests; fewer were not all that there are
 # The tests in which the daemon does something that a sandbox could forbid: with files, sockets, names or the bus.
 SELECTED = [
-    "test_backup.py", "test_basics.py", "test_bus.py", "test_crashes.py", "test_disaster.py", "test_joining.py",
-    "test_moving.py", "test_names.py", "test_passwords.py", "test_snapshots.py", "test_start.py", "test_tls.py",
+    "daemon/test_start.py", "interfaces/test_bus.py", "keys/test_consistency.py", "members/test_host_names.py",
+    "members/test_joining.py", "members/test_moving.py", "members/test_snapshots.py", "recovery/test_backup.py",
+    "recovery/test_crashes.py", "recovery/test_disaster.py", "security/test_passwords.py", "security/test_tls.py",
 ]  # fmt: skip
 
 

@@ -8,8 +8,8 @@ import pytest
 
 from cluster import Cluster, Load, Node
 from hosts import Host, wait_until
+from lib.releases import LATEST, build_release
 from packages import in_directory
-from releases import LATEST, build_release
 
 
 @pytest.fixture

@@ -35,7 +35,7 @@ def main():
         "tests/cluster/test_a.py::deselected",
         "tests/system/test_a.py::long",
     ], found
-    assert {"replay", "tests/sim/test_replay.sh", "tests/cluster/test_cli.py"} <= set(found), found
+    assert {"replay", "tests/sim/test_replay.sh", "tests/cluster/keys/test_reads.py"} <= set(found), found
     assert not {"unrun", "tests/unit/test_unrun.py", "tests/unit/test_member.c"} & set(found), found
 
 

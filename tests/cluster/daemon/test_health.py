@@ -1,0 +1,170 @@
+"""The verdict on the cluster's health in each interface, and the checks of the probes."""
+
+import json
+
+import pytest
+
+from lib.cluster import RAFTKVCTL, RAFTKVD
+from lib.faults import needs_preload, start_on_hanging_disk
+from lib.releases import LAST_0_1, LATEST, OLDEST, build_release
+from lib.scraping import ctl, fetch, listen, metrics_of, wait_until_ready
+from lib.terminal import Terminal
+from lib.waiting import LIMIT, PATIENT, wait_until
+
+
+def verdicts(node):
+    """The state and the tolerated failures according to status, D-Bus and the metrics."""
+    found = [json.loads(ctl(node, "-o", "json", "status", bus=bus).stdout)["health"] for bus in (False, True)]
+    metrics = metrics_of(node)
+    states = [name.split('"')[1] for name, value in metrics.items() if name.startswith("health{") and value]
+    return {
+        *((health["state"], health["tolerated_failures"]) for health in found),
+        tuple(node.bus.call(node.name, "Node.GetHealth")[:2]),
+        (*states, metrics.get("tolerated_failures")),
+    }
+
+
+def wait_for_verdict(node, state, tolerated):
+    wait_until(f"the cluster is {state}", lambda: verdicts(node) == {(state, tolerated)}, LIMIT + 10)
+
+
+def health_of(node, *options):
+    """The exit status of the command health, the state and the tolerated failures."""
+    result = ctl(node, "-o", "json", "health", *options)
+    health = json.loads(result.stdout)
+    return result.returncode, health["state"], health.get("tolerated_failures")
+
+
+def on_terminal(node, command):
+    with Terminal(RAFTKVCTL, f"--endpoints={node.client_address}", command) as terminal:
+        return terminal.wait()
+
+
+def test_all_interfaces_agree_as_members_fail(make_cluster):
+    cluster = make_cluster(3, PATIENT)
+    leader, (first, second) = cluster.leader(), cluster.followers()
+    wait_for_verdict(first, "healthy", 1)
+    assert "The cluster is healthy, and tolerates the failure of 1 voter." in on_terminal(first, "status")
+    assert ctl(first, "health", "--strict").returncode == 0
+
+    second.stop()
+    wait_for_verdict(first, "degraded", 0)
+    assert f"{second.name} does not answer" in on_terminal(first, "health")
+    plain = ctl(leader, "health")
+    assert (plain.returncode, plain.stdout) == (0, f"healthy: a majority follows {leader.name}\n")
+    assert len(ctl(leader, "status").stdout.splitlines()) == 4
+
+    first.stop()
+    wait_for_verdict(leader, "unavailable", 0)
+    assert health_of(leader, "--timeout=0.5") in [(15, "unavailable", 0), (17, "unavailable", 0)]
+    assert health_of(first, "--timeout=0.5") == (1, "unavailable", 0)
+
+
+def start_released(make_cluster, release):
+    cluster = make_cluster(0, PATIENT)
+    cluster.program = build_release(release) / "src/daemon/raftkvd"
+    return cluster.start(3)
+
+
+def upgrade(node):
+    """Returns the port of its probes."""
+    node.stop()
+    node.program = RAFTKVD
+    port = listen(node)
+    node.start()
+    return port
+
+
+@pytest.mark.parametrize("release", [OLDEST, LAST_0_1, LATEST])
+def test_members_of_earlier_releases_get_a_verdict(make_cluster, release):
+    cluster = start_released(make_cluster, release)
+    old, (new, third) = cluster.leader(), cluster.followers()
+    wait_until("raftkvctl judges by itself", lambda: health_of(old) == (0, "healthy", 1))
+    upgrade(new)
+    wait_for_verdict(new, "healthy", 1)
+    for node in old, new:
+        wait_until("a member can be stopped", lambda node=node: health_of(node, "--strict")[0] == 0)
+
+    third.stop()
+    wait_for_verdict(new, "degraded", 0)
+    wait_until("raftkvctl agrees", lambda: health_of(old) == (0, "degraded", 0))
+    assert health_of(old, "--strict") == (22, "degraded", 0)
+
+    new.stop()
+    assert health_of(old, "--timeout=0.5")[1] == "unavailable"
+    assert json.loads(ctl(old, "-o", "json", "status").stdout)["health"]["state"] == "unavailable"
+
+
+@needs_preload
+def test_a_follower_is_not_ready_while_the_leader_of_an_earlier_release_hangs(make_cluster):
+    cluster = start_released(make_cluster, LATEST)
+    follower, old = cluster.followers()
+    old.stop()
+    switch = start_on_hanging_disk(old)
+    etcd_port = listen(follower, "ListenEtcd")
+    port = upgrade(follower)
+    cluster.wait_until_all_have_met()
+    cluster.change("transfer_leadership", name=old.name)
+    cluster.put(old, b"key", b"value")
+    wait_until_ready(port)
+    switch.touch()
+    try:
+        with old.client() as client:
+            client.send("put", timeout_ms=LIMIT * 2000, key=b"key", value=b"waits")
+            reason = "the leader does not answer"
+            wait_until("it is not ready", lambda: fetch(port, "/readyz") == (503, f"{reason}\n"))
+            assert f"RANGE ERROR:{reason}" in fetch(etcd_port, "/health")[1]
+            assert fetch(port, "/readyz?exclude=linearizable_read") == (200, "ok\n")
+    finally:
+        switch.unlink()
+    wait_until_ready(port)
+
+
+def test_it_is_not_safe_to_stop_one_of_two_voters(make_cluster):
+    leader = make_cluster(2, PATIENT).leader()
+    wait_until("it is ready", lambda: "degraded" not in ctl(leader, "health", "--strict").stderr)
+    strict = ctl(leader, "health", "--strict")
+    assert strict.returncode == 22 and "tolerates no failure" in strict.stderr
+    assert ctl(leader, "health").returncode == 0
+    wait_for_verdict(leader, "healthy", 0)
+
+
+@needs_preload
+def test_a_cluster_is_unavailable_while_its_leader_completes_no_write(make_cluster):
+    cluster = make_cluster(2, PATIENT)
+    leader, [follower] = cluster.leader(), cluster.followers()
+    follower.stop()
+    switch = start_on_hanging_disk(follower)
+    cluster.put(leader, b"key", b"value")
+    switch.touch()
+    try:
+        with leader.client() as client:
+            client.send("put", timeout_ms=LIMIT * 2000, key=b"key", value=b"waits")
+            wait_for_verdict(leader, "unavailable", 0)
+            assert metrics_of(leader)["ready"] == 0
+    finally:
+        switch.unlink()
+    wait_until("it serves", lambda: metrics_of(leader)['health{state="unavailable"}'] == 0)
+
+
+@pytest.mark.parametrize("key", ["ListenMetrics", "ListenEtcd"])
+def test_the_probes_have_the_checks_of_etcd(make_cluster, key):
+    cluster = make_cluster(1)
+    node = cluster.make_node()
+    port = listen(node, key)
+    node.start()
+    cluster.change("add_nonvoter", name=node.name, peer_address=node.peer_address)
+    wait_until_ready(port)
+    passed = "[+]data_corruption ok\n[+]linearizable_read ok\n[+]serializable_read ok\n"
+    assert fetch(port, "/readyz?verbose") == (200, passed + "ok\n")
+    assert fetch(port, "/readyz/non_learner") == (503, "[-]non_learner failed: the node is not a voter\n")
+    assert fetch(port, "/livez/serializable_read?verbose") == (200, "[+]serializable_read ok\nok\n")
+    assert fetch(port, "/livez/linearizable_read")[0] == fetch(port, "/readyz/other")[0] == 404
+
+    cluster.nodes[0].stop()
+    wait_until("it has no leader", lambda: fetch(port, "/readyz") == (503, "there is no leader\n"))
+    failed = "[-]linearizable_read failed: there is no leader\n"
+    assert fetch(port, "/readyz/linearizable_read?exclude=linearizable_read") == (503, failed)
+    assert fetch(port, "/readyz?verbose&exclude=data_corruption&exclude=serializable_read") == (503, failed)
+    assert fetch(port, "/readyz?exclude=linearizable_read") == (200, "ok\n")
+    assert fetch(port, "/readyz/serializable_read") == fetch(port, "/livez") == (200, "ok\n")

@@ -1,0 +1,202 @@
+"""Metrics, probes, health --strict, the list of clients and the log of slow requests."""
+
+import http.client
+import json
+import re
+import socket
+import time
+from contextlib import ExitStack, closing
+from pathlib import Path
+
+import pytest
+
+from lib.cluster import run
+from lib.faults import needs_preload, start_on_hanging_disk
+from lib.scraping import ctl, fetch, listen, metrics_of, parse, scrape, wait_until_ready
+from lib.secured import ask, reload, says
+from lib.waiting import LIMIT, PATIENT, deferred_to_plain_build, wait_until
+from lib.watching import Watch
+
+
+def assert_promtool_is_silent(text):
+    result = run("promtool", "check", "metrics", input=text)
+    assert (result.returncode, result.stdout + result.stderr) == (0, "")
+
+
+def test_metrics_and_stats_agree_over_tcp_and_dbus(cluster):
+    leader = cluster.leader()
+    cluster.put(leader, b"key", b"value")
+    text = ctl(leader, "metrics").stdout
+    assert_promtool_is_silent(text)
+    stats = json.loads(ctl(leader, "-o", "json", "stats").stdout)
+    for metrics in parse(text), parse(ctl(leader, "metrics", bus=True).stdout):
+        assert metrics["keys"] == stats["state.keys"] > 0
+        assert metrics['requests_total{request="put",outcome="OK"}'] == stats["requests.answered.put.OK"]
+        assert (metrics["is_leader"], metrics["voters_reachable"]) == (1, 3)
+        assert metrics["leader_changes_total"] >= 1
+        assert metrics["process_open_fds"] > 10 and metrics["process_resident_memory_bytes"] > 1 << 20
+    assert metrics_of(cluster.followers()[0])["is_leader"] == 0
+
+
+@pytest.mark.parametrize("key", ["ListenMetrics", "ListenEtcd"])
+def test_the_pages_answer_without_a_leader(make_node, key):
+    node = make_node()
+    port = listen(node, key)
+    node.start()
+    assert fetch(port, "/livez") == (200, "ok\n")
+    assert fetch(port, "/readyz") == (503, "the node is not a member of a cluster\n")
+    assert scrape(port)["has_leader"] == 0
+    assert fetch(port, "/other")[0] == 404
+
+
+def test_a_port_in_use_is_named(make_node):
+    node = make_node()
+    port = listen(node)
+    with socket.create_server(("127.0.0.1", port)):
+        status, said = node.fails_to_start()
+    assert status == 1 and f"127.0.0.1:{port}" in said
+
+
+def test_with_tls_and_roles_metrics_are_public_and_clients_are_not(secured):
+    node = secured.make_node(bootstrap=True)
+    port = listen(node)
+    node.start()
+    wait_until_ready(port)
+    for command in "user set alice all", "user token alice", "role set all administer", "put secret secret":
+        assert ask(node, secured.user, *command.split()).returncode == 0
+    _, text = fetch(port, "/metrics")
+    assert_promtool_is_silent(text)
+    assert "alice" not in text and "secret" not in text
+    expiry = parse(text)['certificate_expiry_timestamp_seconds{kind="node"}']
+    assert round((expiry - time.time()) / 86400) == 30
+    assert " alice " in ask(node, secured.user, "clients").stdout
+    assert ask(node, secured.user, "user", "set", "bob").returncode == 0
+    bob = secured.authority.sign(secured.cluster.directory / "bob", "bob", "clientAuth")
+    assert "PermissionDenied" in ask(node, bob, "clients").stderr
+
+
+def test_scrapes_take_little_cpu_and_no_disk_io_and_ignore_slow_clients(make_node):
+    node = make_node(bootstrap=True)
+    port = listen(node)
+    node.start()
+    wait_until_ready(port)
+
+    def disk_io():
+        return re.findall(r"^(?:read|write)_bytes.*", Path(f"/proc/{node.process.pid}/io").read_text(), re.M)
+
+    def scrapes_without_io():
+        before = disk_io()
+        return all(scrape(port) for _ in range(20)) and disk_io() == before
+
+    with ExitStack() as stack:
+        for _ in range(200):
+            stack.enter_context(socket.create_connection(("127.0.0.1", port))).sendall(b"GET /met")
+        wait_until("the work of the start is over", scrapes_without_io)
+    cpu = [scrape(port)["process_cpu_seconds_total"] for _ in range(51)]
+    # Half a percent at one scrape a second.
+    assert deferred_to_plain_build() or (cpu[-1] - cpu[0]) / 50 < 0.005
+
+
+@needs_preload
+@pytest.mark.parametrize("probe", ["/readyz", pytest.param("/livez", marks=pytest.mark.long)])
+def test_a_hung_disk_shows_in_probes_metrics_and_the_journal(make_node, probe):
+    node = make_node(bootstrap=True, settings=["SlowRequestSec=0"])
+    port = listen(node)
+    switch = start_on_hanging_disk(node)
+    wait_until_ready(port)
+    node.configuration.write_text(node.configuration.read_text() + "SlowRequestSec=2s\n")
+    reload(node)
+    with node.client() as client:
+        switch.touch()
+        try:
+            client.send("put", timeout_ms=LIMIT * 2000, key=b"secret", value=b"secret")
+            hangs = (503, "a disk operation hangs\n")
+            wait_until("the probe fails", lambda: fetch(port, probe) == hangs, LIMIT + 30, interval=0.2)
+            assert scrape(port)["disk_stall_seconds"] >= 5
+            assert metrics_of(node)["disk_stall_seconds"] >= 5
+        finally:
+            switch.unlink()
+        assert client.receive().put.revision > 0
+        says(node, f"Slow request: put by nobody (TCP 127.0.0.1:{client.socket.getsockname()[1]})")
+    assert re.search(r"\d{4} ms writing the log", node.said()) and "secret" not in node.said()
+    wait_until_ready(port)
+
+
+@pytest.mark.parametrize("bus", [False, True])
+def test_clients_shows_what_a_connection_does(cluster, bus):
+    node = cluster.followers()[0]
+
+    def listed(*options):
+        answer = json.loads(ctl(node, "-o", "json", "clients", *options, bus=bus).stdout)
+        return {client["address"]: client for client in answer["clients"]}
+
+    with node.client() as busy, node.client() as other:
+        first, second = (f"127.0.0.1:{client.socket.getsockname()[1]}" for client in (busy, other))
+        leases = [busy.call("grant_lease", ttl_ms=3600000).lease for _ in range(3)]
+        for _ in range(30):
+            busy.put(b"busy", bytes(1000))
+        Watch(busy, [b"quiet"])
+        clients = listed()
+        assert [clients[first][name] for name in ("requests", "watches", "leases")] == [34, 1, 3]
+        assert clients[first]["received_bytes"] > 30000 > clients[first]["sent_bytes"] > 0
+        assert list(clients).index(first) < list(clients).index(second)
+        assert not bus or any(client["interface"] == "D-Bus" for client in clients.values())
+        assert len(listed("--limit=1")) == 1
+        other.call("renew_leases", leases=[1 << 50, leases[0]])
+        other.call("revoke_lease", lease=leases[1])
+        wait_until("the revocation is applied", lambda: listed()[first]["leases"] == 1)
+        assert listed()[second]["leases"] == 1
+    wait_until("closed connections are gone", lambda: not {first, second} & set(listed()))
+    assert "at most 5000" in ctl(node, "clients", "--limit=5001", bus=bus).stderr
+
+
+def test_clients_shows_etcd_connections(make_node):
+    node = make_node(bootstrap=True)
+    port = listen(node, "ListenEtcd")
+    node.start()
+    wait_until_ready(port)
+    with closing(http.client.HTTPConnection("127.0.0.1", port, timeout=LIMIT)) as connection:
+        connection.request("POST", "/v3/lease/grant", '{"TTL": 3600}')
+        assert "ID" in json.load(connection.getresponse())
+        connection.request("POST", "/v3/watch", '{"create_request": {"key": "YQ=="}}')
+        assert b"created" in connection.getresponse().readline()
+        with node.client() as client:
+            [row] = [row for row in client.call("clients").clients if row.interface == "etcd"]
+        assert row.address == f"127.0.0.1:{connection.sock.getsockname()[1]}"
+        assert (row.leases, row.watches) == (1, 1) and row.received_bytes > 0
+        assert metrics_of(node)["etcd_connections"] >= 1
+
+
+def problems(node, **options):
+    result = ctl(node, "-o", "json", "health", "--strict", **options)
+    found = json.loads(result.stdout).get("problems", [])
+    assert not found or (result.returncode == 22 and found[0] in result.stderr)
+    return "; ".join(found)
+
+
+def test_strict_health_names_an_alarm(secured):
+    node = secured.make_node(bootstrap=True)
+    secured.authority.sign(secured.files(node), node.name, days=3650)  # by that measure the CA expires soon
+    node.start()
+    problem = "nodeA has the alarm certificate-ends (certificate expires soon)"
+    wait_until("it fails", lambda: problems(node, bus=True) == problem)
+    assert "(certificate expires soon)" in ask(node, secured.user, "health", "--strict").stderr
+    assert node.bus.property(node.name, "Alarms") == [["certificate-ends", "certificate expires soon"]]
+
+
+@needs_preload
+def test_strict_health_names_a_member_that_is_down_or_behind(make_cluster):
+    cluster = make_cluster(3, PATIENT)
+    leader, node = cluster.leader(), cluster.followers()[0]
+    node.stop()
+    wait_until("it fails", lambda: f"{node.name} does not answer" in problems(leader))
+    assert ctl(leader, "health", f"--timeout={LIMIT}").returncode == 0
+    switch = start_on_hanging_disk(node)
+    wait_until("it passes", lambda: ctl(leader, "health", "--strict").returncode == 0)
+    switch.touch()
+    try:
+        cluster.put(leader, b"key", b"value")
+        wait_until("it fails", lambda: f"{node.name} is behind" in problems(leader))
+        assert metrics_of(leader)[f'peer_lag_entries{{peer="{node.name}"}}'] > 0
+    finally:
+        switch.unlink()

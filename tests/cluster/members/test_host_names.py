@@ -1,0 +1,99 @@
+"""Names of hosts, on a machine whose network, /etc/hosts and name servers are the test's own."""
+
+import os
+import subprocess
+import sys
+
+import pytest
+
+from lib.cluster import RAFTKVCTL, run
+from lib.processes import die_with_the_tests
+from lib.waiting import wait_until
+
+pytestmark = pytest.mark.skipif(os.getuid() != 0, reason="needs root for a network namespace")
+
+# As Debian's installer writes it.
+HOSTS = """127.0.0.1 localhost
+127.0.1.1 here.example here
+::1 localhost ip6-localhost ip6-loopback
+"""
+
+# One address, an IPv6 one, besides those of loopback; and a name server that says nothing.
+MACHINE = r"""
+import fcntl, socket, struct, subprocess, sys
+directory = sys.argv[1]
+for name in ("hosts", "resolv.conf"):
+    subprocess.run(["mount", "--bind", f"{directory}/{name}", f"/etc/{name}"], check=True)
+SIOCSIFFLAGS, SIOCSIFADDR, IFF_UP = 0x8914, 0x8916, 1
+with socket.socket() as any_socket, socket.socket(socket.AF_INET6) as ipv6:
+    fcntl.ioctl(any_socket, SIOCSIFFLAGS, struct.pack("16sH14x", b"lo", IFF_UP))
+    address = socket.inet_pton(socket.AF_INET6, "2001:db8::1")
+    fcntl.ioctl(ipv6, SIOCSIFADDR, struct.pack("16sIi", address, 128, socket.if_nametoindex("lo")))
+name_server = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+name_server.bind(("127.0.0.9", 53))
+print("ready", flush=True)
+sys.stdin.read()
+"""
+
+
+class Machine:
+    def __init__(self, directory):
+        (directory / "hosts").write_text(HOSTS)
+        # The resolver gives up after longer than any test waits.
+        servers = "nameserver 127.0.0.9\n" * 3
+        (directory / "resolv.conf").write_text(f"{servers}options timeout:30 attempts:5\n")
+        self.process = subprocess.Popen(
+            ["unshare", "--mount", "--net", sys.executable, "-c", MACHINE, str(directory)],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            preexec_fn=die_with_the_tests,
+        )
+        if self.process.stdout.readline() != b"ready\n":
+            pytest.skip("needs a network namespace with IPv6")
+        self.enter = ["nsenter", f"--target={self.process.pid}", "--mount", "--net"]
+
+    def start(self, node, *settings):
+        node.settings = settings
+        node.write_configuration()
+        node.launch(self.enter)
+        wait_until("the node is ready", lambda: " is ready: " in node.said() or not node.is_running())
+        assert node.is_running(), node.said()
+
+    def asks(self, endpoint):
+        command = [RAFTKVCTL, f"--endpoints={endpoint}", "--timeout=60", "status"]
+        return run(*self.enter, *command).returncode == 0
+
+
+@pytest.fixture
+def machine(directory):
+    machine = Machine(directory)
+    yield machine
+    machine.process.communicate()
+
+
+def test_what_listens_on_localhost_is_found_at_both_of_its_addresses(machine, make_node):
+    node = make_node(bootstrap=True)
+    machine.start(node, "ListenClients=localhost:4711", "ListenPeers=localhost:4712")
+    assert all(machine.asks(f"{host}:4711") for host in ("127.0.0.1", "[::1]", "localhost"))
+    assert "other machines cannot reach" not in node.said()
+    node.stop()
+
+
+def test_a_name_of_loopback_is_reached_where_all_other_addresses_are_ipv6(machine, make_node):
+    node = make_node(bootstrap=True)
+    machine.start(node, "ListenClients=127.0.1.1:4711")
+    assert machine.asks("here:4711")
+    node.stop()
+
+
+def test_a_node_says_that_its_own_name_is_reached_by_this_machine_only(machine, make_node):
+    node = make_node(bootstrap=True)
+    machine.start(node, "ListenPeers=here:4712")
+    assert "ListenPeers=here:4712 is a loopback address, which other machines cannot reach" in node.said()
+    node.stop()
+
+
+def test_a_node_stops_while_no_name_server_answers(machine, make_node):
+    node = make_node()
+    machine.start(node, "Join=db1.example:4712 db2.example:4712")
+    node.stop()

@@ -1,0 +1,239 @@
+"""raftkvd --salvage saves what is readable, and names the rest."""
+
+import os
+import re
+import shutil
+
+import pytest
+
+from lib.client import Refused
+from lib.cluster import RAFTKVCTL, RAFTKVD, run
+from lib.damage import PAGE, flip, largest, wait_until_flushed
+from lib.documented import Operator, raftkvd
+from lib.releases import LAST_0_1, OLDEST, build_release
+from lib.waiting import wait_until
+
+LOG = "log/log.0000000001"
+# Berkeley DB never frees the memory of an environment that has panicked.
+WITHOUT_LEAKS = {"ASAN_OPTIONS": "exitcode=99:detect_leaks=0"}
+
+
+def put_keys(node, count, size=100, **options):
+    with node.client() as client:
+        for first in range(0, count, 100):
+            keys = [b"key/%04d" % number for number in range(first, min(first + 100, count))]
+            puts = [{"put": {"key": key, "value": os.urandom(size), **options}} for key in keys]
+            client.call("transaction", operations=puts)
+
+
+def fingerprint(node):
+    paths = [node.data, *node.data.rglob("*")]
+    return {path: (path.stat().st_mtime_ns, path.stat().st_size) for path in paths}
+
+
+def remove_log(node):
+    shutil.rmtree(node.data / "log")
+
+
+def salvage(node, **keywords):
+    """Returns the report, and starts the node from the backup."""
+    backup = node.data.parent / "salvaged"
+    before = fingerprint(node)
+    report = raftkvd(node, f"--salvage={backup}", **keywords)
+    assert fingerprint(node) == before
+    node.wipe()
+    raftkvd(node, f"--restore={backup}")
+    node.start()
+    return report
+
+
+def assert_names_the_loss(report, before, after):
+    """What is there is right, and each key that is not is in the report."""
+    lost = sorted(before.keys() - after.keys())
+    assert lost and after == {key: before[key] for key in after}
+    assert f"Missing in total: {len(lost)} of {len(before)} keys." in report
+    single = re.findall(r'Missing key: "(.*)" of revision', report)
+    bounds = r'(?:from the first|(?:from|after) "(.*)") (?:to the last|(?:through|before) "(.*)")'
+    ranges = re.findall("Missing keys: some or all " + bounds, report)
+    for key in map(bytes.decode, lost):
+        assert key in single or any(low <= key <= (high or "~") for low, high in ranges), key
+    return lost
+
+
+@pytest.fixture
+def node(make_cluster):
+    return make_cluster(1).nodes[0]
+
+
+def test_a_sole_voter_whose_log_was_deleted_is_salvaged_as_documented(make_cluster):
+    cluster = make_cluster(1)
+    node = cluster.nodes[0]
+    (node.data / LOG).unlink()
+    put_keys(node, 200)
+    before, revision = node.contents(), node.status().applied_index
+    node.stop()
+    assert "raftkvd --salvage=" in node.fails_to_start()[1]
+    said = Operator(cluster, cluster.directory / "salvaged").carry_out("Salvage a damaged node")
+    assert f"Missing revisions: all after {revision}, if there were any" in said[0]
+    assert "Missing key" not in said[0]
+    assert node.contents() == before
+    with node.client() as client:
+        assert client.put(b"next", b"").revision > revision
+
+
+def test_the_log_adds_what_the_state_lacks_up_to_a_damaged_record(node):
+    put_keys(node, 10)
+    wait_until_flushed(node)
+    node.stop()
+    shutil.copytree(node.data / "state", node.data.parent / "earlier")
+    node.start()
+    with node.client() as client:
+        revisions = [client.put(b"late/%d" % number, b"value %d" % number).revision for number in range(5)]
+    node.stop()
+    shutil.rmtree(node.data / "state")
+    shutil.move(node.data.parent / "earlier", node.data / "state")
+    flip(node.data / LOG, (node.data / LOG).read_bytes().index(b"value 3"))
+    report = salvage(node)
+    assert f"Missing revisions: {revisions[3]} to {revisions[4]}, because" in report
+    assert list(node.contents(b"late/")) == [b"late/0", b"late/1", b"late/2"]
+
+
+@pytest.mark.parametrize("pattern", ["identity", "lock", "state/current", "*/*/manifest", "*/*/*.keys"])
+def test_nothing_is_missing_if_another_file_can_stand_in(node, pattern):
+    put_keys(node, 300)
+    before = node.contents()
+    node.stop()
+    for file in node.data.glob(pattern):
+        file.unlink()
+    assert "Nothing is missing." in salvage(node)
+    assert node.contents() == before
+
+
+@pytest.mark.parametrize("suffix, size", [(".keys", 100), (".values", 1000)])
+def test_lost_keys_are_named_and_their_lease_still_ends(node, suffix, size):
+    with node.client() as client:
+        lease = client.call("grant_lease", ttl_ms=3_600_000).lease
+    put_keys(node, 1000, size, lease=lease)
+    before = node.contents()
+    node.stop()
+    remove_log(node)
+    flip(largest(node, suffix), 2 * PAGE + 100)
+    report = salvage(node)
+    assert len(assert_names_the_loss(report, before, node.contents())) < 150
+    with node.client() as client:
+        client.call("revoke_lease", lease=lease)
+    assert not node.contents()
+
+
+def test_an_older_value_does_not_pass_for_the_current_one(node):
+    put_keys(node, 300)
+    wait_until_flushed(node)
+    with node.client() as client:
+        client.put(b"key/0010", b"newer")
+        client.delete(b"key/0200")
+    before = node.contents()
+    node.stop()
+    remove_log(node)
+    max(node.data.glob("state/*/*.keys")).unlink()
+    report = salvage(node)
+    assert assert_names_the_loss(report, before, node.contents()) == [b"key/0010"]
+
+
+def as_root(node, *words):
+    result = run(RAFTKVCTL, f"--bus={node.bus.address}", f"--node={node.name}", *words)
+    assert result.returncode == 0, result.stderr
+    return result.stdout
+
+
+def enable_roles(node):
+    as_root(node, "user", "set", "alice", "admin", "--account=4242")
+    as_root(node, "role", "set", "admin", "administer")
+
+
+@pytest.mark.parametrize("changed", [False, True], ids=["unchanged", "changed"])
+def test_older_roles_are_kept_only_if_the_log_shows_no_change(node, changed):
+    enable_roles(node)
+    as_root(node, "user", "set", "bob", "admin")
+    node.stop()
+    node.start()
+    as_root(node, "put", "key", "value")
+    if changed:
+        as_root(node, "user", "remove", "bob")
+    node.stop()
+    flip(node.data / LOG, (node.data / LOG).read_bytes().index(b"nodeA"))  # or all of it is replayed
+    for file in node.data.glob("state/*/*.keys"):
+        if b"value" in file.read_bytes():
+            flip(file, PAGE + 100)
+    assert ("Missing users and roles" in salvage(node)) == changed
+    assert ("bob" in as_root(node, "user", "list")) != changed
+
+
+def test_lost_roles_do_not_open_the_cluster(node):
+    enable_roles(node)
+    node.stop()
+    remove_log(node)
+    for file in node.data.glob("state/*/*.keys"):
+        flip(file, PAGE + 100)
+    report = salvage(node)
+    role = re.search(r"Missing users and roles: .* role (salvage-\d+) keeps", report)[1]
+    with node.client() as client, pytest.raises(Refused, match="UNAUTHENTICATED"):
+        client.put(b"key", b"value")
+    as_root(node, "user", "set", "bob", role, "--account=4242")
+    assert "bob" in as_root(node, "user", "list")
+
+
+def test_a_key_whose_lease_is_lost_gets_a_short_one(node):
+    with node.client() as client:
+        lease = client.call("grant_lease", ttl_ms=3_600_000).lease
+    put_keys(node, 1000, lease=lease)
+    node.stop()
+    remove_log(node)
+    for file in node.data.glob("state/*/*.keys"):
+        if (at := file.read_bytes().rfind(b"L" + lease.to_bytes(8, "big"))) > 0:
+            flip(file, at)
+            flip(file, at - PAGE)
+    assert "Missing leases: 1 that have keys" in salvage(node)
+    with node.client() as client:
+        assert client.call("get", key=b"key/0000").item.lease == lease
+        client.call("revoke_lease", lease=lease)
+    assert not node.contents()
+
+
+@pytest.mark.parametrize("release", [OLDEST, LAST_0_1])
+@pytest.mark.parametrize("damaged", ["nothing", "keys", "metadata"])
+def test_the_directory_of_an_earlier_release_is_salvaged(make_node, release, damaged):
+    node = make_node(bootstrap=True)
+    node.program = build_release(release) / "src/daemon/raftkvd"
+    node.start()
+    with node.client() as client:
+        wait_until("it leads", lambda: client.put(b"key/0000", b""))
+        for number in range(300):
+            client.put(b"key/%04d" % number, (b"value %d " % number).ljust(300, b"."))
+    before = node.contents()
+    node.stop()
+    node.program = RAFTKVD
+    remove_log(node)
+    file = next(node.data.glob("state/*/keys"))
+    for value in (b"value 100 ", b"value 200 ") if damaged == "keys" else ():
+        for match in re.finditer(value, file.read_bytes()):
+            flip(file, match.start())
+    if damaged == "metadata":
+        flip(node.data / "state/current", 10)
+        flip(file.with_name("flushed"), 10)
+    report = salvage(node, variables=WITHOUT_LEAKS)
+    if damaged == "keys":
+        assert len(assert_names_the_loss(report, before, node.contents())) < 60
+    else:
+        assert node.contents() == before and "Missing key" not in report
+
+
+def test_what_cannot_be_salvaged_leaves_no_file(node):
+    backup = node.data.parent / "salvaged"
+    assert "is in use" in raftkvd(node, f"--salvage={backup}", status=1)
+    node.stop()
+    assert "outside the data directory" in raftkvd(node, f"--salvage={node.data}/log/backup", status=1)
+    assert "File exists" in raftkvd(node, f"--salvage={node.configuration}", status=1)
+    remove_log(node)
+    shutil.rmtree(node.data / "state")
+    assert "neither a readable state nor a log" in raftkvd(node, f"--salvage={backup}", status=1)
+    assert not backup.exists()

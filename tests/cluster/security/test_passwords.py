@@ -1,0 +1,109 @@
+"""How raftkvctl takes passwords and permissions from its user."""
+
+import os
+import signal
+import termios
+
+import pytest
+
+from lib.cluster import RAFTKVCTL, run
+from lib.terminal import Terminal
+from lib.waiting import wait_until
+
+TOKEN = "raftkv-token-" + "5e" * 32
+
+
+@pytest.fixture
+def ctl(cluster):
+    """The start of a command line, for a cluster that has the user alice."""
+    command = [RAFTKVCTL, f"--endpoints={cluster.nodes[0].client_address}"]
+    run(*command, "user", "set", "alice", check=True)
+    return command
+
+
+def set_password(ctl, contents):
+    return run(*ctl, "user", "password", "alice", "--file=-", input=contents, text=False)
+
+
+def log_in(ctl, contents):
+    return run(*ctl, "--user=alice", "--password-file=-", "whoami", input=contents, text=False)
+
+
+def test_a_byte_order_mark_and_crlf_are_not_part_of_a_password(ctl):
+    from_notepad = f"\ufeff{TOKEN}\r\n".encode()
+    assert set_password(ctl, from_notepad).returncode == 0
+    assert log_in(ctl, TOKEN.encode()).returncode == 0
+    assert log_in(ctl, from_notepad).returncode == 0
+
+
+def test_a_file_with_a_nul_byte_still_logs_in_with_a_warning(ctl):
+    assert set_password(ctl, TOKEN.encode()).returncode == 0
+    result = log_in(ctl, TOKEN.encode() + b"\0")
+    assert result.returncode == 0 and b"NUL" in result.stderr
+
+
+def test_a_password_file_that_would_be_misread_is_refused(ctl):
+    for contents, cause in [
+        (b"a\0b\n", b"NUL"),
+        (b"a\rb\n", b"carriage return"),
+        ("secret\n".encode("utf-16"), b"UTF-16"),
+        ("secret\n".encode("utf-16-be"), b"NUL"),
+        ("sécret\n".encode("latin-1"), b"UTF-8"),
+        ("\ufeff\n".encode(), b"empty"),
+        (b"x" * 1025, b"1024"),
+    ]:
+        result = set_password(ctl, contents)
+        assert result.returncode == 1 and cause in result.stderr, contents
+
+
+def test_a_secret_on_the_command_line_is_not_repeated(ctl):
+    for line in [
+        "--user=alice --password=5e5e whoami",
+        "whoami --user alice --password 5e5e",
+        "--user=alice:5e5e whoami",
+        f"--user={TOKEN} whoami",
+        f"--user=alice --password-file={TOKEN} whoami",
+        "user set bob:5e5e",
+        "user password bob:5e5e",
+        "user add bob --new-user-password=5e5e",
+    ]:
+        result = run(*ctl, *line.split())
+        assert result.returncode != 0 and "file" in result.stderr, line
+        assert "5e5e" not in result.stdout + result.stderr, line
+
+
+def test_ctrl_c_ends_the_prompt_and_restores_echo(ctl):
+    def echoes():
+        return termios.tcgetattr(terminal.ours)[3] & termios.ECHO
+
+    with Terminal("setsid", "--ctty", *ctl, "user", "password", "alice") as terminal:
+        wait_until("the prompt is shown", lambda: "alice:" in terminal.read())
+        assert not echoes()
+        os.write(terminal.ours, b"half\x03")
+        wait_until("raftkvctl has ended", lambda: terminal.process.poll() is not None)
+        assert terminal.process.returncode == -signal.SIGINT and echoes()
+
+
+def test_unknown_roles_and_wildcards_get_a_warning(make_node):
+    node = make_node(bootstrap=True)
+    node.start()
+    command = [RAFTKVCTL, f"--endpoints={node.client_address}"]
+    run(*command, "user", "set", "alice", "admin", check=True)
+    assert set_password(command, TOKEN.encode()).returncode == 0
+
+    def warnings(line):
+        login = ["--user=alice", "--password-file=-"]
+        return run(*command, *login, *line.split(), input=TOKEN, check=True).stderr
+
+    assert warnings("role set admin administer") == ""
+    assert 'did you mean "read:app/"' in warnings("role set app read:app/*")
+    assert warnings("user set bob app") == ""
+    assert "role ap does not exist" in warnings("user set bob app ap")
+
+
+def test_a_home_directory_that_cannot_be_searched_is_skipped(ctl, directory):
+    if os.path.exists("/etc/raftkv/client/ca.crt"):
+        pytest.skip("needs a machine without /etc/raftkv/client/ca.crt")
+    home = directory / "home"
+    home.symlink_to(home)  # unlike a mode of 0, a loop also stops root
+    run(*ctl, "whoami", variables={"HOME": str(home), "RAFTKV_TLS": ""}, check=True)

@@ -1,0 +1,405 @@
+"""Upgrades from earlier releases, whose real programs are built from the Git history."""
+
+import re
+import shutil
+import subprocess
+
+import pytest
+from google.protobuf.descriptor_pb2 import FileDescriptorSet
+
+from lib.client import Refused
+from lib.cluster import BUILD, RAFTKVCTL, RAFTKVD, run
+from lib.protocol import raftkv
+from lib.releases import LAST_0_1, LATEST, OLDEST, RELEASES, REPOSITORY, build_release
+from lib.waiting import PATIENT, SANITIZED, wait_until
+from lib.watching import Watch, described
+from lib.writers import Writers, assert_nothing_is_lost
+
+SHORT_LOG = ("[Raft]", "SnapshotEntries=100", "TrailingEntries=20")
+HOUR_MS = 3600 * 1000
+CHOSEN_LEASE = 1 << 60
+LOGIN = {"user": "alice", "password": "correct horse"}
+
+
+def daemon_of(release):
+    return build_release(release) / "src/daemon/raftkvd"
+
+
+def client_of(release):
+    return build_release(release) / "src/client/raftkvctl"
+
+
+def ctl(node, *words, program=RAFTKVCTL):
+    return run(program, f"--endpoints={node.client_address}", *words)
+
+
+def restart_as(node, program):
+    node.stop()
+    node.program = program
+    node.start()
+
+
+@pytest.fixture
+def released_cluster(make_cluster):
+    def make(release, size=3, settings=PATIENT):
+        cluster = make_cluster(0, settings)
+        cluster.program = daemon_of(release)
+        return cluster.start(size)
+
+    return make
+
+
+# ---- stored data ----
+
+
+class Data:
+    """Fills a node with everything that its release can store, and checks it later."""
+
+    def __init__(self, node, release):
+        self.has_leases_and_users = RELEASES[release] >= 3
+        self.has_old_versions = RELEASES[release] >= 5
+        with node.client() as client:
+            for number in range(300):
+                client.put(b"key/%d" % (number % 200), bytes([number % 256]) * (number * 37))
+            client.put(b"\x00\xff" * 2048, b"large" * 200_000)
+            client.call("snapshot")  # a killed node may have the rest only in its log
+            self.changes = [
+                (client.put(b"key/1", b"changed").revision, b"key/1", b"changed"),
+                (client.delete(b"key/2").revision, b"key/2", None),
+            ]
+            if self.has_old_versions:
+                client.call("compact", revision=self.changes[0][0] - 1)
+                client.call("grant_lease", ttl_ms=HOUR_MS, lease=CHOSEN_LEASE)
+            if self.has_leases_and_users:
+                self.add_lease_and_user(client)
+            self.items = client.list_all()
+        assert len(self.items) == 200 + self.has_leases_and_users
+
+    def add_lease_and_user(self, client):
+        self.lease = client.call("grant_lease", ttl_ms=HOUR_MS).lease
+        client.put(b"leased", b"value", lease=self.lease)
+        client.call("set_user", user=raftkv.User(name="alice", roles=["admin"]), password=LOGIN["password"])
+        client.call("authenticate", **LOGIN)
+        everything = raftkv.Permission(range=raftkv.KeyRange(), read=True, write=True)
+        role = raftkv.AccessRole(name="admin", administer=True, permissions=[everything])
+        client.call("set_role", role=role)
+
+    def log_in(self, node):
+        client = node.client()
+        if self.has_leases_and_users:
+            with pytest.raises(Refused, match="UNAUTHENTICATED"):
+                client.get(b"key/1")
+            client.call("authenticate", **LOGIN)
+        return client
+
+    def assert_is_on(self, node):
+        with self.log_in(node) as client:
+            assert client.list_all() == self.items
+            assert client.put(b"new", b"").revision > max(item.modify_revision for item in self.items)
+            if self.has_leases_and_users:
+                (lease,) = client.call("leases", lease=self.lease).leases
+                assert (lease.ttl_ms, list(lease.keys)) == (HOUR_MS, [b"leased"])
+                assert client.call("revoke_lease", lease=self.lease).deleted == 1
+            if self.has_old_versions:
+                assert client.call("leases", lease=CHOSEN_LEASE).leases[0].ttl_ms == HOUR_MS
+
+    def assert_history_is_on(self, node):
+        keys = [key for _, key, _ in self.changes]
+        with Watch(self.log_in(node), keys, from_revision=self.changes[0][0]) as watch:
+            assert described(watch.until(self.changes[-1][0])) == self.changes
+        if self.has_old_versions:
+            with self.log_in(node) as client:
+                assert client.get(b"key/1", revision=self.changes[0][0] - 1) == bytes([201]) * 201 * 37
+                with pytest.raises(Refused, match="COMPACTED"):
+                    client.get(b"key/1", revision=self.changes[0][0] - 2)
+
+
+@pytest.mark.parametrize("ending", ["stop", "kill"])
+@pytest.mark.parametrize("release", RELEASES)
+def test_a_released_data_directory_opens_whole(released_cluster, release, ending):
+    (node,) = released_cluster(release, 1).nodes
+    data = Data(node, release)
+    getattr(node, ending)()
+    node.program = RAFTKVD
+    node.start()
+    data.assert_is_on(node)
+    if data.has_leases_and_users:
+        data.assert_history_is_on(node)
+    node.stop()
+    run(*node.command(), "--verify", check=True)
+
+
+@pytest.mark.parametrize("taken_by", ["released client", "current client"])
+@pytest.mark.parametrize("release", RELEASES)
+def test_a_backup_of_a_released_node_restores_whole(released_cluster, directory, release, taken_by):
+    (node,) = released_cluster(release, 1).nodes
+    data = Data(node, release)
+    backup, password = directory / "backup", directory / "password"
+    password.touch(0o600)
+    password.write_text(LOGIN["password"])
+    login = ["--user=alice", f"--password-file={password}"] if data.has_leases_and_users else []
+    program = client_of(release) if taken_by == "released client" else RAFTKVCTL
+    taken = ctl(node, *login, "backup", backup, program=program)
+    assert taken.returncode == 0, taken.stderr
+    run(RAFTKVCTL, "check", backup, check=True)
+    node.stop()
+    node.wipe()
+    node.program = RAFTKVD
+    run(*node.command(), f"--restore={backup}", check=True)
+    node.start()
+    data.assert_is_on(node)
+    with data.log_in(node) as client:
+        client.call("delete", range=raftkv.KeyRange(prefix=b"key/"))
+        assert ctl(node, *login, "import", "--prefix=key/", backup).stdout == "imported 199 keys\n"
+        saved = {item.key: item.value for item in data.items if item.key.startswith(b"key/")}
+        assert {item.key: item.value for item in client.list_all(b"key/")} == saved
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_a_released_client_backs_up_a_cluster_that_has_compacted_its_history(make_node, directory, release):
+    node, backup = make_node(bootstrap=True), directory / "backup"
+    node.start()
+    with node.client() as client:
+        client.put(b"key", b"old")
+        client.call("compact", revision=client.put(b"key", b"new").revision)
+    for writer in (client_of(release), RAFTKVCTL):
+        taken = ctl(node, "backup", backup, program=writer)
+        assert taken.returncode == 0, taken.stderr
+        for reader in (client_of(release), RAFTKVCTL):
+            run(reader, "check", backup, check=True)
+
+
+# ---- mixed versions ----
+
+
+def wait_for_more_writes(writers):
+    goal = len(writers.acknowledged) + 200
+    wait_until("more writes are acknowledged", lambda: len(writers.acknowledged) >= goal)
+
+
+def make_leader(cluster, node):
+    if cluster.leader() is not node:
+        cluster.wait_until_all_have_met()
+        cluster.change("transfer_leadership", name=node.name)
+    assert cluster.leader() is node
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_a_rolling_upgrade_under_load_loses_nothing(released_cluster, release):
+    cluster = released_cluster(release)
+    writers = Writers(cluster.nodes, count=6, writes=10**9).start()
+    try:
+        for node in [*cluster.followers(), cluster.leader()]:
+            wait_for_more_writes(writers)
+            restart_as(node, RAFTKVD)
+            wait_for_more_writes(writers)
+            make_leader(cluster, node)
+            for asked in cluster.nodes:
+                for program in (RAFTKVCTL, client_of(release)):
+                    put = ctl(asked, "put", "by", "raftkvctl", program=program)
+                    assert put.returncode == 0, put.stderr
+    finally:
+        writers.stop()
+    assert_nothing_is_lost(cluster, writers)
+    cluster.wait_until_all_have_met()
+    assert ctl(cluster.nodes[0], "put", "conditional", "put", "--if-absent").returncode == 0
+
+
+@pytest.mark.parametrize("sender", ["released", "current"])
+@pytest.mark.parametrize("release", RELEASES)
+def test_released_and_current_nodes_send_each_other_snapshots(make_cluster, release, sender):
+    programs = [daemon_of(release), RAFTKVD]
+    cluster = make_cluster(0, SHORT_LOG)
+    cluster.program = programs.pop(sender == "current")
+    (first,) = cluster.start(1).nodes
+    cluster.program = programs.pop()
+    second = cluster.make_node()
+    second.start()
+    # An older release cannot join after a write that only current members have seen.
+    cluster.change("add_nonvoter", name=second.name, peer_address=second.peer_address)
+    second.stop()
+    joined = first.status().applied_index
+    Writers([first], count=4, writes=100, repeat=4000).start().join()  # several log files
+    wait_until("the log is compacted", lambda: first.status().first_index > joined + 1)
+    second.start()
+    cluster.add(second)
+    cluster.wait_until_all_are_equal()
+    assert second.contents() == first.contents() != {}
+
+
+def test_times_are_recorded_only_after_the_last_upgrade_which_makes_it_final(released_cluster):
+    cluster = released_cluster(LATEST, 2)
+    first, last = cluster.nodes
+
+    def restart_and_write(node, program):
+        node.stop()
+        node.program = program
+        node.start()
+        cluster.wait_until_all_have_met()
+        cluster.put(cluster.leader(), b"key", b"value")
+        cluster.wait_until_all_are_equal()
+
+    for program in RAFTKVD, daemon_of(LATEST), RAFTKVD:
+        restart_and_write(first, program)
+    restart_and_write(last, RAFTKVD)
+    first.stop()
+    first.program = daemon_of(LATEST)
+    assert "has format 6" in first.fails_to_start()[1]
+
+
+def test_a_migrated_node_sends_its_history_with_its_state(released_cluster):
+    cluster = released_cluster(LAST_0_1, 1, SHORT_LOG)
+    (first,) = cluster.nodes
+    values = [b"watchable", b"readable", b"current"]
+    revisions = [cluster.put(first, b"key", value).revision for value in values[:2]]
+    with first.client() as client:
+        client.call("snapshot")
+    restart_as(first, RAFTKVD)
+    revisions.append(cluster.put(first, b"key", values[2]).revision)
+    Writers([first], count=4, writes=100, repeat=4000).start().join()
+    wait_until("the log is compacted", lambda: first.status().first_index > revisions[2])
+    cluster.program = RAFTKVD
+    second = cluster.make_node()
+    second.start()
+    cluster.add(second)
+    cluster.wait_until_all_are_equal()
+    assert second.status().history_bytes == first.status().history_bytes
+    with Watch(second.client(), [b"key"], from_revision=revisions[0]) as watch:
+        assert [event.item.value for event in watch.until(revisions[2])] == values
+    with second.client() as client:
+        assert client.get(b"key", revision=revisions[1], stale=True) == values[1]
+        with pytest.raises(Refused, match="COMPACTED"):
+            client.get(b"key", revision=revisions[0], stale=True)
+
+
+def test_no_option_reaches_a_node_that_would_ignore_it(released_cluster):
+    cluster = released_cluster(OLDEST)
+    leader = cluster.leader()
+    current, latest = cluster.followers()
+    cluster.put(leader, b"owner", b"alice")
+    restart_as(current, RAFTKVD)
+    restart_as(latest, daemon_of(LAST_0_1))
+    make_leader(cluster, leader)
+    cluster.assert_serves()
+    before = leader.contents()
+    for node in (current, leader, latest):
+        for option, command in [
+            ("only_if", "put owner bob --if-absent"),
+            ("only_if", "delete owner --if-revision=1"),
+            ("lease", "put owner bob --lease=7"),
+            ("range", "delete --prefix=own"),
+            ("count_only", "list --count"),
+            ("reverse", "list --reverse"),
+            ("min_revision", "get owner --min-revision=1"),
+        ]:
+            result = ctl(node, *command.split())
+            assert result.returncode == 10 + raftkv.ERROR_CODE_UNSUPPORTED, (node.name, command, result)
+            assert f'"{option}"' in result.stderr
+        assert ctl(node, "get", "owner").stdout.strip() == "alice"
+        assert "owner" in ctl(node, "list").stdout
+    assert leader.contents() == before
+
+
+@pytest.mark.parametrize("release", [LAST_0_1, LATEST])
+def test_the_options_that_a_release_knows_are_sent_to_it(released_cluster, release):
+    (node,) = released_cluster(release, 1).nodes
+    statuses = [ctl(node, "put", "owner", "alice", "--if-absent").returncode for _ in range(2)]
+    assert statuses == [0, 10 + raftkv.ERROR_CODE_COMPARE_FAILED]
+    assert ctl(node, "list", "--count").stdout.strip() == "1"
+    assert ctl(node, "lock", "job", "--", "echo", "held").stdout.strip() == "held"
+    if RELEASES[release] >= 5:
+        revision = node.status().applied_index
+        assert ctl(node, "get", "owner", f"--revision={revision}").stdout.strip() == "alice"
+
+
+def test_a_request_that_a_release_does_not_know_asks_for_an_upgrade(released_cluster):
+    cluster = released_cluster(LAST_0_1)
+    leader, current = cluster.leader(), cluster.followers()[0]
+    restart_as(current, RAFTKVD)
+    make_leader(cluster, leader)
+    forwarded = ["verify", "compact 1", "auth disable"]
+    local = ["usage", "clients", "metrics", "history key"]
+    for node, commands in (leader, forwarded + local), (current, forwarded):
+        for command in commands:
+            result = ctl(node, *command.split())
+            assert result.returncode == 10 + raftkv.ERROR_CODE_UNSUPPORTED, (command, result)
+            assert "too old" in result.stderr and "Upgrade" in result.stderr, command
+
+
+def test_a_released_node_without_a_leader_still_gets_stale_reads_with_options(released_cluster):
+    cluster = released_cluster(LAST_0_1, 2)
+    leader, (follower,) = cluster.leader(), cluster.followers()
+    cluster.put(leader, b"owner", b"alice")
+    cluster.wait_until_all_are_equal()
+    leader.kill()
+    assert ctl(follower, "list", "--count", "--stale").stdout.strip() == "1"
+    assert ctl(follower, "--timeout=5", "list", "--count").returncode == 10 + raftkv.ERROR_CODE_NO_LEADER
+
+
+# ---- interfaces ----
+
+
+def messages_of(sources):
+    """Message name -> field number -> field, of all schemas."""
+    command = ["protoc", f"--proto_path={sources}/proto", "-o/dev/stdout", *sources.glob("proto/*.proto")]
+    files = FileDescriptorSet.FromString(subprocess.check_output(command)).file
+    return {m.name: {field.number: field for field in m.field} for file in files for m in file.message_type}
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_released_protobuf_fields_are_unchanged(release):
+    current = messages_of(REPOSITORY)
+    for name, fields in messages_of(build_release(release).parent).items():
+        assert {number: current[name].get(number) for number in fields} == fields
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_the_table_of_option_versions_matches_the_released_schema(release):
+    table = (REPOSITORY / "proto/versions.c").read_text()
+    listed = {
+        name.title().replace("_", ""): set(range(1, int(last) + 1))
+        for name, last, protocol in re.findall(r"\{&raftkv__v1__(\w+)__descriptor, (\d+), (\d+)\}", table)
+        if int(protocol) <= RELEASES[release]
+    }
+    messages = messages_of(build_release(release).parent)
+    names = ["Request"]
+    for name in names:
+        inner = {field.type_name.rpartition(".")[2] for field in messages[name].values()}
+        names += (inner & messages.keys()) - set(names)
+    known = {name: set(messages[name]) for name in names if messages[name]}
+    known["Request"] -= {field.number for field in messages["Request"].values() if field.type_name}
+    assert listed == known
+
+
+@pytest.mark.skipif(SANITIZED, reason="sanitizers add symbols")
+def test_abidiff_finds_only_additions_to_the_library(directory):
+    released = build_release(LATEST)
+    command = ["abidiff", "--no-added-syms", "--fail-no-debug-info", "--drop-private-types"]
+    # Types are public if a file of this name declares them. With --header-file, abidiff 2.2 finds none.
+    shutil.copy(REPOSITORY / "src/library/raftkv.h", directory)
+    command += ["--headers-dir1", directory, "--headers-dir2", directory]
+    result = run(*command, *(build / "src/library/libraftkv.so" for build in (released, BUILD)))
+    assert result.returncode == 0, result.stdout + result.stderr
+
+
+def test_a_mixed_cluster_bounds_its_history_and_reports_the_same_events(released_cluster):
+    cluster = released_cluster(LAST_0_1, size=2)
+    old, new = cluster.nodes
+    new.settings = (*new.settings, "[Raft]", "HistoryBytes=1M")
+    new.write_configuration()
+    restart_as(new, RAFTKVD)
+    make_leader(cluster, new)
+    everything, events = raftkv.KeyRange(), []
+    with new.client() as client:
+        first = [client.put(b"%03d" % i, b"value").revision for i in range(250)][0]
+        client.delete(b"", range=everything)
+        last = client.put(b"large", b"").revision
+        for node in cluster.nodes:
+            with Watch(node.client_port, ranges=[everything], from_revision=first, previous=True) as watch:
+                events.append(watch.until(last))
+        assert events[0] == events[1] and len(events[0]) == 501
+        with pytest.raises(Refused, match="UNAVAILABLE"):
+            client.call("compact", revision=first)
+        last = [client.put(b"large", bytes(1 << 19)).revision for _ in range(4)][-1]
+        wait_until("the new node trims its history", lambda: new.status().history_bytes <= 1 << 20)
+        assert new.status().compacted_revision > first and new.status().last_index == last

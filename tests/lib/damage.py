@@ -1,0 +1,38 @@
+"""Damage to a node's files."""
+
+from lib.waiting import wait_until
+
+PAGE = 8192
+
+# The two blocks differ by the polynomial of CRC-32C, so exchanging them leaves any CRC unchanged. They
+# are arranged as a Thue-Morse sequence, whose complement has the same checksum in Berkeley DB too.
+_BLOCKS = [number.to_bytes(8, "little") for number in (0x5555555555555555, 0x5555555555555555 ^ 0x105EC76F1)]
+FRAGILE, _DAMAGED = (b"".join(_BLOCKS[(i.bit_count() + flip) % 2] for i in range(16)) for flip in (0, 1))
+
+
+def damage_unnoticed(node):
+    """Changes FRAGILE wherever the files of the stopped node hold it. No checksum detects that."""
+    files = [file for file in node.data.rglob("*") if file.is_file() and FRAGILE in file.read_bytes()]
+    assert files
+    for file in files:
+        file.write_bytes(file.read_bytes().replace(FRAGILE, _DAMAGED))
+
+
+def flip(file, offset):
+    """Inverts one bit in place."""
+    with open(file, "r+b") as opened:
+        opened.seek(offset)
+        byte = opened.read(1)[0]
+        opened.seek(offset)
+        opened.write(bytes([byte ^ 0x10]))
+
+
+def largest(node, suffix):
+    return max(node.data.glob(f"state/*/*{suffix}"), key=lambda file: file.stat().st_size)
+
+
+def wait_until_flushed(node):
+    """Compacts the log, for which everything must be in the files of the state."""
+    with node.client() as client:
+        wait_until("the node has a leader", lambda: client.call("barrier"))
+        client.call("snapshot")

@@ -1,0 +1,52 @@
+"""Running members whose disk fails or hangs (programs/failing_disk.c), or whose data differs."""
+
+import pytest
+
+from lib.cluster import RAFTKVCTL, run
+from lib.damage import damage_unnoticed
+from lib.processes import AS_UNITS
+from lib.waiting import BUILD, LIMIT, SANITIZED, wait_until
+
+FAILING_DISK = BUILD / "tests/lib/programs/failing-disk.so"
+
+needs_preload = pytest.mark.skipif(AS_UNITS or SANITIZED, reason="no library can be preloaded")
+
+
+def start_on_hanging_disk(node):
+    """Returns the file that makes its log hang while it exists."""
+    switch = node.configuration.with_suffix(".hangs")
+    node.start(LD_PRELOAD=FAILING_DISK, HANGING_DISK=switch)
+    return switch
+
+
+def restart_with_fault(cluster, node, fault):
+    """Returns the file that turns the fault on; see failing_disk.c."""
+    switch = node.configuration.with_suffix(".fault")
+    node.stop()
+    node.start(LD_PRELOAD=FAILING_DISK, **{fault: switch})
+    cluster.wait_until_all_are_equal()
+    return switch
+
+
+def damage(cluster, node):
+    cluster.wait_until_all_are_equal()
+    node.stop()
+    damage_unnoticed(node)
+    node.start()
+    make_leader(cluster, node)
+    cluster.change("verify")
+    wait_until("it has the alarm", lambda: alarms(node) == ["data-differs"])
+
+
+def make_leader(cluster, node):
+    cluster.wait_until_all_have_met()
+    cluster.change("transfer_leadership", name=node.name)
+    assert cluster.leader() is node
+
+
+def ctl(node, *words):
+    return run(RAFTKVCTL, f"--endpoints={node.client_address}", f"--timeout={LIMIT}", *words)
+
+
+def alarms(node):
+    return [alarm.name for alarm in node.status().alarms]

@@ -1,0 +1,26 @@
+# For test_disk_errors.py and test_migration.py.
+shared_module('failing-disk', 'failing_disk.c', name_prefix: '', dependencies: cc.find_library('dl', required: false))
+
+# For test_library.py.
+executable(
+  'library-user',
+  'library_user.c',
+  link_with: libraftkv,
+  include_directories: include_directories('../../../src/library'),
+)
+executable(
+  'library-holder',
+  'library_holder.c',
+  link_with: libraftkv,
+  include_directories: include_directories('../../../src/library'),
+)
+
+# For test_http.py and test_rpc.py.
+shared_module('queue-option', 'queue_option.c', name_prefix: '')
+executable(
+  'rpc-server',
+  'rpc_server.c',
+  link_with: [lib_rpc, lib_proto, lib_base],
+  dependencies: [dep_etcd_proto, libprotobuf_c, libuv],
+  include_directories: includes,
+)

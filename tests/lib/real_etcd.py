@@ -1,0 +1,45 @@
+"""One member of the real etcd on loopback. RAFTKV_ETCD names a program other than Debian's."""
+
+import os
+import re
+import subprocess
+
+from lib.cluster import free_port
+from lib.processes import start_process
+from lib.waiting import LIMIT, wait_until
+
+PROGRAM = os.environ.get("RAFTKV_ETCD", "/usr/bin/etcd")
+
+
+class RealEtcd:
+    def __init__(self, directory, *options, scheme="http"):
+        self.etcd_address = f"127.0.0.1:{free_port()}"
+        self.url = f"{scheme}://{self.etcd_address}"
+        self.journal = directory / "etcd.journal"
+        banner = subprocess.check_output([PROGRAM, "--version"], text=True)
+        self.version = tuple(map(int, re.search(r"(\d+)\.(\d+)\.(\d+)", banner).groups()))
+        peer = f"http://127.0.0.1:{free_port()}"
+        self.command = [
+            PROGRAM,
+            f"--data-dir={directory / 'etcd'}",
+            f"--listen-client-urls={self.url}",
+            f"--advertise-client-urls={self.url}",
+            f"--listen-peer-urls={peer}",
+            f"--initial-advertise-peer-urls={peer}",
+            f"--initial-cluster=default={peer}",
+            *options,
+        ]
+
+    def __enter__(self):
+        self.process = start_process(self.command, self.journal, {"ETCD_UNSUPPORTED_ARCH": "arm64"})
+        wait_until("etcd serves", self._serves)
+        return self
+
+    def _serves(self):
+        said = self.journal.read_text()
+        assert self.process.poll() is None, said[-2000:]
+        return re.search("serving (insecure )?client", said) and "enabled capabilities" in said
+
+    def __exit__(self, *_):
+        self.process.kill()
+        self.process.wait(LIMIT)

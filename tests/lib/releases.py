@@ -1,0 +1,23 @@
+"""The releases whose programs, data and interfaces must keep working."""
+
+import subprocess
+from pathlib import Path
+
+import pytest
+
+REPOSITORY = Path(__file__).resolve().parents[2]
+
+# The commit of each release, oldest first, and the protocol version that it speaks.
+RELEASES = {"ab75a3c": 1, "b138947": 3, "25ad945d": 5}
+OLDEST, LAST_0_1, *_, LATEST = RELEASES
+EXIT_STATUS_NO_HISTORY = 77
+
+
+def build_release(commit, what="programs"):
+    """The directory with the programs or packages of a release. Skips the test in a shallow clone."""
+    command = [REPOSITORY / "scripts/build-release", commit, what]
+    result = subprocess.run(command, capture_output=True, text=True)
+    if result.returncode == EXIT_STATUS_NO_HISTORY:
+        pytest.skip(f"needs the Git history: {result.stderr.strip()}")
+    assert result.returncode == 0, result.stderr[-4000:]
+    return Path(result.stdout.strip())

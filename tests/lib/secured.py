@@ -1,0 +1,64 @@
+"""Clusters with TLS."""
+
+from signal import SIGHUP
+
+from lib.certificates import client_context
+from lib.cluster import RAFTKVCTL, run
+from lib.waiting import wait_until
+
+
+class Secured:
+    """Makes nodes that have certificates where a node looks for them by itself."""
+
+    def __init__(self, cluster, authority):
+        self.cluster = cluster
+        self.authority = authority
+        self.user = authority.sign(cluster.directory / "alice", "alice", "clientAuth")
+
+    def make_node(self, name=None, **options):
+        name = name or "node" + chr(ord("A") + len(self.cluster.nodes) + len(self.cluster.outsiders))
+        data = self.cluster.directory / "data"
+        data.mkdir(exist_ok=True)
+        node = self.cluster.make_node(name, data=data / name, **options)
+        self.authority.sign(self.files(node), name)
+        node.tls = client_context(self.user)
+        return node
+
+    def files(self, node):
+        return node.configuration.parent / node.name
+
+    def start(self, size):
+        first = self.make_node(bootstrap=True)
+        first.start()
+        self.cluster.outsiders.remove(first)
+        self.cluster.nodes.append(first)
+        self.cluster.leader()
+        for _ in range(size - 1):
+            node = self.make_node()
+            node.start()
+            self.cluster.add(node)
+        self.cluster.wait_until_all_have_met()
+
+
+def ask(node, files, *words):
+    """By raftkvctl, with the files in this directory."""
+    return run(RAFTKVCTL, f"--endpoints={node.client_address}", *words, variables={"RAFTKV_TLS": str(files)})
+
+
+def says(node, sentence):
+    return wait_until(f"{node.name} says: {sentence}", lambda: sentence in node.said())
+
+
+def serial_number(node):
+    """Of the certificate that a new connection is shown."""
+    with node.client() as client:
+        return client.socket.getpeercert()["serialNumber"]
+
+
+def reload(node):
+    """Returns what the node logs until it has accepted or refused the files."""
+    before = len(node.said())
+    node.send_signal(SIGHUP)
+    ends = ("The configuration was read again", "The node keeps its current")
+    wait_until("it has reloaded", lambda: any(end in node.said()[before:] for end in ends))
+    return node.said()[before:]
