@@ -4,7 +4,7 @@
 Usage: dbus_page.py PROTO-FILE XML-FILE...
 
 The interfaces come from the comments in the introspection XML, the permission table from the file "permissions" in
-the same directory, and the errors from the proto file. tests/unit/test_bus_introspection.py checks that the XML is
+the same directory, and the errors from the proto file. tests/unit/api/test_bus_introspection.py checks that the XML is
 complete.
 """
 

@@ -1,4 +1,4 @@
-# The manual pages, in scdoc's form; tests/unit/test_pages.py compares them with what the programs say of themselves.
+# The manual pages, in scdoc's form; tests/unit/project/test_pages.py compares them with what the programs say of themselves.
 pages = {
   'libraftkv.3': files('libraftkv.3.scd'),
   'raftkv-bench.1': files('raftkv-bench.1.scd'),

@@ -1,5 +1,6 @@
 cmocka = dependency('cmocka', required: false)
 if cmocka.found()
+  subdir('support')
   subdir('unit')
   subdir('cost')
 endif

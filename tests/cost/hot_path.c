@@ -7,9 +7,9 @@
  */
 #include <stdlib.h>
 
-#include "../unit/as_root.h"
+#include "tests/support/as_root.h"
 #include "proto/bytes.h"
-#include "unit/node_world.h"
+#include "tests/support/worlds/node_world.h"
 
 enum {
     NODES = 3,

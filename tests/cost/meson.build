@@ -2,9 +2,9 @@
 hot_path = executable(
   'hot_path',
   'hot_path.c',
-  link_with: [node_world, node_rooms],
+  link_with: [support['node_world'], node_rooms],
   dependencies: [cmocka, dep_proto, node_dependencies],
-  include_directories: [includes, include_directories('..')],
+  include_directories: includes,
 )
 test(
   'cost',

@@ -85,7 +85,7 @@ static struct kv_result model_command(const uint8_t *data, size_t size, uint64_t
     return result;
 }
 
-/* Transactions, leases, sessions and roles have models of their own, in tests/unit/test_kv_*.c. */
+/* Transactions, leases, sessions and roles have models of their own, in tests/unit/kv/test_kv_*.c. */
 static bool has_other_model(const uint8_t *data, size_t size) {
     Raftkv__V1__Command *command = raftkv__v1__command__unpack(NULL, size, data);
     bool result = command && (command->body_case > RAFTKV__V1__COMMAND__BODY_DELETE ||

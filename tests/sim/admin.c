@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "../unit/as_root.h"
+#include "tests/support/as_root.h"
 #include "base/check.h"
 #include "base/memory.h"
 #include "node/node_internal.h"

@@ -308,7 +308,7 @@ if cmocka.found()
     executable(
       'test_torn_pages',
       ['test_torn_pages.c', 'calls.c', 'disk.c', 'world.c'],
-      link_with: [test_state_fixture, lib_store, lib_format, lib_base],
+      link_with: [support['state'], lib_store, lib_format, lib_base],
       dependencies: [cmocka, libdb, threads],
       include_directories: includes,
     ),

@@ -3,7 +3,7 @@
  * not synced is lost, kept, or torn sector by sector. It comes back at the end of a batch, with all
  * that was flushed, also in the middle of a merge.
  */
-#include "../unit/test_state_fixture.h"
+#include "tests/support/store/state_fixture.h"
 
 #include <dlfcn.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 # bash completion for raftkvctl; installed as /usr/share/bash-completion/completions/raftkvctl.
-# tests/unit/test_pages.py compares the words here with what raftkvctl knows.
+# tests/unit/project/test_pages.py compares the words here with what raftkvctl knows.
 
 # The first column of what raftkvctl lists, asked with the options that stand on the command line so far.
 __raftkvctl_listed() {

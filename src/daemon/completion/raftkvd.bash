@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# bash completion for raftkvd. tests/unit/test_pages.py compares the options with those of --help.
+# bash completion for raftkvd. tests/unit/project/test_pages.py compares the options with those of --help.
 
 _raftkvd() {
     local options='--config= --bus= --check-config --verify --restore= --recover --salvage= --min-revision= --yes --version --help'

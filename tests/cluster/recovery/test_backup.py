@@ -305,7 +305,7 @@ def places(node):
         return sum(end(client, token) for token in tokens)
 
 
-@pytest.mark.long  # 30 s; tests/unit/test_node_backups.c has it in a time of its own
+@pytest.mark.long  # 30 s; tests/unit/node/test_node_backups.c has it in a time of its own
 def test_clients_that_ask_no_more_are_given_up(cluster):
     node = cluster.leader()  # from another one raftkvctl would go there
     before = len(node.said())

@@ -1,0 +1,45 @@
+# Fixtures and fakes that tests share. Each is a library of its own, because some replace functions of src or of libc.
+
+# Added to every test program. The linker drops the libraries that a program does not use.
+test_dependencies = [cmocka, dep_proto, libdb, libprotobuf_c, libraft, libsystemd, libuv, openssl, threads]
+
+# What the documents state, as initializers of C arrays.
+documented = {}
+foreach name, page : {'fields': 'man/raftkvd.8.scd', 'rights': 'docs/reference/permissions.md'}
+  documented += {
+    name: custom_target(
+      output: 'documented_@0@.inc'.format(name),
+      command: find_program('documented_@0@.py'.format(name)),
+      depend_files: ['../documents.py', meson.project_source_root() / page],
+      capture: true,
+    ),
+  }
+endforeach
+
+# Name: sources, and the libraries above it that it uses.
+support = {}
+foreach name, row : {
+  'directories': [['directories.c'], []],
+  'journal_fields': [['journal_fields.c', documented['fields']], []],
+  'certificates': [['certificates.c'], ['directories']],
+  'options': [['options_fixture.c'], ['directories']],
+  'system_calls': [['store/system_calls.c'], []],
+  'state': [['store/state_fixture.c', 'store/backup_fixture.c'], ['directories']],
+  'kv': [['store/kv_fixture.c'], ['state']],
+  'failing': [['store/failing_calls.c', 'store/failing_library.c', 'store/failing_run.c', 'store/failing_state.c'], ['state']],
+  'wire': [['net/wire.c'], []],
+  'links': [['net/links_world.c'], ['wire', 'journal_fields']],
+  'library_node': [['net/library_node.c'], []],
+  'bus': [['net/bus_fixture.c', 'net/bus_signals.c'], []],
+  'raft_driver': [['worlds/raft_driver.c'], []],
+  'member_world': [['worlds/member_world.c'], ['journal_fields']],
+  'service_world': [['worlds/service_world.c'], ['journal_fields']],
+  'node_world': [['worlds/node_world.c', 'worlds/node_world_disk.c'], ['system_calls', 'directories', 'journal_fields']],
+  'offline_world': [['worlds/offline_world.c'], ['state']],
+}
+  uses = []
+  foreach used : row[1]
+    uses += support[used]
+  endforeach
+  support += {name: static_library(name, row[0], link_with: uses, dependencies: test_dependencies)}
+endforeach

@@ -1,0 +1,254 @@
+/* Two nodes with one identity: clones of machines, and images of them that were restored. */
+#include "tests/support/worlds/node_world.h"
+
+static int start_three(void **state) {
+    (void)state;
+    world_start(3);
+    return 0;
+}
+
+static int stop(void **state) {
+    (void)state;
+    world_stop();
+    return 0;
+}
+
+static bool node_4_is_a_copy(void) {
+    return node_is_copy(world_node(4));
+}
+
+static bool node_3_is_a_copy(void) {
+    return node_is_copy(world_node(3));
+}
+
+static int admitted(unsigned by, const struct identity *from) {
+    struct failure failure;
+
+    return node_admit(world_node(by), from, node_identity(world_node(by))->member_id, &failure);
+}
+
+static int opened_again(unsigned number, struct failure *failure) {
+    struct world_node *node = &world.nodes[number];
+    struct directory directory;
+
+    return directory_open(&directory, node->directory, node->name, 1, failure);
+}
+
+static void a_copy_beside_the_original_ends_before_it_takes_part(void **state) {
+    struct failure failure;
+    uint64_t term;
+    struct member_view view;
+
+    (void)state;
+    member_get_view(node_member(world_node(1)), &view);
+    term = view.term;
+    world_copy(3, 4);
+    world_boot(4);
+    assert_true(world_run(node_4_is_a_copy, 10000));
+    assert_int_equal(world.nodes[4].peer_count, 0);
+    world_kill(4);
+    assert_int_equal(opened_again(4, &failure), ERROR_ALREADY_EXISTS);
+    assert_non_null(strstr(failure.message, "raftkvd --recover n3"));
+    world_pass(10000);
+    assert_true(world_run(world_agrees, 10000));
+    member_get_view(node_member(world_node(3)), &view);
+    assert_int_equal(view.term, term);
+}
+
+static void a_copy_ends_when_the_original_comes_back_to_its_address(void **state) {
+    (void)state;
+    world_copy(3, 4);
+    world_kill(3);
+    world_isolate(4, true);
+    world_boot(4);
+    world_pass(10000);
+    assert_false(node_4_is_a_copy());
+    world_boot(3);
+    world_isolate(4, false);
+    assert_true(world_run(node_4_is_a_copy, 10000));
+    world_kill(4);
+    assert_true(world_run(world_agrees, 10000));
+}
+
+static void a_member_that_moves_with_its_disk_is_no_copy(void **state) {
+    (void)state;
+    world_kill(3);
+    world_copy(3, 4);
+    world_boot(4);
+    world_pass(10000);
+    assert_false(node_4_is_a_copy());
+    assert_true(world_run(world_agrees, 10000));
+    assert_string_equal(
+        configuration_find_name(member_configuration(node_member(world_node(1))), "n3")
+            ->peer_address,
+        world.nodes[4].address);
+}
+
+static void an_old_copy_in_the_place_of_the_original_is_refused(void **state) {
+    struct identity identity;
+
+    (void)state;
+    world_copy(3, 4); /* in the first run, */
+    world_kill(3);
+    world_boot(3); /* of which the second one knows, */
+    assert_true(world_run(world_agrees, 10000));
+    world_kill(3);
+    world_copy(4, 3); /* and the copy's second one does not */
+    world_boot(3);
+    identity = *node_identity(world_node(3));
+    assert_int_equal(identity.incarnation, 2);
+    assert_int_equal(admitted(1, &identity), ERROR_ALREADY_EXISTS);
+    assert_int_equal(admitted(2, &identity), ERROR_ALREADY_EXISTS);
+    assert_true(world_run(node_3_is_a_copy, 30000));
+}
+
+static void an_old_copy_is_refused_by_nodes_that_were_restarted_since(void **state) {
+    struct identity identity;
+
+    (void)state;
+    world_copy(3, 4);
+    world_kill(3);
+    world_boot(3);
+    assert_true(world_run(world_agrees, 10000));
+    for (unsigned i = 1; i <= 3; i++)
+        world_kill(i);
+    world_copy(4, 3);
+    for (unsigned i = 1; i <= 3; i++)
+        world_boot(i);
+    identity = *node_identity(world_node(3));
+    assert_int_equal(admitted(1, &identity), ERROR_ALREADY_EXISTS);
+    assert_int_equal(admitted(2, &identity), ERROR_ALREADY_EXISTS);
+    assert_true(world_run(node_3_is_a_copy, 30000));
+}
+
+static void an_original_is_told_where_a_copy_has_taken_its_place(void **state) {
+    struct failure failure;
+
+    (void)state;
+    world_fill(1, 10, 100);
+    assert_true(world_run(world_agrees, 10000));
+    world_copy(3, 4);
+    world_kill(3);
+    world_boot(4);
+    assert_true(world_run(world_agrees, 30000));
+    world_boot(3);
+    assert_true(world_run(node_3_is_a_copy, 30000));
+    assert_int_equal(node_admit(world_node(1), node_identity(world_node(3)),
+                                node_identity(world_node(1))->member_id, &failure),
+                     ERROR_ALREADY_EXISTS);
+    assert_non_null(strstr(failure.message, world.nodes[4].address));
+    world_kill(3);
+    assert_int_equal(world_put(4, "key", 10), ERROR_OK);
+}
+
+/* The next run of the same directory, or of a copy of it. */
+static struct identity next_run(const struct identity *before, uint64_t run) {
+    struct identity next = *before;
+
+    next.incarnation++;
+    memmove(&next.runs[1], &next.runs[0], (RUNS_KEPT - 1) * sizeof next.runs[0]);
+    next.runs[0] = run;
+    return next;
+}
+
+static void a_second_run_is_let_in_when_the_first_has_ended(void **state) {
+    const struct identity original = *node_identity(world_node(3));
+    const struct identity copy = next_run(&original, 4711), later = next_run(&copy, 4712);
+    const struct identity restarted = next_run(&original, 4713);
+
+    (void)state;
+    assert_int_equal(admitted(1, &copy), ERROR_BUSY);
+    world_settle(); /* the original answers */
+    assert_int_equal(admitted(1, &copy), ERROR_ALREADY_EXISTS);
+    assert_int_equal(admitted(1, &later), ERROR_ALREADY_EXISTS);
+    assert_int_equal(admitted(1, &original), 0);
+    world_kill(3);
+    assert_int_equal(admitted(1, &copy), ERROR_ALREADY_EXISTS);
+    assert_int_equal(admitted(1, &restarted), 0);
+    assert_int_equal(admitted(1, &original), ERROR_ALREADY_EXISTS);
+}
+
+static void the_leader_tells_a_copy_what_it_is(void **state) {
+    struct identity copy = next_run(node_identity(world_node(3)), 4711);
+    struct announce_reply reply;
+
+    (void)state;
+    node_announced(world_node(2), &copy, &reply);
+    assert_int_equal(reply.said.code, ERROR_NOT_LEADER);
+    assert_false(reply.copy);
+    node_announced(world_node(1), &copy, &reply);
+    assert_int_equal(reply.said.code, ERROR_BUSY);
+    assert_false(reply.copy);
+    world_settle();
+    node_announced(world_node(1), &copy, &reply);
+    assert_int_equal(reply.said.code, ERROR_ALREADY_EXISTS);
+    assert_true(reply.copy);
+}
+
+static void members_of_the_version_before_are_told_apart_by_their_incarnation(void **state) {
+    struct identity old = *node_identity(world_node(3));
+
+    (void)state;
+    memset(old.runs, 0, sizeof old.runs);
+    assert_int_equal(admitted(1, &old), 0);
+    old.incarnation++;
+    assert_int_equal(admitted(1, &old), ERROR_BUSY);
+    world_kill(3);
+    assert_int_equal(admitted(1, &old), 0);
+    old.incarnation--;
+    assert_int_equal(admitted(1, &old), ERROR_ALREADY_EXISTS);
+}
+
+static void a_disk_that_was_set_back_within_one_run_is_noticed(void **state) {
+    (void)state;
+    world_fill(1, 20, 100);
+    assert_true(world_run(world_agrees, 10000));
+    world_copy(3, 4);
+    world_fill(21, 20, 100);
+    assert_true(world_run(world_agrees, 10000));
+    world_kill(3);
+    world_copy(4, 3);
+    world_boot(3);
+    assert_true(world_run(node_3_is_a_copy, 30000));
+    world_kill(3);
+    assert_int_equal(world_put(1, "key", 10), ERROR_OK);
+}
+
+/* What 1 and 3 have acknowledged is neither on 2 nor on the copy of 3, and these two are a
+ * majority. */
+static void a_copy_elects_nobody_before_a_leader_has_moved_it(void **state) {
+    uint64_t end;
+
+    (void)state;
+    world_copy(3, 4);
+    world_isolate(2, true);
+    world_fill(1, 5, 100);
+    world_kill(3);
+    world_isolate(2, false);
+    world_isolate(1, true);
+    world_boot(4);
+    for (end = world.now + 9 * WORLD_ELECTION_MS; world.now < end;) {
+        world_pass(100);
+        assert_true(world_leader() <= 1);
+    }
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, start_three, stop)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(an_old_copy_is_refused_by_nodes_that_were_restarted_since),
+        TEST(an_original_is_told_where_a_copy_has_taken_its_place),
+        TEST(a_copy_beside_the_original_ends_before_it_takes_part),
+        TEST(a_copy_ends_when_the_original_comes_back_to_its_address),
+        TEST(a_member_that_moves_with_its_disk_is_no_copy),
+        TEST(an_old_copy_in_the_place_of_the_original_is_refused),
+        TEST(a_second_run_is_let_in_when_the_first_has_ended),
+        TEST(the_leader_tells_a_copy_what_it_is),
+        TEST(a_disk_that_was_set_back_within_one_run_is_noticed),
+        TEST(a_copy_elects_nobody_before_a_leader_has_moved_it),
+        TEST(members_of_the_version_before_are_told_apart_by_their_incarnation),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

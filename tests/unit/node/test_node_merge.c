@@ -1,0 +1,190 @@
+/* When a node flushes what it has applied, and what waits for that. */
+#include <sys/param.h>
+
+#include "tests/support/worlds/node_world.h"
+#include "store/state/state_internal.h"
+
+enum { VALUE_SIZE = 1000, PUTS_MAX = 20000 };
+
+static int start(void **state) {
+    (void)state;
+    world_start(1);
+    world_pass(2000);
+    return 0;
+}
+
+static int stop(void **state) {
+    (void)state;
+    world_stop();
+    return 0;
+}
+
+static struct state_backlog backlog(void) {
+    return state_get_backlog(world_node(1)->state);
+}
+
+static bool all_is_flushed(void) {
+    return backlog().durable_index == world_applied(1);
+}
+
+static bool is_answered(void) {
+    return world_answer() >= 0;
+}
+
+static bool serves(void) {
+    return world_leader() == 1;
+}
+
+static void writes_are_flushed_when_they_pause(void **state) {
+    (void)state;
+    world_fill(0, 3, VALUE_SIZE);
+    assert_false(world_run(all_is_flushed, 500));
+    assert_true(world_run(all_is_flushed, 1000));
+}
+
+static void writes_that_never_pause_are_flushed_too(void **state) {
+    uint64_t before = backlog().durable_index;
+    unsigned half_seconds = 0;
+
+    (void)state;
+    for (; backlog().durable_index == before && half_seconds < 100; half_seconds++) {
+        world_fill(0, 1, 1);
+        world_pass(500);
+    }
+    assert_in_range(half_seconds, 50, 62);
+}
+
+static void a_compaction_flushes_at_once(void **state) {
+    uint64_t begun;
+
+    (void)state;
+    world_fill(0, 3, VALUE_SIZE);
+    begun = world.now;
+    assert_int_equal(world_compact(1), ERROR_OK);
+    assert_true(all_is_flushed());
+    assert_true(world.now - begun < 500);
+}
+
+static void what_was_not_flushed_comes_back_from_the_log(void **state) {
+    struct state_record record;
+
+    (void)state;
+    assert_int_equal(world_put(1, "key", VALUE_SIZE), ERROR_OK);
+    assert_false(all_is_flushed());
+    world_kill(1);
+    world_boot(1);
+    assert_true(world_run(serves, 5000));
+    assert_int_equal(state_get(world_node(1)->state, "key", 3, &record), 0);
+    assert_int_equal(record.version, 1);
+}
+
+static void writes_wait_and_memory_is_bounded_while_the_disk_takes_no_pages(void **state) {
+    unsigned puts = 0;
+
+    (void)state;
+    world.nodes[1].lanes[LANE_MERGE].held = true;
+    do {
+        char key[32];
+
+        snprintf(key, sizeof key, "key-%u", puts);
+        world_begin_put(1, key, VALUE_SIZE);
+        assert_true(++puts < PUTS_MAX);
+        assert_true(backlog().weight <
+                    space_for_table(world_node(1)) * 3 / 2 + UINT64_C(2) * VALUE_SIZE);
+    } while (world_run(is_answered, 2000));
+    assert_true(world_node(1)->apply_held);
+    world.nodes[1].lanes[LANE_MERGE].held = false;
+    assert_true(world_run(is_answered, 2000));
+    assert_int_equal(world_answer(), ERROR_OK);
+}
+
+static bool takes_a_step(void) {
+    return world_node(1)->merge.under_way;
+}
+
+static void an_idle_node_takes_no_steps(void **state) {
+    (void)state;
+    world_fill(0, 3, VALUE_SIZE);
+    world_pass(3000);
+    assert_true(all_is_flushed());
+    world.nodes[1].lanes[LANE_MERGE].held = true;
+    assert_false(world_run(takes_a_step, 40000));
+    world_fill(0, 1, VALUE_SIZE);
+    assert_true(world_run(takes_a_step, 2000));
+    world.nodes[1].lanes[LANE_MERGE].held = false;
+}
+
+/* A follower goes on applying until its stop is complete. */
+static void a_stopping_node_merges_only_to_keep_up_with_flushes(void **state) {
+    struct node *node = world_node(1);
+
+    (void)state;
+    node->stopping = true;
+    for (unsigned i = 0; i < 40; i++) {
+        world_fill(i, 1, 1);
+        assert_true(world_run(all_is_flushed, 2000));
+    }
+    assert_in_range(node->state->stats.runs, 1, 10);
+    assert_true(state_wants_merge(node->state));
+    world.nodes[1].lanes[LANE_MERGE].held = true;
+    assert_false(world_run(takes_a_step, 5000));
+    world.nodes[1].lanes[LANE_MERGE].held = false;
+    node->stopping = false;
+}
+
+/* The largest size that the table was allowed while the keys were written once. */
+static uint64_t table_size_while_writing(unsigned keys, size_t value_size) {
+    uint64_t largest = 0;
+
+    for (unsigned i = 0; i < keys; i++) {
+        world_fill(i, 1, value_size);
+        largest = MAX(largest, space_for_table(world_node(1)));
+    }
+    assert_true(world_run(all_is_flushed, 2000));
+    return largest;
+}
+
+static void the_table_grows_only_while_small_values_are_overwritten(void **state) {
+    enum { KEYS = 600, SMALL = 250 };
+    uint64_t usual = world_node(1)->limits.table_bytes;
+
+    (void)state;
+    assert_int_equal(table_size_while_writing(KEYS, SMALL), usual);
+    assert_in_range(table_size_while_writing(KEYS, SMALL), usual * 3 / 2, usual * 2);
+    assert_int_equal(space_for_table(world_node(1)), usual);
+}
+
+/* Members apply the same entries, so equal tables would make them all flush at the same time. */
+static void tables_are_flushed_at_varying_sizes(void **state) {
+    uint64_t shortest = UINT64_MAX, longest = 0;
+    unsigned key = 1000;
+
+    (void)state;
+    for (unsigned flushes = 0; flushes < 12; flushes++) {
+        uint64_t before = backlog().durable_index;
+
+        while (backlog().durable_index == before)
+            world_fill(key++, 1, VALUE_SIZE);
+        shortest = MIN(shortest, backlog().durable_index - before);
+        longest = MAX(longest, backlog().durable_index - before);
+    }
+    assert_in_range(shortest, longest / 2, longest * 95 / 100);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(writes_are_flushed_when_they_pause),
+        TEST(writes_that_never_pause_are_flushed_too),
+        TEST(an_idle_node_takes_no_steps),
+        TEST(a_stopping_node_merges_only_to_keep_up_with_flushes),
+        TEST(the_table_grows_only_while_small_values_are_overwritten),
+        TEST(tables_are_flushed_at_varying_sizes),
+        TEST(a_compaction_flushes_at_once),
+        TEST(what_was_not_flushed_comes_back_from_the_log),
+        TEST(writes_wait_and_memory_is_bounded_while_the_disk_takes_no_pages),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,162 @@
+/* How a leader makes sure that it leads, for its own reads and for those of other members. */
+#include "tests/support/worlds/member_world.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+static struct world_proposal proposal;
+static struct proposal confirmation;
+static unsigned confirmed, refused;
+
+static bool proposal_is_done(void) {
+    return proposal.done;
+}
+
+static void count(struct proposal *ended, const struct failure *failure, const void *result) {
+    (void)ended, (void)result;
+    confirmed += !failure;
+    refused += failure && failure->code == ERROR_NOT_LEADER;
+}
+
+static void start(unsigned voters) {
+    world_start(voters, voters);
+    assert_true(world_run(world_has_leader, 10000));
+    confirmation = (struct proposal){.done = count};
+    confirmed = refused = 0;
+}
+
+static int stop(void **state) {
+    (void)state;
+    world_stop();
+    return 0;
+}
+
+static uint64_t follower_of(uint64_t leader) {
+    return leader == 1 ? 2 : 1;
+}
+
+static void a_leader_that_is_cut_off_confirms_nothing(void **state) {
+    struct world_node *leader;
+
+    (void)state;
+    start(3);
+    leader = world_node(world_leader());
+    leader->cut = true;
+    member_confirm(leader->member, &confirmation);
+    world_pass(10 * ELECTION_MS);
+    assert_int_equal(confirmed, 0);
+    assert_int_equal(refused, 1);
+}
+
+static void a_confirmation_gives_the_index_that_was_committed_when_it_began(void **state) {
+    struct member *leader;
+
+    (void)state;
+    start(5);
+    leader = world_node(world_leader())->member;
+    world_propose(world_leader(), &proposal);
+    assert_true(world_run(proposal_is_done, 1000));
+    member_confirm(leader, &confirmation);
+    world_pass(1);
+    assert_int_equal(confirmed, 1);
+    assert_int_equal(confirmation.index, proposal.proposal.index);
+}
+
+static void one_of_three_voters_confirms_the_term_by_asking(void **state) {
+    const struct member *leader;
+    uint64_t asking, term;
+
+    (void)state;
+    start(3);
+    leader = world_node(world_leader())->member;
+    asking = follower_of(leader->id);
+    term = leader->raft.current_term;
+    assert_int_equal(member_read_index(leader, asking, term), leader->commit_index);
+    assert_int_equal(member_read_index(leader, asking, term - 1), 0);
+    assert_int_equal(member_read_index(leader, asking, term + 1), 0);
+    assert_int_equal(member_read_index(leader, 77, term), 0); /* no voter */
+    assert_int_equal(member_read_index(world_node(asking)->member, leader->id, term), 0);
+}
+
+static void one_of_five_voters_is_not_enough(void **state) {
+    const struct member *leader;
+
+    (void)state;
+    start(5);
+    leader = world_node(world_leader())->member;
+    assert_int_equal(member_read_index(leader, follower_of(leader->id), leader->raft.current_term),
+                     0);
+}
+
+static void a_follower_that_asks_need_not_wait_for_the_next_heartbeat(void **state) {
+    struct world_node *follower;
+    uint64_t leader;
+
+    (void)state;
+    start(3);
+    leader = world_leader();
+    follower = world_node(follower_of(leader));
+    world_propose(leader, &proposal);
+    world_settle();
+    assert_true(proposal.applied);
+    assert_true(follower->applied < proposal.proposal.index);
+    member_send_commit_index(world_node(leader)->member, follower->identity.member_id);
+    world_settle();
+    assert_int_equal(follower->applied, proposal.proposal.index);
+}
+
+static void followers_learn_of_a_commit_without_a_heartbeat(void **state) {
+    uint64_t leader;
+
+    (void)state;
+    start(3);
+    leader = world_leader();
+    for (int i = 0; i < 3; i++) { /* one of them may meet a heartbeat */
+        world_propose(leader, &proposal);
+        world_settle();
+        world_pass(10);
+        assert_int_equal(world_node(follower_of(leader))->applied, proposal.proposal.index);
+    }
+}
+
+static void a_busy_leader_holds_a_small_submission_back_for_a_moment(void **state) {
+    static struct world_proposal under_way[2];
+    struct world_node *leader;
+    unsigned writes;
+
+    (void)state;
+    start(3);
+    leader = world_node(world_leader());
+    leader->hold_applies = true;
+    writes = leader->writes;
+    for (unsigned i = 0; i < 2; i++) {
+        world_propose(world_leader(), &under_way[i]);
+        world_settle();
+        assert_int_equal(leader->writes, ++writes);
+    }
+    world_propose(world_leader(), &proposal);
+    world_settle();
+    assert_int_equal(leader->writes, writes);
+    world_pass(10);
+    assert_int_equal(leader->writes, writes + 1);
+    leader->hold_applies = false;
+    assert_true(world_run(proposal_is_done, 100));
+}
+
+#define TEST(name) cmocka_unit_test_teardown(name, stop)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(a_leader_that_is_cut_off_confirms_nothing),
+        TEST(a_confirmation_gives_the_index_that_was_committed_when_it_began),
+        TEST(one_of_three_voters_confirms_the_term_by_asking),
+        TEST(one_of_five_voters_is_not_enough),
+        TEST(followers_learn_of_a_commit_without_a_heartbeat),
+        TEST(a_busy_leader_holds_a_small_submission_back_for_a_moment),
+        TEST(a_follower_that_asks_need_not_wait_for_the_next_heartbeat),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,94 @@
+/* To whom leadership is handed over: to a voter that answers now, and nobody waits for one that is
+ * lost. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "tests/support/worlds/member_world.h"
+
+static struct world_change change;
+static uint64_t silent;
+
+static int three_voters(void **state) {
+    (void)state;
+    world_start(3, 3);
+    return world_run(world_has_leader, 10000) ? 0 : -1;
+}
+
+static int stop(void **state) {
+    (void)state;
+    world_stop();
+    change = (struct world_change){0};
+    return 0;
+}
+
+static bool change_is_done(void) {
+    return change.done;
+}
+
+static uint64_t first_other_than(uint64_t leader) {
+    return leader == 1 ? 2 : 1;
+}
+
+/* Its links stay up, as those of a machine that lost its power do for a while. */
+static bool lose_those_of_the_silent(const struct world_message *message,
+                                     const Raftkv__V1__PeerMessage *peer) {
+    (void)peer;
+    return message->from != silent && message->to != silent;
+}
+
+static void leadership_goes_to_a_voter_that_answers_now(void **state) {
+    uint64_t leader = world_leader();
+
+    (void)state;
+    world_pass(500);
+    silent = first_other_than(leader); /* of two that have the same entries */
+    world.filter = lose_those_of_the_silent;
+    world_pass(400);
+    world_change(leader, &change, CHANGE_TRANSFER, "");
+    assert_true(world_run(change_is_done, 300));
+    assert_true(change.succeeded);
+    assert_int_equal(world_node(6 - leader - silent)->identity.name[4], change.leader[4]);
+}
+
+static void a_transfer_ends_when_the_link_to_its_target_breaks(void **state) {
+    uint64_t leader = world_leader(), target = first_other_than(leader);
+
+    (void)state;
+    world_pass(500);
+    world_node(target)->cut = true;
+    world_change(leader, &change, CHANGE_TRANSFER, world_node(target)->identity.name);
+    assert_true(world_run(change_is_done, 100));
+    assert_int_equal(change.failure.code, ERROR_TIMEOUT);
+    assert_int_equal(world_leader(), leader);
+}
+
+static void another_voter_takes_over_when_the_first_one_is_lost(void **state) {
+    uint64_t leader = world_leader();
+
+    (void)state;
+    world_pass(500);
+    silent = first_other_than(leader);
+    world.filter = lose_those_of_the_silent;
+    world_change(leader, &change, CHANGE_TRANSFER, "");
+    world_pass(100);
+    assert_false(change.done);
+    world_node(silent)->cut = true;
+    assert_true(world_run(change_is_done, 300));
+    assert_true(change.succeeded);
+}
+
+#define TEST(test) cmocka_unit_test_setup_teardown(test, three_voters, stop)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(leadership_goes_to_a_voter_that_answers_now),
+        TEST(a_transfer_ends_when_the_link_to_its_target_breaks),
+        TEST(another_voter_takes_over_when_the_first_one_is_lost),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,271 @@
+/* Members with a slow disk, wrong data or a damaged file leave leadership to others. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "tests/support/worlds/member_world.h"
+
+static struct world_proposal proposals[2];
+static struct world_change change;
+static uint64_t first; /* the leader at the start */
+
+static int start(unsigned voters) {
+    world_start(voters, voters);
+    memset(proposals, 0, sizeof proposals);
+    change = (struct world_change){0};
+    assert_true(world_run(world_has_leader, 20000));
+    world_pass(3 * ELECTION_MS);
+    first = world_leader();
+    return 0;
+}
+
+static int start_one(void **state) {
+    (void)state;
+    return start(1);
+}
+
+static int start_two(void **state) {
+    (void)state;
+    return start(2);
+}
+
+static int start_three(void **state) {
+    (void)state;
+    return start(3);
+}
+
+static int stop(void **state) {
+    (void)state;
+    world_stop();
+    return 0;
+}
+
+/* The n-th of three members after the first leader. */
+static uint64_t other(unsigned n) {
+    return (first - 1 + n) % 3 + 1;
+}
+
+static struct member *member_of(uint64_t id) {
+    return world_node(id)->member;
+}
+
+static struct member_view view_of(uint64_t id) {
+    struct member_view view;
+
+    member_get_view(member_of(id), &view);
+    return view;
+}
+
+static bool another_leads(void) {
+    return world_has_leader() && world_leader() != first;
+}
+
+/* As the node reports a disk that has not responded for this long. */
+static void report_stall(uint64_t id, uint32_t ms) {
+    member_set_handicap(member_of(id), HANDICAP_DISK_SLOW, true);
+    member_set_disk(member_of(id), &(struct member_disk){.stall_ms = ms,
+                                                         .delay_ms = ms,
+                                                         .blocks_writes = ms >= 2 * ELECTION_MS});
+}
+
+static void hang_with_a_write(void) {
+    world_node(first)->hold_writes = true;
+    world_propose(first, &proposals[0]);
+    world_pass(ELECTION_MS);
+    report_stall(first, ELECTION_MS);
+}
+
+static void assert_leadership_stays(void) {
+    uint64_t leader = world_leader(), term = view_of(leader).term;
+
+    world_pass(30 * ELECTION_MS);
+    assert_int_equal(world_leader(), leader);
+    assert_int_equal(view_of(leader).term, term);
+}
+
+static void a_leader_whose_disk_hangs_hands_over_and_ends_its_requests(void **state) {
+    (void)state;
+    member_delay_transfers(member_of(first), true); /* as with leases */
+    hang_with_a_write();
+    world_propose(first, &proposals[1]);
+    assert_true(world_run(another_leads, ELECTION_MS / 2));
+    assert_int_equal(proposals[1].failure.code, ERROR_NOT_LEADER);
+    assert_false(proposals[0].done);
+
+    report_stall(first, 2 * ELECTION_MS);
+    world_pass(2 * HEARTBEAT_MS);
+    assert_true(view_of(first).stalled);
+    assert_int_equal(proposals[0].failure.code, ERROR_UNAVAILABLE);
+    assert_true(proposals[0].failure.outcome_unknown);
+    assert_leadership_stays();
+
+    world_node(first)->hold_writes = false;
+    world_pass(ELECTION_MS);
+    assert_false(view_of(first).stalled);
+    assert_int_equal(view_of(first).applied_index, view_of(world_leader()).applied_index);
+}
+
+static void a_leader_that_cannot_store_a_change_steps_down(void **state) {
+    (void)state;
+    world_node(first)->hold_writes = true;
+    world_change(first, &change, CHANGE_DEMOTE, world_node(other(1))->identity.name);
+    world_pass(2 * ELECTION_MS);
+    report_stall(first, 2 * ELECTION_MS);
+    assert_true(world_run(another_leads, 5 * ELECTION_MS));
+    world_pass(ELECTION_MS);
+    assert_true(change.done);
+    assert_true(change.failure.outcome_unknown);
+}
+
+static void a_leader_stays_if_no_majority_exists_without_its_disk(void **state) {
+    (void)state;
+    hang_with_a_write();
+    report_stall(first, 10 * ELECTION_MS);
+    assert_leadership_stays();
+    assert_false(proposals[0].done);
+}
+
+static void a_slow_disk_counts_only_against_much_faster_ones(void **state) {
+    (void)state;
+    report_stall(other(1), 2 * ELECTION_MS);
+    report_stall(other(2), 2 * ELECTION_MS);
+    world_pass(ELECTION_MS);
+    report_stall(first, 3 * ELECTION_MS);
+    assert_leadership_stays();
+    report_stall(first, 5 * ELECTION_MS);
+    assert_true(world_run(another_leads, ELECTION_MS));
+    assert_leadership_stays();
+}
+
+static void followers_that_report_nothing_must_have_stored_the_write_sooner(void **state) {
+    (void)state;
+    world_node(other(1))->hold_writes = world_node(other(2))->hold_writes = true;
+    hang_with_a_write();
+    world_pass(2 * ELECTION_MS);
+    world_node(other(1))->hold_writes = world_node(other(2))->hold_writes = false;
+    assert_false(world_run(another_leads, 3 * HEARTBEAT_MS));
+    assert_true(world_run(another_leads, ELECTION_MS));
+}
+
+static void leadership_goes_to_the_lightest_handicap_and_stays_there(void **state) {
+    (void)state;
+    member_set_handicap(member_of(other(1)), HANDICAP_FILE_DAMAGED, true);
+    member_set_capacity(member_of(other(2)), 0);
+    world_pass(ELECTION_MS);
+    member_set_handicap(member_of(first), HANDICAP_DATA_DIFFERS, true);
+    assert_true(view_of(first).withdrawing);
+    assert_true(world_run(another_leads, ELECTION_MS));
+    assert_int_equal(world_leader(), other(1));
+    assert_leadership_stays();
+
+    member_set_handicap(member_of(first), HANDICAP_DATA_DIFFERS, false);
+    world_pass(ELECTION_MS);
+    assert_int_equal(world_leader(), first);
+}
+
+static void one_of_two_voters_hands_over_because_of_its_data(void **state) {
+    (void)state;
+    member_set_handicap(member_of(first), HANDICAP_FILE_DAMAGED, true);
+    assert_true(world_run(another_leads, ELECTION_MS));
+}
+
+static void a_transfer_to_a_handicapped_voter_is_refused(void **state) {
+    (void)state;
+    report_stall(other(1), ELECTION_MS);
+    world_pass(ELECTION_MS);
+    world_change(first, &change, CHANGE_TRANSFER, world_node(other(1))->identity.name);
+    assert_int_equal(change.failure.code, ERROR_UNAVAILABLE);
+    assert_non_null(strstr(change.failure.message, "its disk is slow"));
+}
+
+static void a_handicapped_voter_lets_the_other_one_run_first(void **state) {
+    uint64_t handicapped = other(1);
+
+    (void)state;
+    member_set_handicap(member_of(handicapped), HANDICAP_DATA_DIFFERS, true);
+    for (int i = 0; i < 10; i++) {
+        first = world_leader();
+        world_crash(first);
+        assert_true(world_run(another_leads, 3 * ELECTION_MS));
+        world_restart(first);
+        world_pass(3 * ELECTION_MS);
+    }
+    assert_int_equal(member_of(handicapped)->statistics.elections, 0);
+}
+
+static void a_handicapped_voter_with_the_only_complete_log_is_elected_and_hands_over(void **state) {
+    (void)state;
+    member_set_handicap(member_of(other(1)), HANDICAP_DATA_DIFFERS, true);
+    world_node(other(2))->cut = true;
+    world_propose(first, &proposals[0]);
+    world_pass(HEARTBEAT_MS);
+    assert_true(proposals[0].applied);
+    world_crash(first);
+    world_node(other(2))->cut = false;
+    world_pass(8 * ELECTION_MS);
+    assert_int_equal(member_of(other(1))->statistics.elections_won, 1);
+    assert_int_equal(world_leader(), other(2));
+}
+
+static void the_state_is_not_sent_while_a_fitter_voter_can_send_its_own(void **state) {
+    (void)state;
+    world_node(other(1))->cut = true;
+    world_propose(first, &proposals[0]);
+    world_propose(first, &proposals[1]);
+    world_pass(ELECTION_MS);
+    world_compact(first, 0);
+    member_abstain(member_of(other(2)), true); /* so that the transfer fails */
+    member_set_handicap(member_of(first), HANDICAP_DATA_DIFFERS, true);
+    world_node(other(1))->cut = false;
+    world_pass(5 * ELECTION_MS);
+    assert_int_equal(world_leader(), first);
+    assert_int_equal(world_node(first)->snapshots_wanted, 0);
+
+    world_crash(other(2));
+    world_pass(5 * ELECTION_MS);
+    assert_true(world_node(first)->snapshots_wanted > 0);
+}
+
+static void L38_a_leader_is_elected_although_votes_take_longer_than_the_timeout(void **state) {
+    (void)state;
+    world_node(other(1))->write_ms = 3 * ELECTION_MS;
+    world_node(other(2))->write_ms = 4 * ELECTION_MS;
+    world_crash(first);
+    assert_true(world_run(another_leads, 30 * ELECTION_MS));
+}
+
+static void L39_followers_get_heartbeats_while_a_change_waits_for_the_disk(void **state) {
+    (void)state;
+    world_node(first)->hold_writes = true;
+    world_change(first, &change, CHANGE_DEMOTE, world_node(other(1))->identity.name);
+    world_node(first)->cut = true; /* long enough for libraft to start probing */
+    world_pass(3 * HEARTBEAT_MS);
+    world_node(first)->cut = false;
+    assert_leadership_stays();
+}
+
+#define WITH(voters, test) cmocka_unit_test_setup_teardown(test, start_##voters, stop)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        WITH(three, a_leader_whose_disk_hangs_hands_over_and_ends_its_requests),
+        WITH(three, a_leader_that_cannot_store_a_change_steps_down),
+        WITH(one, a_leader_stays_if_no_majority_exists_without_its_disk),
+        WITH(two, a_leader_stays_if_no_majority_exists_without_its_disk),
+        WITH(three, a_slow_disk_counts_only_against_much_faster_ones),
+        WITH(three, followers_that_report_nothing_must_have_stored_the_write_sooner),
+        WITH(three, leadership_goes_to_the_lightest_handicap_and_stays_there),
+        WITH(two, one_of_two_voters_hands_over_because_of_its_data),
+        WITH(three, a_transfer_to_a_handicapped_voter_is_refused),
+        WITH(three, a_handicapped_voter_lets_the_other_one_run_first),
+        WITH(three, a_handicapped_voter_with_the_only_complete_log_is_elected_and_hands_over),
+        WITH(three, the_state_is_not_sent_while_a_fitter_voter_can_send_its_own),
+        WITH(three, L38_a_leader_is_elected_although_votes_take_longer_than_the_timeout),
+        WITH(three, L39_followers_get_heartbeats_while_a_change_waits_for_the_disk),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,178 @@
+/* Reads that need several slices, and reads at a revision. */
+#include "tests/support/worlds/service_world.h"
+
+#include "proto/reason.h"
+#include "service/core/core.h"
+
+enum { CALLERS = 40 };
+
+static struct caller callers[CALLERS];
+
+static int set_up(void **state) {
+    world_setup(state);
+    become_leader();
+    world.list_unfinished = true;
+    return 0;
+}
+
+static int tear_down(void **state) {
+    world_teardown(state);
+    for (size_t i = 0; i < CALLERS; i++)
+        caller_clear(&callers[i]);
+    return 0;
+}
+
+static Raftkv__V1__Request *stale_list(void) {
+    Raftkv__V1__Request *request = list_request("k");
+
+    request->list->stale = true;
+    return request;
+}
+
+static void run_all(void) {
+    for (size_t i = 0; run_jobs() > 0; i++)
+        assert_true(i < 1000);
+}
+
+static void finish_lists(void) {
+    world.list_unfinished = false;
+    run_all();
+}
+
+static void a_get_waits_for_at_most_two_slices_of_eight_lists(void **state) {
+    (void)state;
+    for (size_t i = 0; i < 8; i++) {
+        ask(&callers[i], stale_list());
+        run_jobs();
+    }
+    run_jobs();
+    world.reads = 0;
+    ask(&callers[8], get_request("key", true));
+    while (callers[8].answers == 0)
+        run_jobs();
+    assert_in_range(world.reads, 1, 3);
+    finish_lists();
+}
+
+static void a_list_pins_its_revision_until_it_ends(void **state) {
+    uint64_t revision = world.view.applied_index;
+
+    (void)state;
+    ask(&callers[0], stale_list());
+    run_jobs();
+    world.view.applied_index++;
+    run_jobs();
+    assert_int_equal(world.pinned, revision);
+    finish_lists();
+    assert_int_equal(callers[0].response->list->revision, revision);
+    assert_int_equal(world.pinned, 0);
+}
+
+static uint64_t pin_after_holding(struct revision_hold *hold, uint64_t revision) {
+    service_hold_revision(world.service, hold, revision);
+    service_flush(world.service);
+    run_all();
+    return world.pinned;
+}
+
+static void the_oldest_hold_is_pinned_unless_it_came_after_its_compaction(void **state) {
+    struct revision_hold holds[3] = {0};
+
+    (void)state;
+    assert_int_equal(pin_after_holding(&holds[0], 9), 9);
+    assert_int_equal(pin_after_holding(&holds[1], 5), 5);
+    world.service->compacted_revision = 8;
+    assert_int_equal(pin_after_holding(&holds[2], 3), 5);
+    assert_int_equal(pin_after_holding(&holds[1], 0), 9);
+    assert_int_equal(pin_after_holding(&holds[0], 0), 0);
+}
+
+static void a_list_starts_again_on_a_replaced_state(void **state) {
+    (void)state;
+    ask(&callers[0], stale_list());
+    run_jobs();
+    world.generation = ++world.view.applied_index;
+    finish_lists();
+    assert_int_equal(callers[0].response->list->revision, world.view.applied_index);
+}
+
+static void lists_stop_when_they_are_cancelled_or_time_out(void **state) {
+    (void)state;
+    ask(&callers[0], stale_list());
+    ask(&callers[1], stale_list());
+    run_jobs();
+    run_jobs();
+    service_cancel(world.service, callers[0].call);
+    pass(REQUEST_TIMEOUT_DEFAULT_MS);
+    assert_error(&callers[1], ERROR_TIMEOUT);
+    run_all();
+    assert_int_equal(world.pinned, 0);
+}
+
+static void partial_results_have_bounded_memory(void **state) {
+    (void)state;
+    world.value_size = LIST_BYTES_MAX / 2;
+    for (size_t i = 0; i < CALLERS; i++) {
+        ask(&callers[i], stale_list());
+        run_jobs();
+        assert_true(world.service->long_reads.bytes <= (size_t)5 * LIST_BYTES_MAX);
+    }
+    world.value_size = 1;
+    finish_lists();
+    for (size_t i = 0; i < CALLERS; i++)
+        assert_body(&callers[i], RAFTKV__V1__RESPONSE__BODY_LIST);
+}
+
+static void later_pages_of_one_revision_are_not_counted_again(void **state) {
+    (void)state;
+    world.list_more = true;
+    for (size_t i = 0; i < 2; i++) {
+        Raftkv__V1__Request *request = stale_list();
+
+        request->list->with_total = true;
+        request->list->revision = world.view.applied_index;
+        request->list->from = (ProtobufCBinaryData){3, xmemdup(i == 0 ? "k0" : "k2", 3)};
+        ask(&callers[i], request);
+        finish_lists();
+        assert_int_equal(world.listed.with_total, i == 0);
+    }
+    assert_int_equal(callers[1].response->list->total, callers[0].response->list->total - 2);
+}
+
+static void a_stale_read_catches_up_before_it_reports_a_future_revision(void **state) {
+    uint64_t committed = world.view.applied_index + 1;
+
+    (void)state;
+    for (size_t i = 0; i < 2; i++) {
+        Raftkv__V1__Request *request = get_request("key", true);
+
+        request->get->revision = committed + i;
+        ask(&callers[i], request);
+        run_all();
+        assert_int_equal(callers[i].answers, 0);
+    }
+    world.view.applied_index = committed;
+    while (world.proposed_count > 0)
+        apply_proposal(committed, false);
+    run_all();
+    assert_body(&callers[0], RAFTKV__V1__RESPONSE__BODY_GET);
+    assert_int_equal(assert_error(&callers[1], ERROR_INVALID_ARGUMENT)->reason,
+                     REASON(FUTURE_REVISION));
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(a_get_waits_for_at_most_two_slices_of_eight_lists),
+        TEST(a_list_pins_its_revision_until_it_ends),
+        TEST(the_oldest_hold_is_pinned_unless_it_came_after_its_compaction),
+        TEST(a_list_starts_again_on_a_replaced_state),
+        TEST(lists_stop_when_they_are_cancelled_or_time_out),
+        TEST(partial_results_have_bounded_memory),
+        TEST(later_pages_of_one_revision_are_not_counted_again),
+        TEST(a_stale_read_catches_up_before_it_reports_a_future_revision),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

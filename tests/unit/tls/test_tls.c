@@ -1,0 +1,359 @@
+/* Sessions that talk to each other, without any socket. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include <cmocka.h>
+
+#include "tests/support/certificates.h"
+#include "tests/support/directories.h"
+#include "tls/expiry.h"
+#include "tls/tls.h"
+
+static struct authority *ours, *theirs;
+
+static int set_up(void **state) {
+    (void)state;
+    ours = authority_new("ours");
+    theirs = authority_new("theirs");
+    return 0;
+}
+
+static int tear_down(void **state) {
+    (void)state;
+    ours = authority_free(ours);
+    theirs = authority_free(theirs);
+    return 0;
+}
+
+static const struct wanted node_a = {"nodeA", USAGE_NODE, "DNS:localhost,IP:127.0.0.1", 0, 0};
+static const struct wanted node_b = {"nodeB", USAGE_NODE, "DNS:localhost,IP:127.0.0.1", 0, 0};
+static const struct wanted user = {"alice", USAGE_USER, NULL, 0, 0};
+
+struct side {
+    struct tls_credentials *credentials;
+    struct tls *tls;
+    struct buffer received;
+    enum tls_result result;
+};
+
+static void open_side(struct side *side, const struct authority *authority,
+                      const struct wanted *wanted, enum tls_role role, enum tls_demand demand,
+                      const char *host) {
+    struct tls_options options = {.role = role, .demand = demand, .host = host};
+
+    *side = (struct side){.credentials = authority_credentials(authority, wanted)};
+    side->tls = tls_new(side->credentials, &options);
+}
+
+static void close_side(struct side *side) {
+    tls_free(side->tls);
+    tls_credentials_free(side->credentials);
+    buffer_deinit(&side->received);
+}
+
+/* In pieces of this size. */
+static bool carry(struct side *from, struct side *to, size_t step) {
+    struct buffer *output = tls_output(from->tls);
+    bool any = output->size > 0;
+
+    for (size_t at = 0; at < output->size; at += step) {
+        size_t size = output->size - at < step ? output->size - at : step;
+
+        to->result = tls_receive(to->tls, output->data + at, size, &to->received);
+    }
+    output->size = 0;
+    return any;
+}
+
+static void talk(struct side *a, struct side *b, size_t step) {
+    bool there, back;
+
+    do {
+        there = carry(a, b, step);
+        back = carry(b, a, step);
+    } while (there || back);
+}
+
+static void expect_text(struct side *side, const char *text) {
+    assert_int_equal(side->received.size, strlen(text));
+    assert_memory_equal(side->received.data, text, strlen(text));
+    side->received.size = 0;
+}
+
+static void two_nodes_know_each_other(void **state) {
+    static const size_t steps[] = {1, 7, 1000, SIZE_MAX / 2};
+    struct side a, b;
+
+    (void)state;
+    for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+        open_side(&a, ours, &node_a, TLS_DIALS_NODE, 0, NULL);
+        open_side(&b, ours, &node_b, TLS_ACCEPTS_NODE, 0, NULL);
+        assert_false(tls_is_open(a.tls) || tls_is_open(b.tls));
+        assert_string_equal(tls_peer_name(a.tls), "");
+        talk(&a, &b, steps[i]);
+        assert_true(tls_is_open(a.tls) && tls_is_open(b.tls));
+        assert_string_equal(tls_peer_name(a.tls), "nodeB");
+        assert_string_equal(tls_peer_name(b.tls), "nodeA");
+        tls_seal(a.tls, (const uint8_t *)"hello", 5);
+        tls_seal(b.tls, (const uint8_t *)"welcome", 7);
+        talk(&a, &b, steps[i]);
+        expect_text(&b, "hello");
+        expect_text(&a, "welcome");
+        close_side(&a);
+        close_side(&b);
+    }
+}
+
+static void much_is_sealed_at_once(void **state) {
+    enum { SIZE = 9 * 1024 * 1024 + 1 };
+    struct buffer data = BUFFER_NULL;
+    struct side a, b;
+
+    (void)state;
+    open_side(&a, ours, &node_a, TLS_DIALS_NODE, 0, NULL);
+    open_side(&b, ours, &node_b, TLS_ACCEPTS_NODE, 0, NULL);
+    talk(&a, &b, 65536);
+    buffer_reserve(&data, SIZE);
+    for (size_t i = 0; i < SIZE; i++)
+        data.data[i] = (uint8_t)(i * 7 + (i >> 12));
+    tls_seal(a.tls, data.data, SIZE);
+    tls_seal(a.tls, data.data, 0);
+    carry(&a, &b, 65536);
+    assert_int_equal(b.received.size, SIZE);
+    assert_memory_equal(b.received.data, data.data, SIZE);
+    tls_end(a.tls);
+    tls_end(a.tls);
+    carry(&a, &b, 65536);
+    assert_int_equal(b.result, TLS_ENDED);
+    buffer_deinit(&data);
+    close_side(&a);
+    close_side(&b);
+}
+
+static void a_session_outlives_its_credentials(void **state) {
+    struct side a, b;
+
+    (void)state;
+    open_side(&a, ours, &node_a, TLS_DIALS_NODE, 0, NULL);
+    open_side(&b, ours, &node_b, TLS_ACCEPTS_NODE, 0, NULL);
+    a.credentials = tls_credentials_free(a.credentials);
+    b.credentials = tls_credentials_free(b.credentials);
+    talk(&a, &b, 1000);
+    assert_true(tls_is_open(a.tls) && tls_is_open(b.tls));
+    close_side(&a);
+    close_side(&b);
+}
+
+/* Who refuses says why, and tells the other side what TLS has an alert for. */
+static void refuses(const struct authority *dialler, const struct wanted *shown,
+                    enum tls_role dials, const char *host, enum tls_role accepts,
+                    const char *said_by_dialler, const char *said_by_accepter) {
+    struct side a, b;
+
+    open_side(&a, dialler, shown, dials, 0, host);
+    open_side(&b, ours, &node_b, accepts, TLS_REQUIRES_CERTIFICATE, NULL);
+    talk(&a, &b, 1000);
+    assert_int_equal(a.result, TLS_FAILED);
+    assert_int_equal(b.result, TLS_FAILED);
+    assert_string_equal(tls_reason(a.tls), said_by_dialler);
+    assert_string_equal(tls_reason(b.tls), said_by_accepter);
+    assert_int_equal(a.received.size + b.received.size, 0);
+    assert_false(tls_is_open(a.tls) || tls_is_open(b.tls));
+    close_side(&a);
+    close_side(&b);
+}
+
+static void certificates_are_refused_with_a_reason(void **state) {
+    static const struct wanted ended = {"nodeA", USAGE_NODE, NULL, -7200, -3600};
+    static const struct wanted early = {"nodeA", USAGE_NODE, NULL, 3600, 7200};
+    static const struct wanted server = {"nodeA", "serverAuth", NULL, 0, 0};
+
+    (void)state;
+    refuses(ours, &ended, TLS_DIALS_NODE, NULL, TLS_ACCEPTS_NODE,
+            "the other side reports that our certificate has expired",
+            "the certificate of the other side has expired");
+    refuses(ours, &early, TLS_DIALS_NODE, NULL, TLS_ACCEPTS_NODE,
+            "the other side rejected our certificate",
+            "the certificate of the other side is not valid yet; check both clocks");
+    refuses(ours, &user, TLS_DIALS_NODE, NULL, TLS_ACCEPTS_NODE,
+            "the other side rejected our certificate",
+            "the certificate of the other side is not a node certificate (serverAuth)");
+    refuses(ours, &server, TLS_DIALS_HOST, "localhost", TLS_ACCEPTS_CLIENT,
+            "the other side rejected our certificate",
+            "the certificate of the other side is not for clients (clientAuth)");
+    refuses(theirs, &node_a, TLS_DIALS_NODE, NULL, TLS_ACCEPTS_NODE,
+            "the certificate of the other side is from an untrusted CA",
+            "the other side does not trust the CA of our certificate");
+}
+
+static void a_client_looks_at_the_host(void **state) {
+    static const char *const right[] = {"localhost", "127.0.0.1"};
+    static const char *const wrong[] = {"nodeB", "127.0.0.2", "example.org", "::1"};
+    struct side a, b;
+
+    (void)state;
+    for (size_t i = 0; i < 2; i++) {
+        open_side(&a, ours, &user, TLS_DIALS_HOST, 0, right[i]);
+        open_side(&b, ours, &node_b, TLS_ACCEPTS_CLIENT, TLS_REQUIRES_CERTIFICATE, NULL);
+        talk(&a, &b, 1000);
+        assert_true(tls_is_open(a.tls) && tls_is_open(b.tls));
+        assert_string_equal(tls_peer_name(b.tls), "alice");
+        close_side(&a);
+        close_side(&b);
+    }
+    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
+        refuses(ours, &user, TLS_DIALS_HOST, wrong[i], TLS_ACCEPTS_CLIENT,
+                "the certificate of the other side does not match the host name or address",
+                "the other side rejected our certificate");
+}
+
+/* A client that has an authority and nothing to show. */
+static void a_certificate_is_required_allowed_or_not_asked_for(void **state) {
+    char *directory = make_directory();
+    struct tls_files files = files_of(directory), bare = {.authority = files.authority};
+    struct failure failure;
+
+    (void)state;
+    authority_sign(ours, directory, &user);
+    for (enum tls_demand demand = TLS_WANTS_NO_CERTIFICATE; demand <= TLS_REQUIRES_CERTIFICATE;
+         demand++) {
+        struct tls_options options = {.role = TLS_DIALS_HOST, .host = "localhost"};
+        struct side a = {0}, b;
+
+        assert_int_equal(tls_credentials_load(&a.credentials, &bare, &failure), 0);
+        a.tls = tls_new(a.credentials, &options);
+        open_side(&b, ours, &node_b, TLS_ACCEPTS_CLIENT, demand, NULL);
+        talk(&a, &b, 1000);
+        assert_string_equal(tls_peer_name(b.tls), "");
+        assert_int_equal(tls_is_open(b.tls), demand != TLS_REQUIRES_CERTIFICATE);
+        if (demand == TLS_REQUIRES_CERTIFICATE) {
+            assert_string_equal(tls_reason(a.tls), "the other side requires a certificate");
+            assert_true(tls_is_refused(a.tls));
+            assert_string_equal(tls_reason(b.tls),
+                                "the other side sent no certificate, but one is required");
+        } else {
+            assert_null(tls_recheck(b.tls, b.credentials, demand));
+            assert_non_null(tls_recheck(b.tls, b.credentials, TLS_REQUIRES_CERTIFICATE));
+        }
+        close_side(&a);
+        close_side(&b);
+    }
+    files_free(&files);
+    remove_directory(directory);
+}
+
+static void what_is_not_tls_is_refused(void **state) {
+    static const struct {
+        const char *bytes, *reason;
+    } cases[] = {
+        {"GET / HTTP/1.1\r\n\r\n", "the data from the other side is not TLS"},
+        {"\x16\x03\x01\x00\x05\x01\xff\xff\xff\xff",
+         "the other side sent a handshake message that is too large"},
+    };
+    static const size_t sizes[] = {18, 10};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct side b;
+
+        open_side(&b, ours, &node_b, TLS_ACCEPTS_NODE, 0, NULL);
+        b.result = tls_receive(b.tls, (const uint8_t *)cases[i].bytes, sizes[i], &b.received);
+        assert_int_equal(b.result, TLS_FAILED);
+        assert_string_equal(tls_reason(b.tls), cases[i].reason);
+        assert_int_equal(tls_receive(b.tls, (const uint8_t *)"x", 1, &b.received), TLS_FAILED);
+        close_side(&b);
+    }
+}
+
+/* ---- files ---- */
+
+/* The message holds the path of one of the files, and this. */
+static void expect_failure(const struct tls_files *files, const char *path, const char *part) {
+    struct tls_credentials *credentials;
+    struct failure failure;
+
+    assert_int_equal(tls_credentials_load(&credentials, files, &failure), ERROR_INVALID_ARGUMENT);
+    if (!strstr(failure.message, path) || !strstr(failure.message, part))
+        fail_msg("%s", failure.message);
+    assert_null(strstr(failure.message, "SECRET"));
+}
+
+static void write_text(const char *path, const char *text) {
+    FILE *file = fopen(path, "w");
+
+    assert_non_null(file);
+    assert_true(fputs(text, file) >= 0);
+    assert_int_equal(fclose(file), 0);
+}
+
+static void files_that_are_wrong_are_named(void **state) {
+    char *directory = make_directory(), *other = make_directory();
+    struct tls_files files = files_of(directory), others = files_of(other);
+
+    (void)state;
+    expect_failure(&files, files.authority, ": No such file or directory.");
+    authority_sign(ours, directory, &node_a);
+    authority_sign(ours, other, &node_a);
+    assert_int_equal(chmod(files.key, 0644), 0);
+    expect_failure(&files, files.key, " holds a key that every user can read");
+    assert_int_equal(chmod(files.key, 0640), 0);
+    assert_int_equal(rename(others.key, files.key), 0);
+    expect_failure(&files, files.key, " does not belong to the certificate in ");
+    write_text(files.key, "SECRET");
+    expect_failure(&files, files.key, "no valid private key");
+    write_text(files.certificate, "nothing");
+    expect_failure(&files, files.certificate, "no certificate in PEM");
+    authority_sign(ours, directory, &node_a);
+    assert_int_equal(rename(others.certificate, files.authority), 0);
+    expect_failure(&files, files.authority, "not a CA certificate");
+    files_free(&files);
+    files_free(&others);
+    remove_directory(directory);
+    remove_directory(other);
+}
+
+static void note_own_expiry(void *data, const struct tls_expiry *expiry) {
+    if (expiry->kind == TLS_OWN_CERTIFICATE)
+        *(int64_t *)data = expiry->end - expiry->warn_from;
+}
+
+static void the_warning_period_is_a_tenth_of_the_lifetime(void **state) {
+    static const struct wanted brief = {"nodeA", USAGE_NODE, NULL, -1000, 2000};
+    _cleanup_(tls_credentials_freep) struct tls_credentials *node =
+        authority_credentials(ours, &brief);
+    int64_t period = 0;
+
+    (void)state;
+    tls_visit_expiries(node, note_own_expiry, &period);
+    assert_int_equal(period, 300);
+}
+
+static void a_ca_with_the_name_of_a_trusted_one_is_not_trusted(void **state) {
+    struct authority *namesake = authority_new("ours");
+
+    (void)state;
+    refuses(namesake, &node_a, TLS_DIALS_NODE, NULL, TLS_ACCEPTS_NODE,
+            "the certificate of the other side is from an untrusted CA",
+            "the other side does not trust the CA of our certificate");
+    authority_free(namesake);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(two_nodes_know_each_other),
+        cmocka_unit_test(much_is_sealed_at_once),
+        cmocka_unit_test(a_session_outlives_its_credentials),
+        cmocka_unit_test(certificates_are_refused_with_a_reason),
+        cmocka_unit_test(a_client_looks_at_the_host),
+        cmocka_unit_test(a_certificate_is_required_allowed_or_not_asked_for),
+        cmocka_unit_test(what_is_not_tls_is_refused),
+        cmocka_unit_test(files_that_are_wrong_are_named),
+        cmocka_unit_test(the_warning_period_is_a_tenth_of_the_lifetime),
+        cmocka_unit_test(a_ca_with_the_name_of_a_trusted_one_is_not_trusted),
+    };
+
+    return cmocka_run_group_tests(tests, set_up, tear_down);
+}
