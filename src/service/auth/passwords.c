@@ -139,7 +139,7 @@ static void done(struct job *job) {
         submit_next(call->service);
     }
     if (!call->ended) {
-        call->stage = &stage_routing;
+        call->phase = &phase_routing;
         tell(work);
     }
     job_free(work);
@@ -153,7 +153,7 @@ void password_queue_deinit(struct password_queue *queue) {
     drop_abandoned(queue);
 }
 
-static const struct stage stage_hashing = {.name = "hashing a password"};
+static const struct phase phase_hashing = {.name = "hashing a password"};
 
 static const char *claimed_user(const struct call *call) {
     return call->request->body_case == RAFTKV__V1__REQUEST__BODY_AUTHENTICATE
@@ -204,7 +204,7 @@ static void begin(struct call *call, const char *password, const struct password
     work->job = (struct job){.run = run, .done = done};
     work->call = call;
     strcpy(work->password, password); /* validate_password() checks its limit */
-    call->stage = &stage_hashing;
+    call->phase = &phase_hashing;
     call_hold(call);
     if (work->cost == COST_OF_TOKEN) {
         service->host->submit(service->host, LANE_PASSWORDS, &work->job);

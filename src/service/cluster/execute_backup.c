@@ -148,7 +148,7 @@ static void explain(const struct operation *operation, struct failure *ret) {
     raftkv__v1__response__free_unpacked(result, NULL);
 }
 
-static const struct stage stage_backup = {.name = "reading a backup"};
+static const struct phase phase_backup = {.name = "reading a backup"};
 
 static void read_chunk(struct call *call) {
     struct service *service = call->service;
@@ -179,7 +179,7 @@ static void read_chunk(struct call *call) {
     }
     operation->reader = call->client;
     operation->reader_closed = 0;
-    call->stage = &stage_backup;
+    call->phase = &phase_backup;
     list_append(&operation->reading, &call->link);
 }
 

@@ -74,7 +74,7 @@ static void changed(struct change *change, const struct failure *failure,
 
     if (call) {
         call->change = NULL;
-        call->stage = &stage_routing;
+        call->phase = &phase_routing;
         if (!failure)
             answer_changed(call, configuration_index, leader);
         else if (failure->code == ERROR_NOT_LEADER)
@@ -115,7 +115,7 @@ static void report_change(struct call *call) {
     operation_report(call, progress.phase, progress.done, progress.total, "entries");
 }
 
-static const struct stage stage_changing = {
+static const struct phase phase_changing = {
     .name = "changing",
     .may_take_effect = true,
     .leave = detach,
@@ -175,7 +175,7 @@ void execute_change(struct call *call) {
     run->change.done = changed;
     run->call = call;
     call->change = run;
-    call->stage = &stage_changing;
+    call->phase = &phase_changing;
     member_change(call->service->member, &run->change);
 }
 

@@ -26,7 +26,7 @@ static void passed(struct proposal *proposal, const struct failure *failure, con
     (void)result;
     /* An ended call was only kept for the proposal's sake. */
     if (!call->ended) {
-        call->stage = &stage_routing;
+        call->phase = &phase_routing;
         if (!failure) {
             answer_barrier(call);
         } else if (failure->code == ERROR_NOT_LEADER) {
@@ -40,11 +40,11 @@ static void passed(struct proposal *proposal, const struct failure *failure, con
     call_release(call);
 }
 
-static const struct stage stage_barrier = {.name = "proposed"};
+static const struct phase phase_barrier = {.name = "proposed"};
 
 static void execute_barrier(struct call *call) {
     call->proposal = proposal_of_barrier(passed);
-    call->stage = &stage_barrier;
+    call->phase = &phase_barrier;
     call_hold(call);
     member_propose(call->service->member, &call->proposal);
 }

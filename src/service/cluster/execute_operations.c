@@ -7,7 +7,7 @@
 
 static void cancel(struct operation *operation) {
     struct call *call = operation->call;
-    bool begun = !call->stage->nothing_begun;
+    bool begun = !call->phase->nothing_begun;
     struct failure failure;
 
     failure_set(
@@ -33,7 +33,7 @@ static void execute_cancel(struct call *call, struct operation *operation) {
     call_release(call);
 }
 
-static const struct stage stage_awaiting = {.name = "awaiting an operation"};
+static const struct phase phase_awaiting = {.name = "awaiting an operation"};
 
 static void execute_operation(struct call *call) {
     const Raftkv__V1__OperationRequest *request = call->request->operation;
@@ -44,7 +44,7 @@ static void execute_operation(struct call *call) {
                        (unsigned long long)request->token);
     } else if (operation->running &&
                request->action == RAFTKV__V1__OPERATION_ACTION__OPERATION_ACTION_AWAIT) {
-        call->stage = &stage_awaiting;
+        call->phase = &phase_awaiting;
         list_append(&operation->waiting, &call->link);
     } else if (operation->running &&
                request->action == RAFTKV__V1__OPERATION_ACTION__OPERATION_ACTION_CANCEL) {

@@ -16,7 +16,7 @@ static void report_compaction(struct call *call) {
     operation_report(call, "writing the state to the disk", done, total, "bytes");
 }
 
-static const struct stage stage_compacting = {.name = "compacting", .report = report_compaction};
+static const struct phase phase_compacting = {.name = "compacting", .report = report_compaction};
 
 static void execute_snapshot(struct call *call) {
     struct service *service = call->service;
@@ -25,7 +25,7 @@ static void execute_snapshot(struct call *call) {
         call_fail_with(call, ERROR_UNSUPPORTED, "This node cannot compact its log.");
         return;
     }
-    call->stage = &stage_compacting;
+    call->phase = &phase_compacting;
     list_append(&service->cluster->compacting, &call->link);
     service->node->compact(service->node->data);
 }
@@ -51,7 +51,7 @@ void service_compacted(struct service *service, int result) {
     while ((element = list_pop(&calls))) {
         struct call *call = container_of(element, struct call, link);
 
-        call->stage = &stage_routing;
+        call->phase = &phase_routing;
         if (result == 0)
             answer(call);
         else if (result == -EAGAIN)

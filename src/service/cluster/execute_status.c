@@ -147,7 +147,7 @@ static struct collection *collection_take(struct call *call) {
         if (collection->questions[i])
             forward_forget(call->service, collection->questions[i]);
     call->service->cluster->collections--;
-    call->stage = &stage_routing;
+    call->phase = &phase_routing;
     return collection;
 }
 
@@ -281,7 +281,7 @@ static void ask(struct call *call, size_t seat, const struct server *server, uin
     collection->missing++;
 }
 
-static const struct stage stage_collecting = {
+static const struct phase phase_collecting = {
     .name = "collecting status",
     .leave = collection_discard,
     .expire = collection_finish,
@@ -307,7 +307,7 @@ static void collect(struct call *call) {
     free_roles(&own);
     collection->count = configuration->count;
     call->collection = collection;
-    call->stage = &stage_collecting;
+    call->phase = &phase_collecting;
     service->cluster->collections++;
     for (size_t i = 0; i < configuration->count; i++) {
         const struct server *server = &configuration->servers[i];

@@ -41,7 +41,7 @@ static bool begin_operation(struct call *call) {
 }
 
 static void dispatch(struct call *call) {
-    static const struct stage stage_roles = {
+    static const struct phase phase_roles = {
         .name = "waiting for the current roles",
         .nothing_begun = true,
         .expire = roles_expire,
@@ -49,7 +49,7 @@ static void dispatch(struct call *call) {
     };
 
     if (!call->service->roles.known && roles_must_wait(call)) {
-        call->stage = &stage_roles;
+        call->phase = &phase_roles;
         list_append(&call->service->roles.waiting, &call->link);
         return;
     }
@@ -82,7 +82,7 @@ static void begin(struct call *call) {
     struct failure failure;
     uint64_t timeout;
 
-    call->stage = &stage_routing;
+    call->phase = &phase_routing;
     if ((unsigned)call->request->body_case < REQUEST_BODY_LIMIT)
         call->handler = service->handlers[call->request->body_case];
     if (validate_request(call->handler, call->request, &failure) != 0) {
@@ -112,7 +112,7 @@ static void begin(struct call *call) {
         admit(call);
 }
 
-static const struct stage stage_arrived = {
+static const struct phase phase_arrived = {
     .name = "arrived", .nothing_begun = true, .resume = begin};
 
 /* Returns NULL if the call was answered at once. */
@@ -122,7 +122,7 @@ static struct call *start(struct call *call) {
     /* A reply callback that hands in the next request, and is answered at once, and hands in the
      * next one ... would eat up the stack. */
     if (call->service->replying > 0) {
-        call->stage = &stage_arrived;
+        call->phase = &phase_arrived;
         list_append(&call->service->arrived, &call->link);
         return call;
     }

@@ -10,7 +10,7 @@
 #include "service/core/response.h"
 #include "proto/encode.h"
 
-const struct stage stage_routing = {.name = "routing", .nothing_begun = true};
+const struct phase phase_routing = {.name = "routing", .nothing_begun = true};
 
 /* protobuf-c looks at each of the forty bodies that a request may have. So the one that it has is
  * freed by itself, where the rest is only numbers. NULL: it is not. */
@@ -36,7 +36,7 @@ struct call *call_new(struct service *service, Raftkv__V1__Request *request, ser
     call->begun = service->host->now(service->host);
     call->begun_microseconds = service->host->microseconds(service->host);
     call->bytes = sizeof *call + encoded_size(&request->base);
-    call->stage = &stage_routing;
+    call->phase = &phase_routing;
     list_init(&call->link);
     list_append(&service->calls, &call->all);
     service->count++;
@@ -76,8 +76,8 @@ void call_release(struct call *call) {
 static void mark_ended(struct call *call) {
     check(!call->ended);
     list_remove(&call->link);
-    if (call->stage->leave)
-        call->stage->leave(call);
+    if (call->phase->leave)
+        call->phase->leave(call);
     if (call->reserved > 0)
         flow_control_release_flow(call);
     deadlines_remove(&call->service->deadlines, &call->deadline);
@@ -89,7 +89,7 @@ static void mark_ended(struct call *call) {
 
 /* Whether what the call asked for may still happen after it has ended. */
 static bool outcome_unknown(const struct call *call) {
-    return call->writes && (call->stage->may_take_effect || call->tried);
+    return call->writes && (call->phase->may_take_effect || call->tried);
 }
 
 bool call_is_repeatable(const struct call *call) {
@@ -124,7 +124,7 @@ static void resume_arrived(struct service *service) {
     while ((element = list_pop(&service->arrived))) {
         struct call *call = container_of(element, struct call, link);
 
-        call->stage->resume(call);
+        call->phase->resume(call);
     }
     service->beginning = false;
 }
@@ -191,8 +191,8 @@ void call_expire(struct call *call) {
     unsigned long long allowed = call_time_allowed(call);
     struct failure failure;
 
-    if (call->stage->expire) {
-        call->stage->expire(call);
+    if (call->phase->expire) {
+        call->phase->expire(call);
         return;
     }
     if (outcome_unknown(call))

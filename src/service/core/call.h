@@ -1,6 +1,6 @@
 /*
- * A call is one request on its way through the service. It is in one stage at a time, and in at
- * most one list (`link`), that of its stage. It ends once, by an answer or by cancellation, and is
+ * A call is one request on its way through the service. It is in one phase at a time, and in at
+ * most one list (`link`), that of its phase. It ends once, by an answer or by cancellation, and is
  * freed when no proposal, job or function on the stack holds it any more.
  */
 #pragma once
@@ -17,11 +17,11 @@
 #define DOOR_NODE "node"
 
 /* What a call waits for: a constant in the file that lets it wait. Functions may be NULL. */
-struct stage {
+struct phase {
     const char *name;
     bool nothing_begun;   /* the call can end as if it had never come */
     bool may_take_effect; /* what the call writes may happen after the call has ended */
-    /* The call ends: releases what it has in this stage. What was begun goes on. */
+    /* The call ends: releases what it has in this phase. What was begun goes on. */
     void (*leave)(struct call *call);
     /* The deadline has come: answers the call. NULL: with a Timeout. */
     void (*expire)(struct call *call);
@@ -35,7 +35,7 @@ struct stage {
     void (*answered)(struct call *call, size_t seat, const Raftkv__V1__Response *response);
 };
 /* The call waits for nothing. */
-extern const struct stage stage_routing;
+extern const struct phase phase_routing;
 
 struct call {
     struct service *service; /* NULL once the service is gone */
@@ -71,13 +71,13 @@ struct call {
     bool exceeded_limit;     /* an earlier attempt exceeded its response limit */
     bool unordered;          /* as in struct flow, on the node that received the request */
     bool has_turn;           /* the write queue is routing it */
-    const struct stage *stage;
+    const struct phase *phase;
     bool ended;
     unsigned holds;
-    struct list link; /* in the list of its stage */
+    struct list link; /* in the list of its phase */
     struct list all;  /* in service->calls, or service->lingering once it has ended */
 
-    /* Of single stages: */
+    /* Of single phases: */
     struct proposal proposal;
     uint64_t forward_id;
     uint64_t min_revision;     /* a read waits until this is applied */

@@ -24,7 +24,7 @@ enum request_needs {
 
 /*
  * How a node handles one kind of request (proto/requests.h). Only body, needs and execute are
- * required. A hook that takes a call must answer it or move it to another stage.
+ * required. A hook that takes a call must answer it or move it to another phase.
  */
 struct request_handler {
     Raftkv__V1__Request__BodyCase body;

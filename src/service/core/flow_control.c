@@ -138,7 +138,7 @@ static void expire(struct call *call) {
             allowed);
 }
 
-static const struct stage stage_queued = {
+static const struct phase phase_queued = {
     .name = "waiting for room for its response",
     .nothing_begun = true,
     .leave = leave_queue,
@@ -150,7 +150,7 @@ static void enter_queue(struct call *call) {
 
     if (list_empty(&queue->calls))
         list_append(&call->service->flow_control.queues[kind_of(call)], &queue->link);
-    call->stage = &stage_queued;
+    call->phase = &phase_queued;
     queue->count += needs_reservation(call);
     call->flow->waiting_bytes += call->bytes;
     list_append(&queue->calls, &call->link);
@@ -188,7 +188,7 @@ bool flow_control_defers(struct call *call, const Raftkv__V1__Response *response
     if (response->error)
         return false;
     may_defer = (!call->writes || DEFECT(WRITE_DEFERRED_LIKE_A_READ)) &&
-                call->stage == &stage_routing && !call->flow->has_room(call->flow) &&
+                call->phase == &phase_routing && !call->flow->has_room(call->flow) &&
                 needs_reservation(call);
     if (!may_defer && call->reserved == 0)
         return false;
@@ -218,7 +218,7 @@ static void resume_queues(struct list *queues, void (*dispatch)(struct call *cal
         }
         list_append(&remaining, element);
         leave_queue(call);
-        call->stage = &stage_routing;
+        call->phase = &phase_routing;
         (too_late ? call_refuse_stopping : dispatch)(call);
     }
 }

@@ -124,7 +124,7 @@ static void forget_forwarded(struct call *call) {
     forward_forget(call->service, call->forward_id);
 }
 
-static const struct stage stage_forwarded = {
+static const struct phase phase_forwarded = {
     .name = "forwarded",
     .may_take_effect = true,
     .leave = forget_forwarded,
@@ -133,7 +133,7 @@ static const struct stage stage_forwarded = {
 static void take_back(struct call *call) {
     list_remove(&call->link);
     forget_forwarded(call);
-    call->stage = &stage_routing;
+    call->phase = &phase_routing;
 }
 
 void forward_recall_reads(struct service *service, uint64_t leader) {
@@ -282,7 +282,7 @@ void forward_call(struct call *call, uint64_t leader) {
         return;
     }
     forward_recall_reads(service, leader);
-    call->stage = &stage_forwarded;
+    call->phase = &phase_forwarded;
     call->forward_id = forward_send(call, call->request, left, leader, 0);
     list_append(call_is_repeatable(call) ? &service->forwards.reads : &service->forwards.writes,
                 &call->link);
@@ -384,17 +384,17 @@ void service_forward_response(struct service *service, uint64_t from,
         return;
     call = forward->call;
     seat = forward->seat;
-    if (call->stage == &stage_forwarded && is_progress(message->response)) {
+    if (call->phase == &phase_forwarded && is_progress(message->response)) {
         report_forwarded(call, message->response->progress);
         return;
     }
-    if (call->stage == &stage_forwarded) {
+    if (call->phase == &phase_forwarded) {
         forwarded_call_answered(call, from, message->response);
         return;
     }
     valid = makes_sense(forward->answer, message->response);
     forward_forget(service, message->forward_id);
-    call->stage->answered(call, seat, valid ? message->response : NULL);
+    call->phase->answered(call, seat, valid ? message->response : NULL);
 }
 
 /* The reply of a call that another member has forwarded. */

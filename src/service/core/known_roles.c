@@ -59,12 +59,12 @@ void roles_tick(struct service *service) {
         roles_update(service);
     }
     while ((call = oldest_call(roles)) && due_at(roles, call) <= now) {
-        const struct stage *stage = call->stage;
+        const struct phase *phase = call->phase;
 
         list_remove(&call->link);
-        call->stage = &stage_routing;
+        call->phase = &phase_routing;
         if (roles->known)
-            stage->resume(call);
+            phase->resume(call);
         else
             roles_expire(call);
     }

@@ -20,7 +20,7 @@ enum { ROLES_WAIT_MS = 5000 };
 struct known_roles {
     bool known;
     uint64_t grace_until; /* host time until which to wait for a leader; 0: over */
-    struct list waiting;  /* calls, oldest first; their stage has resume() */
+    struct list waiting;  /* calls, oldest first; their phase has resume() */
 };
 
 void roles_init(struct service *service, uint64_t grace_ms);

@@ -182,7 +182,7 @@ void operation_answer(struct call *call, struct operation *operation) {
     body.result = result;
     response.body_case = RAFTKV__V1__RESPONSE__BODY_OPERATION;
     response.operation = &body;
-    call->stage = &stage_routing;
+    call->phase = &phase_routing;
     call_answer(call, &response);
     if (result)
         raftkv__v1__response__free_unpacked(result, NULL);
@@ -240,7 +240,7 @@ static void reply_to_nobody(void *data, const Raftkv__V1__Response *response) {
 }
 
 bool operation_outlives(struct call *call) {
-    if (!call->operation || call->from || call->stage->nothing_begun)
+    if (!call->operation || call->from || call->phase->nothing_begun)
         return false;
     call->reply = reply_to_nobody;
     call->progress = NULL;
@@ -265,8 +265,8 @@ void operations_tick(struct service *service) {
 
         if (!operation->call)
             continue;
-        if (operation->call->stage->report)
-            operation->call->stage->report(operation->call);
+        if (operation->call->phase->report)
+            operation->call->phase->report(operation->call);
         if (operation->changed)
             tell_caller(operation);
     }

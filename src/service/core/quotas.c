@@ -109,7 +109,7 @@ static void expire(struct call *call) {
                    call->tenant->key.user, call->service->identity->name, allowed);
 }
 
-static const struct stage stage_over_quota = {
+static const struct phase phase_over_quota = {
     .name = "waiting for the user's quota",
     .nothing_begun = true,
     .leave = stop_waiting,
@@ -119,7 +119,7 @@ static const struct stage stage_over_quota = {
 static void start_waiting(struct call *call) {
     struct service *service = call->service;
 
-    call->stage = &stage_over_quota;
+    call->phase = &phase_over_quota;
     rotation_add(&service->quotas.over_quota, &call->tenant->over_quota, &call->link);
     call->charge = charge_to(call->tenant, QUOTA_WAITING, call->bytes);
     service->quotas.waiting.count++;
@@ -187,7 +187,7 @@ void quotas_resume(struct service *service, void (*admit)(struct call *call)) {
             continue;
         }
         stop_waiting(call);
-        call->stage = &stage_routing;
+        call->phase = &phase_routing;
         call->charge = charge_to(call->tenant, QUOTA_REQUESTS, call->bytes);
         admit(call);
     }

@@ -23,11 +23,11 @@ static void leave_ready(struct call *call) {
     rotation_remove(&call->tenant->reads, &call->link);
 }
 
-static const struct stage stage_read_ready = {
+static const struct phase phase_read_ready = {
     .name = "waiting for the state lane",
     .leave = leave_ready,
 };
-static const struct stage stage_reading = {.name = "reading"};
+static const struct phase phase_reading = {.name = "reading"};
 
 /* A job. What it reads stays in the calls, which it holds. */
 struct read_batch {
@@ -164,7 +164,7 @@ void read_fail_revision(struct call *call, int result, uint64_t revision, uint64
 }
 
 static void answer_read(struct call *call, struct read *read) {
-    call->stage = &stage_routing;
+    call->phase = &phase_routing;
     if (read->result < 0)
         answer_unreadable(call, read->result);
     else if (read->refused)
@@ -185,7 +185,7 @@ static void requeue_rest(struct read_batch *batch) {
 
         if (batch->reads[i].done || call->ended || (call->flow && flow_control_delays(call)))
             continue;
-        call->stage = &stage_read_ready;
+        call->phase = &phase_read_ready;
         list_append(&rest, &call->link);
     }
     while (!list_empty(&rest)) {
@@ -291,7 +291,7 @@ void read_submit(struct service *service) {
     for (size_t i = 0; i < count; i++) {
         struct call *call = container_of(list_pop(&taken), struct call, link);
 
-        call->stage = &stage_reading;
+        call->phase = &phase_reading;
         call_hold(call);
         batch->reads[i].call = call;
         batch->reads[i].data = data;
@@ -316,7 +316,7 @@ static void expire_behind(struct call *call) {
                    (unsigned long long)call->service->seen.applied_index);
 }
 
-static const struct stage stage_behind = {
+static const struct phase phase_behind = {
     .name = "waiting for a revision",
     .expire = expire_behind,
 };
@@ -328,7 +328,7 @@ static void wait_behind(struct call *call) {
         flow_control_release_flow(call);
         flow_control_release_node(call);
     }
-    call->stage = &stage_behind;
+    call->phase = &phase_behind;
     list_append(&call->service->behind, &call->link);
 }
 
@@ -343,7 +343,7 @@ void read_enqueue(struct call *call) {
             return;
         }
     }
-    call->stage = &stage_read_ready;
+    call->phase = &phase_read_ready;
     rotation_add(&call->service->reads_ready, &tenant_of_call(call)->reads, &call->link);
 }
 
@@ -407,12 +407,12 @@ void read_refuse_queued(struct service *service) {
     for (each = service->calls.next; each != &service->calls; each = each->next) {
         struct call *call = container_of(each, struct call, all);
 
-        if (call->stage != &stage_read_ready && call->stage != &stage_reading &&
-            call->stage != &stage_behind)
+        if (call->phase != &phase_read_ready && call->phase != &phase_reading &&
+            call->phase != &phase_behind)
             continue;
-        if (call->stage->leave)
-            call->stage->leave(call);
-        call->stage = &stage_routing;
+        if (call->phase->leave)
+            call->phase->leave(call);
+        call->phase = &phase_routing;
         list_remove(&call->link);
         list_append(&reads, &call->link);
     }

@@ -23,7 +23,7 @@ struct read_index_round {
     struct index_questions questions;
 };
 
-static const struct stage stage_read_index = {.name = "waiting for the read index"};
+static const struct phase phase_read_index = {.name = "waiting for the read index"};
 
 static void begin_round(struct service *service);
 
@@ -111,7 +111,7 @@ static void end_round(struct proposal *barrier, const struct failure *failure, c
     while ((element = list_pop(&round->reads))) {
         struct call *call = container_of(element, struct call, link);
 
-        call->stage = &stage_routing;
+        call->phase = &phase_routing;
         if (!failure)
             call_read(call);
         else if (failure->code == ERROR_NOT_LEADER)
@@ -155,7 +155,7 @@ void read_index_wait(struct call *call) {
         read_submit(service);
         return;
     }
-    call->stage = &stage_read_index;
+    call->phase = &phase_read_index;
     list_append(&service->read_index_gathering, &call->link);
 }
 

@@ -28,8 +28,8 @@ enum {
     BEHIND_MS = 200,
 };
 
-static const struct stage stage_index_asked = {.name = "waiting for the leader's read index"};
-static const struct stage stage_index_applying = {.name = "waiting for the state to be applied"};
+static const struct phase phase_index_asked = {.name = "waiting for the leader's read index"};
+static const struct phase phase_index_applying = {.name = "waiting for the state to be applied"};
 
 static void send_question(struct service *service) {
     Raftkv__V1__ReadIndexRequest request = RAFTKV__V1__READ_INDEX_REQUEST__INIT;
@@ -76,7 +76,7 @@ void read_index_ask(struct call *call) {
     struct service *service = call->service;
     struct member_view view;
 
-    call->stage = &stage_index_asked;
+    call->phase = &phase_index_asked;
     list_append(&service->index_asked.gathering, &call->link);
     if (service->index_asked.leader != 0)
         return;
@@ -101,7 +101,7 @@ bool read_avoids_own_state(const struct call *call, const struct member_view *vi
 }
 
 void read_leave_to_leader(struct call *call) {
-    call->stage = &stage_routing;
+    call->phase = &phase_routing;
     call->read_index = 0;
     call->leader_reads = true;
     route_call(call);
@@ -131,7 +131,7 @@ void service_read_index_response(struct service *service, uint64_t from,
         }
         call->read_index = response->index;
         call->read_index_since = now;
-        call->stage = &stage_index_applying;
+        call->phase = &phase_index_applying;
         list_append(&asked->applying, &call->link);
     }
     read_index_applied(service);

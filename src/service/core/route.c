@@ -36,10 +36,10 @@ static void expire_waiting(struct call *call) {
 }
 
 static void report_waiting(struct call *call) {
-    operation_report(call, call->stage->name, 0, 0, NULL);
+    operation_report(call, call->phase->name, 0, 0, NULL);
 }
 
-static const struct stage stage_waiting = {
+static const struct phase phase_waiting = {
     .name = "waiting for a leader",
     .nothing_begun = true,
     .expire = expire_waiting,
@@ -49,7 +49,7 @@ static const struct stage stage_waiting = {
 void route_wait(struct call *call) {
     struct service *service = call->service;
 
-    call->stage = &stage_waiting;
+    call->phase = &phase_waiting;
     list_append(call->from ? &service->waiting_forwarded : &service->waiting, &call->link);
     route_arm_retry(service);
 }
@@ -137,7 +137,7 @@ void route_call_again(struct call *call, uint64_t refused_by) {
     struct member_view view;
     enum where where = where_now(call->service, &view);
 
-    call->stage = &stage_routing;
+    call->phase = &phase_routing;
     if (call->from) {
         refuse_forwarded(call);
         return;
@@ -157,7 +157,7 @@ static void go_all(struct list *waiting, enum where where, const struct member_v
     while ((element = list_pop(&calls))) {
         struct call *call = container_of(element, struct call, link);
 
-        call->stage = &stage_routing;
+        call->phase = &phase_routing;
         go(call, where, view);
     }
 }

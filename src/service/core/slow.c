@@ -94,7 +94,7 @@ void slow_tick(struct service *service) {
         if (call->begun + interval_of(service) > now)
             break; /* the list is in the order of arrival */
         profile_of(call)->latest =
-            call->stage->activity ? call->stage->activity(call) : call->stage->name;
+            call->phase->activity ? call->phase->activity(call) : call->phase->name;
         extend(call, now);
     }
 }

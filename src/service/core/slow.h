@@ -1,7 +1,7 @@
 /*
  * Finds out where slow calls spend their time, by sampling. Twenty times per threshold, a timer
- * charges the time since the last sample to the stage of each call that is at least that old. A
- * fast call is never sampled, and no stage has to read a clock.
+ * charges the time since the last sample to the phase of each call that is at least that old. A
+ * fast call is never sampled, and no phase has to read a clock.
  */
 #pragma once
 

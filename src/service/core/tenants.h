@@ -14,7 +14,7 @@ struct quota_amount {
     size_t count, bytes;
 };
 
-/* The calls of one tenant in one stage. While there are any, `link` is in the stage's rotation. */
+/* The calls of one tenant in one phase. While there are any, `link` is in the phase's rotation. */
 struct tenant_queue {
     struct list calls;
     struct list link;

@@ -50,7 +50,7 @@ static void written(struct proposal *proposal, const struct failure *failure, co
         write_queue_completed(call, result);
     /* An ended call was only kept for the proposal's sake. */
     if (!call->ended) {
-        call->stage = &stage_routing;
+        call->phase = &phase_routing;
         if (!failure) {
             applied(call, result);
         } else if (failure->code == ERROR_NOT_LEADER ||
@@ -85,7 +85,7 @@ static const char *proposal_activity(const struct call *call) {
     return view.commit_index < index ? "waiting for a majority" : "applying";
 }
 
-static const struct stage stage_proposed = {
+static const struct phase phase_proposed = {
     .name = "proposed",
     .may_take_effect = true,
     .activity = proposal_activity,
@@ -117,7 +117,7 @@ void write_propose(struct call *call, uint8_t *data, size_t size) {
         .grows = call->grows,
         .done = written,
     };
-    call->stage = &stage_proposed;
+    call->phase = &phase_proposed;
     if (call->work > 0)
         write_queue_proposed(call);
     call_hold(call);

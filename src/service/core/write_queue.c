@@ -79,7 +79,7 @@ static void expire(struct call *call) {
                    call->kind->name, (unsigned long long)call_time_allowed(call));
 }
 
-static const struct stage stage_queued = {
+static const struct phase phase_queued = {
     .name = "waiting for expensive writes",
     .nothing_begun = true,
     .leave = leave_queue,
@@ -91,7 +91,7 @@ static void enter_queue(struct write_queue *queue, struct call *call) {
     struct tenant *tenant = tenant_of_call(call);
     bool was_idle = list_empty(&tenant->writes.calls);
 
-    call->stage = &stage_queued;
+    call->phase = &phase_queued;
     list_append(&tenant->writes.calls, &call->link);
     queue->count++;
     *ordered_writes(call) += !call->unordered;
@@ -167,7 +167,7 @@ static void measurement_done(struct job *job) {
     for (size_t i = 0; i < batch->count; i++) {
         struct call *call = batch->writes[i].call;
 
-        if (!call->ended && call->stage == &stage_queued && batch->writes[i].work != WORK_UNKNOWN) {
+        if (!call->ended && call->phase == &phase_queued && batch->writes[i].work != WORK_UNKNOWN) {
             call->work = batch->writes[i].work;
             schedule(&call->service->write_queue, call->tenant);
         }
@@ -221,7 +221,7 @@ static void give_turn(struct write_queue *queue, struct call *call) {
     queue->clock = MAX(queue->clock, call->tenant->write_work);
     if (!is_large(call))
         charge(queue, call->tenant, call->work);
-    call->stage = &stage_routing;
+    call->phase = &phase_routing;
     call->has_turn = true;
     call_hold(call);
     route_call(call);

@@ -30,7 +30,7 @@ struct history_agreement {
     uint64_t next_at; /* host time of the next step */
 };
 
-static const struct stage stage_agreeing = {
+static const struct phase phase_agreeing = {
     .name = "waiting for the members to agree on the history",
     .nothing_begun = true,
 };
@@ -115,7 +115,7 @@ bool history_is_common(struct call *call, uint64_t revision) {
     if (!call_require_protocol(call, PROTOCOL_V5,
                                "reads at a revision in transactions with writes"))
         return false;
-    call->stage = &stage_agreeing;
+    call->phase = &phase_agreeing;
     list_append(&agreement->calls, &call->link);
     return false;
 }
@@ -151,7 +151,7 @@ static void tick(struct service *service) {
     while ((element = list_pop(&calls))) {
         struct call *call = container_of(element, struct call, link);
 
-        call->stage = &stage_routing;
+        call->phase = &phase_routing;
         route_call(call);
     }
     if (list_empty(&agreement->calls))

@@ -146,7 +146,7 @@ static void compact_applied(struct call *call, const struct kv_result *result) {
 }
 
 /* The compaction has succeeded, even if this node does not apply it in time. */
-static const struct stage stage_relayed = {
+static const struct phase phase_relayed = {
     .name = "waiting for the compaction to be applied",
     .may_take_effect = true,
     .expire = answer_compaction,
@@ -158,7 +158,7 @@ static void relay_compaction(struct call *call, const Raftkv__V1__Response *resp
 
     call->compaction.index = response->compact->revision;
     call->compaction.compacted_revision = response->compact->compacted_revision;
-    call->stage = &stage_relayed;
+    call->phase = &phase_relayed;
     list_append(&call->service->relayed_compactions, &call->link);
     member_get_view(call->service->member, &view);
     history_answer_compactions(call->service, view.applied_index);

@@ -65,7 +65,7 @@ static void cancel_requests(struct call *call) {
 static struct verification *take_verification(struct call *call) {
     cancel_requests(call);
     call->service->inspect->verifications--;
-    call->stage = &stage_routing;
+    call->phase = &phase_routing;
     return TAKE(call->verification);
 }
 
@@ -110,7 +110,7 @@ static void alarms_stored(void *data, const Raftkv__V1__Response *response) {
 }
 
 static void store_alarms(struct call *call) {
-    static const struct stage stage = {
+    static const struct phase phase = {
         .name = "storing alarms", .leave = discard, .expire = answer};
     Raftkv__V1__UpdateMembersRequest body = RAFTKV__V1__UPDATE_MEMBERS_REQUEST__INIT;
     Raftkv__V1__MemberUpdate updates[MEMBERS_MAX], *pointers[MEMBERS_MAX];
@@ -135,7 +135,7 @@ static void store_alarms(struct call *call) {
     body.updates = pointers;
     request.body_case = RAFTKV__V1__REQUEST__BODY_UPDATE_MEMBERS;
     request.update_members = &body;
-    call->stage = &stage;
+    call->phase = &phase;
     set_deadline(call, verification->deadline);
     submit_locally(call, &request, alarms_stored);
 }
@@ -248,7 +248,7 @@ static void ask(struct call *call, size_t seat, const struct server *server,
 }
 
 static void collect(struct call *call) {
-    static const struct stage stage = {.name = "collecting hashes",
+    static const struct phase phase = {.name = "collecting hashes",
                                        .leave = discard,
                                        .expire = conclude,
                                        .answered = hash_received};
@@ -268,7 +268,7 @@ static void collect(struct call *call) {
     verification->deadline = call->deadline.time;
     verification->count = configuration->count;
     call->verification = verification;
-    call->stage = &stage;
+    call->phase = &phase;
     call->service->inspect->verifications++;
     set_deadline(call, call->deadline.time - left / 10); /* leaves time to report */
     for (size_t i = 0; i < configuration->count; i++)

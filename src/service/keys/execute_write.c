@@ -76,7 +76,7 @@ void answer_deleted(struct call *call, uint64_t revision, uint64_t deleted, bool
     Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
     Raftkv__V1__DeleteResponse answer = RAFTKV__V1__DELETE_RESPONSE__INIT;
 
-    call->stage = &stage_routing;
+    call->phase = &phase_routing;
     answer.revision = revision;
     answer.existed = deleted > 0;
     answer.deleted = deleted;

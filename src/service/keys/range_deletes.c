@@ -28,7 +28,7 @@ static void answer_so_far(struct call *call) {
     answer_deleted(call, call->range_delete, call->deleted, true);
 }
 
-static const struct stage stage_counting = {
+static const struct phase phase_counting = {
     .name = "removing the keys of a range",
     .expire = answer_so_far,
 };
@@ -38,7 +38,7 @@ static const struct stage stage_counting = {
 static void wait_for_end(struct call *call) {
     struct service *service = call->service;
 
-    call->stage = &stage_counting;
+    call->phase = &phase_counting;
     list_append(&service->range_deletes->calls, &call->link);
     if (call->from == 0)
         return;

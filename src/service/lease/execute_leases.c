@@ -170,7 +170,7 @@ static void execute_renew_leases(struct call *call) {
         read_index_wait(call);
 }
 
-static const struct stage stage_renewing = {.name = "waiting for a lease to be written"};
+static const struct phase phase_renewing = {.name = "waiting for a lease to be written"};
 
 /* Returns false if the renewal cannot be answered yet; it waits then, or has been routed again. */
 static bool renewal_is_settled(struct call *call) {
@@ -187,10 +187,10 @@ static bool renewal_is_settled(struct call *call) {
         repeat = lease && lease_renewed_at(lease) < call->renewal.time;
     }
     if (repeat) {
-        call->stage = &stage_routing;
+        call->phase = &phase_routing;
         route_call(call);
     } else if (wait) {
-        call->stage = &stage_renewing;
+        call->phase = &phase_renewing;
         list_append(&leases->renewing, &call->link);
     }
     return !repeat && !wait;
@@ -207,7 +207,7 @@ static void answer_renewed(struct call *call) {
 
     if (!leases_ready(call) || !renewal_is_settled(call))
         return;
-    call->stage = &stage_routing;
+    call->phase = &phase_routing;
     /* Users and roles may have changed during the round; the leases have not ended for that. */
     if (rights_check(service->access, &call->asker, call->handler, call->request, &failure) != 0) {
         refuse_call(call, &failure);

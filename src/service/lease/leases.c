@@ -175,7 +175,7 @@ static void route_all(struct list *calls) {
     while ((element = list_pop(calls))) {
         struct call *call = container_of(element, struct call, link);
 
-        call->stage = &stage_routing;
+        call->phase = &phase_routing;
         route_call(call);
     }
 }
@@ -243,7 +243,7 @@ void leases_check_owners(struct service *service) {
     read_page(service);
 }
 
-static const struct stage stage_unready = {.name = "waiting for the leases to be read"};
+static const struct phase phase_unready = {.name = "waiting for the leases to be read"};
 
 bool leases_ready(struct call *call) {
     struct leases *leases = call->service->leases;
@@ -252,7 +252,7 @@ bool leases_ready(struct call *call) {
     member_get_view(call->service->member, &view);
     if (leases->known && leases->term == view.term)
         return true;
-    call->stage = &stage_unready;
+    call->phase = &phase_unready;
     list_append(&leases->unready, &call->link);
     return false;
 }

@@ -9,7 +9,7 @@
 #include "service/core/core.h"
 #include "service/monitor/monitor.h"
 
-static const struct stage stage_measuring = {.name = "waiting for the log and state lanes"};
+static const struct phase phase_measuring = {.name = "waiting for the log and state lanes"};
 
 static void answer_all(struct list *waiting, Raftkv__V1__Response *response) {
     struct list calls, *link;
@@ -19,7 +19,7 @@ static void answer_all(struct list *waiting, Raftkv__V1__Response *response) {
     while ((link = list_pop(&calls))) {
         struct call *call = container_of(link, struct call, link);
 
-        call->stage = &stage_routing;
+        call->phase = &phase_routing;
         call_answer(call, response);
     }
 }
@@ -105,7 +105,7 @@ static bool enqueue(struct call *call, struct list *waiting) {
         call_fail_with(call, ERROR_UNSUPPORTED, "This node does not provide statistics.");
         return false;
     }
-    call->stage = &stage_measuring;
+    call->phase = &phase_measuring;
     list_append(waiting, &call->link);
     return true;
 }

@@ -44,9 +44,9 @@ static void log_call(const struct call *call, const char *outcome, uint64_t ms, 
     struct journal_event event = JOURNAL_EVENT(MESSAGE_REQUEST_SLOW);
     const struct audit_name user = audit_name_of(call->service, &call->asker);
     const struct client_description origin = origin_of(call);
-    char stages[512], note[80] = "";
+    char phases[512], note[80] = "";
 
-    slow_describe(call, stages, sizeof stages);
+    slow_describe(call, phases, sizeof phases);
     if (omitted > 0)
         snprintf(note, sizeof note, " Earlier slow requests not logged: %" PRIu64 ".", omitted);
     journal_field(&event, "RAFTKV_USER=%s", user.text);
@@ -56,7 +56,7 @@ static void log_call(const struct call *call, const char *outcome, uint64_t ms, 
     journal_with(LOG_NOTICE, event.fields,
                  "Slow request: %s by %s (%s%s%s) took %" PRIu64 " ms, outcome %s: %s.%s",
                  call->kind->name, user.text, origin.interface, origin.address[0] ? " " : "",
-                 origin.address, ms, outcome, stages, note);
+                 origin.address, ms, outcome, phases, note);
 }
 
 void slow_log(struct service *service, const struct call *call, const char *outcome) {

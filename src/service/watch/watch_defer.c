@@ -20,7 +20,7 @@ bool watch_is_of_lock(const Raftkv__V1__WatchRequest *request) {
 void watch_defer(struct watch *watch) {
     struct host *host = watch->watcher->service->host;
 
-    if (watch->stage == WATCH_LIVE)
+    if (watch->phase == WATCH_LIVE)
         watch_set_next(watch, (struct kv_position){.revision = watch_resume_revision(watch)});
     watch->suspended_until = host->now(host) + DEFER_MS;
     watch_move_to(watch, WATCH_DEFERRED);

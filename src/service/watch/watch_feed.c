@@ -44,8 +44,8 @@ struct matching {
 /* A slice of the history has only the events of the watches that it was read for. */
 static bool wants(const struct watch *watch, const struct watch_feed *feed) {
     if (feed->slice == 0)
-        return watch->stage == WATCH_LIVE && watch->next.revision < feed->end.revision;
-    return watch->stage == WATCH_BEHIND && watch->slice == feed->slice &&
+        return watch->phase == WATCH_LIVE && watch->next.revision < feed->end.revision;
+    return watch->phase == WATCH_BEHIND && watch->slice == feed->slice &&
            kv_is_before(watch->next, feed->end);
 }
 
@@ -223,7 +223,7 @@ static void answer_watch(struct matching *matching, struct watch *watch) {
     while (at && matching->bytes < FEED_BYTES_MAX && options->takes(options->data))
         at = answer_from(matching, watch, at);
     /* The batch or one revision is too large. A client that is merely slow gets no grace. */
-    if (watch->stage == WATCH_LIVE && (has_stopped(matching, watch) || (at && watch->more)))
+    if (watch->phase == WATCH_LIVE && (has_stopped(matching, watch) || (at && watch->more)))
         watch_grace_begin(watch);
     if (at)
         stop(matching, watch, kv_position_of(event_of(matching, at)));

@@ -37,7 +37,7 @@ static bool try_answer(const struct progress_request *request) {
     struct service *service = watcher->service;
     struct watch *watch = request->watch ? watcher_find(watcher, request->watch) : NULL;
     uint64_t revision = service->watches->newest;
-    bool live = watch ? watch->stage == WATCH_LIVE : watcher_is_current(watcher, &revision);
+    bool live = watch ? watch->phase == WATCH_LIVE : watcher_is_current(watcher, &revision);
     struct failure failure;
 
     if (request->watch && !watch) {

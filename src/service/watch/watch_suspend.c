@@ -6,7 +6,7 @@
 void watch_suspend(struct watch *watch) {
     struct host *host = watch->watcher->service->host;
 
-    if (watch->stage == WATCH_LIVE)
+    if (watch->phase == WATCH_LIVE)
         watch_set_next(watch, (struct kv_position){.revision = watch_resume_revision(watch)});
     watch->suspended_until = host->now(host) + ROLES_WAIT_MS;
     watch_move_to(watch, WATCH_SUSPENDED);
@@ -23,7 +23,7 @@ static void suspend_all(struct service *service) {
         for (struct list *j = watcher->watches.next; j != &watcher->watches; j = j->next) {
             struct watch *watch = container_of(j, struct watch, of_watcher);
 
-            if (watch->stage != WATCH_DEFERRED)
+            if (watch->phase != WATCH_DEFERRED)
                 watch_suspend(watch);
         }
     }

@@ -1,4 +1,4 @@
-/* Watchers and their watches, which move between the stages of watches.h. */
+/* Watchers and their watches, which move between the phases of watches.h. */
 #include <search.h>
 
 #include "base/check.h"
@@ -33,7 +33,7 @@ void watch_send(struct watch *watch, Raftkv__V1__WatchResponse *watched) {
     watched->no_leader = watch->no_leader = service->watches->no_leader;
     watch->sent_at = service->host->now(service->host);
     watch->watcher->options.send(watch->watcher->options.data, &response);
-    if (watch->stage != WATCH_LIVE)
+    if (watch->phase != WATCH_LIVE)
         return;
     list_remove(&watch->link);
     list_append(&service->watches->live, &watch->link);
@@ -70,14 +70,14 @@ static bool needs_progress(const struct watch *watch) {
     return (watch->sent < watches->newest || leader_changed) && takes_more(watch);
 }
 
-/* ---- stages ---- */
+/* ---- phases ---- */
 
 static void lower(uint64_t *bound, uint64_t value) {
     if (value < *bound)
         *bound = value;
 }
 
-void watch_move_to(struct watch *watch, enum watch_stage stage) {
+void watch_move_to(struct watch *watch, enum watch_phase phase) {
     struct watches *watches = watch->watcher->service->watches;
     struct list *lists[] = {
         [WATCH_EARLY] = &watches->early,   [WATCH_LIVE] = &watches->live,
@@ -86,17 +86,17 @@ void watch_move_to(struct watch *watch, enum watch_stage stage) {
         [WATCH_IN_GAP] = &watches->in_gap, [WATCH_DEFERRED] = &watches->deferred,
     };
 
-    if (stage == WATCH_EARLY) {
+    if (phase == WATCH_EARLY) {
         lower(&watches->early_revision, watch->next.revision);
         lower(&watches->early_expiry, watch->expires_at);
     }
     list_remove(&watch->link);
-    if (stage == WATCH_LIVE || stage == WATCH_ENDED)
+    if (phase == WATCH_LIVE || phase == WATCH_ENDED)
         list_remove(&watch->grace.link);
-    watch->watcher->live -= watch->stage == WATCH_LIVE;
-    watch->watcher->live += stage == WATCH_LIVE;
-    watch->stage = stage;
-    list_append(lists[stage], &watch->link);
+    watch->watcher->live -= watch->phase == WATCH_LIVE;
+    watch->watcher->live += phase == WATCH_LIVE;
+    watch->phase = phase;
+    list_append(lists[phase], &watch->link);
 }
 
 void watch_set_next(struct watch *watch, struct kv_position next) {
@@ -229,7 +229,7 @@ void watch_end_compacted(struct watch *watch) {
 uint64_t watch_resume_revision(const struct watch *watch) {
     uint64_t newest = watch->watcher->service->watches->newest;
 
-    return watch->stage == WATCH_LIVE && watch->next.revision <= newest ? newest + 1
+    return watch->phase == WATCH_LIVE && watch->next.revision <= newest ? newest + 1
                                                                         : watch->next.revision;
 }
 
@@ -247,7 +247,7 @@ static void end_all(struct service *service, const struct failure *failure, bool
             next = of->next;
             if (!defer_locks || !watch->of_lock)
                 watch_end(watch, failure, watch_resume_revision(watch));
-            else if (watch->stage != WATCH_DEFERRED)
+            else if (watch->phase != WATCH_DEFERRED)
                 watch_defer(watch);
         }
     }

@@ -10,7 +10,7 @@
  * watch_grace.c   retains the history for those that a large batch has left behind
  * watch_defer.c   keeps locks moving while the node avoids its own state
  *
- * A watch is in one list, by its stage:
+ * A watch is in one list, by its phase:
  *
  * WATCH_EARLY  it begins with a revision that this node has not applied yet
  * WATCH_LIVE   it was sent all that was applied, and gets each batch as it is applied
@@ -29,7 +29,7 @@
 #include "service/watch/watch_index.h"
 #include "service/watch/watcher.h"
 
-enum watch_stage {
+enum watch_phase {
     WATCH_EARLY,
     WATCH_LIVE,
     WATCH_BEHIND,
@@ -53,8 +53,8 @@ struct watch_range {
 struct watch {
     struct watcher *watcher;
     uint64_t id;
-    enum watch_stage stage;
-    struct list link; /* of its stage */
+    enum watch_phase phase;
+    struct list link; /* of its phase */
     struct list of_watcher;
     /* The first change that it was not sent. Of a live one only the lowest that it wants: it was
      * sent all that was applied. */
@@ -188,7 +188,7 @@ void watcher_send_error(struct watcher *watcher, uint64_t id, const struct failu
 /* The first revision of which a watch was not sent everything. */
 uint64_t watch_resume_revision(const struct watch *watch);
 
-void watch_move_to(struct watch *watch, enum watch_stage stage);
+void watch_move_to(struct watch *watch, enum watch_phase phase);
 /* Sends an answer to a watch. */
 void watch_send(struct watch *watch, Raftkv__V1__WatchResponse *response);
 /* Reports that it has been sent everything up to a revision. */
