@@ -113,7 +113,7 @@ size_t service_drain(struct service *service) {
 }
 
 uint64_t service_next_deadline(const struct service *service) {
-    const struct deadline *first = deadlines_first(&service->deadlines);
+    const struct deadline_entry *first = deadlines_first(&service->deadlines);
     uint64_t next = first ? first->time : UINT64_MAX;
 
     if (service->quotas.has_room)
@@ -137,7 +137,7 @@ uint64_t service_next_deadline(const struct service *service) {
 
 void service_tick(struct service *service) {
     uint64_t now = service->host->now(service->host);
-    struct deadline *first;
+    struct deadline_entry *first;
 
     slow_tick(service);
     while ((first = deadlines_first(&service->deadlines)) && first->time <= now)

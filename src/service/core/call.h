@@ -55,7 +55,7 @@ struct call {
     Raftkv__V1__PasswordHash *new_password; /* in the place of that in set_user; NULL: none */
     uint64_t from; /* member that forwarded it; 0: it came in through a door here */
     uint64_t from_forward_id;
-    struct deadline deadline;
+    struct deadline_entry deadline;
     uint64_t begun; /* host time */
     uint64_t begun_microseconds;
     size_t bytes; /* counted against REQUESTS_WAITING_BYTES_MAX */

@@ -3,12 +3,12 @@
 #include "base/check.h"
 #include "base/memory.h"
 
-static void put_at(struct deadlines *deadlines, size_t place, struct deadline *deadline) {
+static void put_at(struct deadlines *deadlines, size_t place, struct deadline_entry *deadline) {
     deadlines->heap[place] = deadline;
     deadline->place = place;
 }
 
-static void move_up(struct deadlines *deadlines, struct deadline *deadline) {
+static void move_up(struct deadlines *deadlines, struct deadline_entry *deadline) {
     size_t place = deadline->place;
 
     while (place > 1 && deadlines->heap[place / 2]->time > deadline->time) {
@@ -18,7 +18,7 @@ static void move_up(struct deadlines *deadlines, struct deadline *deadline) {
     put_at(deadlines, place, deadline);
 }
 
-static void move_down(struct deadlines *deadlines, struct deadline *deadline) {
+static void move_down(struct deadlines *deadlines, struct deadline_entry *deadline) {
     size_t place = deadline->place;
 
     for (;;) {
@@ -37,7 +37,7 @@ static void move_down(struct deadlines *deadlines, struct deadline *deadline) {
     put_at(deadlines, place, deadline);
 }
 
-void deadlines_add(struct deadlines *deadlines, struct deadline *deadline) {
+void deadlines_add(struct deadlines *deadlines, struct deadline_entry *deadline) {
     check(deadline->place == 0);
     if (deadlines->count + 1 >= deadlines->capacity) {
         deadlines->capacity = deadlines->capacity ? deadlines->capacity * 2 : 64;
@@ -48,9 +48,9 @@ void deadlines_add(struct deadlines *deadlines, struct deadline *deadline) {
     move_up(deadlines, deadline);
 }
 
-void deadlines_remove(struct deadlines *deadlines, struct deadline *deadline) {
+void deadlines_remove(struct deadlines *deadlines, struct deadline_entry *deadline) {
     size_t place = deadline->place;
-    struct deadline *last;
+    struct deadline_entry *last;
 
     if (place == 0)
         return;
@@ -64,7 +64,7 @@ void deadlines_remove(struct deadlines *deadlines, struct deadline *deadline) {
     move_down(deadlines, last);
 }
 
-struct deadline *deadlines_first(const struct deadlines *deadlines) {
+struct deadline_entry *deadlines_first(const struct deadlines *deadlines) {
     return deadlines->count ? deadlines->heap[1] : NULL;
 }
 

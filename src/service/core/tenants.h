@@ -47,8 +47,8 @@ struct tenant {
 
     /* write_queue.c */
     struct tenant_queue writes;
-    uint64_t write_work;        /* on the queue's clock */
-    struct deadline write_turn; /* the same after its next write */
+    uint64_t write_work;              /* on the queue's clock */
+    struct deadline_entry write_turn; /* the same after its next write */
 };
 
 /* Zero-initialized is empty. */

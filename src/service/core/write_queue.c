@@ -210,7 +210,7 @@ static void start_measurement(struct service *service) {
 /* ---- proposing ---- */
 
 static struct tenant *first_ready(const struct write_queue *queue) {
-    struct deadline *turn = deadlines_first(&queue->ready);
+    struct deadline_entry *turn = deadlines_first(&queue->ready);
 
     return turn ? container_of(turn, struct tenant, write_turn) : NULL;
 }

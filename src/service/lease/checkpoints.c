@@ -129,7 +129,7 @@ static bool review(struct leases *leases) {
     uint64_t until = checkpoints->handover == HANDOVER_NONE ? leases->time : UINT64_MAX;
 
     for (size_t i = queue_length(checkpoints); i < ITEMS_MAX; i++) {
-        struct deadline *first = deadlines_first(&checkpoints->reviews);
+        struct deadline_entry *first = deadlines_first(&checkpoints->reviews);
         struct lease *lease;
 
         if (!first || first->time > until) {

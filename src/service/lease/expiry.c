@@ -77,7 +77,7 @@ static void propose_end(struct service *service, struct lease *lease) {
 }
 
 bool expiry_is_due(const struct leases *leases) {
-    const struct deadline *first = deadlines_first(&leases->expiries);
+    const struct deadline_entry *first = deadlines_first(&leases->expiries);
 
     return first && first->time <= leases->due && leases->end_count < ENDS_MAX;
 }

@@ -17,7 +17,7 @@ struct lease {
     uint64_t expires_at;
     uint64_t idle_ms;    /* it is idle this long after its last renewal */
     uint64_t cleared_by; /* the number of the checkpoint item that last cleared its expiry */
-    struct deadline expiry, review;
+    struct deadline_entry expiry, review;
     bool saved;  /* its expiry is in the state, or queued for a checkpoint */
     bool ending; /* its end is proposed */
     bool barred; /* see barred.h */

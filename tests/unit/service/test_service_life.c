@@ -116,7 +116,7 @@ static void the_earliest_deadline_comes_first_whatever_was_removed(void **state)
 
     (void)state;
     for (size_t round = 0; round < ROUNDS; round++) {
-        struct deadline all[COUNT] = {0}, *first;
+        struct deadline_entry all[COUNT] = {0}, *first;
         uint64_t last = 0;
 
         for (size_t i = 0; i < COUNT; i++) {
