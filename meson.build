@@ -34,7 +34,7 @@ add_project_arguments(
   language: 'c',
 )
 
-# What libFuzzer learns from, in every room. tests/fuzz says the rest.
+# What libFuzzer learns from, in every folder. tests/fuzz says the rest.
 if get_option('fuzz')
   add_project_arguments('-fsanitize=fuzzer-no-link', '-fno-sanitize-recover=all', language: 'c')
   # The depth of the stack depends on its random alignment, which would make runs with the same seed differ.

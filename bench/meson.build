@@ -8,7 +8,7 @@ lib_bench = static_library(
 raftkv_bench = executable(
   'raftkv-bench',
   ['raftkv-bench.c', 'raftkv_protocol.c'],
-  link_with: [lib_bench, client_rooms],
+  link_with: [lib_bench, client_libraries],
   dependencies: [dep_proto, client_dependencies],
   include_directories: includes,
   install: true,
@@ -26,7 +26,7 @@ if get_option('etcd_bench').allowed()
     executable(
       name,
       name + '.c',
-      link_with: [lib_etcd_bench, lib_bench, client_rooms],
+      link_with: [lib_etcd_bench, lib_bench, client_libraries],
       dependencies: [dep_etcd_proto, client_dependencies],
       include_directories: includes,
     )

@@ -34,7 +34,7 @@ lib_proto = static_library(
   include_directories: [includes, include_directories('.')],
 )
 
-# For rooms: the generated headers. What is linked is listed where executables are made.
+# For the libraries in src: the generated headers. What is linked is listed where executables are made.
 dep_proto = declare_dependency(
   sources: [proto_generated[1], proto_generated[3], proto_generated[5], proto_generated[7]],
   dependencies: libprotobuf_c.partial_dependency(compile_args: true, includes: true),

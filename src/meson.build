@@ -1,5 +1,5 @@
-# One static library a room, in the order in which they may use each other. A room's library holds its own code only;
-# executables link the rooms they need, the upper ones first.
+# One static library for each folder, in the order in which they may use each other. A library holds only its folder's code;
+# executables link the libraries that they need, the upper ones first.
 subdir('base')
 subdir('metrics')
 subdir('format')
@@ -11,7 +11,7 @@ subdir('service')
 subdir('node')
 
 # A whole node below the doors: what the daemon and the simulator share.
-node_rooms = [lib_node, lib_service, lib_upgrade, lib_kv, lib_raft, lib_store, lib_format, lib_proto, lib_proto_generated, lib_base]
+node_libraries = [lib_node, lib_service, lib_upgrade, lib_kv, lib_raft, lib_store, lib_format, lib_proto, lib_proto_generated, lib_base]
 node_dependencies = [libraft, libdb, libprotobuf_c, threads]
 
 # Tools for the directory of a stopped node.

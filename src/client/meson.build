@@ -87,7 +87,7 @@ lib_client = static_library(
   link_with: lib_dbus_mapping,
 )
 
-client_rooms = [
+client_libraries = [
   lib_client,
   lib_library,
   lib_certificates,
@@ -103,7 +103,7 @@ client_dependencies = [openssl, libprotobuf_c, libjson_c, libnghttp2, libsystemd
 raftkvctl = executable(
   'raftkvctl',
   'raftkvctl.c',
-  link_with: client_rooms,
+  link_with: client_libraries,
   dependencies: [dep_proto, client_dependencies],
   include_directories: includes,
   install: true,

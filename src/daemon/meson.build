@@ -35,13 +35,13 @@ lib_whole = static_library(
   dependencies: [dep_proto, node_dependencies, libuv, libsystemd],
   include_directories: includes,
 )
-daemon_rooms = [lib_whole, lib_daemon, lib_bus, lib_native, lib_etcd, lib_rpc, lib_peer, lib_tls, lib_offline] + node_rooms
+daemon_libraries = [lib_whole, lib_daemon, lib_bus, lib_native, lib_etcd, lib_rpc, lib_peer, lib_tls, lib_offline] + node_libraries
 daemon_dependencies = [dep_proto, node_dependencies, libuv, libsystemd]
 
 raftkvd = executable(
   'raftkvd',
   ['arguments.c', 'main.c'],
-  link_with: [lib_tools, daemon_rooms],
+  link_with: [lib_tools, daemon_libraries],
   dependencies: daemon_dependencies,
   include_directories: includes,
   install: true,

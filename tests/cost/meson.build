@@ -2,7 +2,7 @@
 hot_path = executable(
   'hot_path',
   'hot_path.c',
-  link_with: [support['node_world'], node_rooms],
+  link_with: [support['node_world'], node_libraries],
   dependencies: [cmocka, dep_proto, node_dependencies],
   include_directories: includes,
 )

@@ -11,14 +11,14 @@ if cc.get_id() != 'clang' or not cc.links(
 endif
 
 lib_fuzz = static_library('fuzz', 'fuzz.c', include_directories: includes)
-fuzz_client = [lib_client] + node_rooms
+fuzz_client = [lib_client] + node_libraries
 fuzz_raft = [lib_raft, lib_proto, lib_proto_generated, lib_base]
 fuzz_raft_dependencies = [dep_proto, libraft, libprotobuf_c]
 
 fuzz_store = [lib_store, lib_format, lib_proto, lib_proto_generated, lib_base]
 fuzz_store_dependencies = [dep_proto, libprotobuf_c, libdb, threads]
 
-# Of each target: files, rooms, dependencies, runs in the suite, the longest input.
+# Of each target: files, libraries, dependencies, runs in the suite, the longest input.
 fuzz_targets = {
   'apply': [[], [lib_kv] + fuzz_store, fuzz_store_dependencies, 200, 512],
   'backup': [['chunks.c'], fuzz_store, fuzz_store_dependencies, 5000, 1024],

@@ -1,5 +1,5 @@
 # The simulator. The executable defines libc's file functions itself (calls.c).
-sim_rooms = files(
+sim_library_sources = files(
   'admin.c',
   'answers.c',
   'bounds.c',
@@ -35,7 +35,7 @@ sim_rooms = files(
   'watchers.c',
   'world.c',
 )
-lib_sim = static_library('sim', sim_rooms, dependencies: [dep_proto, node_dependencies], include_directories: includes)
+lib_sim = static_library('sim', sim_library_sources, dependencies: [dep_proto, node_dependencies], include_directories: includes)
 sim_link_args = '-Wl,--wrap=kv_encode_whole_ranges' # see model_deletes.c
 sim_sources = files('defects.c', 'main.c', 'seed.c')
 raftkv_sim = executable(
@@ -43,13 +43,13 @@ raftkv_sim = executable(
   sim_sources,
   link_whole: lib_sim,
   link_args: sim_link_args,
-  link_with: [node_rooms, lib_peer],
+  link_with: [node_libraries, lib_peer],
   dependencies: [dep_proto, node_dependencies],
   include_directories: includes,
 )
 
 # The same with deliberate defects to choose from (base/defect.h): these files are compiled once more, and come before
-# those in the rooms' libraries.
+# those in the libraries of src.
 defect_sources = []
 foreach name : [
   'access_write',
@@ -110,7 +110,7 @@ raftkv_sim_defects = executable(
   c_args: ['-DRAFTKV_DEFECTS'],
   link_whole: lib_sim,
   link_args: sim_link_args,
-  link_with: [node_rooms, lib_peer],
+  link_with: [node_libraries, lib_peer],
   dependencies: [dep_proto, node_dependencies],
   include_directories: includes,
 )
@@ -207,7 +207,7 @@ foreach defect, how : {
   'nested-compare-after-writes': ['30'],
   # A range includes its end key. Symptom: a delete reports the wrong number of keys.
   'range-end-included': ['30'],
-  # A write is executed again when its caller has no room. Symptom: a write that takes effect twice.
+  # A write is executed again when its caller has no capacity. Symptom: a write that takes effect twice.
   'write-deferred-like-a-read': ['30'],
   # A watch becomes live before it has caught up. Symptom: a missed change.
   'watch-skips-at-the-switch': ['60'],
@@ -270,7 +270,7 @@ if cmocka.found()
     c_args: ['-DRAFTKV_DEFECTS'],
     link_whole: lib_sim,
     link_args: sim_link_args,
-    link_with: [node_rooms, lib_peer],
+    link_with: [node_libraries, lib_peer],
     dependencies: [cmocka, dep_proto, node_dependencies],
     include_directories: includes,
   )
@@ -296,7 +296,7 @@ if cmocka.found()
       'test_wipe.c',
       link_whole: lib_sim,
       link_args: sim_link_args,
-      link_with: [node_rooms, lib_peer],
+      link_with: [node_libraries, lib_peer],
       dependencies: [cmocka, dep_proto, node_dependencies],
       include_directories: includes,
     ),

@@ -35,8 +35,8 @@ unit_tests = [
 
   {'folder': 'base', 'names': ['address'], 'link': lib_base},
 
-  {'folder': 'client', 'names': ['client', 'client_bus', 'client_tcp'], 'link': client_rooms, 'dependencies': client_dependencies},
-  {'folder': 'client', 'names': ['bench'], 'link': [lib_bench, client_rooms], 'dependencies': client_dependencies},
+  {'folder': 'client', 'names': ['client', 'client_bus', 'client_tcp'], 'link': client_libraries, 'dependencies': client_dependencies},
+  {'folder': 'client', 'names': ['bench'], 'link': [lib_bench, client_libraries], 'dependencies': client_dependencies},
 
   {
     'folder': 'daemon',
@@ -46,7 +46,7 @@ unit_tests = [
   },
   {'folder': 'daemon', 'names': ['lanes', 'log_sink'], 'link': [lib_daemon, lib_base]},
   {'folder': 'daemon', 'names': ['start_timeout'], 'link': [lib_whole, lib_base]},
-  {'folder': 'daemon', 'names': ['daemon'], 'link': daemon_rooms, 'timeout': 240},
+  {'folder': 'daemon', 'names': ['daemon'], 'link': daemon_libraries, 'timeout': 240},
 
   {
     'folder': 'kv',
@@ -62,11 +62,11 @@ unit_tests = [
 
   {'folder': 'net', 'names': ['frame', 'send-queue'], 'link': net_libraries},
 
-  {'folder': 'node', 'names': ['node_backups', 'node_staging', 'node_storage'], 'link': [support['state'], node_rooms]},
+  {'folder': 'node', 'names': ['node_backups', 'node_staging', 'node_storage'], 'link': [support['state'], node_libraries]},
   {
     'folder': 'node',
     'names': ['node-copies', 'node-doors', 'node-history', 'node-merge', 'node-removal', 'node-space', 'node-streams'],
-    'link': [support['node_world'], node_rooms],
+    'link': [support['node_world'], node_libraries],
     'timeout': 240,
   },
   {
@@ -74,20 +74,20 @@ unit_tests = [
     'names': ['node-watches'],
     'sources': '../../src/service/watch/watch_history.c', # with its deliberate defect
     'c_args': '-DRAFTKV_DEFECTS',
-    'link': [support['node_world'], node_rooms],
+    'link': [support['node_world'], node_libraries],
     'timeout': 240,
   },
 
   {
     'folder': 'offline',
     'names': ['offline_disaster', 'offline_revision', 'offline_verify'],
-    'link': [support['offline_world'], lib_offline, node_rooms],
+    'link': [support['offline_world'], lib_offline, node_libraries],
     'timeout': 600,
   },
   {
     'folder': 'offline',
     'names': ['offline_interrupted'],
-    'link': [support['offline_world'], lib_offline, node_rooms],
+    'link': [support['offline_world'], lib_offline, node_libraries],
     'suite': 'failing',
     'timeout': 600,
   },
