@@ -1,4 +1,4 @@
-# What the bus room serves, documented; tests/unit/api/test_bus_introspection.py compares the two.
+# What src/api/dbus serves, documented; tests/unit/api/test_bus_introspection.py compares the two.
 bus_interfaces = files(
   'org.raftkv1.Access.xml',
   'org.raftkv1.Cluster.xml',

@@ -10,9 +10,9 @@ struct piece {
     _Alignas(ALIGNMENT) uint8_t data[];
 };
 
-void arena_init(struct arena *arena, uint8_t *room, size_t size) {
+void arena_init(struct arena *arena, uint8_t *memory, size_t size) {
     arena->pieces = NULL;
-    arena->free = room;
+    arena->free = memory;
     arena->left = arena->last_size = size;
 }
 

@@ -1,4 +1,4 @@
-# What the unit tests of this room link too.
+# What the unit tests of this folder link too.
 lib_daemon = static_library(
   'daemon',
   [

@@ -177,7 +177,7 @@ static int read_value(const struct reader *reader, const ProtobufCFieldDescripto
 
 static int read_array(const struct reader *reader, const ProtobufCFieldDescriptor *field,
                       ProtobufCMessage *message) {
-    size_t *count = field_count(field, message), size = field_size(field), room = 0;
+    size_t *count = field_count(field, message), size = field_size(field), capacity = 0;
     uint8_t **values = field_value(field, message);
     /* No request has more, and empty ones take more room here than on the bus. */
     size_t most =
@@ -199,9 +199,9 @@ static int read_array(const struct reader *reader, const ProtobufCFieldDescripto
                 reader->failure, ERROR_INVALID_ARGUMENT,
                 "Too many comparisons and operations on all levels; the limit is %d.",
                 TRANSACTION_PARTS_MAX);
-        if (*count == room) {
-            room = room > 0 ? 2 * room : 8;
-            *values = xrealloc(*values, room * size);
+        if (*count == capacity) {
+            capacity = capacity > 0 ? 2 * capacity : 8;
+            *values = xrealloc(*values, capacity * size);
         }
         memset(*values + *count * size, 0, size);
         r = read_value(reader, field, *values + (*count)++ * size);

@@ -80,7 +80,7 @@ struct http_stream {
     struct http_field *trailers;
 
     struct arena arena;
-    _Alignas(16) uint8_t room[]; /* for the arena */
+    _Alignas(16) uint8_t arena_memory[]; /* for the arena */
 };
 
 enum { HTTP_FIELDS_MAX = 6 }; /* in the headers or the trailers of a response */

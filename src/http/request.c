@@ -20,7 +20,7 @@ struct http_stream *http_stream_new(struct http_client *client) {
 
     *stream = (struct http_stream){
         .client = client, .method = "", .path = "", .query = "", .last_header = &stream->headers};
-    arena_init(&stream->arena, stream->room, STREAM_SIZE - sizeof *stream);
+    arena_init(&stream->arena, stream->arena_memory, STREAM_SIZE - sizeof *stream);
     list_append(&client->streams, &stream->link);
     client->established = true;
     list_init(&stream->waiting_link);

@@ -111,7 +111,7 @@ size_t http_unsent(const struct http_stream *stream) {
     return http_queued(stream) + connection_pending(&stream->client->connection);
 }
 
-static bool has_room(const struct http_stream *stream) {
+static bool has_capacity(const struct http_stream *stream) {
     struct http_client *client = stream->client;
 
     return client->connection.owner_output < HTTP_CLIENT_OUTPUT_MAX &&
@@ -119,7 +119,7 @@ static bool has_room(const struct http_stream *stream) {
                                HTTP_STREAM_OUTPUT_MAX);
 }
 
-bool http_client_has_room(struct http_client *client) {
+bool http_client_has_capacity(struct http_client *client) {
     return backpressure_allows(&client->server->port.backpressure,
                                client->complete_unsent + connection_pending(&client->connection),
                                CLIENT_OUTPUT_MAX);
@@ -130,8 +130,8 @@ static void wait_for_turn(struct http_stream *stream) {
         list_append(&stream->client->waiting, &stream->waiting_link);
 }
 
-bool http_has_room(struct http_stream *stream) {
-    if (has_room(stream))
+bool http_has_capacity(struct http_stream *stream) {
+    if (has_capacity(stream))
         return true;
     wait_for_turn(stream);
     return false;
@@ -153,7 +153,7 @@ void http_wake_streams(struct http_client *client) {
     while ((link = list_pop(&streams))) {
         struct http_stream *stream = container_of(link, struct http_stream, waiting_link);
 
-        if (!stream->woken && !has_room(stream)) {
+        if (!stream->woken && !has_capacity(stream)) {
             list_append(&skipped, link);
             continue;
         }

@@ -25,7 +25,7 @@ struct http_field {
 struct http_stream_events {
     void (*body)(void *data, struct bytes piece);
     void (*body_end)(void *data);
-    /* There is room again after http_has_room() returned false, or http_wake() was called. */
+    /* There is room again after http_has_capacity() returned false, or http_wake() was called. */
     void (*ready)(void *data);
     /* The time set with http_set_timeout() has passed. */
     void (*timed_out)(void *data);
@@ -93,7 +93,7 @@ void http_begin(struct http_stream *stream, unsigned status, const struct http_f
 /* Adds `size` > 0 bytes, one chunk in HTTP/1.1. Returns where the caller must put them at once. */
 uint8_t *http_append(struct http_stream *stream, size_t size);
 /* Whether to produce more output now. */
-bool http_has_room(struct http_stream *stream);
+bool http_has_capacity(struct http_stream *stream);
 /* Bytes that must be sent before further output of this stream. */
 size_t http_unsent(const struct http_stream *stream);
 /* `trailers` may be NULL. Only HTTP/2 sends them. */
@@ -106,7 +106,7 @@ void http_abort(struct http_stream *stream);
 struct http_client *http_stream_client(const struct http_stream *stream);
 struct connection *http_client_connection(struct http_client *client);
 /* Whether the client reads its complete responses. Open-ended ones do not count. */
-bool http_client_has_room(struct http_client *client);
+bool http_client_has_capacity(struct http_client *client);
 /* `release` is called when the connection ends, after all its streams. */
 void http_client_set_data(struct http_client *client, void *data, void (*release)(void *data));
 void *http_client_data(const struct http_client *client);

@@ -30,7 +30,7 @@ struct raftkv_request {
     struct raftkv_request *operations; /* of a transaction, whose bodies the message has */
     struct raftkv_request *next;
     struct arena memory; /* of what the message points to */
-    _Alignas(16) uint8_t room[256];
+    _Alignas(16) uint8_t arena_memory[256];
 };
 
 /* Memory that lives as long as the request. */

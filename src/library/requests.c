@@ -91,7 +91,7 @@ static struct raftkv_request *make(Raftkv__V1__Request__BodyCase kind,
     request->session = NULL;
     request->wrong = NULL;
     request->operations = NULL;
-    arena_init(&request->memory, request->room, sizeof request->room);
+    arena_init(&request->memory, request->arena_memory, sizeof request->arena_memory);
     return request;
 }
 

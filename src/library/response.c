@@ -4,18 +4,18 @@
 #include "base/arena.h"
 #include "base/limits.h"
 
-enum { ROOM_FOR_PARTS = 384 }; /* of a small answer, beside the bytes that it came as */
+enum { PARTS_SIZE = 384 }; /* of a small answer, beside the bytes that it came as */
 
 struct memory {
     Raftkv__V1__Response response;
     struct arena parts;
-    _Alignas(16) uint8_t room[];
+    _Alignas(16) uint8_t arena_memory[];
 };
 
 static struct memory *memory_new(size_t size) {
     struct memory *memory = xmalloc(sizeof *memory + size);
 
-    arena_init(&memory->parts, memory->room, size);
+    arena_init(&memory->parts, memory->arena_memory, size);
     return memory;
 }
 
@@ -30,7 +30,7 @@ void response_release(Raftkv__V1__Response *response) {
 }
 
 Raftkv__V1__Response *response_unpack(const uint8_t *data, size_t size, const char **ret_reason) {
-    struct memory *memory = memory_new(size + ROOM_FOR_PARTS);
+    struct memory *memory = memory_new(size + PARTS_SIZE);
     struct unpack_limits limits = unpack_client_limits;
     ProtobufCMessage *decoded;
 

@@ -55,7 +55,7 @@ static void on_deadline(struct deadline *deadline) {
 
 /* When all clients of another node come here at once they wait for this node, and none of them has
  * to go; who only begins is waited for. */
-static void make_room(struct handshakes *handshakes, uint64_t now) {
+static void evict_oldest_handshake(struct handshakes *handshakes, uint64_t now) {
     struct secure *oldest = TAILQ_FIRST(&handshakes->under_way);
 
     if (handshakes->count > handshakes->max && now - oldest->since >= SLOW_MS &&
@@ -74,7 +74,7 @@ static void start_counting(struct connection *c) {
     TAILQ_INSERT_TAIL(&handshakes->under_way, &c->secure, entry);
     if (++handshakes->count == 1)
         deadline_start(c->network, &handshakes->deadline, HANDSHAKE_TIMEOUT_MS);
-    make_room(handshakes, now);
+    evict_oldest_handshake(handshakes, now);
 }
 
 /* Whether this turn of the loop has time for one more step of a handshake. */

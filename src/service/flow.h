@@ -27,7 +27,7 @@ struct flow_queue {
 struct flow {
     /* Whether the caller can take a large response now. Polled in each turn of the loop while calls
      * wait; must not call the service. */
-    bool (*has_room)(struct flow *flow);
+    bool (*has_capacity)(struct flow *flow);
     /* Optional: flow_is_backed_up() has become false. Must not call the service. */
     void (*resumed)(struct flow *flow);
     /* Set it after flow_init() if writes need not take effect in the order of their arrival. */
@@ -36,8 +36,8 @@ struct flow {
     struct flow_queue queues[FLOW_KINDS];
 };
 
-static inline void flow_init(struct flow *flow, bool (*has_room)(struct flow *flow)) {
-    *flow = (struct flow){.has_room = has_room};
+static inline void flow_init(struct flow *flow, bool (*has_capacity)(struct flow *flow)) {
+    *flow = (struct flow){.has_capacity = has_capacity};
     for (size_t i = 0; i < FLOW_KINDS; i++) {
         list_init(&flow->queues[i].calls);
         list_init(&flow->queues[i].link);

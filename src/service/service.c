@@ -102,7 +102,7 @@ size_t service_drain(struct service *service) {
     size_t unfinished;
 
     service->draining = true;
-    service->quotas.has_room |= service->quotas.waiting.count > 0;
+    service->quotas.has_capacity |= service->quotas.waiting.count > 0;
     FEATURES_CALL(service, drain);
     while ((call = find_unawaited(service)))
         call_abort(call);
@@ -116,7 +116,7 @@ uint64_t service_next_deadline(const struct service *service) {
     const struct deadline_entry *first = deadlines_first(&service->deadlines);
     uint64_t next = first ? first->time : UINT64_MAX;
 
-    if (service->quotas.has_room)
+    if (service->quotas.has_capacity)
         return service->host->now(service->host);
     if (service->retry_at < next)
         next = service->retry_at;

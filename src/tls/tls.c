@@ -11,7 +11,7 @@
 
 enum {
     RECORD_SIZE = 16 * 1024, /* of plain text (RFC 8446, section 5.1) */
-    RECORD_ROOM = 512,       /* that a sealed one may take more */
+    RECORD_OVERHEAD = 512,   /* that a sealed one may take more */
 };
 
 struct tls {
@@ -240,9 +240,9 @@ enum tls_result tls_receive(struct tls *tls, const uint8_t *data, size_t size, s
     tls->input = (struct bytes){data, size};
     ERR_clear_error();
     do {
-        uint8_t *room = buffer_reserve(ret, RECORD_SIZE);
+        uint8_t *target = buffer_reserve(ret, RECORD_SIZE);
 
-        r = SSL_read_ex(tls->ssl, room, RECORD_SIZE, &count);
+        r = SSL_read_ex(tls->ssl, target, RECORD_SIZE, &count);
         if (r == 1)
             ret->size += count;
         note_peer(tls);
@@ -264,7 +264,7 @@ bool tls_is_open(const struct tls *tls) {
 }
 
 size_t tls_memory(const struct tls *tls) {
-    return SSL_has_pending(tls->ssl) ? RECORD_SIZE + RECORD_ROOM : 0;
+    return SSL_has_pending(tls->ssl) ? RECORD_SIZE + RECORD_OVERHEAD : 0;
 }
 
 /* ---- sending ---- */
@@ -275,7 +275,7 @@ void tls_seal(struct tls *tls, const uint8_t *data, size_t size) {
     check(tls_is_open(tls));
     if (size == 0 || tls->ended)
         return;
-    buffer_reserve(&tls->output, size + records * RECORD_ROOM);
+    buffer_reserve(&tls->output, size + records * RECORD_OVERHEAD);
     if (SSL_write_ex(tls->ssl, data, size, &count) != 1)
         tls->failure = tls_explain(tls->ssl, tls->role);
 }

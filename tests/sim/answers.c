@@ -134,8 +134,8 @@ static uint64_t item_bytes(const Raftkv__V1__ListRequest *list, const struct ver
 }
 
 /* Whether the next key still belongs to the page, of which so much is there. */
-static bool has_room(const Raftkv__V1__ListRequest *list, size_t count, uint64_t bytes,
-                     const struct version *next) {
+static bool item_fits(const Raftkv__V1__ListRequest *list, size_t count, uint64_t bytes,
+                      const struct version *next) {
     uint64_t more = item_bytes(list, next);
 
     if (count == 0)
@@ -205,7 +205,7 @@ static uint64_t check_list(struct view *view, const Raftkv__V1__ListRequest *lis
             look(view, key, !list->count_only);
         if (!version->exists || !passes_filters(list, version))
             continue;
-        if (!has_room(list, count, bytes, version)) {
+        if (!item_fits(list, count, bytes, version)) {
             /* As long as a member may know no transactions, a list goes on with this very key. */
             rest = answer->continuation.len == answer->next.len ? page >> key << key : after_last;
             must(answer->next.len > 0 && model_key_of(&answer->next) == key,

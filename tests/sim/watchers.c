@@ -21,7 +21,7 @@ struct reader {
     struct happening happening;
     struct machine *machine;
     struct watcher *connection; /* NULL: none */
-    uint64_t room;              /* for so many answers, until it reads again */
+    uint64_t capacity;          /* for so many answers, until it reads again */
     struct watched watches[WATCHES_OF_READER_MAX];
     size_t count;
     struct watched *unwatching;
@@ -55,9 +55,9 @@ static void take_changes(struct reader *reader, struct watched *watched,
                          const Raftkv__V1__WatchResponse *answer) {
     record("watch #%" PRIu64 " = %zu changes, up to %" PRIu64, watched->request->id,
            answer->n_events, answer->revision);
-    must(answer->n_events == 0 || reader->room > 0, "%s sends changes to who does not read",
+    must(answer->n_events == 0 || reader->capacity > 0, "%s sends changes to who does not read",
          reader->machine->name);
-    reader->room -= answer->n_events > 0;
+    reader->capacity -= answer->n_events > 0;
     watch_answers_check(watched, reader->machine, answer);
     watched->no_leader = answer->no_leader;
     watched->misinformed = 0;
@@ -105,7 +105,7 @@ static void take_answer(void *data, const Raftkv__V1__Response *response) {
 }
 
 static bool takes_more(void *data) {
-    return ((const struct reader *)data)->room > 0;
+    return ((const struct reader *)data)->capacity > 0;
 }
 
 /* ---- what they do ---- */
@@ -150,7 +150,7 @@ static void begin_ended(struct reader *reader) {
 
 /* A slow reader takes a few answers at a time. */
 static void read_on(struct reader *reader) {
-    reader->room = all.stopping || !chance_one_in(4) ? UINT64_MAX : chance_between(1, 5);
+    reader->capacity = all.stopping || !chance_one_in(4) ? UINT64_MAX : chance_between(1, 5);
     watcher_resume(reader->connection);
 }
 
@@ -238,7 +238,7 @@ static void act(struct reader *reader) {
     if (die == 1)
         unwatch(reader, &reader->watches[chance_below(reader->count)]);
     else if (die <= 3)
-        reader->room = 0;
+        reader->capacity = 0;
     else
         read_on(reader);
     if (die > 1)
@@ -268,7 +268,7 @@ static void step(struct happening *happening) {
 static void check_leader_known(struct reader *reader) {
     /* The node's clock may run at half speed. */
     enum { CHECKS_MAX = 2 * (WATCH_PROGRESS_MS + 1000) / LEADER_CHECK_MS };
-    bool reads = machine_up(reader->machine) && reader->room > 0;
+    bool reads = machine_up(reader->machine) && reader->capacity > 0;
     struct member_view view = {0};
 
     if (reads)

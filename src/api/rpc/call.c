@@ -14,7 +14,7 @@ struct rpc_call *rpc_call_new(struct rpc_client *client, struct http_stream *str
                               .context = context};
     list_init(&call->waiting_link);
     list_init(&call->turn_link);
-    arena_init(&call->arena, call->room, RPC_CALL_SIZE - sizeof *call);
+    arena_init(&call->arena, call->arena_memory, RPC_CALL_SIZE - sizeof *call);
     return call;
 }
 
@@ -84,10 +84,10 @@ void rpc_resume(struct rpc_call *call) {
 
 /* ---- responses ---- */
 
-bool rpc_has_room(struct rpc_call *call) {
-    if (http_has_room(call->stream))
+bool rpc_has_capacity(struct rpc_call *call) {
+    if (http_has_capacity(call->stream))
         return true;
-    call->wants_room = true;
+    call->wants_capacity = true;
     return false;
 }
 

@@ -11,7 +11,7 @@
 enum { RESERVED_MAX = 16 * 1024 * 1024 };
 
 static bool takes_responses(struct flow *flow) {
-    return http_client_has_room(container_of(flow, struct rpc_client, flow)->http);
+    return http_client_has_capacity(container_of(flow, struct rpc_client, flow)->http);
 }
 
 static void describe(struct service_client *listed, struct client_description *ret) {

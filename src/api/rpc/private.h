@@ -45,12 +45,12 @@ struct rpc_call {
     struct list turn_link; /* in account->waiting */
     bool input_ended, input_done, paused;
 
-    bool responding, wants_room, in_pieces;
+    bool responding, wants_capacity, in_pieces;
     size_t piece_bytes_left;
     struct json_writer writer;
 
     struct arena arena;
-    _Alignas(16) uint8_t room[]; /* for the arena */
+    _Alignas(16) uint8_t arena_memory[]; /* for the arena */
 };
 
 /* gRPC or JSON. */

@@ -107,7 +107,8 @@ static bool must_hold_back(struct rpc_call *call, size_t delivered) {
         http_wake(call->stream);
         return true;
     }
-    return call->paused || (http_unsent(call->stream) > UNREAD_MAX && !http_has_room(call->stream));
+    return call->paused ||
+           (http_unsent(call->stream) > UNREAD_MAX && !http_has_capacity(call->stream));
 }
 
 static void deliver_stream(struct rpc_call *call, struct rpc_error *error) {
@@ -151,7 +152,7 @@ static void deliver(struct rpc_call *call) {
 /* ---- events ---- */
 
 /* A large request gets its exact size in one step. Doubling would overshoot, and leave holes. */
-static void make_room(struct rpc_call *call, size_t needed) {
+static void reserve_input(struct rpc_call *call, size_t needed) {
     struct buffer *input = &call->input;
 
     if (needed <= MAX(input->capacity, RPC_SMALL_SIZE_MAX) || needed > call->reserved)
@@ -163,7 +164,7 @@ static void make_room(struct rpc_call *call, size_t needed) {
 static void on_body(void *data, struct bytes piece) {
     struct rpc_call *call = enter(data);
 
-    make_room(call, call->input.size + piece.size);
+    reserve_input(call, call->input.size + piece.size);
     buffer_append(&call->input, piece.data, piece.size);
     deliver(call);
     leave(call);
@@ -181,8 +182,8 @@ static void on_ready(void *data) {
     struct rpc_call *call = enter(data);
 
     deliver(call);
-    if (call->stream && call->wants_room && http_has_room(call->stream)) {
-        call->wants_room = false;
+    if (call->stream && call->wants_capacity && http_has_capacity(call->stream)) {
+        call->wants_capacity = false;
         if (call->method->writable)
             call->method->writable(call);
     }

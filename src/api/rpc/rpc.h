@@ -60,7 +60,7 @@ struct rpc_method {
     void (*message)(struct rpc_call *call, const ProtobufCMessage *request);
     /* Bidirectional only, optional: no more requests follow. The call stays open. */
     void (*half_closed)(struct rpc_call *call);
-    /* Optional: there is room again after rpc_has_room() returned false. */
+    /* Optional: there is room again after rpc_has_capacity() returned false. */
     void (*writable)(struct rpc_call *call);
     /*
      * The call has ended for an outside reason: the client cancelled it, left or sent an invalid
@@ -129,9 +129,9 @@ void rpc_resume(struct rpc_call *call);
 
 /* Sends the message and ends the call. */
 void rpc_reply(struct rpc_call *call, const ProtobufCMessage *message);
-/* Always accepts the message. Ask rpc_has_room() before producing unrequested or large ones. */
+/* Always accepts the message. Ask rpc_has_capacity() before producing unrequested or large ones. */
 void rpc_send(struct rpc_call *call, const ProtobufCMessage *message);
-bool rpc_has_room(struct rpc_call *call);
+bool rpc_has_capacity(struct rpc_call *call);
 void rpc_finish(struct rpc_call *call);
 void rpc_fail(struct rpc_call *call, enum rpc_code code, const char *text);
 

@@ -66,7 +66,7 @@ static bool is_equal(const ProtobufCBinaryData *a, const ProtobufCBinaryData *b)
 }
 
 /* A transaction writes no key twice; lists that follow one another may have the same. */
-static bool batch_has_room(const struct batch *batch, const Raftkv__V1__PutRequest *put) {
+static bool batch_can_take(const struct batch *batch, const Raftkv__V1__PutRequest *put) {
     if (batch->count == OPERATIONS_OF_TRANSACTION_MAX ||
         batch->bytes + put->key.len + put->value.len > BATCH_BYTES)
         return batch->count == 0;
@@ -145,7 +145,7 @@ static int take_item(void *data, struct export_item *item, struct failure *failu
     }
     put.key = item->key;
     put.value = item->value;
-    r = batch_has_room(&import->batch, &put) ? 0 : batch_write(import);
+    r = batch_can_take(&import->batch, &put) ? 0 : batch_write(import);
     if (r != 0)
         return r;
     batch_add(&import->batch, &put);

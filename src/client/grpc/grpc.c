@@ -36,7 +36,7 @@ struct grpc_session {
     struct call *free;
 };
 
-static ssize_t read_request(nghttp2_session *http, int32_t stream, uint8_t *target, size_t room,
+static ssize_t read_request(nghttp2_session *http, int32_t stream, uint8_t *target, size_t capacity,
                             uint32_t *flags, nghttp2_data_source *source, void *data) {
     struct call *call = source->ptr;
     size_t size = call->request.size - call->sent;
@@ -44,8 +44,8 @@ static ssize_t read_request(nghttp2_session *http, int32_t stream, uint8_t *targ
     (void)http, (void)stream, (void)data;
     if (size == 0)
         return NGHTTP2_ERR_DEFERRED;
-    if (size > room)
-        size = room;
+    if (size > capacity)
+        size = capacity;
     memcpy(target, call->request.data + call->sent, size);
     call->sent += size;
     if (call->sent == call->request.size && !call->streams)

@@ -167,7 +167,7 @@ void service_forward_request(struct service *service, uint64_t from,
 
 void service_flush(struct service *service) {
     forward_answers_flush(service);
-    if (service->quotas.has_room)
+    if (service->quotas.has_capacity)
         quotas_resume(service, admit);
     flow_control_resume(service, dispatch);
     if (service->write_queue.count > 0)

@@ -63,7 +63,7 @@ static bool try_reserve(struct call *call) {
         control->reserved[FLOW_READS] = control->reserved[FLOW_WRITES] = 0;
     }
     if (control->reserved[kind_of(call)] >= node_limit(call) ||
-        queue->reserved >= FLOW_RESERVED_MAX || !call->flow->has_room(call->flow))
+        queue->reserved >= FLOW_RESERVED_MAX || !call->flow->has_capacity(call->flow))
         return false;
     call->response_limit = response_limit(call);
     call->reserved = call->response_limit ?: queue->estimate;
@@ -188,7 +188,7 @@ bool flow_control_defers(struct call *call, const Raftkv__V1__Response *response
     if (response->error)
         return false;
     may_defer = (!call->writes || DEFECT(WRITE_DEFERRED_LIKE_A_READ)) &&
-                call->phase == &phase_routing && !call->flow->has_room(call->flow) &&
+                call->phase == &phase_routing && !call->flow->has_capacity(call->flow) &&
                 needs_reservation(call);
     if (!may_defer && call->reserved == 0)
         return false;

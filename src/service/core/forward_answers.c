@@ -16,11 +16,11 @@ struct held_answer {
     size_t size;
 };
 
-static bool has_room(struct flow *flow) {
+static bool has_capacity(struct flow *flow) {
     return container_of(flow, struct forward_answers, flow)->bytes < HELD_PAUSE;
 }
 
-static bool link_has_room(struct host *host, uint64_t member, size_t size) {
+static bool link_has_capacity(struct host *host, uint64_t member, size_t size) {
     return host->backlog(host, member) + size <= BACKLOG_MAX;
 }
 
@@ -33,7 +33,7 @@ static void forget(struct forward_answers *answers, struct held_answer *held) {
 }
 
 void forward_answers_init(struct forward_answers *answers) {
-    flow_init(&answers->flow, has_room);
+    flow_init(&answers->flow, has_capacity);
     list_init(&answers->held);
 }
 
@@ -53,7 +53,7 @@ void forward_answers_send(const struct call *call, const Raftkv__V1__PeerMessage
     size_t size;
     uint8_t *data = pack(&message->base, 0, &size);
 
-    if (size <= SMALL_RESPONSE_MAX || link_has_room(host, call->from, size) ||
+    if (size <= SMALL_RESPONSE_MAX || link_has_capacity(host, call->from, size) ||
         answers->bytes + size > HELD_MAX) {
         host->send(host, call->from, false, data, size);
         return;
@@ -75,7 +75,7 @@ void forward_answers_flush(struct service *service) {
         struct held_answer *held = container_of(element, struct held_answer, link);
 
         next = element->next;
-        if (link_has_room(host, held->member, held->size))
+        if (link_has_capacity(host, held->member, held->size))
             host->send(host, held->member, false, TAKE(held->data), held->size);
         if (!held->data || host->now(host) >= held->deadline)
             forget(answers, held);

@@ -73,7 +73,7 @@ void quota_release(struct service *service, const struct quota_charge *charge) {
         return;
     tenant->used[charge->kind].count--;
     tenant->used[charge->kind].bytes -= charge->bytes;
-    service->quotas.has_room |= !list_empty(&tenant->over_quota.calls);
+    service->quotas.has_capacity |= !list_empty(&tenant->over_quota.calls);
     tenant_release(&service->tenants, tenant);
 }
 
@@ -172,7 +172,7 @@ void quotas_resume(struct service *service, void (*admit)(struct call *call)) {
 
     list_init(&remaining);
     list_move(&remaining, &quotas->over_quota);
-    quotas->has_room = false;
+    quotas->has_capacity = false;
     while ((link = list_pop(&remaining))) {
         struct tenant_queue *queue = container_of(link, struct tenant_queue, link);
         struct call *call = container_of(queue->calls.next, struct call, link);

@@ -10,7 +10,7 @@
 struct quotas {
     struct list over_quota;      /* a rotation of the users with waiting calls */
     struct quota_amount waiting; /* these do not count toward the node's limits */
-    bool has_room;               /* quotas_resume() is due */
+    bool has_capacity;           /* quotas_resume() is due */
 };
 
 /* What one request or watch takes of a user's quota. Zero-initialized: nothing. */

@@ -50,7 +50,7 @@ static bool wants(const struct watch *watch, const struct watch_feed *feed) {
 }
 
 /* When there is no room for another match, the watch goes on from there later. */
-static bool make_room(struct matching *matching, struct watcher *watcher) {
+static bool reserve_match(struct matching *matching, struct watcher *watcher) {
     struct watches *watches = matching->service->watches;
 
     if (watcher->feed != watches->feeds) {
@@ -94,7 +94,7 @@ static bool match(struct matching *matching, struct watch *watch) {
         matching->last = watch;
         watch->next_matched = NULL;
     }
-    if (known || needs_history || !make_room(matching, watch->watcher)) {
+    if (known || needs_history || !reserve_match(matching, watch->watcher)) {
         stop(matching, watch, known ? watch->next : kv_position_of(event));
         return false;
     }

@@ -170,9 +170,9 @@ bool ballast_give(int descriptor) {
 }
 
 static bool lacks_inodes(const char *directory) {
-    struct disk_room room;
+    struct disk_room disk;
 
-    return store_measure_disk(directory, &room) == 0 && room.lacks_inodes;
+    return store_measure_disk(directory, &disk) == 0 && disk.lacks_inodes;
 }
 
 bool ballast_give_for(const char *path) {

@@ -57,7 +57,7 @@ def test_a_write_overtakes_the_range_compares_that_a_follower_forwarded(make_clu
         assert revisions == sorted(revisions) and revisions[0] > first
 
 
-def test_reads_above_the_quota_wait_and_leave_room_for_another_user(make_cluster):
+def test_reads_above_the_quota_wait_and_leave_capacity_for_another_user(make_cluster):
     node = make_cluster(1).leader()
     enable_users(node)
     with ExitStack() as stack:

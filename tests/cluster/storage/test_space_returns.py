@@ -1,4 +1,4 @@
-"""A full node keeps working, and deleting keys or history makes room again."""
+"""A full node keeps working, and deleting keys or history frees space."""
 
 import itertools
 import os
@@ -42,7 +42,7 @@ def fill(client, prefix, count, size):
 
 def assert_fits(client, total, count, size):
     for batch in itertools.islice(batches(b"new", count), total // count):
-        wait_until(f"there is room for {batch[0]}", lambda: put_all(client, batch, size))
+        wait_until(f"there is space for {batch[0]}", lambda: put_all(client, batch, size))
 
 
 @pytest.fixture
@@ -51,7 +51,7 @@ def node(make_node):
 
 
 @pytest.mark.parametrize("deleted_by", ["transaction", "expiry"])
-def test_a_large_delete_on_a_full_disk_makes_room_across_a_restart(node, deleted_by):
+def test_a_large_delete_on_a_full_disk_frees_space_across_a_restart(node, deleted_by):
     count = 120 if deleted_by == "transaction" else 60
     keys = next(batches(b"deleted", count))
     with own_disk(node, (count + 130) * MIB) as disk:
@@ -103,7 +103,7 @@ def test_a_full_node_ends_a_lease_whose_history_does_not_fit(node, count, key_si
 
 
 @pytest.mark.parametrize("size", [900, 20_000])
-def test_scattered_deletes_make_room(node, size):
+def test_scattered_deletes_free_space(node, size):
     count = 100_000 // size
     with own_disk(node, 128 * MIB):
         node.start()
@@ -117,7 +117,7 @@ def test_scattered_deletes_make_room(node, size):
         node.stop()
 
 
-def test_deleting_a_range_of_long_keys_makes_room_on_a_disk_that_others_have_filled(node):
+def test_deleting_a_range_of_long_keys_frees_space_on_a_disk_that_others_have_filled(node):
     with own_disk(node, 200 * MIB) as disk:
         node.start()
         with node.client() as client:
@@ -169,7 +169,7 @@ def test_the_history_is_shortened_before_a_followers_disk_refuses_a_write(small_
             client.get(b"key", revision=first)
 
 
-def test_a_follower_warns_that_it_could_not_catch_up_and_does_once_it_has_room(small_follower):
+def test_a_follower_warns_that_it_could_not_catch_up_and_does_once_it_has_space(small_follower):
     cluster, follower, disk = small_follower
     cluster.change("demote_voter", name=follower.name)
     with cluster.leader().client() as client:

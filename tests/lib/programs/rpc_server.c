@@ -83,7 +83,7 @@ static void chat(struct rpc_call *call, const ProtobufCMessage *request) {
 }
 
 static void flood(struct rpc_call *call) {
-    while (rpc_has_room(call))
+    while (rpc_has_capacity(call))
         rpc_send(call, &large.base);
 }
 
@@ -105,7 +105,7 @@ static Etcd__RangeResponse make_piece(bool last) {
 static void send_pieces(struct rpc_call *call) {
     struct task *task = rpc_data(call);
 
-    while (rpc_has_room(call)) {
+    while (rpc_has_capacity(call)) {
         Etcd__RangeResponse piece = make_piece(task->pieces_left-- == 0);
 
         rpc_send_piece(call, &piece.base, piece.more);

@@ -15,14 +15,14 @@ static struct connection {
     struct flow flow;
 } busy, other;
 
-static bool has_room(struct flow *flow) {
+static bool has_capacity(struct flow *flow) {
     (void)flow;
     return true;
 }
 
 static void open_connection(struct connection *connection) {
     service_client_open(world.service, &connection->client, NULL, NULL);
-    flow_init(&connection->flow, has_room);
+    flow_init(&connection->flow, has_capacity);
 }
 
 static int set_up(void **state) {

@@ -1,21 +1,21 @@
-/* Requests with large responses wait until their caller has room for them. */
+/* Requests with large responses wait until their caller has capacity for them. */
 #include "tests/support/worlds/service_world.h"
 
 enum { CALLERS = 40, MANY = 500, FIRST_WINDOW = 4, MIB = 1024 * 1024 };
 
 static struct flow flow;
 static struct caller callers[MANY];
-static bool room;
+static bool capacity;
 
-static bool has_room(struct flow *asked) {
+static bool has_capacity(struct flow *asked) {
     (void)asked;
-    return room;
+    return capacity;
 }
 
 static int set_up(void **state) {
     world_setup(state);
-    flow_init(&flow, has_room);
-    room = true;
+    flow_init(&flow, has_capacity);
+    capacity = true;
     become_leader();
     return 0;
 }
@@ -48,13 +48,13 @@ static void apply_all(void) {
     service_flush(world.service);
 }
 
-static void writes_wait_for_room_and_keep_their_order(void **state) {
+static void writes_wait_for_capacity_and_keep_their_order(void **state) {
     (void)state;
-    room = false;
+    capacity = false;
     submit(&flow, 0, delete_with_previous());
     submit(&flow, 1, put_request("key", "value"));
     assert_int_equal(world.proposed_count, 0);
-    room = true;
+    capacity = true;
     pass(1);
     apply_proposal(7, true);
     assert_body(&callers[0], RAFTKV__V1__RESPONSE__BODY_DELETE);
@@ -79,7 +79,7 @@ static void many_flows_share_the_limit_of_the_node(void **state) {
 
     (void)state;
     for (size_t i = 0; i < CALLERS; i++) {
-        flow_init(&flows[i], has_room);
+        flow_init(&flows[i], has_capacity);
         submit(&flows[i], i, delete_with_previous());
     }
     while (callers[CALLERS - 1].answers == 0) {
@@ -88,9 +88,9 @@ static void many_flows_share_the_limit_of_the_node(void **state) {
     }
 }
 
-static void a_write_that_never_gets_room_has_no_effect(void **state) {
+static void a_write_that_never_gets_capacity_has_no_effect(void **state) {
     (void)state;
-    room = false;
+    capacity = false;
     submit(&flow, 0, delete_with_previous());
     submit(&flow, 1, delete_with_previous());
     service_cancel(world.service, callers[1].call);
@@ -100,9 +100,9 @@ static void a_write_that_never_gets_room_has_no_effect(void **state) {
     assert_int_equal(flow.waiting_bytes, 0);
 }
 
-static void only_large_reads_wait_for_room(void **state) {
+static void only_large_reads_wait_for_capacity(void **state) {
     (void)state;
-    room = false;
+    capacity = false;
     submit(&flow, 0, get_request("key", true));
     run_jobs();
     assert_body(&callers[0], RAFTKV__V1__RESPONSE__BODY_GET);
@@ -113,7 +113,7 @@ static void only_large_reads_wait_for_room(void **state) {
         assert_int_equal(callers[i].answers, 0);
     }
     assert_int_equal(world.reads, 2);
-    room = true;
+    capacity = true;
     pass(1);
     while (run_jobs() > 0)
         ;
@@ -121,7 +121,7 @@ static void only_large_reads_wait_for_room(void **state) {
         assert_body(&callers[i], RAFTKV__V1__RESPONSE__BODY_GET);
 }
 
-static void a_large_answer_to_a_member_waits_until_the_link_has_room(void **state) {
+static void a_large_answer_to_a_member_waits_until_the_link_has_capacity(void **state) {
     (void)state;
     world.value_size = MIB;
     world.backlog = LINK_QUEUE_SIZE_MAX;
@@ -135,7 +135,7 @@ static void a_large_answer_to_a_member_waits_until_the_link_has_room(void **stat
 
 static void reads_that_wait_for_a_revision_hold_no_reservation(void **state) {
     (void)state;
-    room = false;
+    capacity = false;
     world.value_size = VALUE_SIZE_MAX;
     for (size_t i = 0; i < CALLERS; i++) {
         Raftkv__V1__Request *request = get_request("key", true);
@@ -145,7 +145,7 @@ static void reads_that_wait_for_a_revision_hold_no_reservation(void **state) {
         submit(&flow, i, request);
         run_jobs();
     }
-    room = true;
+    capacity = true;
     pass(1);
     while (run_jobs() > 0)
         ;
@@ -154,7 +154,7 @@ static void reads_that_wait_for_a_revision_hold_no_reservation(void **state) {
 
 static void plain_writes_in_the_queue_do_not_stop_the_reading_of_requests(void **state) {
     (void)state;
-    room = false;
+    capacity = false;
     submit(&flow, 0, delete_with_previous());
     for (size_t i = 1; i < CALLERS; i++)
         submit(&flow, i, put_request("key", "value"));
@@ -201,11 +201,11 @@ static void a_flow_is_resumed_as_soon_as_its_queue_is_short(void **state) {
 
     (void)state;
     flow.resumed = note_resumed;
-    room = false;
+    capacity = false;
     while (!flow_is_backed_up(&flow))
         submit(&flow, count++, delete_with_previous());
     expect_function_call(note_resumed);
-    room = true;
+    capacity = true;
     pass(1);
     assert_int_equal(callers[0].answers, 0);
     flow.resumed = NULL;
@@ -217,15 +217,15 @@ static void a_flow_is_resumed_as_soon_as_its_queue_is_short(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        TEST(writes_wait_for_room_and_keep_their_order),
+        TEST(writes_wait_for_capacity_and_keep_their_order),
         TEST(small_responses_widen_the_window),
         TEST(many_flows_share_the_limit_of_the_node),
-        TEST(a_write_that_never_gets_room_has_no_effect),
+        TEST(a_write_that_never_gets_capacity_has_no_effect),
         TEST(an_unordered_flow_has_hundreds_of_limited_writes_in_flight),
         TEST(a_write_above_its_response_limit_is_repeated_with_a_full_reservation),
         TEST(a_flow_is_resumed_as_soon_as_its_queue_is_short),
-        TEST(only_large_reads_wait_for_room),
-        TEST(a_large_answer_to_a_member_waits_until_the_link_has_room),
+        TEST(only_large_reads_wait_for_capacity),
+        TEST(a_large_answer_to_a_member_waits_until_the_link_has_capacity),
         TEST(reads_that_wait_for_a_revision_hold_no_reservation),
         TEST(plain_writes_in_the_queue_do_not_stop_the_reading_of_requests),
     };

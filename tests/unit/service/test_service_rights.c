@@ -1109,7 +1109,7 @@ static size_t put_many(uint32_t user, size_t count, size_t size) {
     return busy;
 }
 
-static void a_user_with_too_many_requests_leaves_room_for_the_others(void **state) {
+static void a_user_with_too_many_requests_leaves_capacity_for_the_others(void **state) {
     (void)state;
     have_users(10, "writes-a", WRITER);
     for (int round = 0; round < 2; round++) {
@@ -1231,7 +1231,7 @@ int main(void) {
         IN_A_WORLD(a_node_fails_closed_while_it_joins_replays_or_installs),
         IN_A_WORLD(a_stale_read_waits_for_the_announced_roles),
         IN_A_WORLD(a_watch_waits_for_the_announced_roles_for_a_limited_time),
-        IN_A_WORLD(a_user_with_too_many_requests_leaves_room_for_the_others),
+        IN_A_WORLD(a_user_with_too_many_requests_leaves_capacity_for_the_others),
         IN_A_WORLD(a_request_above_the_quota_waits_for_an_earlier_one),
         IN_A_WORLD(without_roles_there_are_no_quotas),
         IN_A_WORLD(the_watches_of_a_user_count_over_all_connections),

@@ -30,19 +30,19 @@ struct test {
 };
 
 /* Bytes that the disk has left; it gets more when a file is cut. */
-static uint64_t room;
+static uint64_t free_space;
 
 static int fill_disk(const struct system_call *call) {
     struct stat status;
 
     if (strcmp(call->name, "ftruncate") == 0 && syscall(SYS_fstat, call->fd, &status) == 0 &&
         status.st_size > call->offset)
-        room += (uint64_t)(status.st_size - call->offset);
+        free_space += (uint64_t)(status.st_size - call->offset);
     if (!system_call_writes(call))
         return SYSTEM_CALL_IS_MADE;
-    if (room < call->size)
+    if (free_space < call->size)
         return ENOSPC;
-    room -= call->size;
+    free_space -= call->size;
     return SYSTEM_CALL_IS_MADE;
 }
 
@@ -55,7 +55,7 @@ static int setup(void **state) {
     path = xasprintf("%s/file", test->directory);
     test->file = open(path, O_RDWR | O_CREAT, 0600);
     assert_true(test->file >= 0);
-    room = 0;
+    free_space = 0;
     *state = test;
     return 0;
 }

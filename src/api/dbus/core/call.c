@@ -50,7 +50,7 @@ static void refuse(struct sender *sender, sd_bus_message *message, const struct 
     _cleanup_message_ sd_bus_message *answer = NULL;
 
     if (sd_bus_message_get_expect_reply(message) > 0 &&
-        unread_has_room_for_refusal(&sender->unread) &&
+        unread_can_refuse(&sender->unread) &&
         failure_answer(message, failure, &answer) >= 0)
         send_answer(sender, answer, HEADER_SIZE);
 }
@@ -78,7 +78,7 @@ static void wait_until_read(struct method_call *call, sd_bus_message *answer, si
 
 /* Sends the answer and frees the call, or lets it wait. */
 static void finish(struct method_call *call, sd_bus_message *answer, size_t size) {
-    if (!unread_has_room(&call->sender->unread, size)) {
+    if (!unread_has_capacity(&call->sender->unread, size)) {
         wait_until_read(call, answer, size);
         return;
     }
@@ -93,7 +93,7 @@ bool method_call_is_welcome(struct bus *bus, sd_bus_message *message, size_t ans
     if (!sender)
         return true;
     authorize_identify(sender);
-    if (unread_has_room(&sender->unread, answer_size)) {
+    if (unread_has_capacity(&sender->unread, answer_size)) {
         unread_add(&sender->unread, answer_size);
         backlog_add(&bus->backlog, answer_size);
         return true;
@@ -293,7 +293,7 @@ void method_calls_go_on(struct bus *bus) {
     TAILQ_FOREACH(sender, &bus->senders.list, entry) {
         for (call = TAILQ_FIRST(&sender->calls); call; call = next) {
             next = TAILQ_NEXT(call, entry);
-            if (!call->waits || !unread_has_room(&sender->unread, call->answer_size))
+            if (!call->waits || !unread_has_capacity(&sender->unread, call->answer_size))
                 continue;
             if (!call->answer) {
                 begin_again(call);

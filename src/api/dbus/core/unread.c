@@ -25,7 +25,7 @@ void unread_init(struct unread *unread, sd_bus *connection, struct shares *share
                               .pause = PAUSE_FIRST_US};
 }
 
-bool unread_has_room(const struct unread *unread, size_t size) {
+bool unread_has_capacity(const struct unread *unread, size_t size) {
     size_t of_user = unread->share->taken.of[TAKEN_UNREAD];
     size_t of_all = unread->shares->all.taken.of[TAKEN_UNREAD];
 
@@ -37,7 +37,7 @@ bool unread_has_room(const struct unread *unread, size_t size) {
            (of_user + size <= BUS_USER_UNREAD_MAX && of_all + size <= BUS_UNREAD_MAX);
 }
 
-bool unread_has_room_for_refusal(const struct unread *unread) {
+bool unread_can_refuse(const struct unread *unread) {
     return unread->bytes <= SMALL_SIZE ||
            unread->share->taken.of[TAKEN_UNREAD] <= BUS_USER_UNREAD_MAX + REFUSALS_SIZE;
 }

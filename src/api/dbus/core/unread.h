@@ -37,9 +37,9 @@ struct unread {
 void unread_init(struct unread *unread, sd_bus *connection, struct shares *shares,
                  struct share *share, const char *name);
 /* Whether an answer of that size can be sent now. */
-bool unread_has_room(const struct unread *unread, size_t size);
+bool unread_has_capacity(const struct unread *unread, size_t size);
 /* Whether there is room for the refusal of a call: those who ignore many get no more. */
-bool unread_has_room_for_refusal(const struct unread *unread);
+bool unread_can_refuse(const struct unread *unread);
 /* An answer of that size, at most, was sent. */
 void unread_add(struct unread *unread, size_t size);
 /* Whether so little is left that the caller can be forgotten. */

@@ -162,7 +162,7 @@ static void on_response(void *data, const Raftkv__V1__Response *response) {
 static bool takes(void *data) {
     struct bus_watches *watches = data;
 
-    watches->waits = !unread_has_room(watches->unread, WATCH_ANSWER_BYTES);
+    watches->waits = !unread_has_capacity(watches->unread, WATCH_ANSWER_BYTES);
     return !watches->waits;
 }
 
@@ -259,7 +259,7 @@ uint64_t bus_watch_stop(struct bus_watches *watches, struct bus_watch *watch) {
 }
 
 void bus_watches_go_on(struct bus_watches *watches) {
-    if (!watches->waits || !unread_has_room(watches->unread, WATCH_ANSWER_BYTES))
+    if (!watches->waits || !unread_has_capacity(watches->unread, WATCH_ANSWER_BYTES))
         return;
     watches->waits = false;
     watcher_resume(watches->watcher);

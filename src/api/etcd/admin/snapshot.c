@@ -136,7 +136,7 @@ static void read_chunk(struct etcd_call *call) {
     Raftkv__V1__BackupRequest backup = RAFTKV__V1__BACKUP_REQUEST__INIT;
     const struct download *download = call->data;
 
-    call->writable = rpc_has_room(call->rpc) ? NULL : read_chunk;
+    call->writable = rpc_has_capacity(call->rpc) ? NULL : read_chunk;
     if (call->writable)
         return;
     backup.token = download->token;

@@ -143,7 +143,7 @@ static void on_changes(void *data, const Raftkv__V1__Response *response) {
 static bool takes_changes(void *data) {
     const struct observer *observer = data;
 
-    return rpc_has_room(observer->call->rpc);
+    return rpc_has_capacity(observer->call->rpc);
 }
 
 static void on_head(struct etcd_call *call, const Raftkv__V1__Response *response) {

@@ -99,7 +99,7 @@ static void read_page(struct etcd_call *call) {
     Raftkv__V1__ListRequest list = *transfer->range.list;
     bool rescans = list.sort != RAFTKV__V1__SORT_TARGET__SORT_TARGET_KEY;
 
-    call->writable = rpc_has_room(call->rpc) ? NULL : read_page;
+    call->writable = rpc_has_capacity(call->rpc) ? NULL : read_page;
     if (call->writable)
         return;
     list.stale = true; /* a past revision is the same on every node */

@@ -32,7 +32,8 @@ bool etcd_watch_takes(void *data) {
     struct etcd_watch *watch = data;
     struct etcd_stream *stream = watch->stream;
 
-    if ((!stream->split.watch || stream->split.watch == watch) && rpc_has_room(stream->call->rpc))
+    if ((!stream->split.watch || stream->split.watch == watch) &&
+        rpc_has_capacity(stream->call->rpc))
         return true;
     if (list_empty(&watch->waiting))
         list_append(&stream->held, &watch->waiting);

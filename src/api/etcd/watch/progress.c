@@ -57,7 +57,7 @@ static void notify(struct etcd_watch *watch) {
 
     watch->quiet_ms += ETCD_TICK_MS;
     if (!watch->progress_notify || watch->quiet_ms < WATCH_PROGRESS_MS ||
-        !is_current(watch, &revision) || !rpc_has_room(watch->stream->call->rpc))
+        !is_current(watch, &revision) || !rpc_has_capacity(watch->stream->call->rpc))
         return;
     if (revision == watch->sent_revision && watch->quiet_ms < REPEAT_MS)
         return; /* some clients reload all their data when a revision repeats */
