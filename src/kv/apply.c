@@ -36,7 +36,7 @@ static int apply_body(const struct writer *writer, const Raftkv__V1__Command *co
     case RAFTKV__V1__COMMAND__BODY_DELETE:
         return write_delete(writer, bytes_of(command->delete_->key), &result->existed);
     case RAFTKV__V1__COMMAND__BODY_TRANSACTION:
-        return transaction_run(writer, command->transaction, &result->transaction)
+        return transaction_execute(writer, command->transaction, &result->transaction)
                    ?: delete_range_find(writer->state, result);
     case RAFTKV__V1__COMMAND__BODY_GRANT_LEASE:
         result->granted_ttl_ms = command->grant_lease->ttl_ms;

@@ -118,12 +118,12 @@ void port_release(struct port *port, enum port_admission admission) {
 }
 
 /* The kernel's queue is empty once a poll brings no connection. The loop may not poll between two
- * runs of the task, but it does within three. */
+ * calls of the task, but it does within three. */
 static void close_listener(struct turn_task *task) {
-    enum { RUNS = 3 };
+    enum { LOOKS = 3 };
     struct port *port = container_of(task, struct port, last_look);
 
-    if (++port->last_looks < RUNS) {
+    if (++port->last_looks < LOOKS) {
         network_at_turn_end(&port->network, task);
         return;
     }

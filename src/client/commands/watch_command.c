@@ -80,22 +80,22 @@ static int make_input(const struct watch_command *command, const Raftkv__V1__Eve
 
 /* ---- running it ---- */
 
-struct run {
+struct execution {
     const struct watch_command *command;
     uint64_t revision;
     int input;
 };
 
-static void report_failed(const struct run *run, int status) {
-    const struct watch_command *command = run->command;
+static void report_failed(const struct execution *execution, int status) {
+    const struct watch_command *command = execution->command;
 
     if (WIFSIGNALED(status))
         fprintf(command->errors,
                 "raftkvctl: %s was killed by a signal (%s), at revision %" PRIu64 ".\n",
-                command->words[0], strsignal(WTERMSIG(status)), run->revision);
+                command->words[0], strsignal(WTERMSIG(status)), execution->revision);
     else if (WEXITSTATUS(status) != 0)
         fprintf(command->errors, "raftkvctl: %s ended with status %d, at revision %" PRIu64 ".\n",
-                command->words[0], WEXITSTATUS(status), run->revision);
+                command->words[0], WEXITSTATUS(status), execution->revision);
     fflush(command->errors);
 }
 
@@ -108,20 +108,20 @@ static void wait_for_descendants(struct job *job) {
 
 /* Returns 0, or the errno with which the command could not be started. */
 static int supervise(struct job *job, void *data) {
-    const struct run *run = data;
+    const struct execution *execution = data;
     int r;
 
     signal(SIGPIPE, SIG_DFL);
-    r = job_start(job, run->command->words, run->input);
+    r = job_start(job, execution->command->words, execution->input);
     if (r < 0)
         return -r;
     while (job->command > 0 && !job_front_is_gone(job))
         job_wait(job, -1, LOOP_NEVER);
     if (job->command == 0) {
-        report_failed(run, job->wait_status);
+        report_failed(execution, job->wait_status);
         if (job_was_interrupted(job))
             wait_for_descendants(job);
-        else if (!run->command->kill_descendants)
+        else if (!execution->command->kill_descendants)
             return 0;
     }
     job_kill(job);
@@ -129,21 +129,21 @@ static int supervise(struct job *job, void *data) {
 }
 
 int watch_command_run(const struct watch_command *command, const Raftkv__V1__Event *event) {
-    struct run run = {.command = command,
-                      .revision = event->item->modify_revision,
-                      .input = make_input(command, event)};
+    struct execution execution = {.command = command,
+                                  .revision = event->item->modify_revision,
+                                  .input = make_input(command, event)};
     struct job job = {.mask = command->mask, .errors = command->errors};
     int r;
 
-    if (run.input < 0)
-        return run.input;
+    if (execution.input < 0)
+        return execution.input;
     set_environment(command, event);
-    r = job_run(&job, supervise, &run);
-    close(run.input);
+    r = job_run(&job, supervise, &execution);
+    close(execution.input);
     if (job.received)
         raise(job.received);
     if (r > 128) { /* the supervisor was killed, and the command with it */
-        report_failed(&run, W_EXITCODE(0, SIGKILL));
+        report_failed(&execution, W_EXITCODE(0, SIGKILL));
         return 0;
     }
     return r > 0 ? -r : r;

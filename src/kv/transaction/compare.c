@@ -1,6 +1,6 @@
 /* The conditions of transactions. */
 #include "kv/list/item.h"
-#include "kv/transaction/run.h"
+#include "kv/transaction/execution.h"
 
 #define SIGN_BIT (UINT64_C(1) << 63)
 
@@ -59,15 +59,16 @@ static bool compare_key(void *data, const uint8_t *key, size_t key_size,
     return range->all_hold;
 }
 
-static int evaluate_range(struct run *run, const Raftkv__V1__Compare *compare, bool *ret_holds) {
-    struct kv_transaction *transaction = run->transaction;
+static int evaluate_range(struct execution *execution, const Raftkv__V1__Compare *compare,
+                          bool *ret_holds) {
+    struct kv_transaction *transaction = execution->transaction;
     struct range_compare range = {compare, .any = transaction->compared_any, .all_hold = true};
     struct kv_scan scan = {
         .range = kv_range_of(compare->range),
         .headers_only = !needs_value(compare),
         .resume = transaction->compare_resume,
     };
-    int r = kv_scan(run->slice, &scan, compare_key, &range);
+    int r = kv_scan(execution->slice, &scan, compare_key, &range);
 
     transaction->compare_resume = scan.resume;
     transaction->compared_any = range.any;
@@ -79,13 +80,14 @@ static int evaluate_range(struct run *run, const Raftkv__V1__Compare *compare, b
     return 0;
 }
 
-int compare_evaluate(struct run *run, const Raftkv__V1__Compare *compare, bool *ret_holds) {
+int compare_evaluate(struct execution *execution, const Raftkv__V1__Compare *compare,
+                     bool *ret_holds) {
     struct state_record record = {0};
     int r;
 
-    if (compare->range && run->writer.extended)
-        return evaluate_range(run, compare, ret_holds);
-    r = kv_lookup(run->slice, bytes_of(compare->key), !needs_value(compare), &record);
+    if (compare->range && execution->writer.extended)
+        return evaluate_range(execution, compare, ret_holds);
+    r = kv_lookup(execution->slice, bytes_of(compare->key), !needs_value(compare), &record);
     if (r != 0 && r != ERROR_NOT_FOUND)
         return r;
     *ret_holds = holds(compare, r == 0, &record);

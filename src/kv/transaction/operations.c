@@ -1,7 +1,7 @@
 /* The gets, lists, puts and deletes of a transaction, and their results. */
 #include "base/limits.h"
 #include "kv/list/item.h"
-#include "kv/transaction/run.h"
+#include "kv/transaction/execution.h"
 
 /* What an item of an answer takes beside its key and value, encoded. */
 enum { ITEM_OVERHEAD = 48 };
@@ -10,21 +10,22 @@ static ProtobufCBinaryData copy(const uint8_t *data, size_t size) {
     return (ProtobufCBinaryData){size, size ? xmemdup(data, size) : NULL};
 }
 
-static int count_bytes(struct run *run, size_t bytes) {
-    struct kv_transaction *transaction = run->transaction;
+static int count_bytes(struct execution *execution, size_t bytes) {
+    struct kv_transaction *transaction = execution->transaction;
 
     transaction->bytes += bytes;
     if (transaction->bytes > TRANSACTION_ANSWER_MAX)
         return KV_LIMIT_ANSWER_BYTES;
-    if (run->writer.response_limit > 0 && transaction->bytes > run->writer.response_limit)
+    if (execution->writer.response_limit > 0 &&
+        transaction->bytes > execution->writer.response_limit)
         return KV_LIMIT_RESPONSE;
     return 0;
 }
 
-static int count_item(struct run *run, size_t key_size, size_t value_size) {
-    if (++run->transaction->items > LIST_ITEMS_MAX)
+static int count_item(struct execution *execution, size_t key_size, size_t value_size) {
+    if (++execution->transaction->items > LIST_ITEMS_MAX)
         return KV_LIMIT_ANSWER_KEYS;
-    return count_bytes(run, key_size + value_size + ITEM_OVERHEAD);
+    return count_bytes(execution, key_size + value_size + ITEM_OVERHEAD);
 }
 
 static Raftkv__V1__KeyValue *new_item(const struct kv_item *from) {
@@ -42,26 +43,27 @@ static Raftkv__V1__KeyValue *new_item(const struct kv_item *from) {
 }
 
 /* *ret is NULL when there is no such key. */
-static int get_item(struct run *run, ProtobufCBinaryData key, Raftkv__V1__KeyValue **ret) {
+static int get_item(struct execution *execution, ProtobufCBinaryData key,
+                    Raftkv__V1__KeyValue **ret) {
     struct state_record record;
     struct kv_item item;
-    int r = kv_lookup(run->slice, bytes_of(key), false, &record);
+    int r = kv_lookup(execution->slice, bytes_of(key), false, &record);
 
     if (r != 0)
         return r == ERROR_NOT_FOUND ? 0 : r;
     item = item_borrow(bytes_of(key), &record, true);
-    r = count_item(run, key.len, record.value_size);
+    r = count_item(execution, key.len, record.value_size);
     if (r == 0)
         *ret = new_item(&item);
     return r;
 }
 
-static int take_items(struct run *run, const struct kv_list *list, size_t *ret_count,
+static int take_items(struct execution *execution, const struct kv_list *list, size_t *ret_count,
                       Raftkv__V1__KeyValue ***ret) {
     *ret = xcalloc(list->count + 1, sizeof **ret);
     for (size_t i = 0; i < list->count; i++) {
         const struct kv_item *item = &list->items[i];
-        int r = count_item(run, item->key_size, item->value_size);
+        int r = count_item(execution, item->key_size, item->value_size);
 
         if (r != 0)
             return r;
@@ -71,24 +73,24 @@ static int take_items(struct run *run, const struct kv_list *list, size_t *ret_c
     return 0;
 }
 
-static int run_get(struct run *run, const Raftkv__V1__GetRequest *request,
-                   Raftkv__V1__TransactionResult *result) {
+static int execute_get(struct execution *execution, const Raftkv__V1__GetRequest *request,
+                       Raftkv__V1__TransactionResult *result) {
     Raftkv__V1__GetResponse *get = xmalloc(sizeof *get);
 
     raftkv__v1__get_response__init(get);
     result->body_case = RAFTKV__V1__TRANSACTION_RESULT__BODY_GET;
     result->get = get;
-    get->revision = run->slice->revision;
-    if (run->writer.extended && request->revision > 0)
-        get->current_revision = run->writer.revision;
-    return get_item(run, request->key, &get->item);
+    get->revision = execution->slice->revision;
+    if (execution->writer.extended && request->revision > 0)
+        get->current_revision = execution->writer.revision;
+    return get_item(execution, request->key, &get->item);
 }
 
-static struct kv_list_options list_options(const struct run *run,
+static struct kv_list_options list_options(const struct execution *execution,
                                            const Raftkv__V1__ListRequest *request) {
     struct kv_list_options options = kv_list_options_of(request);
 
-    if (run->writer.extended)
+    if (execution->writer.extended)
         return options;
     return (struct kv_list_options){
         .range = options.range,
@@ -101,12 +103,12 @@ static struct kv_list_options list_options(const struct run *run,
 }
 
 /* The continuation is the last key: the service makes one of it that clients can pass on. */
-static int run_list(struct run *run, const Raftkv__V1__ListRequest *request,
-                    Raftkv__V1__TransactionResult *result) {
-    struct kv_list_options options = list_options(run, request);
-    struct kv_list *list = &run->transaction->list;
+static int execute_list(struct execution *execution, const Raftkv__V1__ListRequest *request,
+                        Raftkv__V1__TransactionResult *result) {
+    struct kv_list_options options = list_options(execution, request);
+    struct kv_list *list = &execution->transaction->list;
     Raftkv__V1__ListResponse *response;
-    int r = kv_list(run->slice, &options, list);
+    int r = kv_list(execution->slice, &options, list);
 
     if (r != 0)
         return r;
@@ -116,8 +118,8 @@ static int run_list(struct run *run, const Raftkv__V1__ListRequest *request,
     result->list = response;
     response->revision = list->revision;
     response->total = list->total;
-    if (run->writer.extended && request->revision > 0)
-        response->current_revision = run->writer.revision;
+    if (execution->writer.extended && request->revision > 0)
+        response->current_revision = execution->writer.revision;
     if (list->more) {
         response->continuation = copy(list->last.data, list->last.size);
         response->next = copy(list->next.data, list->next.size);
@@ -125,47 +127,50 @@ static int run_list(struct run *run, const Raftkv__V1__ListRequest *request,
     if (options.count_only)
         response->count = list->count;
     else
-        r = take_items(run, list, &response->n_items, &response->items);
+        r = take_items(execution, list, &response->n_items, &response->items);
     /* Nested transactions can hold enough lists for these two keys to matter. */
-    if (r == 0 && list->more && run->writer.extended)
-        r = count_bytes(run, list->last.size + list->next.size);
+    if (r == 0 && list->more && execution->writer.extended)
+        r = count_bytes(execution, list->last.size + list->next.size);
     kv_list_deinit(list);
     return r;
 }
 
-static int run_read(struct run *run, const Raftkv__V1__TransactionOperation *operation,
-                    Raftkv__V1__TransactionResult *result) {
+static int execute_read(struct execution *execution,
+                        const Raftkv__V1__TransactionOperation *operation,
+                        Raftkv__V1__TransactionResult *result) {
     bool is_get = operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_GET;
     uint64_t revision = is_get ? operation->get->revision : operation->list->revision;
-    bool latest = run->slice->latest;
-    int r = revision > 0 && run->writer.extended
-                ? kv_slice_rewind(run->slice, revision, run->logged)
+    bool latest = execution->slice->latest;
+    int r = revision > 0 && execution->writer.extended
+                ? kv_slice_rewind(execution->slice, revision, execution->logged)
                 : 0;
 
-    if (r > 0 && run->logged) {
-        run->revision_error = run->revision_error ?: r;
+    if (r > 0 && execution->logged) {
+        execution->revision_error = execution->revision_error ?: r;
         return 0;
     }
     if (r == 0)
-        r = is_get ? run_get(run, operation->get, result) : run_list(run, operation->list, result);
-    run->slice->revision = run->writer.revision;
-    run->slice->latest = latest;
+        r = is_get ? execute_get(execution, operation->get, result)
+                   : execute_list(execution, operation->list, result);
+    execution->slice->revision = execution->writer.revision;
+    execution->slice->latest = latest;
     return r;
 }
 
 /* A put with ignore_value or ignore_lease. */
-static int update(struct run *run, const Raftkv__V1__PutRequest *request, bool *ret_existed) {
+static int update(struct execution *execution, const Raftkv__V1__PutRequest *request,
+                  bool *ret_existed) {
     struct bytes key = bytes_of(request->key), value = bytes_of(request->value);
     _cleanup_free_ uint8_t *kept = NULL;
-    struct writer writer = run->writer;
+    struct writer writer = execution->writer;
     struct state_record old;
-    int r = kv_lookup(run->slice, key, !request->ignore_value, &old);
+    int r = kv_lookup(execution->slice, key, !request->ignore_value, &old);
 
     if (r != 0)
         return r == ERROR_NOT_FOUND ? KV_NO_SUCH_KEY : r;
     if (request->ignore_value) {
-        run->kept_bytes += old.value_size;
-        if (run->kept_bytes > VALUE_SIZE_MAX)
+        execution->kept_bytes += old.value_size;
+        if (execution->kept_bytes > VALUE_SIZE_MAX)
             return KV_LIMIT_KEPT_BYTES;
         kept = copy(old.value, old.value_size).data;
         value = (struct bytes){kept, old.value_size};
@@ -176,8 +181,8 @@ static int update(struct run *run, const Raftkv__V1__PutRequest *request, bool *
                      ret_existed);
 }
 
-static int run_put(struct run *run, const Raftkv__V1__PutRequest *request,
-                   Raftkv__V1__TransactionResult *result) {
+static int execute_put(struct execution *execution, const Raftkv__V1__PutRequest *request,
+                       Raftkv__V1__TransactionResult *result) {
     Raftkv__V1__PutResponse *put = xmalloc(sizeof *put);
     bool existed = false;
     int r = 0;
@@ -186,21 +191,21 @@ static int run_put(struct run *run, const Raftkv__V1__PutRequest *request,
     result->body_case = RAFTKV__V1__TRANSACTION_RESULT__BODY_PUT;
     result->put = put;
     if (request->previous)
-        r = get_item(run, request->key, &put->previous);
-    if (r == 0 && run->writer.extended && (request->ignore_value || request->ignore_lease))
-        r = update(run, request, &existed);
+        r = get_item(execution, request->key, &put->previous);
+    if (r == 0 && execution->writer.extended && (request->ignore_value || request->ignore_lease))
+        r = update(execution, request, &existed);
     else if (r == 0)
-        r = write_put(&run->writer, bytes_of(request->key), bytes_of(request->value),
+        r = write_put(&execution->writer, bytes_of(request->key), bytes_of(request->value),
                       request->lease, &existed);
-    if (r == 0 && request->lease > 0 && !run->writer.extended)
-        r = lease_check_old_limit(run->writer.state, request->lease);
-    put->revision = run->writer.revision;
+    if (r == 0 && request->lease > 0 && !execution->writer.extended)
+        r = lease_check_old_limit(execution->writer.state, request->lease);
+    put->revision = execution->writer.revision;
     put->created = !existed;
     return r;
 }
 
 /* Everything in the range, or a kv_limit. */
-static int take_range(struct run *run, const struct kv_range *range,
+static int take_range(struct execution *execution, const struct kv_range *range,
                       Raftkv__V1__DeleteResponse *response) {
     struct kv_list_options options = {
         .range = *range,
@@ -208,21 +213,21 @@ static int take_range(struct run *run, const struct kv_range *range,
         .max_bytes = TRANSACTION_ANSWER_MAX,
     };
     struct kv_list list = {0};
-    int r = kv_list(run->slice, &options, &list);
+    int r = kv_list(execution->slice, &options, &list);
 
     if (r == 0 && list.more)
         r = list.count == LIST_ITEMS_MAX ? KV_LIMIT_ANSWER_KEYS : KV_LIMIT_ANSWER_BYTES;
     else if (r == 0)
-        r = take_items(run, &list, &response->n_previous, &response->previous);
+        r = take_items(execution, &list, &response->n_previous, &response->previous);
     kv_list_deinit(&list);
     return r;
 }
 
-static int delete_key(struct run *run, const Raftkv__V1__DeleteRequest *request,
+static int delete_key(struct execution *execution, const Raftkv__V1__DeleteRequest *request,
                       Raftkv__V1__DeleteResponse *response) {
     Raftkv__V1__KeyValue *item = NULL;
     bool existed = false;
-    int r = request->previous ? get_item(run, request->key, &item) : 0;
+    int r = request->previous ? get_item(execution, request->key, &item) : 0;
 
     if (item) {
         response->previous = xmalloc(sizeof *response->previous);
@@ -230,45 +235,47 @@ static int delete_key(struct run *run, const Raftkv__V1__DeleteRequest *request,
         response->n_previous = 1;
     }
     if (r == 0)
-        r = write_delete(&run->writer, bytes_of(request->key), &existed);
+        r = write_delete(&execution->writer, bytes_of(request->key), &existed);
     response->deleted = existed;
     return r;
 }
 
-static int delete_range(struct run *run, const Raftkv__V1__DeleteRequest *request,
+static int delete_range(struct execution *execution, const Raftkv__V1__DeleteRequest *request,
                         Raftkv__V1__DeleteResponse *response) {
     struct kv_range range = kv_range_of(request->range);
-    int r = request->previous ? take_range(run, &range, response) : 0;
+    int r = request->previous ? take_range(execution, &range, response) : 0;
 
     if (r == 0)
-        r = delete_range_in_transaction(&run->writer, request->range, &run->allowance, response);
+        r = delete_range_in_transaction(&execution->writer, request->range, &execution->allowance,
+                                        response);
     return r;
 }
 
-static int run_delete(struct run *run, const Raftkv__V1__DeleteRequest *request,
-                      Raftkv__V1__TransactionResult *result) {
+static int execute_delete(struct execution *execution, const Raftkv__V1__DeleteRequest *request,
+                          Raftkv__V1__TransactionResult *result) {
     Raftkv__V1__DeleteResponse *response = xmalloc(sizeof *response);
     int r;
 
     raftkv__v1__delete_response__init(response);
     result->body_case = RAFTKV__V1__TRANSACTION_RESULT__BODY_DELETE;
     result->delete_ = response;
-    r = (request->range ? delete_range : delete_key)(run, request, response);
-    response->revision = run->writer.revision;
+    r = (request->range ? delete_range : delete_key)(execution, request, response);
+    response->revision = execution->writer.revision;
     response->existed = response->deleted > 0;
     return r;
 }
 
-int operation_run(struct run *run, const Raftkv__V1__TransactionOperation *operation,
-                  Raftkv__V1__TransactionResult *result) {
+int operation_execute(struct execution *execution,
+                      const Raftkv__V1__TransactionOperation *operation,
+                      Raftkv__V1__TransactionResult *result) {
     switch (operation->body_case) {
     case RAFTKV__V1__TRANSACTION_OPERATION__BODY_GET:
     case RAFTKV__V1__TRANSACTION_OPERATION__BODY_LIST:
-        return run_read(run, operation, result);
+        return execute_read(execution, operation, result);
     case RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT:
-        return run_put(run, operation->put, result);
+        return execute_put(execution, operation->put, result);
     case RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE:
-        return run_delete(run, operation->delete_, result);
+        return execute_delete(execution, operation->delete_, result);
     default:
         return 0; /* the door lets none of these in */
     }

@@ -7,18 +7,18 @@
 
 #include "base/defect.h"
 #include "base/limits.h"
-#include "kv/transaction/run.h"
+#include "kv/transaction/execution.h"
 #include "proto/transactions.h"
 
-static Raftkv__V1__TransactionResponse *new_response(const struct run *run) {
+static Raftkv__V1__TransactionResponse *new_response(const struct execution *execution) {
     Raftkv__V1__TransactionResponse *response = xmalloc(sizeof *response);
 
     raftkv__v1__transaction_response__init(response);
-    response->revision = run->writer.revision;
+    response->revision = execution->writer.revision;
     return response;
 }
 
-static void add_results(const struct run *run, struct branch branch,
+static void add_results(const struct execution *execution, struct branch branch,
                         Raftkv__V1__TransactionResponse *response) {
     response->results = xmalloc((branch.count + 1) * sizeof *response->results);
     response->n_results = branch.count;
@@ -30,17 +30,18 @@ static void add_results(const struct run *run, struct branch branch,
         if (!operation_is_nested(branch.operations[i]))
             continue;
         result->body_case = RAFTKV__V1__TRANSACTION_RESULT__BODY_TRANSACTION;
-        result->transaction = new_response(run);
+        result->transaction = new_response(execution);
     }
 }
 
-static int choose_branch(struct run *run, const Raftkv__V1__TransactionRequest *request,
+static int choose_branch(struct execution *execution, const Raftkv__V1__TransactionRequest *request,
                          Raftkv__V1__TransactionResponse *response) {
     bool holds = true;
 
     while (holds && response->failed_compare < request->n_compares) {
         const Raftkv__V1__Compare *compare = request->compares[response->failed_compare];
-        int r = run->slice->work > 0 ? compare_evaluate(run, compare, &holds) : KV_AGAIN;
+        int r =
+            execution->slice->work > 0 ? compare_evaluate(execution, compare, &holds) : KV_AGAIN;
 
         if (r != 0)
             return r;
@@ -49,24 +50,25 @@ static int choose_branch(struct run *run, const Raftkv__V1__TransactionRequest *
     response->succeeded = holds;
     if (holds)
         response->failed_compare = 0;
-    add_results(run, transaction_branch(request, holds), response);
+    add_results(execution, transaction_branch(request, holds), response);
     return 0;
 }
 
-static int decide(struct run *run, const Raftkv__V1__TransactionRequest *request,
+static int decide(struct execution *execution, const Raftkv__V1__TransactionRequest *request,
                   Raftkv__V1__TransactionResponse *response) {
-    int r = response->results ? 0 : choose_branch(run, request, response);
+    int r = response->results ? 0 : choose_branch(execution, request, response);
     struct branch branch = transaction_branch(request, response->succeeded);
 
     for (size_t i = 0; r == 0 && i < response->n_results; i++)
         if (operation_is_nested(branch.operations[i]) && !DEFECT(NESTED_COMPARE_AFTER_WRITES))
-            r = decide(run, branch.operations[i]->transaction, response->results[i]->transaction);
+            r = decide(execution, branch.operations[i]->transaction,
+                       response->results[i]->transaction);
     return r;
 }
 
-static int execute(struct run *run, const Raftkv__V1__TransactionRequest *request,
+static int execute(struct execution *execution, const Raftkv__V1__TransactionRequest *request,
                    Raftkv__V1__TransactionResponse *response) {
-    int r = DEFECT(NESTED_COMPARE_AFTER_WRITES) ? decide(run, request, response) : 0;
+    int r = DEFECT(NESTED_COMPARE_AFTER_WRITES) ? decide(execution, request, response) : 0;
     struct branch branch = transaction_branch(request, response->succeeded);
 
     for (size_t i = 0; r == 0 && i < response->n_results; i++) {
@@ -74,26 +76,29 @@ static int execute(struct run *run, const Raftkv__V1__TransactionRequest *reques
         Raftkv__V1__TransactionResult *result = response->results[i];
 
         if (operation_is_nested(operation))
-            r = execute(run, operation->transaction, result->transaction);
+            r = execute(execution, operation->transaction, result->transaction);
         else if (result->body_case == RAFTKV__V1__TRANSACTION_RESULT__BODY__NOT_SET)
-            r = run->slice->work > 0 ? operation_run(run, operation, result) : KV_AGAIN;
+            r = execution->slice->work > 0 ? operation_execute(execution, operation, result)
+                                           : KV_AGAIN;
     }
     if (DEFECT(TRANSACTION_IN_PART) && r == 0 && branch.count > 1 &&
         branch.operations[0]->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT)
-        r = write_delete(&run->writer, bytes_of(branch.operations[0]->put->key), &(bool){false});
+        r = write_delete(&execution->writer, bytes_of(branch.operations[0]->put->key),
+                         &(bool){false});
     return r;
 }
 
-static int run_slice(struct run *run, const Raftkv__V1__TransactionRequest *request) {
-    struct kv_transaction *transaction = run->transaction;
+static int execute_slice(struct execution *execution,
+                         const Raftkv__V1__TransactionRequest *request) {
+    struct kv_transaction *transaction = execution->transaction;
     int r;
 
     if (!transaction->response)
-        transaction->response = new_response(run);
-    r = decide(run, request, transaction->response);
+        transaction->response = new_response(execution);
+    r = decide(execution, request, transaction->response);
     if (r == 0)
-        r = execute(run, request, transaction->response);
-    return r != 0 ? r : run->revision_error;
+        r = execute(execution, request, transaction->response);
+    return r != 0 ? r : execution->revision_error;
 }
 
 void kv_transaction_deinit(struct kv_transaction *transaction) {
@@ -102,8 +107,8 @@ void kv_transaction_deinit(struct kv_transaction *transaction) {
     kv_list_deinit(&transaction->list);
 }
 
-int transaction_run(const struct writer *writer, const Raftkv__V1__TransactionRequest *request,
-                    Raftkv__V1__TransactionResponse **ret) {
+int transaction_execute(const struct writer *writer, const Raftkv__V1__TransactionRequest *request,
+                        Raftkv__V1__TransactionResponse **ret) {
     _cleanup_(kv_transaction_deinit) struct kv_transaction transaction = {0};
     struct kv_slice slice = {
         .state = writer->state,
@@ -112,14 +117,14 @@ int transaction_run(const struct writer *writer, const Raftkv__V1__TransactionRe
         .work = UINT64_MAX,
         .limited = writer->extended,
     };
-    struct run run = {
+    struct execution execution = {
         .transaction = &transaction,
         .slice = &slice,
         .writer = *writer,
         .logged = true,
         .allowance = {.keys = RANGE_DELETE_KEYS_MAX, .bytes = RANGE_DELETE_BYTES_MAX},
     };
-    int r = run_slice(&run, request);
+    int r = execute_slice(&execution, request);
 
     writer->result->work += UINT64_MAX - slice.work;
     if (writer->answered)
@@ -131,11 +136,11 @@ int transaction_run(const struct writer *writer, const Raftkv__V1__TransactionRe
 
 int kv_read_transaction(struct kv_slice *slice, const Raftkv__V1__TransactionRequest *request,
                         struct kv_transaction *transaction) {
-    struct run run = {
+    struct execution execution = {
         .transaction = transaction,
         .slice = slice,
         .writer = {.revision = slice->revision, .extended = true},
     };
 
-    return run_slice(&run, request);
+    return execute_slice(&execution, request);
 }

@@ -9,5 +9,5 @@
  * it would have had to answer too much, or to give a lease too much; ERROR_NOT_FOUND: it puts with
  * a lease that there is not. What it wrote has to be undone then.
  */
-int transaction_run(const struct writer *writer, const Raftkv__V1__TransactionRequest *request,
-                    Raftkv__V1__TransactionResponse **ret);
+int transaction_execute(const struct writer *writer, const Raftkv__V1__TransactionRequest *request,
+                        Raftkv__V1__TransactionResponse **ret);

@@ -19,7 +19,7 @@ enum {
     COST_MAX = 20, /* of one that another version has made */
     BLOCK_SIZE = 8,
     MEMORY_OF_COST = 128 * BLOCK_SIZE, /* bytes, times 2^cost */
-    NEWEST_FIRST_RUN = 4,              /* see submit_next() */
+    NEWEST_FIRST_MAX = 4,              /* see submit_next() */
 };
 
 struct password_job {
@@ -38,7 +38,7 @@ struct password_job {
     password_checked checked;
 };
 
-static void run(struct job *job) {
+static void hash_work(struct job *job) {
     struct password_job *work = container_of(job, struct password_job, job);
 
     work->made_it = EVP_PBE_scrypt(work->password, strlen(work->password), work->salt, SALT_SIZE,
@@ -135,7 +135,7 @@ static void done(struct job *job) {
     if (queue && queue->running == job) {
         queue->running = NULL;
         if (call->ended && !queue->took_newest)
-            queue->newest_first = NEWEST_FIRST_RUN;
+            queue->newest_first = NEWEST_FIRST_MAX;
         submit_next(call->service);
     }
     if (!call->ended) {
@@ -201,7 +201,7 @@ static void begin(struct call *call, const char *password, const struct password
     struct service *service = call->service;
     struct password_job *work = xmemdup(like, sizeof *like);
 
-    work->job = (struct job){.run = run, .done = done};
+    work->job = (struct job){.run = hash_work, .done = done};
     work->call = call;
     strcpy(work->password, password); /* validate_password() checks its limit */
     call->phase = &phase_hashing;

@@ -179,7 +179,7 @@ static void take_records(struct service *service, Raftkv__V1__StoredMembers *mem
     service_notice(service);
 }
 
-static void run_load(struct job *job) {
+static void load_work(struct job *job) {
     struct records_load *load = container_of(job, struct records_load, job);
 
     load->result = kv_read_members(load->state, &load->members);
@@ -209,7 +209,7 @@ void member_records_reload(struct service *service, uint64_t index) {
     abandon_load(service);
     load = service->cluster->records.load = xmalloc(sizeof *load);
     *load = (struct records_load){
-        .job = {.run = run_load, .done = load_done}, .service = service, .state = service->state};
+        .job = {.run = load_work, .done = load_done}, .service = service, .state = service->state};
     service->host->submit(service->host, LANE_STATE, &load->job);
 }
 

@@ -69,7 +69,7 @@ static bool start_read(const struct read_batch *batch, struct read *read,
     read->slice.pinned = read->call->holds_revision;
     if (read->call->revision > 0)
         read->result = kv_slice_rewind(&read->slice, read->call->revision, false);
-    return read->result == 0 && read->call->handler->reader->run;
+    return read->result == 0 && read->call->handler->reader->step;
 }
 
 static bool resume_read(struct read *read, const struct kv_slice *latest) {
@@ -91,7 +91,7 @@ static uint64_t run_slice(struct read_batch *batch, struct read *read,
         return work;
     read->slice.work = work;
     read->bytes = 0;
-    read->result = read->call->handler->reader->run(read, &read->bytes);
+    read->result = read->call->handler->reader->step(read, &read->bytes);
     if (read->result == KV_AGAIN) {
         read->generation = kv_generation(read->state);
         batch->pin = MIN(batch->pin, read->slice.revision);

@@ -9,12 +9,12 @@ struct read {
     struct state *state;
     struct kv_access *access;      /* the users and roles of that state */
     _Alignas(uint64_t) void *data; /* reader->size bytes for the reader; they start as zero */
-    int result;                    /* of run() */
+    int result;                    /* of step() */
     bool done;                     /* false: the batch was full before its turn */
     struct failure *refused;       /* why the caller may not read this; NULL: allowed */
     struct kv_slice slice;     /* its revision is fixed and stays readable until the read ends */
     uint64_t current_revision; /* the applied index at the first slice */
-    uint64_t unsliced_work;    /* a run() that cannot stop early adds its work here */
+    uint64_t unsliced_work;    /* a step() that cannot stop early adds its work here */
 
     /* Private to the core: */
     bool started;
@@ -37,10 +37,10 @@ struct reader {
      * KV_AGAIN requests another slice; `data` may be moved before it. Each slice adds the size of
      * all that the read holds to *bytes. To free memory, or after a state transfer, the core may
      * call release(), zero `data` and start again with prepare(). */
-    int (*run)(struct read *read, size_t *bytes);
+    int (*step)(struct read *read, size_t *bytes);
     /* On the loop thread, unless the call has ended or was refused. */
     void (*answer)(struct read *read);
-    /* Frees what `data` points to. Always called, even if run() was not. */
+    /* Frees what `data` points to. Always called, even if step() was not. */
     void (*release)(struct read *read);
 };
 

@@ -140,7 +140,7 @@ struct write_measurement {
 };
 
 /* If the state cannot be read, applying the write will report that. */
-static void run_measurement(struct job *job) {
+static void measurement_work(struct job *job) {
     struct write_measurement *batch = container_of(job, struct write_measurement, job);
     uint64_t total = 0;
 
@@ -196,7 +196,7 @@ static void start_measurement(struct service *service) {
     struct write_queue *queue = &service->write_queue;
     struct write_measurement *batch = queue->job = xmalloc(sizeof *batch);
 
-    batch->job = (struct job){.run = run_measurement, .done = measurement_done};
+    batch->job = (struct job){.run = measurement_work, .done = measurement_done};
     batch->service = service;
     batch->state = service->state;
     batch->slice_work = service->long_reads.slice_work;

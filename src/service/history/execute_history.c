@@ -37,7 +37,7 @@ static void execute_history(struct call *call) {
     read_start(call, call->request->history->stale, 0);
 }
 
-static int run_history(struct read *read, size_t *bytes) {
+static int step_history(struct read *read, size_t *bytes) {
     struct kv_versions *versions = read->data;
     int r = kv_read_versions(read->state, read->call->request->history, versions);
 
@@ -74,7 +74,7 @@ static void release_history(struct read *read) {
 
 static const struct reader history_reader = {
     .size = sizeof(struct kv_versions),
-    .run = run_history,
+    .step = step_history,
     .answer = answer_history,
     .release = release_history,
 };

@@ -114,7 +114,7 @@ static bool add_key(void *data, const uint8_t *key, size_t key_size,
     return true;
 }
 
-static int run_hash(struct read *read, size_t *bytes) {
+static int step_hash(struct read *read, size_t *bytes) {
     struct hash_read *hash = read->data;
 
     (void)bytes;
@@ -156,7 +156,7 @@ static void execute_hash(struct call *call) {
 
 static const struct reader hash_reader = {
     .size = sizeof(struct hash_read),
-    .run = run_hash,
+    .step = step_hash,
     .answer = answer_hash,
     .release = release_hash,
 };

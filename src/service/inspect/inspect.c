@@ -22,7 +22,9 @@ static uint64_t deadline(const struct service *service) {
         return UINT64_MAX;
     settled =
         MAX(inspect->leading_since, inspect->last_attempt) + MIN(inspect->interval_ms, SETTLE_MS);
-    return inspect->runs > 0 ? MAX(settled, inspect->last_run + inspect->interval_ms) : settled;
+    return inspect->verification_count > 0
+               ? MAX(settled, inspect->last_verification + inspect->interval_ms)
+               : settled;
 }
 
 static void verified(void *data, const Raftkv__V1__Response *response) {
@@ -81,7 +83,7 @@ static void drain(struct service *service) {
 }
 
 static void add_statistics(struct service *service, struct statistics *statistics) {
-    statistics_add(statistics, STATISTIC_VERIFY_RUNS, NULL, service->inspect->runs);
+    statistics_add(statistics, STATISTIC_VERIFY_RUNS, NULL, service->inspect->verification_count);
     statistics_add(statistics, STATISTIC_VERIFY_REVISION, NULL, service->inspect->last_revision);
 }
 

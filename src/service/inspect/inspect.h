@@ -16,11 +16,11 @@ extern const struct request_handler verify_handlers[];
 
 struct inspect {
     size_t verifications; /* in flight */
-    uint64_t runs, last_revision;
+    uint64_t verification_count, last_revision;
 
     /* The periodic verification. Times are host times. */
     uint64_t interval_ms; /* 0: never */
     uint64_t term;        /* in which this node leads; 0: it does not */
-    uint64_t leading_since, last_attempt, last_run;
+    uint64_t leading_since, last_attempt, last_verification;
     bool running;
 };

@@ -40,7 +40,7 @@ static void add_version(void *data, struct bytes key, bool is_current, uint64_t 
     }
 }
 
-static int run_usage(struct read *read, size_t *bytes) {
+static int step_usage(struct read *read, size_t *bytes) {
     const Raftkv__V1__UsageRequest *request = read->call->request->usage;
     struct usage_read *usage = read->data;
     const Raftkv__V1__UsageResponse *result = &usage->groups.result;
@@ -80,7 +80,7 @@ static void execute_usage(struct call *call) {
 
 static const struct reader usage_reader = {
     .size = sizeof(struct usage_read),
-    .run = run_usage,
+    .step = step_usage,
     .answer = answer_usage,
     .release = release_usage,
 };

@@ -177,8 +177,8 @@ static void conclude(struct call *call) {
     }
     verdicts_decide(verification->members, verification->count);
     log_verdicts(verification);
-    service->inspect->runs++;
-    service->inspect->last_run = now(call);
+    service->inspect->verification_count++;
+    service->inspect->last_verification = now(call);
     service->inspect->last_revision = verification->revision;
     store_alarms(call);
 }

@@ -13,7 +13,7 @@
 
 /* ---- get ---- */
 
-static int run_get(struct read *read, size_t *bytes) {
+static int step_get(struct read *read, size_t *bytes) {
     struct kv_item *found = read->data;
     int r = kv_get(&read->slice, bytes_of(read->call->request->get->key), found);
 
@@ -49,7 +49,7 @@ static void release_get(struct read *read) {
 
 static const struct reader get_reader = {
     .size = sizeof(struct kv_item),
-    .run = run_get,
+    .step = step_get,
     .answer = answer_get,
     .release = release_get,
 };
@@ -92,7 +92,7 @@ static int authorize_list(const struct read *read, struct failure *failure) {
     return rights_check_reading(read->access, &read->call->asker, &page->options.range, failure);
 }
 
-static int run_list(struct read *read, size_t *bytes) {
+static int step_list(struct read *read, size_t *bytes) {
     struct list_read *page = read->data;
     struct kv_list *list = &page->list;
     int r = kv_list(&read->slice, &page->options, list);
@@ -156,7 +156,7 @@ static const struct reader list_reader = {
     .size = sizeof(struct list_read),
     .prepare = prepare_list,
     .authorize = authorize_list,
-    .run = run_list,
+    .step = step_list,
     .answer = answer_list,
     .release = release_list,
 };

@@ -223,7 +223,7 @@ void answer_transacted(struct call *call, Raftkv__V1__TransactionResponse *trans
 
 /* ---- transactions that only read ---- */
 
-static int run_transaction(struct read *read, size_t *bytes) {
+static int step_transaction(struct read *read, size_t *bytes) {
     struct kv_transaction *transaction = read->data;
     int r = kv_read_transaction(&read->slice, read->call->request->transaction, transaction);
 
@@ -246,7 +246,7 @@ static void release_transaction(struct read *read) {
 
 const struct reader transaction_reader = {
     .size = sizeof(struct kv_transaction),
-    .run = run_transaction,
+    .step = step_transaction,
     .answer = answer_transaction,
     .release = release_transaction,
 };

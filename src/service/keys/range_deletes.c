@@ -116,7 +116,7 @@ static struct service *end_work(struct range_delete_work *work) {
     return service;
 }
 
-static void run_look(struct job *job) {
+static void look_work(struct job *job) {
     struct range_delete_work *work = container_of(job, struct range_delete_work, job);
 
     work->result = kv_next_range_delete(work->state, &work->next);
@@ -174,7 +174,7 @@ static void advance(struct service *service) {
         return;
     }
     work->state = service->state;
-    work->job = (struct job){.run = run_look, .done = look_done};
+    work->job = (struct job){.run = look_work, .done = look_done};
     service->host->submit(service->host, LANE_STATE, &work->job);
 }
 

@@ -77,7 +77,7 @@ static void prepare(struct read *read) {
 }
 
 /* Looks at about as many keys as one lease can have. Further leases stay barred. */
-static int run(struct read *read, size_t *bytes) {
+static int step(struct read *read, size_t *bytes) {
     struct barred_read *found = read->data;
     size_t keys = 0;
     int r = 0;
@@ -112,7 +112,7 @@ static void release(struct read *read) {
 const struct reader barred_reader = {
     .size = sizeof(struct barred_read),
     .prepare = prepare,
-    .run = run,
+    .step = step,
     .answer = answer,
     .release = release,
 };

@@ -381,7 +381,7 @@ static bool is_visible(const struct read *read, const struct leases_read *found)
            found->keys.count > 0 || found->keys.next.size > 0;
 }
 
-static int run_listing(struct read *read, size_t *bytes) {
+static int step_listing(struct read *read, size_t *bytes) {
     struct leases_read *found = read->data;
     int r = read_leases(read->state, read->call->request->leases, found);
 
@@ -409,7 +409,7 @@ static void release_listing(struct read *read) {
 
 static const struct reader listing_reader = {
     .size = sizeof(struct leases_read),
-    .run = run_listing,
+    .step = step_listing,
     .answer = answer_listing,
     .release = release_listing,
 };

@@ -151,7 +151,7 @@ static int check_owners(struct leases_page *page, const struct kv_access *access
     return r;
 }
 
-static void run_page(struct job *job) {
+static void page_work(struct job *job) {
     struct leases_page *page = container_of(job, struct leases_page, job);
     struct kv_access *access = NULL;
 
@@ -222,7 +222,7 @@ static void page_done(struct job *job) {
 static void read_page(struct service *service) {
     struct leases_page *page = xcalloc(1, sizeof *page);
 
-    page->job = (struct job){.run = run_page, .done = page_done};
+    page->job = (struct job){.run = page_work, .done = page_done};
     page->service = service;
     page->state = service->state;
     page->from = service->leases->read_from;

@@ -91,7 +91,7 @@ static void finish(struct service *service, const struct gap_job *job) {
     watch_history_advance(service);
 }
 
-static void run_check(struct job *base) {
+static void check_work(struct job *base) {
     struct gap_job *job = container_of(base, struct gap_job, job);
 
     job->result = kv_check_gaps(job->state, job->gaps, job->count);
@@ -130,7 +130,7 @@ void watch_gap_advance(struct service *service) {
     if (watches->gap_job || list_empty(&watches->in_gap))
         return;
     job = xcalloc(1, sizeof *job);
-    job->job = (struct job){.run = run_check, .done = check_done};
+    job->job = (struct job){.run = check_work, .done = check_done};
     job->service = service;
     job->state = service->state;
     for (struct list *i = watches->in_gap.next; i != &watches->in_gap && ranges < JOB_RANGES;

@@ -51,7 +51,7 @@ uint64_t service_pin_events(struct service *service) {
 
 /* ---- moving the pin while nothing is applied ---- */
 
-static void run_pin(struct job *job) {
+static void pin_work(struct job *job) {
     const struct pin_job *pin = container_of(job, struct pin_job, job);
 
     kv_pin_events(pin->state, pin->revision);
@@ -81,7 +81,7 @@ void watch_grace_tick(struct service *service) {
         return;
     pin = xmalloc(sizeof *pin);
     *pin = (struct pin_job){
-        .job = {.run = run_pin, .done = pin_done},
+        .job = {.run = pin_work, .done = pin_done},
         .state = service->state,
         .revision = service_pin_events(service),
     };

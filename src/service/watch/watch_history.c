@@ -125,7 +125,7 @@ static void finish(struct service *service, const struct history_job *history) {
 
 /* ---- reading a slice ---- */
 
-static void run_history(struct job *job) {
+static void history_work(struct job *job) {
     struct history_job *history = container_of(job, struct history_job, job);
 
     history->result = kv_read_events(history->state, history->from, history->interests,
@@ -238,7 +238,7 @@ void watch_history_advance(struct service *service) {
     if (watches->history_job || list_empty(&watches->behind))
         return;
     history = xcalloc(1, sizeof *history);
-    history->job = (struct job){.run = run_history, .done = history_done};
+    history->job = (struct job){.run = history_work, .done = history_done};
     history->service = service;
     history->state = service->state;
     watches->slices++;

@@ -136,7 +136,7 @@ static enum error_code model_end(struct world *world, uint64_t lease, struct ans
     return ERROR_OK;
 }
 
-static struct answer model_run(struct world *world, const struct write *write) {
+static struct answer model_execute(struct world *world, const struct write *write) {
     struct answer answer = {.revision = world->kv.next};
 
     if (write->kind == GRANT)
@@ -406,7 +406,7 @@ static void step(struct world *world) {
     if (world->lease_count > 0 && kv_fixture_random(&world->kv, 2))
         is_new = begin_session(world, &write, &session, &session_write, &expected);
     if (is_new)
-        expected = model_run(world, &write);
+        expected = model_execute(world, &write);
     encode(&write, &data, &size);
     if (session)
         kv_encode_session(&session_write, &data, &size);

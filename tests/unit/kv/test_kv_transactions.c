@@ -338,7 +338,7 @@ static void apply(struct world *world, const Raftkv__V1__TransactionRequest *req
     free(data);
 }
 
-static void run_one(struct world *world) {
+static void execute_one(struct world *world) {
     struct made made[2][OPERATIONS];
     Raftkv__V1__TransactionOperation *pointers[2][OPERATIONS];
     Raftkv__V1__Compare compares[2], *compare_pointers[] = {&compares[0], &compares[1]};
@@ -455,7 +455,7 @@ static void take_turn(struct world *world) {
     else if (turn == 4 && kv_fixture_random(&world->kv, 10) == 0)
         reopen(world);
     else
-        run_one(world);
+        execute_one(world);
 }
 
 static void transactions_do_what_the_model_does(void **state) {

@@ -88,7 +88,7 @@ static void an_old_copy_in_the_place_of_the_original_is_refused(void **state) {
     struct identity identity;
 
     (void)state;
-    world_copy(3, 4); /* in the first run, */
+    world_copy(3, 4); /* in the first incarnation, */
     world_kill(3);
     world_boot(3); /* of which the second one knows, */
     assert_true(world_run(world_agrees, 10000));
@@ -141,20 +141,21 @@ static void an_original_is_told_where_a_copy_has_taken_its_place(void **state) {
     assert_int_equal(world_put(4, "key", 10), ERROR_OK);
 }
 
-/* The next run of the same directory, or of a copy of it. */
-static struct identity next_run(const struct identity *before, uint64_t run) {
+/* The next incarnation of the same directory, or of a copy of it. */
+static struct identity next_incarnation(const struct identity *before, uint64_t id) {
     struct identity next = *before;
 
     next.incarnation++;
     memmove(&next.runs[1], &next.runs[0], (RUNS_KEPT - 1) * sizeof next.runs[0]);
-    next.runs[0] = run;
+    next.runs[0] = id;
     return next;
 }
 
-static void a_second_run_is_let_in_when_the_first_has_ended(void **state) {
+static void a_second_incarnation_is_let_in_when_the_first_has_ended(void **state) {
     const struct identity original = *node_identity(world_node(3));
-    const struct identity copy = next_run(&original, 4711), later = next_run(&copy, 4712);
-    const struct identity restarted = next_run(&original, 4713);
+    const struct identity copy = next_incarnation(&original, 4711),
+                          later = next_incarnation(&copy, 4712);
+    const struct identity restarted = next_incarnation(&original, 4713);
 
     (void)state;
     assert_int_equal(admitted(1, &copy), ERROR_BUSY);
@@ -169,7 +170,7 @@ static void a_second_run_is_let_in_when_the_first_has_ended(void **state) {
 }
 
 static void the_leader_tells_a_copy_what_it_is(void **state) {
-    struct identity copy = next_run(node_identity(world_node(3)), 4711);
+    struct identity copy = next_incarnation(node_identity(world_node(3)), 4711);
     struct announce_reply reply;
 
     (void)state;
@@ -199,7 +200,7 @@ static void members_of_the_version_before_are_told_apart_by_their_incarnation(vo
     assert_int_equal(admitted(1, &old), ERROR_ALREADY_EXISTS);
 }
 
-static void a_disk_that_was_set_back_within_one_run_is_noticed(void **state) {
+static void a_disk_that_was_set_back_within_one_incarnation_is_noticed(void **state) {
     (void)state;
     world_fill(1, 20, 100);
     assert_true(world_run(world_agrees, 10000));
@@ -243,9 +244,9 @@ int main(void) {
         TEST(a_copy_ends_when_the_original_comes_back_to_its_address),
         TEST(a_member_that_moves_with_its_disk_is_no_copy),
         TEST(an_old_copy_in_the_place_of_the_original_is_refused),
-        TEST(a_second_run_is_let_in_when_the_first_has_ended),
+        TEST(a_second_incarnation_is_let_in_when_the_first_has_ended),
         TEST(the_leader_tells_a_copy_what_it_is),
-        TEST(a_disk_that_was_set_back_within_one_run_is_noticed),
+        TEST(a_disk_that_was_set_back_within_one_incarnation_is_noticed),
         TEST(a_copy_elects_nobody_before_a_leader_has_moved_it),
         TEST(members_of_the_version_before_are_told_apart_by_their_incarnation),
     };

@@ -82,7 +82,7 @@ static void the_history_expires_despite_frequent_restarts(void **state) {
     for (unsigned killed = 0; killed < 2; killed++) {
         uint64_t old = put(100), recent = 0;
 
-        for (unsigned run = 0; run < 4; run++) {
+        for (unsigned round = 0; round < 4; round++) {
             assert_true(floor_of(1) < old);
             restart(1, killed);
             world_pass(MINUTE * 3 / 10);

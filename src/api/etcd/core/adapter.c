@@ -10,9 +10,9 @@ bool etcd_is_upgraded(const struct etcd *etcd) {
     return service_members_speak(etcd->service, PROTOCOL_V5);
 }
 
-void etcd_task_init(struct etcd_task *task, void (*run)(struct etcd_task *task)) {
+void etcd_task_init(struct etcd_task *task, void (*work)(struct etcd_task *task)) {
     list_init(&task->link);
-    task->run = run;
+    task->work = work;
 }
 
 static void run_tasks(uv_timer_t *timer) {
@@ -24,7 +24,7 @@ static void run_tasks(uv_timer_t *timer) {
     while ((element = list_pop(&tasks))) {
         struct etcd_task *task = container_of(element, struct etcd_task, link);
 
-        task->run(task);
+        task->work(task);
     }
 }
 

@@ -41,9 +41,9 @@ bool etcd_is_upgraded(const struct etcd *etcd);
  * task, remove it from its list. */
 struct etcd_task {
     struct list link;
-    void (*run)(struct etcd_task *task);
+    void (*work)(struct etcd_task *task);
 };
-void etcd_task_init(struct etcd_task *task, void (*run)(struct etcd_task *task));
+void etcd_task_init(struct etcd_task *task, void (*work)(struct etcd_task *task));
 /* Does nothing if the task is already scheduled. */
 void etcd_schedule(struct etcd *etcd, struct etcd_task *task);
 

@@ -243,7 +243,7 @@ static void resume_held(struct etcd_call *call) {
         watcher_resume(container_of(element, struct etcd_watch, waiting)->watcher);
 }
 
-static void run_task(struct etcd_task *task) {
+static void task_work(struct etcd_task *task) {
     struct etcd_stream *stream = container_of(task, struct etcd_stream, task);
     struct list *element;
 
@@ -295,7 +295,7 @@ static void on_open(struct rpc_call *rpc) {
     list_init(&stream->watches);
     list_init(&stream->held);
     list_init(&stream->ended);
-    etcd_task_init(&stream->task, run_task);
+    etcd_task_init(&stream->task, task_work);
 }
 
 void etcd_add_watch(struct etcd *etcd, struct rpc_server *rpc) {

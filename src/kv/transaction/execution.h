@@ -5,7 +5,7 @@
 #include "kv/kv.h"
 #include "kv/write.h"
 
-struct run {
+struct execution {
     struct kv_transaction *transaction;
     struct kv_slice *slice;
     struct writer writer;
@@ -18,7 +18,9 @@ struct run {
 };
 
 /* Both return KV_AGAIN if they must be called again in the next slice. */
-int compare_evaluate(struct run *run, const Raftkv__V1__Compare *compare, bool *ret_holds);
+int compare_evaluate(struct execution *execution, const Raftkv__V1__Compare *compare,
+                     bool *ret_holds);
 /* Runs a get, list, put or delete. The result has a body once it is complete. */
-int operation_run(struct run *run, const Raftkv__V1__TransactionOperation *operation,
-                  Raftkv__V1__TransactionResult *result);
+int operation_execute(struct execution *execution,
+                      const Raftkv__V1__TransactionOperation *operation,
+                      Raftkv__V1__TransactionResult *result);
