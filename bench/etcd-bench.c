@@ -1,5 +1,5 @@
 /* raftkv-bench with etcd's protocol: one client for both etcd and raftkv's etcd port. */
-#include "bench/etcd_session.h"
+#include "bench/etcd_channel.h"
 #include "proto/bytes.h"
 
 static const char path_put[] = "/etcdserverpb.KV/Put";
@@ -20,7 +20,7 @@ static unsigned check_range(const uint8_t *message, size_t size) {
 
 static void complete(void *data, const char *path, unsigned client, unsigned code,
                      const uint8_t *message, size_t size) {
-    struct etcd_session *session = data;
+    struct etcd_channel *session = data;
 
     if (code == GRPC_OK && path == path_range)
         code = check_range(message, size);
@@ -28,13 +28,13 @@ static void complete(void *data, const char *path, unsigned client, unsigned cod
 }
 
 static void *session_new(struct connection *connection) {
-    return etcd_session_new(connection, complete);
+    return etcd_channel_new(connection, complete);
 }
 
 static int submit(void *data, unsigned client, const struct operation *operation) {
     Etcd__RangeRequest range = ETCD__RANGE_REQUEST__INIT;
     Etcd__PutRequest put = ETCD__PUT_REQUEST__INIT;
-    struct etcd_session *session = data;
+    struct etcd_channel *session = data;
 
     range.key = put.key = bytes_field(operation->key, operation->key_size);
     range.serializable = operation->stale;
@@ -47,10 +47,10 @@ int main(int argc, char **argv) {
     static const struct protocol protocol = {
         .error_name = grpc_code_name,
         .session_new = session_new,
-        .session_free = etcd_session_free,
+        .session_free = etcd_channel_free,
         .submit = submit,
-        .receive = etcd_session_receive,
-        .flush = etcd_session_flush,
+        .receive = etcd_channel_receive,
+        .flush = etcd_channel_flush,
     };
     struct bench_options options;
 

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "bench/etcd_session.h"
+#include "bench/etcd_channel.h"
 #include "proto/bytes.h"
 
 enum { WATCHES = 100, LIST_PARTS = 10, PAGE_KEYS = 500, LIST_INTERVAL_NS = 1000 * 1000 * 1000 };
@@ -55,7 +55,7 @@ static uint32_t boundary(unsigned part, unsigned parts) {
 
 /* ---- updates ---- */
 
-static int send_update(struct etcd_session *session, unsigned client) {
+static int send_update(struct etcd_channel *channel, unsigned client) {
     Etcd__RequestOp success = ETCD__REQUEST_OP__INIT, failure = ETCD__REQUEST_OP__INIT;
     Etcd__RangeRequest get = ETCD__RANGE_REQUEST__INIT;
     Etcd__PutRequest put = ETCD__PUT_REQUEST__INIT;
@@ -77,28 +77,28 @@ static int send_update(struct etcd_session *session, unsigned client) {
     txn.compare = (Etcd__Compare *[]){&compare};
     txn.success = (Etcd__RequestOp *[]){&success};
     txn.failure = (Etcd__RequestOp *[]){&failure};
-    return grpc_call(session->grpc, path_txn, client, &txn.base);
+    return grpc_call(channel->grpc, path_txn, client, &txn.base);
 }
 
-static void on_update(struct etcd_session *session, unsigned client, struct bytes message) {
+static void on_update(struct etcd_channel *channel, unsigned client, struct bytes message) {
     Etcd__TxnResponse *response = etcd__txn_response__unpack(NULL, message.size, message.data);
 
     check(response && response->header && response->n_responses == 1);
     if (response->succeeded) {
         revisions[updates[client].key] = response->header->revision;
-        connection_complete(session->connection, client, GRPC_OK);
+        connection_complete(channel->connection, client, GRPC_OK);
     } else {
         const Etcd__RangeResponse *found = response->responses[0]->response_range;
 
         revisions[updates[client].key] = found->n_kvs > 0 ? found->kvs[0]->mod_revision : 0;
-        check(send_update(session, client) == 0);
+        check(send_update(channel, client) == 0);
     }
     etcd__txn_response__free_unpacked(response, NULL);
 }
 
 /* ---- lists and compaction ---- */
 
-static void send_range(struct etcd_session *session, enum range_kind kind, uint32_t first) {
+static void send_range(struct etcd_channel *channel, enum range_kind kind, uint32_t first) {
     Etcd__RangeRequest range = ETCD__RANGE_REQUEST__INIT;
     struct key from, to;
 
@@ -107,19 +107,19 @@ static void send_range(struct etcd_session *session, enum range_kind kind, uint3
     range.keys_only = kind == ALL_REVISIONS;
     range.limit = kind == PAGE ? PAGE_KEYS : 0;
     range.revision = lists.revision;
-    check(grpc_call(session->grpc, path_range, kind, &range.base) == 0);
+    check(grpc_call(channel->grpc, path_range, kind, &range.base) == 0);
 }
 
-static void start_list(struct etcd_session *session) {
+static void start_list(struct etcd_channel *channel) {
     unsigned part = lists.count++ % LIST_PARTS;
 
     lists.due = UINT64_MAX;
     lists.revision = 0;
     lists.end = boundary(part + 1, LIST_PARTS);
-    send_range(session, PAGE, boundary(part, LIST_PARTS));
+    send_range(channel, PAGE, boundary(part, LIST_PARTS));
 }
 
-static void finish_list(struct etcd_session *session) {
+static void finish_list(struct etcd_channel *channel) {
     Etcd__CompactionRequest compaction = ETCD__COMPACTION_REQUEST__INIT;
 
     lists.due = (engine_now() / LIST_INTERVAL_NS + 1) * LIST_INTERVAL_NS;
@@ -128,10 +128,10 @@ static void finish_list(struct etcd_session *session) {
     compaction.revision = lists.compact_to;
     lists.compact_to = lists.revision;
     if (compaction.revision > 0)
-        check(grpc_call(session->grpc, path_compact, 0, &compaction.base) == 0);
+        check(grpc_call(channel->grpc, path_compact, 0, &compaction.base) == 0);
 }
 
-static void on_range(struct etcd_session *session, enum range_kind kind, struct bytes message) {
+static void on_range(struct etcd_channel *channel, enum range_kind kind, struct bytes message) {
     Etcd__RangeResponse *response = etcd__range_response__unpack(NULL, message.size, message.data);
     uint32_t key = 0;
 
@@ -144,15 +144,15 @@ static void on_range(struct etcd_session *session, enum range_kind kind, struct 
     if (kind == PAGE && lists.revision == 0)
         lists.revision = response->header->revision;
     if (kind == PAGE && response->more)
-        send_range(session, PAGE, key + 1);
+        send_range(channel, PAGE, key + 1);
     else if (kind == PAGE)
-        finish_list(session);
+        finish_list(channel);
     etcd__range_response__free_unpacked(response, NULL);
 }
 
 /* ---- watches ---- */
 
-static void start_watch(struct etcd_session *session, unsigned number) {
+static void start_watch(struct etcd_channel *channel, unsigned number) {
     Etcd__WatchCreateRequest create = ETCD__WATCH_CREATE_REQUEST__INIT;
     Etcd__WatchRequest request = ETCD__WATCH_REQUEST__INIT;
     struct key from, to;
@@ -162,25 +162,25 @@ static void start_watch(struct etcd_session *session, unsigned number) {
     create.prev_kv = true;
     request.request_case = ETCD__WATCH_REQUEST__REQUEST_CREATE_REQUEST;
     request.create_request = &create;
-    check(grpc_stream(session->grpc, path_watch, number, &request.base) == 0);
+    check(grpc_stream(channel->grpc, path_watch, number, &request.base) == 0);
 }
 
-static void on_events(struct etcd_session *session, struct bytes message) {
+static void on_events(struct etcd_channel *channel, struct bytes message) {
     Etcd__WatchResponse *response = etcd__watch_response__unpack(NULL, message.size, message.data);
 
     check(response);
     if (response->canceled)
-        connection_count_error(session->connection, GRPC_NO_STATUS);
+        connection_count_error(channel->connection, GRPC_NO_STATUS);
     for (size_t i = 0; i < response->n_events; i++) {
         const Etcd__Event *event = response->events[i];
         uint64_t started;
 
         if (event->kv->value.len < sizeof started || (event->kv->version > 1 && !event->prev_kv)) {
-            connection_count_error(session->connection, GRPC_NOT_FOUND);
+            connection_count_error(channel->connection, GRPC_NOT_FOUND);
             continue;
         }
         memcpy(&started, event->kv->value.data, sizeof started);
-        connection_event(session->connection, started);
+        connection_event(channel->connection, started);
     }
     etcd__watch_response__free_unpacked(response, NULL);
 }
@@ -189,31 +189,31 @@ static void on_events(struct etcd_session *session, struct bytes message) {
 
 static void complete(void *data, const char *path, unsigned client, unsigned code,
                      const uint8_t *message, size_t size) {
-    struct etcd_session *session = data;
+    struct etcd_channel *channel = data;
 
     if (code != GRPC_OK && path == path_txn)
-        connection_complete(session->connection, client, code);
+        connection_complete(channel->connection, client, code);
     else if (code != GRPC_OK)
-        connection_count_error(session->connection, code);
+        connection_count_error(channel->connection, code);
     else if (path == path_txn)
-        on_update(session, client, (struct bytes){message, size});
+        on_update(channel, client, (struct bytes){message, size});
     else if (path == path_range)
-        on_range(session, client, (struct bytes){message, size});
+        on_range(channel, client, (struct bytes){message, size});
     else if (path == path_watch)
-        on_events(session, (struct bytes){message, size});
+        on_events(channel, (struct bytes){message, size});
 }
 
-static void *session_new(struct connection *connection) {
-    struct etcd_session *session = etcd_session_new(connection, complete);
+static void *channel_new(struct connection *connection) {
+    struct etcd_channel *channel = etcd_channel_new(connection, complete);
 
     if (!revisions) {
         revisions = xcalloc(options.keys, sizeof *revisions);
-        send_range(session, ALL_REVISIONS, 0);
+        send_range(channel, ALL_REVISIONS, 0);
     }
     for (unsigned i = 0; i < WATCHES; i++)
         if (connection_has_task(connection, i))
-            start_watch(session, i);
-    return session;
+            start_watch(channel, i);
+    return channel;
 }
 
 static int submit(void *data, unsigned client, const struct operation *operation) {
@@ -233,11 +233,11 @@ static int submit(void *data, unsigned client, const struct operation *operation
 int main(int argc, char **argv) {
     static const struct protocol protocol = {
         .error_name = grpc_code_name,
-        .session_new = session_new,
-        .session_free = etcd_session_free,
+        .session_new = channel_new,
+        .session_free = etcd_channel_free,
         .submit = submit,
-        .receive = etcd_session_receive,
-        .flush = etcd_session_flush,
+        .receive = etcd_channel_receive,
+        .flush = etcd_channel_flush,
     };
 
     return etcd_bench_main("kubernetes-bench", &protocol, &options, argc, argv);

@@ -18,7 +18,7 @@ raftkv_bench = executable(
 if get_option('etcd_bench').allowed()
   lib_etcd_bench = static_library(
     'etcd-bench',
-    'etcd_session.c',
+    'etcd_channel.c',
     dependencies: [dep_etcd_proto, openssl],
     include_directories: includes,
   )

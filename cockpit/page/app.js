@@ -3,12 +3,12 @@
 // model/ talks to the node and creates no elements. ui/ has the components. Each view in views/ exports:
 //   tab                               the tab that it belongs to
 //   takesPrefix                       whether to offer a narrower prefix after an error
-//   load(session, options, previous)  reads its data; called about once a second
-//   render(session, data, options)    returns its elements
+//   load(context, options, previous)  reads its data; called about once a second
+//   render(context, data, options)    returns its elements
 
 import { onAccessChanged } from "./model/bus.js";
 import { Poller } from "./model/poller.js";
-import { Session } from "./model/session.js";
+import { Context } from "./model/context.js";
 import { closeDialogs } from "./ui/dialog.js";
 import { h, update } from "./ui/dom.js";
 import { href } from "./ui/format.js";
@@ -24,11 +24,11 @@ import * as overview from "./views/overview.js";
 const VIEWS = new Map(Object.entries({ overview, keys, key, locks, lease, clients }));
 const TABS = { overview: "Overview", keys: "Keys", locks: "Locks and leases", clients: "Clients" };
 
-let view, options, session, sessionPoller, viewPoller;
+let view, options, context, contextPoller, viewPoller;
 
 function header() {
-    const { selected } = session;
-    const names = [...new Set([...session.running || [], selected])].filter(Boolean).sort();
+    const { selected } = context;
+    const names = [...new Set([...context.running || [], selected])].filter(Boolean).sort();
     const onchange = event => { location.hash = href(view.tab, { node: event.target.value }); };
 
     return h("header", h("h1", "raftkv"),
@@ -39,7 +39,7 @@ function header() {
 }
 
 function noNode() {
-    const name = session.selected || session.running[0];
+    const name = context.selected || context.running[0];
     const service = () => cockpit.jump(`/system/services#/raftkv@${encodeURIComponent(name)}.service`);
 
     if (!name) {
@@ -47,12 +47,12 @@ function noNode() {
             ["Create ", h("code", "/etc/raftkv/NAME.conf"), " as described in raftkv(7), and start the node:"],
             h("code", "systemctl enable --now raftkv@NAME"));
     }
-    return emptyState("node", `${name} is not ${session.running.includes(name) ? "responding" : "running"}`,
+    return emptyState("node", `${name} is not ${context.running.includes(name) ? "responding" : "running"}`,
         "This page reconnects automatically.", button("View service", service, { kind: "primary" }));
 }
 
 function notices() {
-    const { selected, status } = session;
+    const { selected, status } = context;
 
     return [
         selected !== status.Name && alert("warning", `${selected} is unavailable`,
@@ -74,20 +74,20 @@ function loadFailure(error) {
 }
 
 function content() {
-    const { status } = session;
+    const { status } = context;
     const { result, error } = viewPoller;
 
-    if (sessionPoller.error)
-        return emptyState("danger", "Cannot reach the system bus", sessionPoller.error.message);
+    if (contextPoller.error)
+        return emptyState("danger", "Cannot reach the system bus", contextPoller.error.message);
     if (!status)
-        return session.running ? noNode() : spinner();
+        return context.running ? noNode() : spinner();
     if (!status.ClusterID) {
         return emptyState("node", `${status.Name} has not joined a cluster`,
             ["Add it from a member of the cluster, with the peer address ", h("code", status.PeerAddress), "."]);
     }
     if (error)
         return [notices(), loadFailure(error)];
-    return [notices(), result ? view.render(session, result, options) : spinner()];
+    return [notices(), result ? view.render(context, result, options) : spinner()];
 }
 
 function render() {
@@ -102,29 +102,29 @@ function render() {
 function reload() {
     if (viewPoller)
         viewPoller.stop();
-    viewPoller = new Poller(previous => session.status && view.load(session, options, previous), render);
+    viewPoller = new Poller(previous => context.status && view.load(context, options, previous), render);
     render();
 }
 
 function selectNode(name) {
     let shown = null;
 
-    if (sessionPoller)
-        sessionPoller.stop();
-    session = new Session(name);
-    sessionPoller = new Poller(() => session.update(), () => {
-        if (session.node === shown)
+    if (contextPoller)
+        contextPoller.stop();
+    context = new Context(name);
+    contextPoller = new Poller(() => context.update(), () => {
+        if (context.node === shown)
             render();
         else
             reload();
-        shown = session.node;
+        shown = context.node;
     });
 }
 
 function navigate() {
     const { path, options: next } = cockpit.location;
 
-    if (!session || next.node !== options.node)
+    if (!context || next.node !== options.node)
         selectNode(next.node);
     view = VIEWS.get(path[0]) || overview;
     options = next;

@@ -139,7 +139,7 @@ static void decide(struct connection *c, uint8_t first) {
         refuse(c, "the connection is plain, and this port requires TLS");
 }
 
-static struct tls *new_session(const struct network *network) {
+static struct tls *new_tls(const struct network *network) {
     const struct secure_rules *rules = &network->rules;
     struct tls_options options = {.role = rules->nodes ? TLS_ACCEPTS_NODE : TLS_ACCEPTS_CLIENT,
                                   .demand = rules->demand,
@@ -171,7 +171,7 @@ enum secure_result secure_receive(struct connection *c, const uint8_t **data, si
         return SECURE_NOTHING;
     }
     if (!secure->tls)
-        secure->tls = new_session(c->network);
+        secure->tls = new_tls(c->network);
     plain->size = 0;
     began = secure->counted ? uv_hrtime() : 0;
     result = tls_receive(secure->tls, *data, *size, plain);

@@ -50,7 +50,7 @@ function valueEditor(value, onError) {
 }
 
 // `item` is the key's current version, or null to create a key. `name` and `initial` fill the form.
-export function editKey(session, name, item, initial = "") {
+export function editKey(context, name, item, initial = "") {
     const seen = new Map([[name, item]]);
     const editor = valueEditor(initial, error => dialog.show(failure(error)));
     const input = h("input", { name: "key", value: toEscaped(name), required: true });
@@ -67,9 +67,9 @@ export function editKey(session, name, item, initial = "") {
 
             if (value.length > EDIT_MAX)
                 throw new Error(`The value has ${count(value.length)} bytes. ${EDIT_LIMIT}`);
-            if (await succeeds(session.node.put(key, value, base)))
+            if (await succeeds(context.node.put(key, value, base)))
                 return true;
-            seen.set(key, await session.node.get(key, { stale: false }));
+            seen.set(key, await context.node.get(key, { stale: false }));
             dialog.show(conflict(base, seen.get(key)));
             dialog.confirm.textContent = "Save anyway";
             return false;
@@ -77,7 +77,7 @@ export function editKey(session, name, item, initial = "") {
     });
 }
 
-export function deleteKey(session, item) {
+export function deleteKey(context, item) {
     let base = item;
 
     new Dialog({
@@ -86,9 +86,9 @@ export function deleteKey(session, item) {
         danger: true,
         body: h("p", code(item.key)),
         async submit(_, dialog) {
-            if (await succeeds(session.node.delete(base)))
+            if (await succeeds(context.node.delete(base)))
                 return true;
-            base = await session.node.get(item.key, { stale: false });
+            base = await context.node.get(item.key, { stale: false });
             dialog.show(conflict(item, base));
             dialog.confirm.textContent = "Delete anyway";
             return base === null;

@@ -40,19 +40,19 @@ function showVersion(version) {
     });
 }
 
-function valueCard(session, { key, item }) {
-    const disabled = !session.status.Leader;
+function valueCard(context, { key, item }) {
+    const disabled = !context.status.Leader;
 
     if (!item) {
-        return card("Current value", button("Create key", () => editKey(session, key, null), { disabled }),
+        return card("Current value", button("Create key", () => editKey(context, key, null), { disabled }),
             h("p.no-rows", "This key does not exist."));
     }
 
     const large = item.value.length > EDIT_MAX;
     const actions = [
-        button("Edit", () => editKey(session, key, item, item.value), { kind: "primary", disabled: disabled || large }),
+        button("Edit", () => editKey(context, key, item, item.value), { kind: "primary", disabled: disabled || large }),
         button("Download", () => download(item)),
-        button("Delete", () => deleteKey(session, item), { kind: "danger", disabled }),
+        button("Delete", () => deleteKey(context, item), { kind: "danger", disabled }),
     ];
 
     return card("Current value", actions, valueBlock(item.value), large && h("p.muted", EDIT_LIMIT), details({
@@ -60,7 +60,7 @@ function valueCard(session, { key, item }) {
     }));
 }
 
-function historyCard(session, { key, item, versions, next, compacted }) {
+function historyCard(context, { key, item, versions, next, compacted }) {
     const action = (label, { modified }, onclick, disabled) =>
         button(label, onclick, { kind: "link", disabled, "aria-label": `${label} revision ${modified}` });
 
@@ -74,13 +74,13 @@ function historyCard(session, { key, item, versions, next, compacted }) {
             Size: version => !version.deleted && size(version.value.length),
             Actions: version => !version.deleted && [
                 !(item && item.modified === version.modified) && version.value.length <= EDIT_MAX &&
-                    action("Restore", version, () => editKey(session, key, item, version.value),
-                        !session.status.Leader),
+                    action("Restore", version, () => editKey(context, key, item, version.value),
+                        !context.status.Leader),
                 action("View", version, () => showVersion(version)),
             ],
         }, "No versions are retained."), pager(next));
 }
 
-export function render(session, data) {
-    return [breadcrumbs(data.key), valueCard(session, data), historyCard(session, data)];
+export function render(context, data) {
+    return [breadcrumbs(data.key), valueCard(context, data), historyCard(context, data)];
 }

@@ -36,13 +36,13 @@ function showUsage(node, prefix) {
     ), error => dialog.show(failure(error)));
 }
 
-export function render(session, { prefix, rows, next }, options) {
+export function render(context, { prefix, rows, next }, options) {
     const name = row => row.key.slice(prefix.lastIndexOf("/") + 1) || row.key;
     const actions = [
         prefixForm("keys", options.prefix),
-        button("Usage", () => showUsage(session.node, prefix), { disabled: !session.status.Leader }),
-        button("Create key", () => editKey(session, prefix, null),
-            { kind: "primary", disabled: !session.status.Leader }),
+        button("Usage", () => showUsage(context.node, prefix), { disabled: !context.status.Leader }),
+        button("Create key", () => editKey(context, prefix, null),
+            { kind: "primary", disabled: !context.status.Leader }),
     ];
 
     return [

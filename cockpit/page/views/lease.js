@@ -17,21 +17,21 @@ export function load({ node }, options) {
     });
 }
 
-function revoke(session, id) {
+function revoke(context, id) {
     new Dialog({
         title: `Revoke lease ${id}?`,
         action: "Revoke",
         danger: true,
         body: h("p", "Its keys will be deleted, and its holder will lose its locks."),
-        submit: () => session.node.revokeLease(id),
+        submit: () => context.node.revokeLease(id),
     });
 }
 
-export function render(session, lease) {
+export function render(context, lease) {
     if (lease.ended)
         return emptyState("lock", "The lease has ended", link("Show all leases", "locks"));
     return card(`Lease ${lease.id}`,
-        button("Revoke", () => revoke(session, lease.id), { kind: "danger", disabled: !session.status.Leader }),
+        button("Revoke", () => revoke(context, lease.id), { kind: "danger", disabled: !context.status.Leader }),
         details({
             "Hexadecimal ID": hexId(lease.id),
             "Time to live": duration(lease.ttl_ms),

@@ -24,7 +24,7 @@ async function change({ node }, dialog, method, type, name, ...args) {
     await node.changeCluster(method, type, name, ...args).finally(() => poller.stop());
 }
 
-export function addMember(session, index) {
+export function addMember(context, index) {
     new Dialog({
         title: "Add a member",
         action: "Add",
@@ -36,20 +36,20 @@ export function addMember(session, index) {
                 h("option", { value: "AddVoter" }, "Voter"), h("option", { value: "AddNonvoter" }, "Non-voter"))),
         ],
         submit: ({ member, address, kind }, dialog) =>
-            change(session, dialog, kind.value, "sst", member.value.trim(), address.value.trim(), index),
+            change(context, dialog, kind.value, "sst", member.value.trim(), address.value.trim(), index),
     });
 }
 
-export function promoteMember(session, { name, address }, index) {
+export function promoteMember(context, { name, address }, index) {
     new Dialog({
         title: `Make ${name} a voter?`,
         action: "Promote",
         body: h("p", "It will count towards the majority as soon as it has caught up."),
-        submit: (_, dialog) => change(session, dialog, "AddVoter", "sst", name, address, index),
+        submit: (_, dialog) => change(context, dialog, "AddVoter", "sst", name, address, index),
     });
 }
 
-export function removeMember(session, { name }, index, members) {
+export function removeMember(context, { name }, index, members) {
     const voters = members.filter(member => member.role === "voter" && member.name !== name).length;
 
     new Dialog({
@@ -58,15 +58,15 @@ export function removeMember(session, { name }, index, members) {
         danger: true,
         body: h("p", `${name} will leave the cluster and stop. `,
             voters > 0 && `Writes will then need ${Math.floor(voters / 2) + 1} of ${voters} voters.`),
-        submit: (_, dialog) => change(session, dialog, "RemoveServer", "st", name, index),
+        submit: (_, dialog) => change(context, dialog, "RemoveServer", "st", name, index),
     });
 }
 
-export function transferLeadership(session, { name }) {
+export function transferLeadership(context, { name }) {
     new Dialog({
         title: `Transfer leadership to ${name}?`,
         action: "Transfer",
         body: h("p", "Writes pause briefly while the leader changes."),
-        submit: (_, dialog) => change(session, dialog, "TransferLeadership", "s", name),
+        submit: (_, dialog) => change(context, dialog, "TransferLeadership", "s", name),
     });
 }

@@ -60,12 +60,12 @@ function summary({ status, traffic }, health) {
     }));
 }
 
-function membersCard(session, { members, index }) {
-    const disabled = !session.status.Leader;
-    const action = (label, open, member) => button(label, () => open(session, member, index, members),
+function membersCard(context, { members, index }) {
+    const disabled = !context.status.Leader;
+    const action = (label, open, member) => button(label, () => open(context, member, index, members),
         { kind: "link", disabled, "aria-label": `${label}: ${member.name}` });
 
-    return card("Members", button("Add member", () => addMember(session, index), { disabled }),
+    return card("Members", button("Add member", () => addMember(context, index), { disabled }),
         table(members, member => member.id, {
             Name: ({ name, id }) => h("b", { title: `ID ${hexId(id)}` }, name),
             State: ({ responds, state, reason }) => responds
@@ -84,14 +84,14 @@ function membersCard(session, { members, index }) {
         }));
 }
 
-export function render(session, data) {
-    const { status, traffic: { points } } = session;
+export function render(context, data) {
+    const { status, traffic: { points } } = context;
 
     return [
         alarms(status, data.members),
-        summary(session, data.health),
+        summary(context, data.health),
         data.operations.length > 0 && card("In progress", null, data.operations.map(progress)),
-        membersCard(session, data),
+        membersCard(context, data),
         h("div.columns",
             card("Rate", null,
                 plot(points, { requests: `Requests to ${status.Name}`, commits: "Cluster commits" }, "/s")),

@@ -17,7 +17,7 @@ struct channel {
     SSL_CTX *context;
     struct timeval timeout;
     int fd;
-    struct grpc_session *session; /* NULL: not connected */
+    struct grpc_connection *grpc; /* NULL: not connected */
     SSL *tls;
     struct buffer unsent, decrypted;
 
@@ -107,23 +107,23 @@ static int open_connection(struct channel *channel) {
     if (r < 0)
         return r;
     channel->fd = r;
-    channel->session = grpc_session_new(channel->address, on_complete, channel);
+    channel->grpc = grpc_connection_new(channel->address, on_complete, channel);
     if (channel->context)
         start_tls(channel, host);
     return 0;
 }
 
 static void close_connection(struct channel *channel) {
-    if (channel->session)
+    if (channel->grpc)
         close(channel->fd);
-    channel->session = grpc_session_free(channel->session);
+    channel->grpc = grpc_connection_free(channel->grpc);
     SSL_free(TAKE(channel->tls));
     channel->unsent.size = 0;
 }
 
 static int send_pending(struct channel *channel) {
     _cleanup_(buffer_deinit) struct buffer output = BUFFER_NULL;
-    int r = grpc_flush(channel->session, channel->tls ? &channel->unsent : &output);
+    int r = grpc_flush(channel->grpc, channel->tls ? &channel->unsent : &output);
 
     if (r < 0)
         return fail(channel, r, "the server ended the session, or does not speak gRPC");
@@ -157,21 +157,21 @@ static int receive_some(struct channel *channel) {
             return fail_tls(channel);
         input = buffer_bytes(&channel->decrypted);
     }
-    if (grpc_receive(channel->session, input.data, input.size) < 0)
+    if (grpc_receive(channel->grpc, input.data, input.size) < 0)
         return fail(channel, -EPROTO, "the server does not speak gRPC");
     return 0;
 }
 
 int channel_call(struct channel *channel, const char *path, const char *token,
                  const ProtobufCMessage *request, struct bytes *ret) {
-    int r = channel->session ? 0 : open_connection(channel);
+    int r = channel->grpc ? 0 : open_connection(channel);
 
     if (r < 0)
         return r;
     channel->complete = false;
     channel->received = channel->response.size = 0;
-    grpc_set_token(channel->session, token);
-    if (grpc_call(channel->session, path, 0, request) < 0)
+    grpc_set_token(channel->grpc, token);
+    if (grpc_call(channel->grpc, path, 0, request) < 0)
         r = fail(channel, -ECONNRESET, NULL);
     while (r == 0 && !channel->complete) {
         r = send_pending(channel);

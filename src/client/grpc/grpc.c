@@ -26,7 +26,7 @@ struct call {
     bool streams;
 };
 
-struct grpc_session {
+struct grpc_connection {
     nghttp2_session *http;
     char *authority;
     const char *token;
@@ -77,7 +77,7 @@ static uint32_t message_size(const uint8_t *prefix) {
     return be32toh(size);
 }
 
-static void deliver_messages(struct grpc_session *session, struct call *call) {
+static void deliver_messages(struct grpc_connection *connection, struct call *call) {
     struct buffer *input = &call->response;
     size_t at = 0;
 
@@ -86,8 +86,8 @@ static void deliver_messages(struct grpc_session *session, struct call *call) {
 
         if (input->size - at - PREFIX_SIZE < size)
             break;
-        session->complete(session->data, call->path, call->client, GRPC_OK,
-                          input->data + at + PREFIX_SIZE, size);
+        connection->complete(connection->data, call->path, call->client, GRPC_OK,
+                             input->data + at + PREFIX_SIZE, size);
         at += PREFIX_SIZE + size;
     }
     input->size -= at;
@@ -113,7 +113,7 @@ static bool has_one_message(const struct buffer *input) {
 }
 
 static int on_stream_close(nghttp2_session *http, int32_t stream, uint32_t error, void *data) {
-    struct grpc_session *session = data;
+    struct grpc_connection *connection = data;
     struct call *call = nghttp2_session_get_stream_user_data(http, stream);
     const uint8_t *message = NULL;
     size_t size = 0;
@@ -132,65 +132,66 @@ static int on_stream_close(nghttp2_session *http, int32_t stream, uint32_t error
         size = call->response.size - PREFIX_SIZE;
     }
     /* It is free only afterwards: the next call may begin meanwhile, and the message is in it. */
-    session->complete(session->data, call->path, call->client, call->code, message, size);
-    call->next_free = session->free;
-    session->free = call;
+    connection->complete(connection->data, call->path, call->client, call->code, message, size);
+    call->next_free = connection->free;
+    connection->free = call;
     return 0;
 }
 
-struct grpc_session *grpc_session_new(const char *authority, grpc_complete complete, void *data) {
-    struct grpc_session *session = xcalloc(1, sizeof *session);
+struct grpc_connection *grpc_connection_new(const char *authority, grpc_complete complete,
+                                            void *data) {
+    struct grpc_connection *connection = xcalloc(1, sizeof *connection);
     nghttp2_session_callbacks *callbacks;
     const nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_ENABLE_PUSH, 0},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, STREAM_WINDOW},
     };
 
-    session->authority = xstrdup(authority);
-    session->complete = complete;
-    session->data = data;
+    connection->authority = xstrdup(authority);
+    connection->complete = complete;
+    connection->data = data;
     check(nghttp2_session_callbacks_new(&callbacks) == 0);
     nghttp2_session_callbacks_set_on_header_callback(callbacks, on_header);
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_stream_close);
-    check(nghttp2_session_client_new(&session->http, callbacks, session) == 0);
+    check(nghttp2_session_client_new(&connection->http, callbacks, connection) == 0);
     nghttp2_session_callbacks_del(callbacks);
-    check(nghttp2_submit_settings(session->http, NGHTTP2_FLAG_NONE, settings, 2) == 0);
-    check(nghttp2_session_set_local_window_size(session->http, NGHTTP2_FLAG_NONE, 0,
+    check(nghttp2_submit_settings(connection->http, NGHTTP2_FLAG_NONE, settings, 2) == 0);
+    check(nghttp2_session_set_local_window_size(connection->http, NGHTTP2_FLAG_NONE, 0,
                                                 CONNECTION_WINDOW) == 0);
-    return session;
+    return connection;
 }
 
-struct grpc_session *grpc_session_free(struct grpc_session *session) {
-    if (!session)
+struct grpc_connection *grpc_connection_free(struct grpc_connection *connection) {
+    if (!connection)
         return NULL;
-    nghttp2_session_del(session->http);
-    while (session->calls) {
-        struct call *call = session->calls;
+    nghttp2_session_del(connection->http);
+    while (connection->calls) {
+        struct call *call = connection->calls;
 
-        session->calls = call->next;
+        connection->calls = call->next;
         buffer_deinit(&call->request);
         buffer_deinit(&call->response);
         buffer_deinit(&call->error);
         free(call);
     }
-    free(session->authority);
-    free(session);
+    free(connection->authority);
+    free(connection);
     return NULL;
 }
 
-static struct call *prepare(struct grpc_session *session, const char *path, unsigned client,
+static struct call *prepare(struct grpc_connection *connection, const char *path, unsigned client,
                             const ProtobufCMessage *request) {
     size_t size = protobuf_c_message_get_packed_size(request);
-    struct call *call = session->free;
+    struct call *call = connection->free;
     uint8_t *frame;
 
     if (call) {
-        session->free = call->next_free;
+        connection->free = call->next_free;
     } else {
         call = xcalloc(1, sizeof *call);
-        call->next = session->calls;
-        session->calls = call;
+        call->next = connection->calls;
+        connection->calls = call;
     }
     call->path = path;
     call->client = client;
@@ -220,47 +221,47 @@ static nghttp2_nv header(const char *name, const char *value) {
     };
 }
 
-static int submit(struct grpc_session *session, struct call *call, bool streams) {
+static int submit(struct grpc_connection *connection, struct call *call, bool streams) {
     const nghttp2_nv headers[] = {
         header(":method", "POST"),
         header(":scheme", "http"),
         header(":path", call->path),
-        header(":authority", session->authority),
+        header(":authority", connection->authority),
         header("content-type", "application/grpc"),
         header("te", "trailers"),
-        header("token", session->token ?: ""),
+        header("token", connection->token ?: ""),
     };
-    const size_t count = sizeof headers / sizeof *headers - (session->token ? 0 : 1);
+    const size_t count = sizeof headers / sizeof *headers - (connection->token ? 0 : 1);
     const nghttp2_data_provider provider = {.source.ptr = call, .read_callback = read_request};
     int32_t stream;
 
     call->streams = streams;
-    stream = nghttp2_submit_request(session->http, NULL, headers, count, &provider, call);
+    stream = nghttp2_submit_request(connection->http, NULL, headers, count, &provider, call);
     return stream < 0 ? -EPROTO : 0;
 }
 
-void grpc_set_token(struct grpc_session *session, const char *token) {
-    session->token = token;
+void grpc_set_token(struct grpc_connection *connection, const char *token) {
+    connection->token = token;
 }
 
-int grpc_call(struct grpc_session *session, const char *path, unsigned client,
+int grpc_call(struct grpc_connection *connection, const char *path, unsigned client,
               const ProtobufCMessage *request) {
-    return submit(session, prepare(session, path, client, request), false);
+    return submit(connection, prepare(connection, path, client, request), false);
 }
 
-int grpc_stream(struct grpc_session *session, const char *path, unsigned client,
+int grpc_stream(struct grpc_connection *connection, const char *path, unsigned client,
                 const ProtobufCMessage *request) {
-    return submit(session, prepare(session, path, client, request), true);
+    return submit(connection, prepare(connection, path, client, request), true);
 }
 
-int grpc_receive(struct grpc_session *session, const uint8_t *data, size_t size) {
-    return nghttp2_session_mem_recv(session->http, data, size) < 0 ? -EPROTO : 0;
+int grpc_receive(struct grpc_connection *connection, const uint8_t *data, size_t size) {
+    return nghttp2_session_mem_recv(connection->http, data, size) < 0 ? -EPROTO : 0;
 }
 
-int grpc_flush(struct grpc_session *session, struct buffer *output) {
+int grpc_flush(struct grpc_connection *connection, struct buffer *output) {
     for (;;) {
         const uint8_t *data;
-        ssize_t size = nghttp2_session_mem_send(session->http, &data);
+        ssize_t size = nghttp2_session_mem_send(connection->http, &data);
 
         if (size < 0)
             return -EPROTO;
@@ -269,7 +270,8 @@ int grpc_flush(struct grpc_session *session, struct buffer *output) {
         buffer_append(output, data, (size_t)size);
     }
     /* After a GOAWAY there is nothing left to do on this connection. */
-    if (!nghttp2_session_want_read(session->http) && !nghttp2_session_want_write(session->http))
+    if (!nghttp2_session_want_read(connection->http) &&
+        !nghttp2_session_want_write(connection->http))
         return -ECONNRESET;
     return 0;
 }

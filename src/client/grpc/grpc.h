@@ -1,7 +1,7 @@
 /*
  * grpc: a gRPC client (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md) for
  * raftkvctl and the benchmarks. It knows no particular service, and uses no other folder of the
- * client. A session is the protocol on memory buffers, without a socket or TLS.
+ * client. A connection is the protocol on memory buffers, without a socket or TLS.
  */
 #pragma once
 
@@ -22,32 +22,33 @@ enum {
     GRPC_NO_STATUS = 17, /* the call ended without one */
 };
 
-struct grpc_session;
+struct grpc_connection;
 
 /* A call of this path has ended; `message` is the response with code 0, otherwise the error text.
  */
 typedef void (*grpc_complete)(void *data, const char *path, unsigned client, unsigned code,
                               const uint8_t *message, size_t size);
 
-struct grpc_session *grpc_session_new(const char *authority, grpc_complete complete, void *data);
+struct grpc_connection *grpc_connection_new(const char *authority, grpc_complete complete,
+                                            void *data);
 /* Calls under way end silently. Takes NULL; returns NULL. */
-struct grpc_session *grpc_session_free(struct grpc_session *session);
+struct grpc_connection *grpc_connection_free(struct grpc_connection *connection);
 
 /* Sends this "token" metadata with later calls, which it must outlive. NULL: none. */
-void grpc_set_token(struct grpc_session *session, const char *token);
+void grpc_set_token(struct grpc_connection *connection, const char *token);
 
 /* Starts a unary call of "/service/method". `path` must outlive it. */
-int grpc_call(struct grpc_session *session, const char *path, unsigned client,
+int grpc_call(struct grpc_connection *connection, const char *path, unsigned client,
               const ProtobufCMessage *request);
 /* Opens a stream with one request. Each response is reported with code 0, and its end with another
  * code. */
-int grpc_stream(struct grpc_session *session, const char *path, unsigned client,
+int grpc_stream(struct grpc_connection *connection, const char *path, unsigned client,
                 const ProtobufCMessage *request);
 
 /* Takes what was received; -EPROTO when it is not HTTP/2. */
-int grpc_receive(struct grpc_session *session, const uint8_t *data, size_t size);
+int grpc_receive(struct grpc_connection *connection, const uint8_t *data, size_t size);
 /* Appends what has to be sent. */
-int grpc_flush(struct grpc_session *session, struct buffer *output);
+int grpc_flush(struct grpc_connection *connection, struct buffer *output);
 
 /* "NotFound" ... */
 const char *grpc_code_name(unsigned code);

@@ -1,4 +1,4 @@
-#include "bench/etcd_session.h"
+#include "bench/etcd_channel.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,42 +12,42 @@
 
 static SSL_CTX *tls_context; /* NULL: no TLS */
 
-struct etcd_session *etcd_session_new(struct connection *connection, grpc_complete complete) {
-    struct etcd_session *session = xcalloc(1, sizeof *session);
+struct etcd_channel *etcd_channel_new(struct connection *connection, grpc_complete complete) {
+    struct etcd_channel *channel = xcalloc(1, sizeof *channel);
 
-    session->connection = connection;
-    session->grpc = grpc_session_new("etcd", complete, session);
-    session->tls = tls_context ? grpc_tls_new(tls_context) : NULL;
-    return session;
+    channel->connection = connection;
+    channel->grpc = grpc_connection_new("etcd", complete, channel);
+    channel->tls = tls_context ? grpc_tls_new(tls_context) : NULL;
+    return channel;
 }
 
-void etcd_session_free(void *data) {
-    struct etcd_session *session = data;
+void etcd_channel_free(void *data) {
+    struct etcd_channel *channel = data;
 
-    grpc_session_free(session->grpc);
-    SSL_free(session->tls);
-    buffer_deinit(&session->received);
-    buffer_deinit(&session->unsent);
-    free(session);
+    grpc_connection_free(channel->grpc);
+    SSL_free(channel->tls);
+    buffer_deinit(&channel->received);
+    buffer_deinit(&channel->unsent);
+    free(channel);
 }
 
-int etcd_session_receive(void *data, const uint8_t *input, size_t size) {
-    struct etcd_session *session = data;
+int etcd_channel_receive(void *data, const uint8_t *input, size_t size) {
+    struct etcd_channel *channel = data;
     int r;
 
-    if (!session->tls)
-        return grpc_receive(session->grpc, input, size);
-    session->received.size = 0;
-    r = grpc_tls_receive(session->tls, input, size, &session->received);
-    return r < 0 ? r : grpc_receive(session->grpc, session->received.data, session->received.size);
+    if (!channel->tls)
+        return grpc_receive(channel->grpc, input, size);
+    channel->received.size = 0;
+    r = grpc_tls_receive(channel->tls, input, size, &channel->received);
+    return r < 0 ? r : grpc_receive(channel->grpc, channel->received.data, channel->received.size);
 }
 
-int etcd_session_flush(void *data) {
-    struct etcd_session *session = data;
-    struct buffer *output = connection_output(session->connection);
-    int r = grpc_flush(session->grpc, session->tls ? &session->unsent : output);
+int etcd_channel_flush(void *data) {
+    struct etcd_channel *channel = data;
+    struct buffer *output = connection_output(channel->connection);
+    int r = grpc_flush(channel->grpc, channel->tls ? &channel->unsent : output);
 
-    return r < 0 || !session->tls ? r : grpc_tls_send(session->tls, &session->unsent, output);
+    return r < 0 || !channel->tls ? r : grpc_tls_send(channel->tls, &channel->unsent, output);
 }
 
 int etcd_bench_main(const char *program, const struct protocol *protocol,

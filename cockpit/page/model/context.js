@@ -3,7 +3,7 @@
 import { Node, runningNodes } from "./node.js";
 import { Traffic } from "./traffic.js";
 
-export class Session {
+export class Context {
     // Without a name, the first node that responds is selected.
     constructor(name) {
         this.selected = name;

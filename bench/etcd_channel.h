@@ -7,19 +7,19 @@
 #include "client/grpc/grpc.h"
 #include "proto/etcd/messages.h"
 
-struct etcd_session {
+struct etcd_channel {
     struct connection *connection;
-    struct grpc_session *grpc;
+    struct grpc_connection *grpc;
     SSL *tls;
     struct buffer received, unsent; /* plain text, when TLS is used */
 };
 
-/* The callback gets the session as its data. */
-struct etcd_session *etcd_session_new(struct connection *connection, grpc_complete complete);
+/* The callback gets the channel as its data. */
+struct etcd_channel *etcd_channel_new(struct connection *connection, grpc_complete complete);
 /* For struct protocol. */
-void etcd_session_free(void *data);
-int etcd_session_receive(void *data, const uint8_t *input, size_t size);
-int etcd_session_flush(void *data);
+void etcd_channel_free(void *data);
+int etcd_channel_receive(void *data, const uint8_t *input, size_t size);
+int etcd_channel_flush(void *data);
 
 /* Parses the command line into *options, runs the benchmark and returns the exit status. TLS uses
  * the files in the directory $RAFTKV_TLS, as raftkv-bench does. */
