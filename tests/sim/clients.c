@@ -424,7 +424,7 @@ static struct request *new_request(struct machine *machine, struct client *clien
         .writes = requests_writes(message),
         .floor = all.floor,
         .shown = machine->shown,
-        .roles = rights_floor(machine),
+        .roles = rights_minimum_revision(machine),
         .begun = world_event_count(),
         .deadline = world_now() + timeout,
         .clock_deadline = machine_clock(machine) + timeout / MS,

@@ -75,7 +75,7 @@ bool rights_apply(uint64_t index, const Raftkv__V1__Command *command) {
 
 /* ---- answers ---- */
 
-uint64_t rights_floor(const struct machine *machine) {
+uint64_t rights_minimum_revision(const struct machine *machine) {
     struct member_view view = {0};
 
     if (machine->node)
@@ -83,11 +83,11 @@ uint64_t rights_floor(const struct machine *machine) {
     return view.access_revision;
 }
 
-void rights_check_answer(const struct asker *asker, uint64_t revision, uint64_t floor) {
-    must(asker->machine || revision >= floor,
+void rights_check_answer(const struct asker *asker, uint64_t revision, uint64_t minimum) {
+    must(asker->machine || revision >= minimum,
          "the user was answered from revision %" PRIu64
          " by a node that knew of new roles at %" PRIu64,
-         revision, floor);
+         revision, minimum);
     must(asker->machine || allowed_at(revision),
          "the user was answered from revision %" PRIu64 ", when he had no right to it", revision);
 }

@@ -18,8 +18,8 @@ struct asker rights_asker(unsigned client);
 bool rights_apply(uint64_t index, const Raftkv__V1__Command *command);
 /* The last change to the roles that the node has heard of. It must not answer the user from an
  * older state. */
-uint64_t rights_floor(const struct machine *machine);
+uint64_t rights_minimum_revision(const struct machine *machine);
 /* An answer to that user, from this revision; or a refusal, by a state that has at least it. */
-void rights_check_answer(const struct asker *asker, uint64_t revision, uint64_t floor);
+void rights_check_answer(const struct asker *asker, uint64_t revision, uint64_t minimum);
 void rights_check_refusal(const struct asker *asker, const Raftkv__V1__Error *error,
                           uint64_t revision);

@@ -72,7 +72,7 @@ void audit_access(const struct call *call, const char *subject) {
     log_change(call, subject, &event);
 }
 
-void audit_change(const struct call *call, const char *subject) {
+void audit_request(const struct call *call, const char *subject) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_CHANGE_REQUESTED);
 
     /* What AllowJoin= lets in is no user's request, and has a message of its own. */

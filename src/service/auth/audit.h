@@ -19,4 +19,4 @@ void audit_refusal(struct service *service, const struct asker *asker, const cha
 /* The call has changed this user or role. */
 void audit_access(const struct call *call, const char *subject);
 /* The call begins a change of this member, or has compacted the history to this revision. */
-void audit_change(const struct call *call, const char *subject);
+void audit_request(const struct call *call, const char *subject);

@@ -43,7 +43,7 @@ void alarms_deinit(struct service *service);
 /* execute_members.c */
 int validate_member_name(const char *name, struct failure *failure);
 /* Starts the change of membership or leadership that the call requests. */
-void execute_change(struct call *call);
+void execute_membership_change(struct call *call);
 
 /* execute_backup.c: an end before the last chunk. The reader is told why. */
 void backup_cancel(struct service *service, struct operation *operation);

@@ -73,7 +73,7 @@ static void changed(struct change *change, const struct failure *failure,
     struct call *call = run->call;
 
     if (call) {
-        call->change = NULL;
+        call->membership_change = NULL;
         call->phase = &phase_routing;
         if (!failure)
             answer_changed(call, configuration_index, leader);
@@ -87,8 +87,8 @@ static void changed(struct change *change, const struct failure *failure,
 
 /* The change goes on without the call. */
 static void detach(struct call *call) {
-    call->change->call = NULL;
-    call->change = NULL;
+    call->membership_change->call = NULL;
+    call->membership_change = NULL;
 }
 
 /* Whether this node streams a state to the member that the change is about. */
@@ -97,7 +97,7 @@ static bool report_stream(struct call *call) {
     bool found = false;
 
     for (size_t i = 0; i < status->n_sending && !found; i++) {
-        found = strcmp(status->sending[i]->member, call->change->change.name) == 0;
+        found = strcmp(status->sending[i]->member, call->membership_change->change.name) == 0;
         if (found)
             operation_report(call, "receiving the state", status->sending[i]->bytes,
                              status->sending[i]->total_bytes, "bytes");
@@ -111,7 +111,7 @@ static void report_change(struct call *call) {
 
     if (report_stream(call))
         return;
-    member_change_progress(call->service->member, &call->change->change, &progress);
+    member_change_progress(call->service->member, &call->membership_change->change, &progress);
     operation_report(call, progress.phase, progress.done, progress.total, "entries");
 }
 
@@ -166,15 +166,15 @@ static void describe(struct service *service, const Raftkv__V1__Request *request
     snprintf(change->peer_address, sizeof change->peer_address, "%s", peer_address);
 }
 
-void execute_change(struct call *call) {
+void execute_membership_change(struct call *call) {
     struct change_run *run = xcalloc(1, sizeof *run);
 
     describe(call->service, call->request, &run->change);
-    audit_change(call, run->change.name);
+    audit_request(call, run->change.name);
     run->change.deadline = call->deadline.time;
     run->change.done = changed;
     run->call = call;
-    call->change = run;
+    call->membership_change = run;
     call->phase = &phase_changing;
     member_change(call->service->member, &run->change);
 }
@@ -265,35 +265,35 @@ const struct request_handler member_handlers[] = {
         .needs = NEEDS_ADMINISTRATOR,
         .validate = validate_add_voter,
         .subject = subject_of_add_voter,
-        .execute = execute_change,
+        .execute = execute_membership_change,
     },
     {
         .body = RAFTKV__V1__REQUEST__BODY_ADD_NONVOTER,
         .needs = NEEDS_ADMINISTRATOR,
         .validate = validate_add_nonvoter,
         .subject = subject_of_add_nonvoter,
-        .execute = execute_change,
+        .execute = execute_membership_change,
     },
     {
         .body = RAFTKV__V1__REQUEST__BODY_REMOVE_SERVER,
         .needs = NEEDS_ADMINISTRATOR,
         .validate = validate_remove_server,
         .subject = subject_of_remove_server,
-        .execute = execute_change,
+        .execute = execute_membership_change,
     },
     {
         .body = RAFTKV__V1__REQUEST__BODY_DEMOTE_VOTER,
         .needs = NEEDS_ADMINISTRATOR,
         .validate = validate_demote_voter,
         .subject = subject_of_demote_voter,
-        .execute = execute_change,
+        .execute = execute_membership_change,
     },
     {
         .body = RAFTKV__V1__REQUEST__BODY_TRANSFER_LEADERSHIP,
         .needs = NEEDS_ADMINISTRATOR,
         .validate = validate_transfer_leadership,
         .subject = subject_of_transfer_leadership,
-        .execute = execute_change,
+        .execute = execute_membership_change,
     },
     {0},
 };

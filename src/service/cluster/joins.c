@@ -301,7 +301,7 @@ static void execute_accept(struct call *call) {
         return;
     say_accepted(call->service, join, "an administrator");
     join->rejected = false;
-    execute_change(call);
+    execute_membership_change(call);
 }
 
 static void execute_reject(struct call *call) {

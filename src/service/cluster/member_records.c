@@ -291,7 +291,7 @@ static void answer_updated(struct call *call, const struct kv_result *result) {
         return;
     }
     if (!call->asker.machine)
-        audit_change(call, "");
+        audit_request(call, "");
     body.revision = result->revision;
     response.body_case = RAFTKV__V1__RESPONSE__BODY_UPDATE_MEMBERS;
     response.update_members = &body;

@@ -102,8 +102,8 @@ struct call {
         };
         struct {
             uint64_t index, compacted_revision; /* as the leader has answered */
-        } compaction;
-        struct change_run *change;
+        } history_compaction;
+        struct change_run *membership_change;
         struct collection *collection;
         struct verification *verification;
     };

@@ -81,7 +81,7 @@ struct service {
     struct cluster *cluster;
     struct inspect *inspect;
     struct history_agreement *history_agreement;
-    struct list relayed_compactions;
+    struct list relayed_history_compactions;
     struct leases *leases;
     struct monitor *monitor;
     struct range_deletes *range_deletes;

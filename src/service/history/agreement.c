@@ -181,7 +181,7 @@ static void init(struct service *service, const struct service_options *options)
     (void)options;
     service->history_agreement = xcalloc(1, sizeof *service->history_agreement);
     list_init(&service->history_agreement->calls);
-    list_init(&service->relayed_compactions);
+    list_init(&service->relayed_history_compactions);
 }
 
 static void deinit(struct service *service) {

@@ -115,8 +115,8 @@ static void answer_compaction(struct call *call) {
     Raftkv__V1__CompactResponse body = RAFTKV__V1__COMPACT_RESPONSE__INIT;
     Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
 
-    body.revision = call->compaction.index;
-    body.compacted_revision = call->compaction.compacted_revision;
+    body.revision = call->history_compaction.index;
+    body.compacted_revision = call->history_compaction.compacted_revision;
     response.body_case = RAFTKV__V1__RESPONSE__BODY_COMPACT;
     response.compact = &body;
     call_answer(call, &response);
@@ -126,9 +126,9 @@ static void answer_compacted(struct call *call, const struct kv_result *result) 
     char subject[24];
 
     snprintf(subject, sizeof subject, "%" PRIu64, call->request->compact->revision);
-    audit_change(call, subject);
-    call->compaction.index = result->revision;
-    call->compaction.compacted_revision = call->service->compacted_revision;
+    audit_request(call, subject);
+    call->history_compaction.index = result->revision;
+    call->history_compaction.compacted_revision = call->service->compacted_revision;
     answer_compaction(call);
 }
 
@@ -156,10 +156,10 @@ static const struct phase phase_relayed = {
 static void relay_compaction(struct call *call, const Raftkv__V1__Response *response) {
     struct member_view view;
 
-    call->compaction.index = response->compact->revision;
-    call->compaction.compacted_revision = response->compact->compacted_revision;
+    call->history_compaction.index = response->compact->revision;
+    call->history_compaction.compacted_revision = response->compact->compacted_revision;
     call->phase = &phase_relayed;
-    list_append(&call->service->relayed_compactions, &call->link);
+    list_append(&call->service->relayed_history_compactions, &call->link);
     member_get_view(call->service->member, &view);
     history_answer_compactions(call->service, view.applied_index);
 }
@@ -168,14 +168,14 @@ void history_answer_compactions(struct service *service, uint64_t applied_index)
     struct list calls, *element;
 
     list_init(&calls);
-    list_move(&calls, &service->relayed_compactions);
+    list_move(&calls, &service->relayed_history_compactions);
     while ((element = list_pop(&calls))) {
         struct call *call = container_of(element, struct call, link);
 
-        if (call->compaction.index <= applied_index || service->draining)
+        if (call->history_compaction.index <= applied_index || service->draining)
             answer_compaction(call);
         else
-            list_append(&service->relayed_compactions, &call->link);
+            list_append(&service->relayed_history_compactions, &call->link);
     }
 }
 

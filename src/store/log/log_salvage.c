@@ -127,14 +127,14 @@ struct log_salvage log_salvage_read(const char *directory, uint64_t member_id, u
                                     uint64_t after_term) {
     struct reading reading = {
         .member_id = member_id, .after_index = after_index, .after_term = after_term};
-    struct log_floor floor;
+    struct log_floor bounds;
     uint32_t first, last;
 
     log_files_span(directory, &first, &last);
     for (uint32_t file = first; file != 0 && file <= last; file++)
         read_file(&reading, directory, file);
-    reading.found.has_end = log_floor_read(directory, &floor) == 0 && !reading.has_debris &&
-                            reading.file >= floor.file && reading.sequence >= floor.sequence;
+    reading.found.has_end = log_floor_read(directory, &bounds) == 0 && !reading.has_debris &&
+                            reading.file >= bounds.file && reading.sequence >= bounds.sequence;
     return reading.found;
 }
 

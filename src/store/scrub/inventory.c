@@ -87,11 +87,11 @@ static bool add_state(struct inventory *inventory) {
 
 static bool add_log(struct inventory *inventory) {
     const char *directory = inventory->directory->log_path;
-    struct log_floor floor;
+    struct log_floor bounds;
 
-    if (log_floor_read(directory, &floor) < 0)
+    if (log_floor_read(directory, &bounds) < 0)
         return false;
-    for (uint32_t file = floor.first; file <= floor.file; file++)
+    for (uint32_t file = bounds.first; file <= bounds.file; file++)
         add(inventory, ITEM_LOG, file, log_file_path(directory, file));
     return true;
 }

@@ -161,7 +161,7 @@ static void a_whole_range_has_one_revision_however_its_keys_are_removed(void **s
     assert_deleted_at(fixture, revision, lease);
 }
 
-static void a_compaction_may_pass_a_delete_that_has_keys_left(void **state) {
+static void a_history_compaction_may_pass_a_delete_that_has_keys_left(void **state) {
     Raftkv__V1__CompactCommand compact = RAFTKV__V1__COMPACT_COMMAND__INIT;
     struct kv_fixture *fixture = *state;
     struct command command;
@@ -264,7 +264,7 @@ static void there_are_not_too_many_at_once(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_whole_range_has_one_revision_however_its_keys_are_removed),
-        TEST(a_compaction_may_pass_a_delete_that_has_keys_left),
+        TEST(a_history_compaction_may_pass_a_delete_that_has_keys_left),
         TEST(keys_leave_their_lease_when_they_are_removed),
         TEST(a_lease_that_ends_in_the_middle_has_none_of_the_deleted_keys),
         TEST(each_entry_tells_those_who_watch_what_it_removes),

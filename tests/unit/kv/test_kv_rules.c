@@ -114,7 +114,7 @@ static void count_current(void *count, struct bytes key, bool is_current, uint64
     *(size_t *)count += is_current;
 }
 
-static void sizes_are_exact_despite_writes_and_compaction_between_slices(void **data) {
+static void sizes_are_exact_despite_writes_and_history_compaction_between_slices(void **data) {
     struct kv_fixture *fixture = *data;
     struct kv_size_scan scan = {0};
     struct kv_slice slice;
@@ -141,7 +141,7 @@ int main(void) {
         TEST(a_generated_id_avoids_a_chosen_one),
         TEST(a_late_expiry_or_checkpoint_spares_a_reused_id),
         TEST(choosing_the_id_of_an_ended_session_does_not_revive_it),
-        TEST(sizes_are_exact_despite_writes_and_compaction_between_slices),
+        TEST(sizes_are_exact_despite_writes_and_history_compaction_between_slices),
         TEST(new_fields_in_the_entry_of_an_older_leader_are_ignored),
         TEST(a_transaction_above_its_response_limit_changes_nothing),
     };

@@ -342,7 +342,7 @@ static void note_code(void *data, const Raftkv__V1__Response *response) {
     *(int *)data = response->error ? (int)response->error->code : ERROR_OK;
 }
 
-static void a_follower_answers_a_compaction_after_applying_it(void **state) {
+static void a_follower_answers_a_history_compaction_after_applying_it(void **state) {
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
     Raftkv__V1__CompactRequest compact = RAFTKV__V1__COMPACT_REQUEST__INIT;
     int code = -1;
@@ -426,7 +426,7 @@ int main(void) {
         cmocka_unit_test_teardown(the_newest_changes_outlast_their_age, stop),
         cmocka_unit_test_teardown(a_full_disk_keeps_a_history_that_is_too_small_to_matter, stop),
         cmocka_unit_test_teardown(failed_writes_leave_the_history_alone_while_space_is_free, stop),
-        cmocka_unit_test_teardown(a_follower_answers_a_compaction_after_applying_it, stop),
+        cmocka_unit_test_teardown(a_follower_answers_a_history_compaction_after_applying_it, stop),
         cmocka_unit_test_teardown(a_lagging_follower_calls_only_future_revisions_invalid, stop),
         cmocka_unit_test_teardown(the_history_stays_within_its_size, stop),
         cmocka_unit_test_teardown(low_disk_space_shortens_the_history, stop),

@@ -54,7 +54,7 @@ static void writes_that_never_pause_are_flushed_too(void **state) {
     assert_in_range(half_seconds, 50, 62);
 }
 
-static void a_compaction_flushes_at_once(void **state) {
+static void a_log_compaction_flushes_at_once(void **state) {
     uint64_t begun;
 
     (void)state;
@@ -181,7 +181,7 @@ int main(void) {
         TEST(a_stopping_node_merges_only_to_keep_up_with_flushes),
         TEST(the_table_grows_only_while_small_values_are_overwritten),
         TEST(tables_are_flushed_at_varying_sizes),
-        TEST(a_compaction_flushes_at_once),
+        TEST(a_log_compaction_flushes_at_once),
         TEST(what_was_not_flushed_comes_back_from_the_log),
         TEST(writes_wait_and_memory_is_bounded_while_the_disk_takes_no_pages),
     };

@@ -75,7 +75,7 @@ static uint64_t pin_after_holding(struct revision_hold *hold, uint64_t revision)
     return world.pinned;
 }
 
-static void the_oldest_hold_is_pinned_unless_it_came_after_its_compaction(void **state) {
+static void the_oldest_hold_is_pinned_unless_it_came_after_its_history_compaction(void **state) {
     struct revision_hold holds[3] = {0};
 
     (void)state;
@@ -166,7 +166,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_get_waits_for_at_most_two_slices_of_eight_lists),
         TEST(a_list_pins_its_revision_until_it_ends),
-        TEST(the_oldest_hold_is_pinned_unless_it_came_after_its_compaction),
+        TEST(the_oldest_hold_is_pinned_unless_it_came_after_its_history_compaction),
         TEST(a_list_starts_again_on_a_replaced_state),
         TEST(lists_stop_when_they_are_cancelled_or_time_out),
         TEST(partial_results_have_bounded_memory),
