@@ -255,7 +255,7 @@ static int apply_entries(struct state *state, struct recorder *recorder, uint64_
         done++;
     } while (r >= 0 && done < count && state_weight(state) - weight + answered < weight_max);
     if (r >= 0)
-        recorder_end(recorder, first_index + done - 1);
+        recorder_end(recorder);
     *ret_done = done;
     return r;
 }

@@ -3,31 +3,20 @@
 #include "base/memory.h"
 #include "kv/deletes.h"
 
-typedef int (*getter)(struct state *state, const void *key, size_t key_size,
-                      struct state_record *ret);
-
-static int get(struct state *state, getter get_record, struct bytes key, struct state_record *ret) {
+int keys_get_header(struct state *state, const void *key, size_t key_size,
+                    struct state_record *ret) {
     struct state_record record;
     struct deletes *deletes;
     int r = deletes_get(state, &deletes);
 
     if (r == 0)
-        r = get_record(state, key.data, key.size, &record);
+        r = state_get_header(state, key, key_size, &record);
     if (r != 0)
         return r;
-    if (deletes_find(deletes, key, record.modify_revision, UINT64_MAX))
+    if (deletes_find(deletes, (struct bytes){key, key_size}, record.modify_revision, UINT64_MAX))
         return ERROR_NOT_FOUND;
     *ret = record;
     return 0;
-}
-
-int keys_get(struct state *state, const void *key, size_t key_size, struct state_record *ret) {
-    return get(state, state_get, (struct bytes){key, key_size}, ret);
-}
-
-int keys_get_header(struct state *state, const void *key, size_t key_size,
-                    struct state_record *ret) {
-    return get(state, state_get_header, (struct bytes){key, key_size}, ret);
 }
 
 /* ---- walks ---- */

@@ -8,7 +8,6 @@
 
 #include "store/state/history.h"
 
-int keys_get(struct state *state, const void *key, size_t key_size, struct state_record *ret);
 int keys_get_header(struct state *state, const void *key, size_t key_size,
                     struct state_record *ret);
 

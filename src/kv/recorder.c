@@ -114,9 +114,8 @@ void recorder_end_part(struct recorder *recorder, bool keep) {
     recorder->before.piece_size = 0;
 }
 
-void recorder_end(struct recorder *recorder, uint64_t last_revision) {
+void recorder_end(struct recorder *recorder) {
     store_piece(recorder);
-    (void)last_revision;
 }
 
 void recorder_deinit(struct recorder *recorder) {

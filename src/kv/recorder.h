@@ -34,6 +34,6 @@ int recorder_has_changed(struct recorder *recorder, uint64_t revision, const str
                          bool *ret);
 void recorder_begin_part(struct recorder *recorder);
 void recorder_end_part(struct recorder *recorder, bool keep);
-/* The batch ends with this revision. */
-void recorder_end(struct recorder *recorder, uint64_t last_revision);
+/* Ends the batch, and stores its last piece. */
+void recorder_end(struct recorder *recorder);
 void recorder_deinit(struct recorder *recorder);
