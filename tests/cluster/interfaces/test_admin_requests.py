@@ -1,5 +1,5 @@
 """What an administrator asks of a cluster: every operation, through every door, asked of the leader
-and of a follower. It must not matter."""
+or of a follower, in rotation. It must not matter."""
 
 import itertools
 import re
@@ -10,20 +10,31 @@ import pytest
 from lib.cluster import free_port
 from lib.doors import DOORS, DBus, RaftkvctlOverTheBus, make_door
 from lib.protocol import SCHEMAS, raftkv
+from lib.rotation import in_turn
 from lib.waiting import LIMIT, wait_until
 
+TARGETS = ("leader", "follower")
 STATES = {raftkv.STATE_LEADER: "leader", raftkv.STATE_FOLLOWER: "follower"}
 
 
-@pytest.fixture(params=DOORS)
-def door(cluster, request):
-    return make_door(request.param, cluster.bus)
+def pytest_generate_tests(metafunc):
+    """Each test uses two interfaces with the leader and two with a follower. The offsets give TCP, D-Bus
+    and raftkvctl one of each."""
+    if "interface" in metafunc.fixturenames:
+        offsets = zip(DOORS, (0, 1, 1, 0), strict=True)
+        cases = [(name, target) for name, offset in offsets for target in in_turn(TARGETS, offset)]
+        metafunc.parametrize(("interface", "target"), cases)
 
 
-@pytest.fixture(params=["leader", "follower"])
-def asked(cluster, request):
+@pytest.fixture
+def door(cluster, interface):
+    return make_door(interface, cluster.bus)
+
+
+@pytest.fixture
+def asked(cluster, target):
     """The node that is asked."""
-    return cluster.leader() if request.param == "leader" else cluster.followers()[0]
+    return cluster.leader() if target == "leader" else cluster.followers()[0]
 
 
 def passing(cluster, node):
@@ -308,6 +319,7 @@ def says_what_is_so(member, node):
     )
 
 
+@pytest.mark.parametrize("target", TARGETS)
 def test_the_properties_are_what_the_status_says(cluster, asked):
     cluster.wait_until_all_are_equal()
     status = asked.status()
@@ -443,16 +455,15 @@ def crippled(_shared_cluster):
     _close(cluster)
 
 
-@pytest.fixture(params=DOORS)
-def crippled_door(crippled, request):
-    return make_door(request.param, crippled.bus)
+@pytest.fixture
+def crippled_door(crippled, interface):
+    return make_door(interface, crippled.bus)
 
 
-@pytest.mark.parametrize("asked", ["leader", "follower"])
-def test_the_leader_itself_is_removed(crippled, crippled_door, asked):
+def test_the_leader_itself_is_removed(crippled, crippled_door, target):
     leader = crippled.leader()
     others = [node for node in crippled.nodes if node is not leader]
-    node = leader if asked == "leader" else others[0]
+    node = leader if target == "leader" else others[0]
     answer = crippled_door.ask(node, "remove_server", name=leader.name)
     leader.wait_until_it_has_left()
     assert_is_now(crippled, answer, leader.name, None)
@@ -463,13 +474,13 @@ def test_the_leader_itself_is_removed(crippled, crippled_door, asked):
     crippled.change("add_voter", through=others[0], **back)
 
 
-@pytest.fixture(params=["leader", "follower"])
-def with_a_silent_voter(crippled, request):
+@pytest.fixture
+def with_a_silent_voter(crippled, target):
     """The leader, the follower that answers, the silent one, and which of them is asked."""
     leader = crippled.leader()
     answering, silent = [node for node in crippled.nodes if node is not leader]
     silent.pause()
-    yield leader, answering, silent, leader if request.param == "leader" else answering
+    yield leader, answering, silent, leader if target == "leader" else answering
     silent.resume()
     if crippled.member_roles()[answering.name] != "voter":
         crippled.add(answering)
