@@ -1,18 +1,242 @@
 #include "service/watch/watch.h"
 
+#include <sys/param.h>
+
 #include "base/memory.h"
+#include "metrics/statistics.h"
 #include "service/core/core.h"
 #include "service/watch/watches.h"
 
+enum {
+    LEADER_CHECK_MS = 500,
+    SWEEP_RANGES = 4096, /* of ended watches, removed from the index in one tick */
+};
+
+/* ---- start and stop ---- */
+
 static void init(struct service *service, const struct service_options *options) {
+    struct watches *watches = service->watches = xcalloc(1, sizeof *watches);
+
     (void)options;
-    service->watches = xcalloc(1, sizeof *service->watches);
-    watches_init(service);
+    list_init(&watches->watchers);
+    list_init(&watches->early);
+    list_init(&watches->behind);
+    list_init(&watches->in_gap);
+    list_init(&watches->in_grace);
+    list_init(&watches->suspended);
+    list_init(&watches->deferred);
+    list_init(&watches->live);
+    list_init(&watches->ended);
+    list_init(&watches->progress);
+    for (size_t i = 0; i < WATCH_FILTERS; i++)
+        watches->indexes[i].seed = service->host->microseconds(service->host);
+    watches->newest = service->seen.applied_index;
+}
+
+static void end_all(struct service *service, const struct failure *failure, bool defer_locks) {
+    struct watches *watches = service->watches;
+    struct list *next;
+
+    for (struct list *element = watches->watchers.next; element != &watches->watchers;
+         element = element->next) {
+        struct watcher *watcher = container_of(element, struct watcher, link);
+
+        for (struct list *of = watcher->watches.next; of != &watcher->watches; of = next) {
+            struct watch *watch = container_of(of, struct watch, of_watcher);
+
+            next = of->next;
+            if (!defer_locks || !watch->of_lock)
+                watch_end(watch, failure, watch_resume_revision(watch));
+            else if (watch->phase != WATCH_DEFERRED)
+                watch_defer(watch);
+        }
+    }
+}
+
+static void drain(struct service *service) {
+    struct failure failure;
+
+    failure_set(&failure, ERROR_UNAVAILABLE,
+                "Member %s is stopping; resume the watch on another member.",
+                service->identity->name);
+    end_all(service, &failure, false);
+    watch_progress_answer(service);
+}
+
+/* If this node's state is wrong or stalled, ends or defers all watches to resume elsewhere. */
+static void view_changed(struct service *service) {
+    struct failure failure;
+
+    if (!service_avoids_own_state(&service->seen))
+        return;
+    service_explain_avoided_state(service, &service->seen, &failure);
+    end_all(service, &failure, true);
+    watch_progress_answer(service);
 }
 
 static void deinit(struct service *service) {
-    watches_deinit(service);
+    struct list *element;
+
+    drain(service);
+    while ((element = list_pop(&service->watches->watchers)))
+        container_of(element, struct watcher, link)->service = NULL;
+    while ((element = list_pop(&service->watches->ended)))
+        free(container_of(element, struct watch, link));
+    watch_history_deinit(service);
+    watch_gap_deinit(service);
+    free(service->watches->matches);
+    free(service->watches->answer);
     free(TAKE(service->watches));
+}
+
+/* ---- timers and statistics ---- */
+
+/* Polled, because a member forgets a silent leader without any event. */
+static void check_leader(struct service *service, uint64_t now) {
+    struct watches *watches = service->watches;
+    bool before = watches->no_leader;
+    struct list live, *element;
+    struct member_view view;
+
+    watches->leader_check_at = now + LEADER_CHECK_MS;
+    member_get_view(service->member, &view);
+    if (view.leader != 0)
+        watches->no_leader_at = 0;
+    else if (watches->no_leader_at == 0)
+        watches->no_leader_at = now + WATCH_NO_LEADER_MS;
+    watches->no_leader = view.leader == 0 && now >= watches->no_leader_at;
+    if (watches->no_leader == before)
+        return;
+    list_init(&live);
+    list_move(&live, &watches->live);
+    while ((element = list_pop(&live))) {
+        struct watch *watch = container_of(element, struct watch, link);
+
+        watch_move_to(watch, WATCH_LIVE);
+        if (watch_needs_progress(watch))
+            watch_send_progress(watch, watches->newest);
+    }
+}
+
+static void tick(struct service *service) {
+    struct watches *watches = service->watches;
+    uint64_t now = service->host->now(service->host);
+
+    if (watches->count > 0 && now >= watches->leader_check_at)
+        check_leader(service, now);
+    while (!list_empty(&watches->live)) {
+        struct watch *watch = container_of(watches->live.next, struct watch, link);
+
+        if (now < watch->sent_at + WATCH_PROGRESS_MS)
+            break;
+        if (watch_needs_progress(watch)) {
+            watch_send_progress(watch, watches->newest);
+            continue;
+        }
+        watch->sent_at = now;
+        watch_move_to(watch, WATCH_LIVE);
+    }
+    if (now >= watches->early_expiry)
+        watches_expire_early(service, now);
+    watches_expire_suspended(service);
+    watches_expire_deferred(service);
+    watch_grace_tick(service);
+    watch_progress_answer(service);
+    if (!list_empty(&watches->ended))
+        watches_sweep(watches, SWEEP_RANGES);
+}
+
+/* Progress needs no deadline of its own: it is sent at the next check of the leader. */
+static uint64_t deadline(const struct service *service) {
+    const struct watches *watches = service->watches;
+    uint64_t time = watches->count > 0 ? watches->leader_check_at : UINT64_MAX;
+    uint64_t grace = watch_grace_deadline(service);
+
+    time = MIN(time, grace);
+    if (!list_empty(&watches->early))
+        time = MIN(time, watches->early_expiry);
+    if (!list_empty(&watches->ended)) {
+        uint64_t sweep = service->host->now(service->host) + 1;
+
+        time = MIN(time, sweep);
+    }
+    return time;
+}
+
+static size_t count_behind(struct watches *watches) {
+    struct list *watchers = &watches->watchers;
+    size_t count = 0;
+
+    for (struct list *i = watchers->next; i != watchers; i = i->next) {
+        struct watcher *watcher = container_of(i, struct watcher, link);
+
+        for (struct list *j = watcher->held.next; j != &watcher->held; j = j->next)
+            count++;
+    }
+    for (struct list *i = watches->behind.next; i != &watches->behind; i = i->next)
+        count++;
+    return count;
+}
+
+static void add_statistics(struct service *service, struct statistics *statistics) {
+    struct watches *watches = service->watches;
+
+    statistics_add(statistics, STATISTIC_WATCHES_OPEN, NULL, watches->count);
+    statistics_add(statistics, STATISTIC_WATCHES_BEHIND, NULL, count_behind(watches));
+    statistics_add(statistics, STATISTIC_WATCHES_BYTES, NULL, watches->bytes);
+    statistics_add(statistics, STATISTIC_WATCHES_EVENTS, NULL, watches->events);
+}
+
+/* ---- applied changes ---- */
+
+bool service_wants_changes(const struct service *service, unsigned *ret_parts) {
+    *ret_parts = (service->watches->with_values > 0 ? KV_VALUE : 0) |
+                 (service->watches->with_previous > 0 ? KV_PREVIOUS_VALUE : 0);
+    return service->watches->count > 0;
+}
+
+/* What live watches wanted of the batch they have to read from the history. */
+static void leave_behind(struct service *service, uint64_t first_index, bool with_grace) {
+    struct list live, *element;
+
+    list_init(&live);
+    list_move(&live, &service->watches->live);
+    while ((element = list_pop(&live))) {
+        struct watch *watch = container_of(element, struct watch, link);
+
+        if (watch->next.revision < first_index)
+            watch_set_next(watch, (struct kv_position){.revision = first_index});
+        if (with_grace)
+            watch_grace_begin(watch);
+        watch_settle(watch);
+    }
+}
+
+static void applied(struct service *service, const struct service_batch *batch) {
+    struct watches *watches = service->watches;
+    uint64_t last_index = batch->first_index + batch->count - 1;
+    const struct watch_feed feed = {.changes = batch->changes, .end.revision = last_index + 1};
+
+    watches->before_batch = batch->first_index - 1;
+    watches->newest = last_index;
+    if (watches->count == 0)
+        return;
+    if (!batch->changes || batch->changes->too_many)
+        leave_behind(service, batch->first_index, true);
+    else if (batch->changes->count > 0)
+        watch_feed_give(service, &feed);
+    watches_settle_early(service);
+    watch_history_advance(service);
+}
+
+/* The new state has the history of the revisions that this node has skipped. */
+static void state_replaced(struct service *service, uint64_t index) {
+    uint64_t first_skipped = service->watches->newest + 1;
+
+    service->watches->newest = index;
+    leave_behind(service, first_skipped, false);
+    watches_settle_early(service);
+    watch_history_advance(service);
 }
 
 static const struct request_handler *const handlers[] = {watch_handlers, NULL};
@@ -20,14 +244,14 @@ static const struct request_handler *const handlers[] = {watch_handlers, NULL};
 const struct feature watch_feature = {
     .handlers = handlers,
     .init = init,
-    .drain = watches_drain,
+    .drain = drain,
     .deinit = deinit,
-    .deadline = watches_deadline,
-    .tick = watches_tick,
-    .view_changed = watches_view_changed,
+    .deadline = deadline,
+    .tick = tick,
+    .view_changed = view_changed,
     .access_changed = watches_check_rights,
     .roles_known_changed = watches_follow_roles,
-    .applied = watches_applied,
-    .state_replaced = watches_state_replaced,
-    .add_statistics = watches_add_statistics,
+    .applied = applied,
+    .state_replaced = state_replaced,
+    .add_statistics = add_statistics,
 };

@@ -125,3 +125,10 @@ void watch_progress_cancel(struct watcher *watcher) {
             end_request(request);
     }
 }
+
+bool watcher_is_current(const struct watcher *watcher, uint64_t *ret_revision) {
+    if (!watcher->service || watcher->live < watcher->count)
+        return false;
+    *ret_revision = watcher->service->watches->newest;
+    return true;
+}

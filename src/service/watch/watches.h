@@ -160,26 +160,24 @@ bool watch_is_of_lock(const Raftkv__V1__WatchRequest *request);
 void watch_defer(struct watch *watch);
 void watches_expire_deferred(struct service *service);
 
-/* watches.c */
-void watches_init(struct service *service);
-void watches_deinit(struct service *service);
-/* The node stops. */
-void watches_drain(struct service *service);
-/* Ends or defers all watches if this node's state is wrong or stalled, so that they resume
- * elsewhere. */
-void watches_view_changed(struct service *service);
+/* watch_early.c */
+/* Starts the early watches whose revision this node has reached. */
+void watches_settle_early(struct service *service);
+/* Fails those whose request has timed out. Due at watches->early_expiry. */
+void watches_expire_early(struct service *service, uint64_t now);
+
+/* watcher.c */
 /* Ends the watches that their users are no longer allowed. */
 void watches_check_rights(struct service *service);
-void watches_applied(struct service *service, const struct service_batch *batch);
-void watches_state_replaced(struct service *service, uint64_t index);
-void watches_tick(struct service *service);
-void watches_add_statistics(struct service *service, struct statistics *statistics);
-uint64_t watches_deadline(const struct service *service);
 
+/* watches.c */
 /* Takes a watch, one allocation with its ranges, into the lists of its watcher and the index. */
 void watch_add(struct watch *watch);
 /* Ends it without an answer. It must not be used afterwards. */
 void watch_remove(struct watch *watch);
+/* Frees ended watches with about this many ranges. One connection may leave a million behind, too
+ * many for one turn of the loop. */
+void watches_sweep(struct watches *watches, size_t ranges);
 /* NULL: there is none of this id. */
 struct watch *watcher_find(const struct watcher *watcher, uint64_t id);
 /* Answers a request with an error. */
@@ -191,6 +189,8 @@ uint64_t watch_resume_revision(const struct watch *watch);
 void watch_move_to(struct watch *watch, enum watch_phase phase);
 /* Sends an answer to a watch. */
 void watch_send(struct watch *watch, Raftkv__V1__WatchResponse *response);
+/* Whether a response without events would be news to a live watch, and can be sent. */
+bool watch_needs_progress(const struct watch *watch);
 /* Reports that it has been sent everything up to a revision. */
 void watch_send_progress(struct watch *watch, uint64_t revision);
 /* Copies the key. */
