@@ -96,23 +96,23 @@ static const char *probe_leader(void *transport) {
 }
 
 static int run(const struct arguments *arguments) {
-    struct session session = {
+    struct invocation invocation = {
         .arguments = arguments, .output = output_standard(arguments->json), .errors = stderr};
     struct transport *probe = NULL;
     int status;
 
-    session.output.over_bus = arguments->bus != NULL;
-    session.transport = new_transport(arguments);
+    invocation.output.over_bus = arguments->bus != NULL;
+    invocation.transport = new_transport(arguments);
     if (progress_is_enabled())
-        session.transport->progress = progress_show_operation;
+        invocation.transport->progress = progress_show_operation;
     if (progress_is_enabled() && !arguments->stale) {
         probe = new_transport(arguments);
         progress_set_probe(probe_leader, probe);
     }
-    status = arguments->command->run(&session, arguments);
+    status = arguments->command->run(&invocation, arguments);
     progress_end();
     transport_free(probe);
-    transport_free(session.transport);
+    transport_free(invocation.transport);
     return status;
 }
 

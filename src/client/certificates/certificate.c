@@ -52,7 +52,7 @@ int certificate_save(struct certificate_task *task, const char *directory, X509 
         certificate_to_pem(sk_X509_value(between, i), &text);
     r = certificate_file_write(directory, FILE_CERTIFICATE, kind, &text, replace, &task->failure);
     if (r == 0)
-        certificate_show(&task->session->output, task->session->errors, path, certificate);
+        certificate_show(&task->invocation->output, task->invocation->errors, path, certificate);
     return r;
 }
 
@@ -90,7 +90,7 @@ static int make_authority(struct certificate_task *task) {
                                &task->failure);
     path = certificate_path(directory, FILE_AUTHORITIES);
     if (r == 0)
-        certificate_show(&task->session->output, task->session->errors, path, certificate);
+        certificate_show(&task->invocation->output, task->invocation->errors, path, certificate);
     return r;
 }
 
@@ -118,7 +118,7 @@ static int make_for(struct certificate_task *task, enum certificate_kind kind) {
     if (r == 0)
         r = certificate_directory(arguments, &identity, &directory, &task->failure);
     if (r == 0)
-        r = issuer_open(&issuer, authority_directory(arguments), task->session->errors,
+        r = issuer_open(&issuer, authority_directory(arguments), task->invocation->errors,
                         &task->failure);
     if (r == 0 && !arguments->force)
         r = certificate_file_refuse(directory, FILE_CERTIFICATE, &task->failure);
@@ -179,7 +179,7 @@ static int renew(struct certificate_task *task) {
     r = identity_check(&old.identity, &task->failure);
     if (r != 0)
         return in_file(path, r, &task->failure);
-    r = issuer_open(&issuer, authority_directory(task->arguments), task->session->errors,
+    r = issuer_open(&issuer, authority_directory(task->arguments), task->invocation->errors,
                     &task->failure);
     if (r != 0)
         return r;
@@ -222,7 +222,7 @@ static int show(struct certificate_task *task) {
     struct certificate_list list;
     int r = 0;
 
-    certificate_list_begin(&list, &task->session->output, task->session->errors);
+    certificate_list_begin(&list, &task->invocation->output, task->invocation->errors);
     if (task->count == 0)
         r = show_file(&list, "-", &task->failure);
     for (int i = 0; i < task->count && r == 0; i++)
@@ -262,8 +262,8 @@ static int check_usage(FILE *errors, const struct action *action,
     return EXIT_STATUS_USAGE;
 }
 
-int run_certificate(struct session *session, const struct arguments *arguments) {
-    struct certificate_task task = {.session = session,
+int run_certificate(struct invocation *invocation, const struct arguments *arguments) {
+    struct certificate_task task = {.invocation = invocation,
                                     .arguments = arguments,
                                     .words = arguments->positional + 1,
                                     .count = arguments->positional_count - 1};
@@ -274,16 +274,16 @@ int run_certificate(struct session *session, const struct arguments *arguments) 
         if (++action == actions + sizeof actions / sizeof *actions) {
             fputs("raftkvctl: certificate takes authority, node, user, request, sign, install, "
                   "renew, revoke or show.\n",
-                  session->errors);
+                  invocation->errors);
             return EXIT_STATUS_USAGE;
         }
-    r = check_usage(session->errors, action, &task);
+    r = check_usage(invocation->errors, action, &task);
     if (r != 0)
         return r;
     r = action->run(&task);
     if (r > 0)
-        return report_failure(session->errors, &task.failure);
+        return report_failure(invocation->errors, &task.failure);
     if (r < 0)
-        fprintf(session->errors, "raftkvctl: %s\n", task.failure.message);
+        fprintf(invocation->errors, "raftkvctl: %s\n", task.failure.message);
     return r < 0 ? EXIT_STATUS_LOCAL : 0;
 }

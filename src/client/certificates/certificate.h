@@ -8,7 +8,7 @@
 #include "client/certificates/certificate_files.h"
 #include "client/core/invocation.h"
 
-int run_certificate(struct session *session, const struct arguments *arguments);
+int run_certificate(struct invocation *invocation, const struct arguments *arguments);
 
 /* What is shown of certificates and requests, file by file. */
 struct certificate_list {
@@ -34,7 +34,7 @@ void certificate_show(const struct output *output, FILE *warnings, const char *p
  * return what certificate_files.h says, or the exit status of a usage that is refused.
  */
 struct certificate_task {
-    struct session *session;
+    struct invocation *invocation;
     const struct arguments *arguments;
     char **words;
     int count;

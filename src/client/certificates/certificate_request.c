@@ -35,7 +35,7 @@ int certificate_request(struct certificate_task *task) {
     if (r != 0)
         return r;
     certificate_request_to_pem(request, &text);
-    fwrite(text.data, 1, text.size, task->session->output.file);
+    fwrite(text.data, 1, text.size, task->invocation->output.file);
     return 0;
 }
 
@@ -58,7 +58,7 @@ int certificate_sign(struct certificate_task *task) {
     _cleanup_(certificate_request_free) X509_REQ *request = NULL;
     _cleanup_(certificate_free) X509 *certificate = NULL;
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
-    struct output summary_output = task->session->output;
+    struct output summary_output = task->invocation->output;
     int r = read_request(task->count > 0 ? task->words[0] : "-", &request, &task->failure);
 
     if (r != 0)
@@ -66,7 +66,7 @@ int certificate_sign(struct certificate_task *task) {
     certificate_summarize_request(request, &summary);
     r = identity_check(&summary.identity, &task->failure);
     if (r == 0)
-        r = issuer_open(&issuer, authority_directory(task->arguments), task->session->errors,
+        r = issuer_open(&issuer, authority_directory(task->arguments), task->invocation->errors,
                         &task->failure);
     if (r == 0)
         r = issuer_sign(&issuer, &summary.identity, X509_REQ_get0_pubkey(request),
@@ -77,9 +77,9 @@ int certificate_sign(struct certificate_task *task) {
     certificate_to_pem(issuer.authority.certificate, &text);
     if (issuer_crl(&issuer))
         crl_to_pem(issuer_crl(&issuer), &text);
-    fwrite(text.data, 1, text.size, task->session->output.file);
-    summary_output.file = task->session->errors;
+    fwrite(text.data, 1, text.size, task->invocation->output.file);
+    summary_output.file = task->invocation->errors;
     summary_output.color = false;
-    certificate_show(&summary_output, task->session->errors, NULL, certificate);
+    certificate_show(&summary_output, task->invocation->errors, NULL, certificate);
     return 0;
 }

@@ -62,12 +62,13 @@ static int select_from_text(struct bytes text, const struct issuer *issuer,
     return 0;
 }
 
-static void report(struct session *session, const struct issuer *issuer, STACK_OF(X509) * revoked) {
+static void report(struct invocation *invocation, const struct issuer *issuer,
+                   STACK_OF(X509) * revoked) {
     _cleanup_free_ char *path = certificate_path(issuer->directory, FILE_CRLS);
     struct certificate_list list;
     bool key_still_valid = false;
 
-    certificate_list_begin(&list, &session->output, session->errors);
+    certificate_list_begin(&list, &invocation->output, invocation->errors);
     for (int i = 0; i < sk_X509_num(revoked); i++) {
         _cleanup_(certificate_summary_deinit) struct certificate_summary summary;
         X509 *certificate = sk_X509_value(revoked, i);
@@ -80,8 +81,8 @@ static void report(struct session *session, const struct issuer *issuer, STACK_O
     if (key_still_valid)
         fputs("raftkvctl: Another certificate for the same key is not revoked. If the key was "
               "stolen, use \"revoke node NAME\" or \"revoke user NAME\".\n",
-              session->errors);
-    fprintf(session->errors,
+              invocation->errors);
+    fprintf(invocation->errors,
             "raftkvctl: To apply the revocation, copy %s next to the ca.crt of each node and "
             "reload the nodes.\n",
             path);
@@ -98,7 +99,7 @@ int certificate_revoke(struct certificate_task *task) {
     if (!by_name)
         r = certificate_file_read(task->count > 0 ? task->words[0] : "-", &text, &task->failure);
     if (r == 0)
-        r = issuer_open(&issuer, authority_directory(task->arguments), task->session->errors,
+        r = issuer_open(&issuer, authority_directory(task->arguments), task->invocation->errors,
                         &task->failure);
     if (r == 0)
         r = by_name ? select_by_name(task, &issuer, selected)
@@ -106,6 +107,6 @@ int certificate_revoke(struct certificate_task *task) {
     if (r == 0)
         r = issuer_revoke(&issuer, selected, &task->failure);
     if (r == 0)
-        report(task->session, &issuer, selected);
+        report(task->invocation, &issuer, selected);
     return r;
 }

@@ -13,36 +13,36 @@
 typedef Raftkv__V1__Request Request;
 typedef Raftkv__V1__Response Response;
 
-static int refuse(struct session *session, const char *wrong) {
-    fprintf(session->errors, "raftkvctl: %s\n", wrong);
+static int refuse(struct invocation *invocation, const char *wrong) {
+    fprintf(invocation->errors, "raftkvctl: %s\n", wrong);
     return EXIT_STATUS_USAGE;
 }
 
 /* The bodies of all kinds are pointers at one place, and so are their answers. */
-static int change(struct session *session, Raftkv__V1__Request__BodyCase kind, void *body) {
+static int change(struct invocation *invocation, Raftkv__V1__Request__BodyCase kind, void *body) {
     Request request = RAFTKV__V1__REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
     int status;
 
     request.body_case = kind;
     request.set_role = body;
-    status = session_call(session, &request, &response);
+    status = invocation_call(invocation, &request, &response);
     if (status == 0)
-        output_access_changed(&session->output, response->set_role->revision);
+        output_access_changed(&invocation->output, response->set_role->revision);
     if (status == 0 && kind == RAFTKV__V1__REQUEST__BODY_SET_ROLE && response->set_role->disabled)
         fputs(
             "raftkvctl: warning: roles are not enforced until you run \"raftkvctl auth enable\".\n",
-            session->errors);
+            invocation->errors);
     return status;
 }
 
-static int look(struct session *session, Response **ret) {
+static int look(struct invocation *invocation, Response **ret) {
     Raftkv__V1__AccessRequest body = RAFTKV__V1__ACCESS_REQUEST__INIT;
     Request request = RAFTKV__V1__REQUEST__INIT;
 
     request.body_case = RAFTKV__V1__REQUEST__BODY_ACCESS;
     request.access = &body;
-    return session_call(session, &request, ret);
+    return invocation_call(invocation, &request, ret);
 }
 
 /* ---- roles ---- */
@@ -70,18 +70,18 @@ static bool read_permission(const char *word, Raftkv__V1__Permission *permission
     return false;
 }
 
-static void warn_of_wildcard(struct session *session, const char *permission) {
+static void warn_of_wildcard(struct invocation *invocation, const char *permission) {
     _cleanup_free_ char *shown = text_escape((const uint8_t *)permission, strlen(permission));
     const char *star = strchr(shown, '*');
 
     if (star)
-        fprintf(session->errors,
+        fprintf(invocation->errors,
                 "raftkvctl: warning: \"*\" in \"%s\" is not a wildcard. A permission covers all "
                 "keys that start with its prefix; did you mean \"%.*s\"?\n",
                 shown, (int)(star - shown), shown);
 }
 
-static int set_role(struct session *session, char **words, int count) {
+static int set_role(struct invocation *invocation, char **words, int count) {
     _cleanup_free_ Raftkv__V1__Permission *permissions =
         xcalloc((size_t)count, sizeof *permissions);
     _cleanup_free_ Raftkv__V1__Permission **list = xcalloc((size_t)count, sizeof *list);
@@ -99,9 +99,9 @@ static int set_role(struct session *session, char **words, int count) {
         } else if (read_permission(words[i], &permissions[role.n_permissions])) {
             list[role.n_permissions] = &permissions[role.n_permissions];
             role.n_permissions++;
-            warn_of_wildcard(session, words[i]);
+            warn_of_wildcard(invocation, words[i]);
         } else {
-            fprintf(session->errors,
+            fprintf(invocation->errors,
                     "raftkvctl: invalid permission \"%s\"; expected read:PREFIX, write:PREFIX, "
                     "read-write:PREFIX or administer.\n",
                     words[i]);
@@ -109,28 +109,28 @@ static int set_role(struct session *session, char **words, int count) {
         }
     }
     if (status == 0)
-        status = change(session, RAFTKV__V1__REQUEST__BODY_SET_ROLE, &body);
+        status = change(invocation, RAFTKV__V1__REQUEST__BODY_SET_ROLE, &body);
     for (size_t i = 0; i < role.n_permissions; i++)
         free(permissions[i].range);
     return status;
 }
 
-static int remove_role(struct session *session, char **words, int count) {
+static int remove_role(struct invocation *invocation, char **words, int count) {
     Raftkv__V1__RemoveRoleRequest body;
 
     (void)count;
     raftkv__v1__remove_role_request__init(&body);
     body.name = words[0];
-    return change(session, RAFTKV__V1__REQUEST__BODY_REMOVE_ROLE, &body);
+    return change(invocation, RAFTKV__V1__REQUEST__BODY_REMOVE_ROLE, &body);
 }
 
-static int list_roles(struct session *session, char **words, int count) {
+static int list_roles(struct invocation *invocation, char **words, int count) {
     _cleanup_(response_free) Response *response = NULL;
-    int status = look(session, &response);
+    int status = look(invocation, &response);
 
     (void)words, (void)count;
     if (status == 0)
-        output_roles(&session->output, response->access);
+        output_roles(&invocation->output, response->access);
     return status;
 }
 
@@ -145,7 +145,7 @@ static bool has_role(const Raftkv__V1__AccessResponse *access, const char *name)
 
 /* Only a warning, because the first administrator has to be created before the role. The user is
  * already changed, so a failure to list the roles is not reported. */
-static void warn_of_unknown_roles(struct session *session, const Raftkv__V1__User *user) {
+static void warn_of_unknown_roles(struct invocation *invocation, const Raftkv__V1__User *user) {
     Raftkv__V1__AccessRequest body = RAFTKV__V1__ACCESS_REQUEST__INIT;
     Request request = RAFTKV__V1__REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
@@ -153,17 +153,18 @@ static void warn_of_unknown_roles(struct session *session, const Raftkv__V1__Use
 
     request.body_case = RAFTKV__V1__REQUEST__BODY_ACCESS;
     request.access = &body;
-    if (transport_call(session->transport, &request, &response, &failure) != 0 || response->error)
+    if (transport_call(invocation->transport, &request, &response, &failure) != 0 ||
+        response->error)
         return;
     for (size_t i = 0; i < user->n_roles; i++)
         if (!has_role(response->access, user->roles[i]))
-            fprintf(session->errors,
+            fprintf(invocation->errors,
                     "raftkvctl: warning: role %s does not exist, and grants nothing until it is "
                     "created.\n",
                     user->roles[i]);
 }
 
-static int set_user(struct session *session, char **words, int count) {
+static int set_user(struct invocation *invocation, char **words, int count) {
     Raftkv__V1__SetUserRequest body;
     Raftkv__V1__User user;
     int status;
@@ -173,15 +174,15 @@ static int set_user(struct session *session, char **words, int count) {
     user.name = words[0];
     user.roles = words + 1;
     user.n_roles = (size_t)count - 1;
-    user.account = session->arguments->account;
+    user.account = invocation->arguments->account;
     body.user = &user;
-    status = change(session, RAFTKV__V1__REQUEST__BODY_SET_USER, &body);
+    status = change(invocation, RAFTKV__V1__REQUEST__BODY_SET_USER, &body);
     if (status == 0 && user.n_roles > 0)
-        warn_of_unknown_roles(session, &user);
+        warn_of_unknown_roles(invocation, &user);
     return status;
 }
 
-static int send_password(struct session *session, char *name, char *password,
+static int send_password(struct invocation *invocation, char *name, char *password,
                          uint64_t *ret_revision) {
     Request request = RAFTKV__V1__REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
@@ -197,14 +198,14 @@ static int send_password(struct session *session, char *name, char *password,
     body.only_password = true;
     request.body_case = RAFTKV__V1__REQUEST__BODY_SET_USER;
     request.set_user = &body;
-    status = session_call(session, &request, &response);
+    status = invocation_call(invocation, &request, &response);
     if (status == 0)
         *ret_revision = response->set_user->revision;
     return status;
 }
 
-static int set_password(struct session *session, char **words, int count) {
-    char *password = password_read_new(session->arguments->file, words[0], session->errors);
+static int set_password(struct invocation *invocation, char **words, int count) {
+    char *password = password_read_new(invocation->arguments->file, words[0], invocation->errors);
     uint64_t revision = 0;
     int status;
 
@@ -212,15 +213,16 @@ static int set_password(struct session *session, char **words, int count) {
     if (!password)
         return EXIT_STATUS_LOCAL;
     /* Typing it took time. */
-    transport_set_deadline(session->transport, transport_now() + session->arguments->timeout_ms);
-    status = send_password(session, words[0], password, &revision);
+    transport_set_deadline(invocation->transport,
+                           transport_now() + invocation->arguments->timeout_ms);
+    status = send_password(invocation, words[0], password, &revision);
     if (status == 0)
-        output_access_changed(&session->output, revision);
+        output_access_changed(&invocation->output, revision);
     password_free(password);
     return status;
 }
 
-static int set_token(struct session *session, char **words, int count) {
+static int set_token(struct invocation *invocation, char **words, int count) {
     char token[TOKEN_LENGTH + 1] = TOKEN_PREFIX;
     uint8_t bits[TOKEN_RANDOM_BYTES];
     uint64_t revision = 0;
@@ -230,57 +232,57 @@ static int set_token(struct session *session, char **words, int count) {
     check(getentropy(bits, sizeof bits) == 0);
     for (size_t i = 0; i < sizeof bits; i++)
         snprintf(token + TOKEN_PREFIX_LENGTH + 2 * i, 3, "%02x", bits[i]);
-    status = send_password(session, words[0], token, &revision);
+    status = send_password(invocation, words[0], token, &revision);
     if (status == 0)
-        output_token(&session->output, token, revision);
+        output_token(&invocation->output, token, revision);
     return status;
 }
 
-static int remove_user(struct session *session, char **words, int count) {
+static int remove_user(struct invocation *invocation, char **words, int count) {
     Raftkv__V1__RemoveUserRequest body;
 
     (void)count;
     raftkv__v1__remove_user_request__init(&body);
     body.name = words[0];
-    return change(session, RAFTKV__V1__REQUEST__BODY_REMOVE_USER, &body);
+    return change(invocation, RAFTKV__V1__REQUEST__BODY_REMOVE_USER, &body);
 }
 
-static int list_users(struct session *session, char **words, int count) {
+static int list_users(struct invocation *invocation, char **words, int count) {
     _cleanup_(response_free) Response *response = NULL;
-    int status = look(session, &response);
+    int status = look(invocation, &response);
 
     (void)words, (void)count;
     if (status == 0)
-        output_users(&session->output, response->access);
+        output_users(&invocation->output, response->access);
     return status;
 }
 
 /* ---- access control as a whole ---- */
 
-static int switch_auth(struct session *session, char **words, int count) {
+static int switch_auth(struct invocation *invocation, char **words, int count) {
     Raftkv__V1__EditAccessRequest body;
 
     (void)words, (void)count;
     raftkv__v1__edit_access_request__init(&body);
-    body.edit = strcmp(session->arguments->positional[0], "disable") == 0
+    body.edit = strcmp(invocation->arguments->positional[0], "disable") == 0
                     ? RAFTKV__V1__ACCESS_EDIT__ACCESS_EDIT_DISABLE
                     : RAFTKV__V1__ACCESS_EDIT__ACCESS_EDIT_ENABLE;
-    return change(session, RAFTKV__V1__REQUEST__BODY_EDIT_ACCESS, &body);
+    return change(invocation, RAFTKV__V1__REQUEST__BODY_EDIT_ACCESS, &body);
 }
 
-static int show_auth(struct session *session, char **words, int count) {
+static int show_auth(struct invocation *invocation, char **words, int count) {
     _cleanup_(response_free) Response *response = NULL;
-    int status = look(session, &response);
+    int status = look(invocation, &response);
     bool enabled;
 
     (void)words, (void)count;
     if (status != 0)
         return status;
     enabled = response->access->n_roles > 0 && !response->access->disabled;
-    if (session->output.json)
-        fprintf(session->output.file, "{\"enabled\":%s}\n", enabled ? "true" : "false");
+    if (invocation->output.json)
+        fprintf(invocation->output.file, "{\"enabled\":%s}\n", enabled ? "true" : "false");
     else
-        fputs(enabled ? "enabled\n" : "disabled\n", session->output.file);
+        fputs(enabled ? "enabled\n" : "disabled\n", invocation->output.file);
     return 0;
 }
 
@@ -290,27 +292,27 @@ struct action {
     const char *name, *arguments;
     int count_min, count_max; /* of the arguments */
     /* Gets them. Returns an exit status. */
-    int (*run)(struct session *session, char **words, int count);
+    int (*run)(struct invocation *invocation, char **words, int count);
 };
 
-static int run(struct session *session, const struct arguments *arguments,
+static int run(struct invocation *invocation, const struct arguments *arguments,
                const struct action *action, const char *allowed) {
     int count = arguments->positional_count - 1;
 
     while (action->name && strcmp(action->name, arguments->positional[0]) != 0)
         action++;
     if (!action->name)
-        return refuse(session, allowed);
+        return refuse(invocation, allowed);
     if (count < action->count_min || count > action->count_max) {
-        fprintf(session->errors, "raftkvctl: Usage: raftkvctl %s %s%s%s\n",
+        fprintf(invocation->errors, "raftkvctl: Usage: raftkvctl %s %s%s%s\n",
                 arguments->command->name, action->name, *action->arguments ? " " : "",
                 action->arguments);
         return EXIT_STATUS_USAGE;
     }
-    return action->run(session, arguments->positional + 1, count);
+    return action->run(invocation, arguments->positional + 1, count);
 }
 
-int run_auth(struct session *session, const struct arguments *arguments) {
+int run_auth(struct invocation *invocation, const struct arguments *arguments) {
     static const struct action actions[] = {
         {"enable", "", 0, 0, switch_auth},
         {"disable", "", 0, 0, switch_auth},
@@ -318,10 +320,10 @@ int run_auth(struct session *session, const struct arguments *arguments) {
         {.name = NULL},
     };
 
-    return run(session, arguments, actions, "auth takes enable, disable or status.");
+    return run(invocation, arguments, actions, "auth takes enable, disable or status.");
 }
 
-int run_role(struct session *session, const struct arguments *arguments) {
+int run_role(struct invocation *invocation, const struct arguments *arguments) {
     static const struct action actions[] = {
         {"set", "NAME PERMISSION...", 2, 65, set_role},
         {"remove", "NAME", 1, 1, remove_role},
@@ -329,11 +331,11 @@ int run_role(struct session *session, const struct arguments *arguments) {
         {.name = NULL},
     };
 
-    return run(session, arguments, actions,
+    return run(invocation, arguments, actions,
                "role takes set NAME PERMISSION..., remove NAME, or list.");
 }
 
-int run_user(struct session *session, const struct arguments *arguments) {
+int run_user(struct invocation *invocation, const struct arguments *arguments) {
     static const struct action actions[] = {
         {"set", "NAME [ROLE...]", 1, 33, set_user},
         {"password", "NAME", 1, 1, set_password},
@@ -344,8 +346,8 @@ int run_user(struct session *session, const struct arguments *arguments) {
     };
 
     if (arguments->positional_count > 1 &&
-        login_check_user_name(arguments->positional[1], "--file", session->errors) < 0)
+        login_check_user_name(arguments->positional[1], "--file", invocation->errors) < 0)
         return EXIT_STATUS_USAGE;
-    return run(session, arguments, actions,
+    return run(invocation, arguments, actions,
                "user takes set NAME [ROLE...], password NAME, token NAME, remove NAME, or list.");
 }

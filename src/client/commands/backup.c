@@ -27,7 +27,7 @@ typedef Raftkv__V1__BackupResponse BackupResponse;
 enum { LEADER_WAIT_MS = 5000 };
 
 struct transfer {
-    struct session *session;
+    struct invocation *invocation;
     uint32_t timeout_ms;
     uint64_t token, sequence;
     uint64_t confirmed; /* revision that the backup must include; 0: no leader confirmed one */
@@ -51,25 +51,25 @@ static int ask(struct transfer *transfer, bool end, Response **ret) {
     body.end = end;
     request.body_case = RAFTKV__V1__REQUEST__BODY_BACKUP;
     request.backup = &body;
-    transport_set_deadline(transfer->session->transport, transport_now() + transfer->timeout_ms);
-    return session_call(transfer->session, &request, ret);
+    transport_set_deadline(transfer->invocation->transport, transport_now() + transfer->timeout_ms);
+    return invocation_call(transfer->invocation, &request, ret);
 }
 
 static int say_bad_answer(struct transfer *transfer, const struct failure *failure) {
-    fprintf(transfer->session->errors, "raftkvctl: The node sent an invalid backup: %s\n",
+    fprintf(transfer->invocation->errors, "raftkvctl: The node sent an invalid backup: %s\n",
             failure->message);
     return EXIT_STATUS_LOCAL;
 }
 
-static int say_local(struct session *session, const char *path, int error) {
-    fprintf(session->errors, "raftkvctl: %s: %s\n", path, target_strerror(error));
+static int say_local(struct invocation *invocation, const char *path, int error) {
+    fprintf(invocation->errors, "raftkvctl: %s: %s\n", path, target_strerror(error));
     return EXIT_STATUS_LOCAL;
 }
 
 /* Waits until the node has all acknowledged writes, if a leader can tell which those are. Returns
  * an exit status. */
 static int catch_up(struct transfer *transfer, bool require_leader) {
-    struct transport *transport = transfer->session->transport;
+    struct transport *transport = transfer->invocation->transport;
     uint32_t leader_wait_ms = transfer->timeout_ms;
     struct failure failure = {0};
     int r;
@@ -84,7 +84,7 @@ static int catch_up(struct transfer *transfer, bool require_leader) {
         return 0;
     }
     if (require_leader || r < 0 || r == ERROR_UNAUTHENTICATED)
-        return report_call(transfer->session, r, NULL, &failure);
+        return report_call(transfer->invocation, r, NULL, &failure);
     return 0;
 }
 
@@ -102,7 +102,7 @@ static int take_header(struct transfer *transfer, const BackupResponse *answer) 
                     "The node did not catch up in time: it is at revision %" PRIu64
                     ", the cluster at %" PRIu64 ". Back up another node, or use --stale.",
                     header->snapshot.index, transfer->confirmed);
-        return report_failure(transfer->session->errors, &failure);
+        return report_failure(transfer->invocation->errors, &failure);
     }
     header->taken = now <= BACKUP_TAKEN_MAX ? now : 0;
     header->stale = transfer->confirmed == 0;
@@ -130,7 +130,7 @@ static int take(struct transfer *transfer, const BackupResponse *answer) {
     transfer->size += transfer->buffer.size;
     r = target_write(&transfer->target, &transfer->buffer);
     if (r < 0)
-        return say_local(transfer->session, transfer->target.path, r);
+        return say_local(transfer->invocation, transfer->target.path, r);
     progress_show_bytes("being read", transfer->size, transfer->header.snapshot.bytes_estimate);
     return 0;
 }
@@ -156,7 +156,7 @@ static int receive_all(struct transfer *transfer) {
 /* The node need not wait for more. It finds out by itself when this does not reach it, so a failure
  * is nobody's concern. */
 static void let_go(struct transfer *transfer) {
-    FILE *errors = transfer->session->errors, *nowhere;
+    FILE *errors = transfer->invocation->errors, *nowhere;
     _cleanup_(response_free) Response *response = NULL;
 
     if (transfer->token == 0 || transfer->unanswered)
@@ -164,13 +164,13 @@ static void let_go(struct transfer *transfer) {
     nowhere = fopen("/dev/null", "we");
     if (!nowhere)
         return;
-    transfer->session->errors = nowhere;
+    transfer->invocation->errors = nowhere;
     ask(transfer, true, &response);
-    transfer->session->errors = errors;
+    transfer->invocation->errors = errors;
     fclose(nowhere);
 }
 
-static void show(const struct session *session, const struct transfer *transfer) {
+static void show(const struct invocation *invocation, const struct transfer *transfer) {
     const struct backup_summary summary = {
         .header = transfer->header,
         .chunks = transfer->writer.reader.chunks,
@@ -178,10 +178,10 @@ static void show(const struct session *session, const struct transfer *transfer)
         .bytes = transfer->writer.reader.bytes,
         .size = transfer->size,
     };
-    struct output output = session->output;
+    struct output output = invocation->output;
 
     if (transfer->target.fd == STDOUT_FILENO)
-        output.file = session->errors;
+        output.file = invocation->errors;
     output_backup(&output, &summary);
 }
 
@@ -197,8 +197,8 @@ static void record(const struct transfer *transfer) {
     body.size = transfer->size;
     request.body_case = RAFTKV__V1__REQUEST__BODY_RECORD_BACKUP;
     request.record_backup = &body;
-    transport_set_deadline(transfer->session->transport, transport_now() + transfer->timeout_ms);
-    (void)transport_call(transfer->session->transport, &request, &response, &ignored);
+    transport_set_deadline(transfer->invocation->transport, transport_now() + transfer->timeout_ms);
+    (void)transport_call(transfer->invocation->transport, &request, &response, &ignored);
 }
 
 /* A node is backed up despite this alarm if no member is known to be right, or if it is older. */
@@ -210,8 +210,8 @@ static bool node_data_differs(const struct transfer *transfer) {
 
     request.body_case = RAFTKV__V1__REQUEST__BODY_STATUS;
     request.status = &body;
-    transport_set_deadline(transfer->session->transport, transport_now() + transfer->timeout_ms);
-    if (transport_call(transfer->session->transport, &request, &response, &ignored) != 0 ||
+    transport_set_deadline(transfer->invocation->transport, transport_now() + transfer->timeout_ms);
+    if (transport_call(transfer->invocation->transport, &request, &response, &ignored) != 0 ||
         response->error)
         return false;
     for (size_t i = 0; i < response->status->self->n_alarms; i++)
@@ -223,7 +223,7 @@ static bool node_data_differs(const struct transfer *transfer) {
 /* Ends at the last endpoint if the data of all others differs. */
 static void skip_differing_nodes(const struct transfer *transfer, size_t endpoints) {
     for (size_t i = 1; i < endpoints && node_data_differs(transfer); i++)
-        transport_tcp_leave(transfer->session->transport);
+        transport_tcp_leave(transfer->invocation->transport);
 }
 
 /* Older backups are removed only once the new one is verified and durable. */
@@ -249,18 +249,18 @@ static int finish(struct transfer *transfer, uint64_t keep) {
         transfer->rotation ? rotate(transfer, keep, &failure) : target_finish(&transfer->target);
 
     if (r < 0)
-        return say_local(transfer->session, transfer->target.path, r);
+        return say_local(transfer->invocation, transfer->target.path, r);
     if (r > 0)
-        return report_failure(transfer->session->errors, &failure);
+        return report_failure(transfer->invocation->errors, &failure);
     if (!transfer->header.stale)
         record(transfer);
     return 0;
 }
 
-static int back_up(struct session *session, const struct arguments *arguments,
+static int back_up(struct invocation *invocation, const struct arguments *arguments,
                    struct rotation *rotation) {
     struct transfer transfer = {
-        .session = session, .timeout_ms = arguments->timeout_ms, .rotation = rotation};
+        .invocation = invocation, .timeout_ms = arguments->timeout_ms, .rotation = rotation};
     const char *path = arguments->positional[0];
     bool require_leader = arguments->require_leader || rotation;
     int status, r = target_open(&transfer.target, rotation ? rotation->incomplete : path);
@@ -269,7 +269,7 @@ static int back_up(struct session *session, const struct arguments *arguments,
         transfer.target.path = path;
     if (r < 0) {
         free(transfer.target.final);
-        return say_local(session, transfer.target.path, r);
+        return say_local(invocation, transfer.target.path, r);
     }
     if (!arguments->bus)
         skip_differing_nodes(&transfer, arguments->endpoints_count);
@@ -279,7 +279,7 @@ static int back_up(struct session *session, const struct arguments *arguments,
     if (status == error_exit_status(ERROR_NO_LEADER) && arguments->login.user && !require_leader)
         fputs("raftkvctl: A login needs a leader. Use an administrator's certificate instead, or "
               "run this as root on the node's machine with --bus=system --node=NAME.\n",
-              session->errors);
+              invocation->errors);
     let_go(&transfer);
     progress_phase("saving the backup");
     if (status == 0)
@@ -287,9 +287,9 @@ static int back_up(struct session *session, const struct arguments *arguments,
     if (status == 0 && transfer.header.stale && !arguments->stale)
         fputs("raftkvctl: warning: no leader confirmed this backup, so it may lack acknowledged "
               "writes. Use --require-leader to make this an error.\n",
-              session->errors);
+              invocation->errors);
     if (status == 0)
-        show(session, &transfer);
+        show(invocation, &transfer);
     target_close(&transfer.target);
     backup_header_deinit(&transfer.header);
     backup_writer_deinit(&transfer.writer);
@@ -297,23 +297,24 @@ static int back_up(struct session *session, const struct arguments *arguments,
     return status;
 }
 
-int run_backup(struct session *session, const struct arguments *arguments) {
+int run_backup(struct invocation *invocation, const struct arguments *arguments) {
     _cleanup_(rotation_close) struct rotation rotation = ROTATION_NULL;
     const char *path = arguments->positional[0];
     int r;
 
     if (arguments->keep == 0)
-        return back_up(session, arguments, NULL);
+        return back_up(invocation, arguments, NULL);
     if (strcmp(path, "-") == 0) {
-        fputs("raftkvctl: --keep needs a directory, not standard output.\n", session->errors);
+        fputs("raftkvctl: --keep needs a directory, not standard output.\n", invocation->errors);
         return EXIT_STATUS_USAGE;
     }
     r = rotation_open(&rotation, path);
     if (r == -EWOULDBLOCK) {
-        fprintf(session->errors, "raftkvctl: %s: Another backup is being written there.\n", path);
+        fprintf(invocation->errors, "raftkvctl: %s: Another backup is being written there.\n",
+                path);
         return EXIT_STATUS_LOCAL;
     }
-    return r < 0 ? say_local(session, path, r) : back_up(session, arguments, &rotation);
+    return r < 0 ? say_local(invocation, path, r) : back_up(invocation, arguments, &rotation);
 }
 
 /* ---- check ---- */
@@ -322,7 +323,7 @@ static void show_read(void *size, uint64_t bytes) {
     progress_show_bytes("being checked", bytes, *(const uint64_t *)size);
 }
 
-int run_check(struct session *session, const struct arguments *arguments) {
+int run_check(struct invocation *invocation, const struct arguments *arguments) {
     const char *path = arguments->positional[0];
     bool is_standard = strcmp(path, "-") == 0;
     int fd = is_standard ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC), r;
@@ -332,17 +333,17 @@ int run_check(struct session *session, const struct arguments *arguments) {
     struct stat found;
 
     if (fd < 0)
-        return say_local(session, path, -errno);
+        return say_local(invocation, path, -errno);
     if (fstat(fd, &found) == 0)
         size = (uint64_t)found.st_size;
     r = backup_check(fd, show_read, &size, &summary, &failure);
     if (!is_standard)
         close(fd);
     if (r < 0)
-        return say_local(session, is_standard ? "standard input" : path, r);
+        return say_local(invocation, is_standard ? "standard input" : path, r);
     if (r > 0)
-        return report_failure(session->errors, &failure);
-    output_backup(&session->output, &summary);
+        return report_failure(invocation->errors, &failure);
+    output_backup(&invocation->output, &summary);
     backup_summary_deinit(&summary);
     return 0;
 }

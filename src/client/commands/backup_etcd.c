@@ -66,13 +66,13 @@ static void print_text(FILE *file, const struct report *report) {
                 json_object_get_string(json_object_array_get_idx(commands_to_run, i)));
 }
 
-static void print_report(const struct session *session, const struct report *report) {
-    if (session->output.json)
-        print_json(&session->output, report);
+static void print_report(const struct invocation *invocation, const struct report *report) {
+    if (invocation->output.json)
+        print_json(&invocation->output, report);
     else
-        print_text(session->output.file, report);
+        print_text(invocation->output.file, report);
     if (was_written(report))
-        fprintf(session->errors,
+        fprintf(invocation->errors,
                 "raftkvctl: warning: etcd was written to during the copy, and is now at revision "
                 "%" PRIu64 ". The backup lacks those changes. Stop all writers and repeat it.\n",
                 report->latest.revision);
@@ -113,44 +113,44 @@ static int fill(struct remote *remote, struct target *target, FILE *errors, stru
 }
 
 /* Returns an exit status. */
-static int save(const struct session *session, struct remote *remote, const char *path) {
+static int save(const struct invocation *invocation, struct remote *remote, const char *path) {
     struct report report = {
         .accounts = {json_object_new_array(), json_object_new_array(), json_object_new_array()}};
     struct target target;
     int r = target_open(&target, path);
 
     if (r == 0)
-        r = fill(remote, &target, session->errors, &report);
+        r = fill(remote, &target, invocation->errors, &report);
     target_close(&target);
     if (r == 0)
-        print_report(session, &report);
+        print_report(invocation, &report);
     json_object_put(report.accounts.users);
     json_object_put(report.accounts.roles);
     json_object_put(report.accounts.commands);
     if (r >= 0)
-        return r == 0 ? 0 : report_failure(session->errors, &remote->failure);
-    fprintf(session->errors, "raftkvctl: %s: %s\n", path, target_strerror(r));
+        return r == 0 ? 0 : report_failure(invocation->errors, &remote->failure);
+    fprintf(invocation->errors, "raftkvctl: %s: %s\n", path, target_strerror(r));
     return EXIT_STATUS_LOCAL;
 }
 
 /* $RAFTKV_USER and $RAFTKV_PASSWORD_FILE are for raftkv, and must not be sent to another server. */
-static int log_in_and_save(const struct session *session, struct remote *remote) {
-    const struct arguments *arguments = session->arguments;
+static int log_in_and_save(const struct invocation *invocation, struct remote *remote) {
+    const struct arguments *arguments = invocation->arguments;
     bool has_file = arguments->given & OPTION_BIT(OPTION_PASSWORD_FILE);
     char *password = NULL;
     int status;
 
     if (arguments->given & OPTION_BIT(OPTION_USER)) {
         remote->user = arguments->login.user;
-        if (login_check_user_name(remote->user, "--password-file", session->errors) < 0)
+        if (login_check_user_name(remote->user, "--password-file", invocation->errors) < 0)
             return EXIT_STATUS_USAGE;
         password = password_read(has_file ? arguments->password_file : NULL, remote->user,
-                                 session->errors);
+                                 invocation->errors);
         if (!password)
             return EXIT_STATUS_LOCAL;
     }
     remote->password = password;
-    status = save(session, remote, arguments->positional[1]);
+    status = save(invocation, remote, arguments->positional[1]);
     password_free(remote->token);
     password_free(password);
     return status;
@@ -179,7 +179,7 @@ static const char *parse_arguments(const struct arguments *arguments, char **ret
     return NULL;
 }
 
-int run_backup_etcd(struct session *session, const struct arguments *arguments) {
+int run_backup_etcd(struct invocation *invocation, const struct arguments *arguments) {
     const struct tls_files files = {
         .certificate = arguments->cert, .key = arguments->key, .authority = arguments->cacert};
     struct remote remote = {.url = arguments->positional[0],
@@ -192,14 +192,14 @@ int run_backup_etcd(struct session *session, const struct arguments *arguments) 
     int status;
 
     if (wrong) {
-        fprintf(session->errors, "raftkvctl: %s\n", wrong);
+        fprintf(invocation->errors, "raftkvctl: %s\n", wrong);
         return EXIT_STATUS_USAGE;
     }
     tls = secure ? grpc_tls_load(&files, &remote.failure) : NULL;
     if (secure && !tls)
-        return report_failure(session->errors, &remote.failure);
+        return report_failure(invocation->errors, &remote.failure);
     remote.channel = channel_new(address, tls, arguments->timeout_ms);
-    status = log_in_and_save(session, &remote);
+    status = log_in_and_save(invocation, &remote);
     channel_free(remote.channel);
     SSL_CTX_free(tls);
     return status;

@@ -13,52 +13,52 @@ enum { HEALTH_TIMEOUT_MS = 5000 }; /* for health, unless --timeout= is given */
 extern const struct command commands[];
 
 /* exchanges.c: every command that is one request. */
-int run_exchange(struct session *session, const struct arguments *arguments);
-int run_members(struct session *session, const struct arguments *arguments);
+int run_exchange(struct invocation *invocation, const struct arguments *arguments);
+int run_members(struct invocation *invocation, const struct arguments *arguments);
 
 /* keys.c */
-int run_put(struct session *session, const struct arguments *arguments);
-int run_get(struct session *session, const struct arguments *arguments);
-int run_delete(struct session *session, const struct arguments *arguments);
-int run_list(struct session *session, const struct arguments *arguments);
+int run_put(struct invocation *invocation, const struct arguments *arguments);
+int run_get(struct invocation *invocation, const struct arguments *arguments);
+int run_delete(struct invocation *invocation, const struct arguments *arguments);
+int run_list(struct invocation *invocation, const struct arguments *arguments);
 
 /* transaction.c */
-int run_transaction(struct session *session, const struct arguments *arguments);
+int run_transaction(struct invocation *invocation, const struct arguments *arguments);
 
 /* import.c */
-int run_import(struct session *session, const struct arguments *arguments);
+int run_import(struct invocation *invocation, const struct arguments *arguments);
 
 /* watch.c */
-int run_watch(struct session *session, const struct arguments *arguments);
+int run_watch(struct invocation *invocation, const struct arguments *arguments);
 
 /* history.c */
-int run_history(struct session *session, const struct arguments *arguments);
-int run_compact(struct session *session, const struct arguments *arguments);
+int run_history(struct invocation *invocation, const struct arguments *arguments);
+int run_compact(struct invocation *invocation, const struct arguments *arguments);
 
 /* lease.c */
-int run_lease(struct session *session, const struct arguments *arguments);
+int run_lease(struct invocation *invocation, const struct arguments *arguments);
 
 /* access.c */
-int run_auth(struct session *session, const struct arguments *arguments);
-int run_role(struct session *session, const struct arguments *arguments);
-int run_user(struct session *session, const struct arguments *arguments);
+int run_auth(struct invocation *invocation, const struct arguments *arguments);
+int run_role(struct invocation *invocation, const struct arguments *arguments);
+int run_user(struct invocation *invocation, const struct arguments *arguments);
 
 /* health.c */
-int run_health(struct session *session, const struct arguments *arguments);
+int run_health(struct invocation *invocation, const struct arguments *arguments);
 /* Names the problems on standard error, unless standard output is a terminal that shows them. */
-void report_health(const struct session *session, const Raftkv__V1__Health *health);
+void report_health(const struct invocation *invocation, const Raftkv__V1__Health *health);
 
 /* monitor.c */
-int run_metrics(struct session *session, const struct arguments *arguments);
-int run_clients(struct session *session, const struct arguments *arguments);
+int run_metrics(struct invocation *invocation, const struct arguments *arguments);
+int run_clients(struct invocation *invocation, const struct arguments *arguments);
 
 /* inspect.c */
-int run_usage(struct session *session, const struct arguments *arguments);
-int run_verify(struct session *session, const struct arguments *arguments);
+int run_usage(struct invocation *invocation, const struct arguments *arguments);
+int run_verify(struct invocation *invocation, const struct arguments *arguments);
 
 /* backup.c */
-int run_backup(struct session *session, const struct arguments *arguments);
-int run_check(struct session *session, const struct arguments *arguments);
+int run_backup(struct invocation *invocation, const struct arguments *arguments);
+int run_check(struct invocation *invocation, const struct arguments *arguments);
 
 /* backup_etcd.c */
-int run_backup_etcd(struct session *session, const struct arguments *arguments);
+int run_backup_etcd(struct invocation *invocation, const struct arguments *arguments);

@@ -44,9 +44,9 @@ struct exchange {
     const ProtobufCMessageDescriptor *descriptor;
     /* Fills in the body, which is initialised. An exit status; not 0 after saying what is wrong.
      * NULL: nothing stands in it. */
-    int (*fill)(union body *body, const struct session *session);
+    int (*fill)(union body *body, const struct invocation *invocation);
     /* Returns an exit status. */
-    int (*show)(struct session *session, const Response *response);
+    int (*show)(struct invocation *invocation, const Response *response);
 };
 
 static char *name_field(const char *text) {
@@ -55,23 +55,23 @@ static char *name_field(const char *text) {
 
 /* ---- keys ---- */
 
-static int fill_get(union body *body, const struct session *session) {
-    body->get.key = bytes_of(session->arguments->positional[0]);
-    body->get.stale = session->arguments->stale;
-    body->get.min_revision = session->arguments->min_revision;
-    body->get.revision = session->arguments->revision;
+static int fill_get(union body *body, const struct invocation *invocation) {
+    body->get.key = bytes_of(invocation->arguments->positional[0]);
+    body->get.stale = invocation->arguments->stale;
+    body->get.min_revision = invocation->arguments->min_revision;
+    body->get.revision = invocation->arguments->revision;
     return 0;
 }
 
-static int show_get(struct session *session, const Response *response) {
-    output_get(&session->output, response->get, session->arguments->raw);
+static int show_get(struct invocation *invocation, const Response *response) {
+    output_get(&invocation->output, response->get, invocation->arguments->raw);
     return 0;
 }
 
 /* ---- the cluster ---- */
 
-static int fill_status(union body *body, const struct session *session) {
-    (void)session;
+static int fill_status(union body *body, const struct invocation *invocation) {
+    (void)invocation;
     body->status.cluster = true;
     return 0;
 }
@@ -85,21 +85,21 @@ static void report_unprotected(FILE *errors, const Raftkv__V1__StatusResponse *s
                     members[i]->name);
 }
 
-static int show_status(struct session *session, const Response *response) {
+static int show_status(struct invocation *invocation, const Response *response) {
     _cleanup_(health_free) Raftkv__V1__Health *health = health_of_status(response->status);
 
-    output_status(&session->output, response->status, health);
-    fflush(session->output.file);
+    output_status(&invocation->output, response->status, health);
+    fflush(invocation->output.file);
     /* A node that is in no cluster yet has no members, and that is no outage. */
     if (health->state == RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_UNAVAILABLE &&
         response->status->n_members > 0)
-        report_health(session, health);
-    report_unprotected(session->errors, response->status);
+        report_health(invocation, health);
+    report_unprotected(invocation->errors, response->status);
     return 0;
 }
 
-static int fill_members(union body *body, const struct session *session) {
-    body->members.stale = session->arguments->stale;
+static int fill_members(union body *body, const struct invocation *invocation) {
+    body->members.stale = invocation->arguments->stale;
     return 0;
 }
 
@@ -113,10 +113,10 @@ static bool is_member(const Raftkv__V1__Member *member, const char *text) {
            strcmp(text, decimal) == 0;
 }
 
-static int show_members(struct session *session, const Response *response) {
+static int show_members(struct invocation *invocation, const Response *response) {
     Raftkv__V1__MembersResponse shown = *response->members;
     const char *wanted =
-        session->arguments->positional_count > 0 ? session->arguments->positional[0] : NULL;
+        invocation->arguments->positional_count > 0 ? invocation->arguments->positional[0] : NULL;
     struct failure failure;
 
     while (wanted && shown.n_members > 0 && !is_member(shown.members[0], wanted)) {
@@ -125,110 +125,110 @@ static int show_members(struct session *session, const Response *response) {
     }
     if (wanted && shown.n_members == 0) {
         failure_set(&failure, ERROR_NOT_FOUND, "No member has the name or ID %s.", wanted);
-        return report_failure(session->errors, &failure);
+        return report_failure(invocation->errors, &failure);
     }
     if (wanted)
         shown.n_members = 1;
-    output_members(&session->output, &shown);
+    output_members(&invocation->output, &shown);
     return 0;
 }
 
-static int show_pending(struct session *session, const Response *response) {
-    output_pending(&session->output, response->pending);
+static int show_pending(struct invocation *invocation, const Response *response) {
+    output_pending(&invocation->output, response->pending);
     return 0;
 }
 
-static int fill_add_voter(union body *body, const struct session *session) {
-    body->add_voter.name = name_field(session->arguments->positional[0]);
-    body->add_voter.peer_address = name_field(session->arguments->positional[1]);
-    body->add_voter.expected_configuration_index = session->arguments->expected_index;
+static int fill_add_voter(union body *body, const struct invocation *invocation) {
+    body->add_voter.name = name_field(invocation->arguments->positional[0]);
+    body->add_voter.peer_address = name_field(invocation->arguments->positional[1]);
+    body->add_voter.expected_configuration_index = invocation->arguments->expected_index;
     return 0;
 }
 
-static int fill_add_nonvoter(union body *body, const struct session *session) {
-    body->add_nonvoter.name = name_field(session->arguments->positional[0]);
-    body->add_nonvoter.peer_address = name_field(session->arguments->positional[1]);
-    body->add_nonvoter.expected_configuration_index = session->arguments->expected_index;
+static int fill_add_nonvoter(union body *body, const struct invocation *invocation) {
+    body->add_nonvoter.name = name_field(invocation->arguments->positional[0]);
+    body->add_nonvoter.peer_address = name_field(invocation->arguments->positional[1]);
+    body->add_nonvoter.expected_configuration_index = invocation->arguments->expected_index;
     return 0;
 }
 
-static int fill_accept(union body *body, const struct session *session) {
-    body->accept.name = name_field(session->arguments->positional[0]);
-    body->accept.nonvoter = session->arguments->nonvoter;
-    body->accept.expected_configuration_index = session->arguments->expected_index;
+static int fill_accept(union body *body, const struct invocation *invocation) {
+    body->accept.name = name_field(invocation->arguments->positional[0]);
+    body->accept.nonvoter = invocation->arguments->nonvoter;
+    body->accept.expected_configuration_index = invocation->arguments->expected_index;
     return 0;
 }
 
-static int fill_reject(union body *body, const struct session *session) {
-    body->reject.name = name_field(session->arguments->positional[0]);
+static int fill_reject(union body *body, const struct invocation *invocation) {
+    body->reject.name = name_field(invocation->arguments->positional[0]);
     return 0;
 }
 
-static int show_rejected(struct session *session, const Response *response) {
+static int show_rejected(struct invocation *invocation, const Response *response) {
     (void)response;
-    output_rejected(&session->output, session->arguments->positional[0]);
+    output_rejected(&invocation->output, invocation->arguments->positional[0]);
     return 0;
 }
 
-static int fill_remove_server(union body *body, const struct session *session) {
-    body->remove_server.name = name_field(session->arguments->positional[0]);
-    body->remove_server.expected_configuration_index = session->arguments->expected_index;
-    body->remove_server.force = session->arguments->force;
+static int fill_remove_server(union body *body, const struct invocation *invocation) {
+    body->remove_server.name = name_field(invocation->arguments->positional[0]);
+    body->remove_server.expected_configuration_index = invocation->arguments->expected_index;
+    body->remove_server.force = invocation->arguments->force;
     return 0;
 }
 
-static int fill_demote_voter(union body *body, const struct session *session) {
-    body->demote_voter.name = name_field(session->arguments->positional[0]);
-    body->demote_voter.expected_configuration_index = session->arguments->expected_index;
-    body->demote_voter.force = session->arguments->force;
+static int fill_demote_voter(union body *body, const struct invocation *invocation) {
+    body->demote_voter.name = name_field(invocation->arguments->positional[0]);
+    body->demote_voter.expected_configuration_index = invocation->arguments->expected_index;
+    body->demote_voter.force = invocation->arguments->force;
     return 0;
 }
 
-static int show_configuration(struct session *session, const Response *response) {
-    output_configuration(&session->output, response->configuration);
+static int show_configuration(struct invocation *invocation, const Response *response) {
+    output_configuration(&invocation->output, response->configuration);
     return 0;
 }
 
-static int fill_transfer(union body *body, const struct session *session) {
-    if (session->arguments->positional_count > 0)
-        body->transfer_leadership.name = name_field(session->arguments->positional[0]);
+static int fill_transfer(union body *body, const struct invocation *invocation) {
+    if (invocation->arguments->positional_count > 0)
+        body->transfer_leadership.name = name_field(invocation->arguments->positional[0]);
     return 0;
 }
 
-static int show_transfer(struct session *session, const Response *response) {
-    output_transfer(&session->output, response->transfer_leadership);
+static int show_transfer(struct invocation *invocation, const Response *response) {
+    output_transfer(&invocation->output, response->transfer_leadership);
     return 0;
 }
 
-static int show_verify_leader(struct session *session, const Response *response) {
-    output_verify_leader(&session->output, response->verify_leader);
+static int show_verify_leader(struct invocation *invocation, const Response *response) {
+    output_verify_leader(&invocation->output, response->verify_leader);
     return 0;
 }
 
-static int show_barrier(struct session *session, const Response *response) {
-    output_barrier(&session->output, response->barrier);
+static int show_barrier(struct invocation *invocation, const Response *response) {
+    output_barrier(&invocation->output, response->barrier);
     return 0;
 }
 
 /* ---- a node ---- */
 
-static int show_who_am_i(struct session *session, const Response *response) {
-    output_who_am_i(&session->output, response->who_am_i);
+static int show_who_am_i(struct invocation *invocation, const Response *response) {
+    output_who_am_i(&invocation->output, response->who_am_i);
     return 0;
 }
 
-static int show_stats(struct session *session, const Response *response) {
-    output_stats(&session->output, response->stats);
+static int show_stats(struct invocation *invocation, const Response *response) {
+    output_stats(&invocation->output, response->stats);
     return 0;
 }
 
-static int show_snapshot(struct session *session, const Response *response) {
-    output_snapshot(&session->output, response->snapshot);
+static int show_snapshot(struct invocation *invocation, const Response *response) {
+    output_snapshot(&invocation->output, response->snapshot);
     return 0;
 }
 
-static int show_operations(struct session *session, const Response *response) {
-    output_operations(&session->output, response->operations->operations,
+static int show_operations(struct invocation *invocation, const Response *response) {
+    output_operations(&invocation->output, response->operations->operations,
                       response->operations->n_operations);
     return 0;
 }
@@ -251,52 +251,52 @@ static bool read_token(const char *text, uint64_t *ret) {
     return *name && !*end && !errno;
 }
 
-static int fill_operation(union body *body, const struct session *session,
+static int fill_operation(union body *body, const struct invocation *invocation,
                           Raftkv__V1__OperationAction action) {
-    const char *text = session->arguments->positional[0];
+    const char *text = invocation->arguments->positional[0];
 
     body->operation.action = action;
     if (read_token(text, &body->operation.token))
         return 0;
-    fprintf(session->errors,
+    fprintf(invocation->errors,
             "raftkvctl: Invalid token \"%s\". Run \"raftkvctl operations\" to list the tokens.\n",
             text);
     return EXIT_STATUS_USAGE;
 }
 
-static int fill_await(union body *body, const struct session *session) {
-    return fill_operation(body, session, RAFTKV__V1__OPERATION_ACTION__OPERATION_ACTION_AWAIT);
+static int fill_await(union body *body, const struct invocation *invocation) {
+    return fill_operation(body, invocation, RAFTKV__V1__OPERATION_ACTION__OPERATION_ACTION_AWAIT);
 }
 
-static int fill_cancel(union body *body, const struct session *session) {
-    return fill_operation(body, session, RAFTKV__V1__OPERATION_ACTION__OPERATION_ACTION_CANCEL);
+static int fill_cancel(union body *body, const struct invocation *invocation) {
+    return fill_operation(body, invocation, RAFTKV__V1__OPERATION_ACTION__OPERATION_ACTION_CANCEL);
 }
 
-static int show_operation(struct session *session, const Response *response) {
-    output_operations(&session->output, &response->operation->operation, 1);
+static int show_operation(struct invocation *invocation, const Response *response) {
+    output_operations(&invocation->output, &response->operation->operation, 1);
     return 0;
 }
 
 /* The operation's error or result is that of the command. */
-static int show_awaited(struct session *session, const Response *response) {
+static int show_awaited(struct invocation *invocation, const Response *response) {
     const Response *result = response->operation->result;
 
     if (result->error)
-        return report_error(session->errors, result->error);
+        return report_error(invocation->errors, result->error);
     switch (result->body_case) {
     case RAFTKV__V1__RESPONSE__BODY_CONFIGURATION:
-        return show_configuration(session, result);
+        return show_configuration(invocation, result);
     case RAFTKV__V1__RESPONSE__BODY_TRANSFER_LEADERSHIP:
-        return show_transfer(session, result);
+        return show_transfer(invocation, result);
     case RAFTKV__V1__RESPONSE__BODY_SNAPSHOT:
-        return show_snapshot(session, result);
+        return show_snapshot(invocation, result);
     case RAFTKV__V1__RESPONSE__BODY_BACKUP:
-        output_backup_read(&session->output);
+        output_backup_read(&invocation->output);
         return 0;
     default:
         fputs("raftkvctl: The operation finished, but this version of raftkvctl cannot show its "
               "result.\n",
-              session->errors);
+              invocation->errors);
         return EXIT_STATUS_LOCAL;
     }
 }
@@ -336,7 +336,7 @@ static const struct exchange *find(const char *command) {
     return NULL;
 }
 
-static int carry_out(struct session *session, const struct exchange *exchange) {
+static int carry_out(struct invocation *invocation, const struct exchange *exchange) {
     _cleanup_(response_free) Response *response = NULL;
     Request request = RAFTKV__V1__REQUEST__INIT;
     union body body;
@@ -344,26 +344,26 @@ static int carry_out(struct session *session, const struct exchange *exchange) {
 
     protobuf_c_message_init(exchange->descriptor, &body);
     if (exchange->fill)
-        status = exchange->fill(&body, session);
+        status = exchange->fill(&body, invocation);
     if (status != 0)
         return status;
     request.body_case = exchange->kind;
     request.get = &body.get; /* the pointers to all kinds are one */
-    status = session_call(session, &request, &response);
-    return status != 0 ? status : exchange->show(session, response);
+    status = invocation_call(invocation, &request, &response);
+    return status != 0 ? status : exchange->show(invocation, response);
 }
 
-int run_exchange(struct session *session, const struct arguments *arguments) {
-    return carry_out(session, find(arguments->command->name));
+int run_exchange(struct invocation *invocation, const struct arguments *arguments) {
+    return carry_out(invocation, find(arguments->command->name));
 }
 
-int run_members(struct session *session, const struct arguments *arguments) {
+int run_members(struct invocation *invocation, const struct arguments *arguments) {
     static const struct exchange pending = {"members", KIND(PENDING, pending), NULL, show_pending};
 
     if (!arguments->pending)
-        return run_exchange(session, arguments);
+        return run_exchange(invocation, arguments);
     if (arguments->positional_count == 0)
-        return carry_out(session, &pending);
-    fputs("raftkvctl: MEMBER cannot be used with --pending.\n", session->errors);
+        return carry_out(invocation, &pending);
+    fputs("raftkvctl: MEMBER cannot be used with --pending.\n", invocation->errors);
     return EXIT_STATUS_USAGE;
 }

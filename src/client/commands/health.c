@@ -40,13 +40,13 @@ static int ask_status(struct transport *transport, Raftkv__V1__Response **ret,
 }
 
 /* Returns NULL if there is no answer in time: the exit status does not depend on it. */
-static Raftkv__V1__Health *ask_once(const struct session *session, uint64_t deadline) {
+static Raftkv__V1__Health *ask_once(const struct invocation *invocation, uint64_t deadline) {
     _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
     struct failure failure;
 
-    if (!session->output.terminal)
-        transport_set_deadline(session->transport, MIN(deadline, transport_now() + BRIEF_MS));
-    (void)ask_status(session->transport, &response, &failure);
+    if (!invocation->output.terminal)
+        transport_set_deadline(invocation->transport, MIN(deadline, transport_now() + BRIEF_MS));
+    (void)ask_status(invocation->transport, &response, &failure);
     return response ? health_of_status(response->status) : NULL;
 }
 
@@ -95,11 +95,11 @@ static int ask_strictly(struct transport *transport, uint64_t give_up, Raftkv__V
 
 /* ---- answering ---- */
 
-void report_health(const struct session *session, const Raftkv__V1__Health *health) {
+void report_health(const struct invocation *invocation, const Raftkv__V1__Health *health) {
     _cleanup_free_ char *sentence = health_sentence(health);
 
-    if (health->n_problems > 0 && (session->output.json || !session->output.terminal))
-        fprintf(session->errors, "raftkvctl: %s\n", sentence);
+    if (health->n_problems > 0 && (invocation->output.json || !invocation->output.terminal))
+        fprintf(invocation->errors, "raftkvctl: %s\n", sentence);
 }
 
 /* `health` may be NULL. Scripts rely on "healthy" wherever the cluster serves. */
@@ -143,7 +143,7 @@ static void output_unhealthy(const struct output *output, const char *error, con
 }
 
 /* `r` is the error of a request. Some errors, such as a wrong password, allow no verdict. */
-static int report_unanswered(struct session *session, int r, bool has_leader,
+static int report_unanswered(struct invocation *invocation, int r, bool has_leader,
                              const struct failure *failure) {
     _cleanup_(health_free) Raftkv__V1__Health *health = NULL;
 
@@ -155,15 +155,15 @@ static int report_unanswered(struct session *session, int r, bool has_leader,
         health_add_problem(health,
                            r < 0 ? "no node can be reached" : "no majority confirms a leader");
     }
-    output_unhealthy(&session->output, r < 0 ? NULL : error_name(failure->code), failure->message,
-                     health);
+    output_unhealthy(&invocation->output, r < 0 ? NULL : error_name(failure->code),
+                     failure->message, health);
     if (r > 0)
-        return report_failure(session->errors, failure);
-    fprintf(session->errors, "raftkvctl: no node could be reached: %s\n", failure->message);
+        return report_failure(invocation->errors, failure);
+    fprintf(invocation->errors, "raftkvctl: no node could be reached: %s\n", failure->message);
     return EXIT_STATUS_LOCAL;
 }
 
-static int report_unsafe(struct session *session, const Raftkv__V1__Health *health) {
+static int report_unsafe(struct invocation *invocation, const Raftkv__V1__Health *health) {
     _cleanup_free_ char *message =
         health->state == HEALTHY
             ? xstrdup("The cluster is healthy, but tolerates no failure: it needs three voters "
@@ -171,14 +171,14 @@ static int report_unsafe(struct session *session, const Raftkv__V1__Health *heal
             : health_sentence(health);
     Raftkv__V1__Error error;
 
-    output_unhealthy(&session->output, error_name(ERROR_UNAVAILABLE), message, health);
+    output_unhealthy(&invocation->output, error_name(ERROR_UNAVAILABLE), message, health);
     raftkv__v1__error__init(&error);
     error.code = RAFTKV__V1__ERROR_CODE__ERROR_CODE_UNAVAILABLE;
     error.message = message;
-    return report_error(session->errors, &error);
+    return report_error(invocation->errors, &error);
 }
 
-int run_health(struct session *session, const struct arguments *arguments) {
+int run_health(struct invocation *invocation, const struct arguments *arguments) {
     Raftkv__V1__VerifyLeaderRequest body = RAFTKV__V1__VERIFY_LEADER_REQUEST__INIT;
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
     _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
@@ -189,27 +189,27 @@ int run_health(struct session *session, const struct arguments *arguments) {
     int r;
 
     if (!arguments->timeout_given)
-        transport_set_deadline(session->transport, start + HEALTH_TIMEOUT_MS);
+        transport_set_deadline(invocation->transport, start + HEALTH_TIMEOUT_MS);
     request.body_case = RAFTKV__V1__REQUEST__BODY_VERIFY_LEADER;
     request.verify_leader = &body;
     progress_set_waiting(true);
-    r = transport_call(session->transport, &request, &response, &failure);
+    r = transport_call(invocation->transport, &request, &response, &failure);
     if (r == 0 && response->error)
         r = failure_set(&failure, (enum error_code)response->error->code, "%s",
                         response->error->message);
     else if (r == 0 && arguments->strict)
-        r = ask_strictly(session->transport, start + timeout_ms / 2, &health, &failure);
+        r = ask_strictly(invocation->transport, start + timeout_ms / 2, &health, &failure);
     else if (r == 0)
-        health = ask_once(session, start + timeout_ms);
+        health = ask_once(invocation, start + timeout_ms);
     progress_end();
     if (r != 0)
-        return report_unanswered(session, r, response && !response->error, &failure);
+        return report_unanswered(invocation, r, response && !response->error, &failure);
     if (arguments->strict && health &&
         (health->state != HEALTHY || health->tolerated_failures == 0))
-        return report_unsafe(session, health);
-    output_led(&session->output, response->verify_leader, health);
-    fflush(session->output.file);
+        return report_unsafe(invocation, health);
+    output_led(&invocation->output, response->verify_leader, health);
+    fflush(invocation->output.file);
     if (health)
-        report_health(session, health);
+        report_health(invocation, health);
     return 0;
 }

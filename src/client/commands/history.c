@@ -4,10 +4,10 @@
 #include "client/commands/commands.h"
 #include "client/output/output_history.h"
 
-int run_history(struct session *session, const struct arguments *arguments) {
+int run_history(struct invocation *invocation, const struct arguments *arguments) {
     Raftkv__V1__HistoryRequest body = RAFTKV__V1__HISTORY_REQUEST__INIT;
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
-    struct output_list list = {.output = &session->output, .keys_only = arguments->keys_only};
+    struct output_list list = {.output = &invocation->output, .keys_only = arguments->keys_only};
     uint64_t left = arguments->limit ?: UINT64_MAX;
     int status;
 
@@ -22,7 +22,7 @@ int run_history(struct session *session, const struct arguments *arguments) {
         const Raftkv__V1__HistoryResponse *page;
 
         body.limit = left < LIST_ITEMS_DEFAULT ? (uint32_t)left : LIST_ITEMS_DEFAULT;
-        status = session_call(session, &request, &response);
+        status = invocation_call(invocation, &request, &response);
         if (status != 0)
             break;
         page = response->history;
@@ -34,7 +34,7 @@ int run_history(struct session *session, const struct arguments *arguments) {
     return status;
 }
 
-int run_compact(struct session *session, const struct arguments *arguments) {
+int run_compact(struct invocation *invocation, const struct arguments *arguments) {
     Raftkv__V1__CompactRequest body = RAFTKV__V1__COMPACT_REQUEST__INIT;
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
     _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
@@ -42,13 +42,13 @@ int run_compact(struct session *session, const struct arguments *arguments) {
 
     body.revision = number_parse(arguments->positional[0]);
     if (body.revision == 0) {
-        fputs("raftkvctl: REVISION must be a positive integer.\n", session->errors);
+        fputs("raftkvctl: REVISION must be a positive integer.\n", invocation->errors);
         return EXIT_STATUS_USAGE;
     }
     request.body_case = RAFTKV__V1__REQUEST__BODY_COMPACT;
     request.compact = &body;
-    status = session_call(session, &request, &response);
+    status = invocation_call(invocation, &request, &response);
     if (status == 0)
-        output_compact(&session->output, response->compact);
+        output_compact(&invocation->output, response->compact);
     return status;
 }

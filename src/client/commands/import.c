@@ -26,7 +26,7 @@ struct batch {
 };
 
 struct import {
-    struct session *session;
+    struct invocation *invocation;
     struct writes writes;
     struct source source;
     uint64_t size;     /* of the file; 0: not known */
@@ -189,7 +189,7 @@ static int import_backup(struct import *import, const char *prefix, struct failu
         .take = take_item,
         .data = import,
     };
-    FILE *errors = import->session->errors;
+    FILE *errors = import->invocation->errors;
     int r;
 
     import->only_checks = true;
@@ -209,7 +209,7 @@ static int import_backup(struct import *import, const char *prefix, struct failu
 }
 
 static int report(struct import *import, const char *path, int r, const struct failure *failure) {
-    FILE *errors = import->session->errors;
+    FILE *errors = import->invocation->errors;
     int status = import->status;
 
     if (status == 0 && r > 0)
@@ -224,7 +224,7 @@ static int report(struct import *import, const char *path, int r, const struct f
 }
 
 static int import_from(struct import *import, const char *path, int fd) {
-    const char *prefix = import->session->arguments->prefix;
+    const char *prefix = import->invocation->arguments->prefix;
     off_t start = lseek(fd, 0, SEEK_CUR);
     struct failure failure = {0};
     struct stat found;
@@ -234,7 +234,7 @@ static int import_from(struct import *import, const char *path, int fd) {
         import->only_checks = true;
         import->size = (uint64_t)found.st_size;
     }
-    source_init(&import->source, fd, import->session->errors);
+    source_init(&import->source, fd, import->invocation->errors);
     show_progress(import);
     if (source_is_backup(&import->source))
         r = import_backup(import, prefix ?: "", &failure);
@@ -250,26 +250,26 @@ static int import_from(struct import *import, const char *path, int fd) {
     source_deinit(&import->source);
     if (r != 0)
         return report(import, path, r, &failure);
-    output_import(&import->session->output, import->written - import->skip - import->leased,
+    output_import(&import->invocation->output, import->written - import->skip - import->leased,
                   import->leased, import->revision);
     return 0;
 }
 
-int run_import(struct session *session, const struct arguments *arguments) {
+int run_import(struct invocation *invocation, const struct arguments *arguments) {
     const char *path = arguments->positional[0];
     bool is_standard = strcmp(path, "-") == 0;
     int fd = is_standard ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC), status;
     struct import *import;
 
     if (fd < 0) {
-        fprintf(session->errors, "raftkvctl: %s: %s\n", path, strerror(errno));
+        fprintf(invocation->errors, "raftkvctl: %s: %s\n", path, strerror(errno));
         return EXIT_STATUS_LOCAL;
     }
     import = xcalloc(1, sizeof *import);
-    import->session = session;
+    import->invocation = invocation;
     import->is_typed = isatty(fd) == 1;
     /* The same values again. */
-    import->writes = (struct writes){.session = session, .repeatable = true};
+    import->writes = (struct writes){.invocation = invocation, .repeatable = true};
     import->skip = import->written = arguments->skip;
     import_report_update(import->written, 0);
     import_report_on_signals();

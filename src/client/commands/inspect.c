@@ -9,23 +9,23 @@
 enum { EXIT_STATUS_DIFFERS = 6, EXIT_STATUS_UNCHECKED = 7 };
 
 /* The default timeout only applies to reaching a node and its leader. */
-static int call_patiently(struct session *session, Raftkv__V1__Request *request,
+static int call_patiently(struct invocation *invocation, Raftkv__V1__Request *request,
                           Raftkv__V1__Response **ret) {
     Raftkv__V1__MembersRequest members = RAFTKV__V1__MEMBERS_REQUEST__INIT;
     _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
     Raftkv__V1__Request probe = RAFTKV__V1__REQUEST__INIT;
     int status;
 
-    if (session->arguments->timeout_given)
-        return session_call(session, request, ret);
-    members.stale = session->arguments->stale;
+    if (invocation->arguments->timeout_given)
+        return invocation_call(invocation, request, ret);
+    members.stale = invocation->arguments->stale;
     probe.body_case = RAFTKV__V1__REQUEST__BODY_MEMBERS;
     probe.members = &members;
-    status = session_call(session, &probe, &response);
+    status = invocation_call(invocation, &probe, &response);
     if (status != 0)
         return status;
-    transport_set_deadline(session->transport, transport_now() + REQUEST_TIMEOUT_MAX_MS);
-    return session_call(session, request, ret);
+    transport_set_deadline(invocation->transport, transport_now() + REQUEST_TIMEOUT_MAX_MS);
+    return invocation_call(invocation, request, ret);
 }
 
 static int report_verdicts(FILE *errors, const Raftkv__V1__VerifyResponse *result) {
@@ -48,7 +48,7 @@ static int report_verdicts(FILE *errors, const Raftkv__V1__VerifyResponse *resul
     return EXIT_STATUS_UNCHECKED;
 }
 
-int run_verify(struct session *session, const struct arguments *arguments) {
+int run_verify(struct invocation *invocation, const struct arguments *arguments) {
     Raftkv__V1__VerifyRequest body = RAFTKV__V1__VERIFY_REQUEST__INIT;
     _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
@@ -58,15 +58,15 @@ int run_verify(struct session *session, const struct arguments *arguments) {
     request.body_case = RAFTKV__V1__REQUEST__BODY_VERIFY;
     request.verify = &body;
     progress_phase("comparing the members' data");
-    status = call_patiently(session, &request, &response);
+    status = call_patiently(invocation, &request, &response);
     if (status != 0)
         return status;
-    output_verdicts(&session->output, response->verify);
-    fflush(session->output.file);
-    return report_verdicts(session->errors, response->verify);
+    output_verdicts(&invocation->output, response->verify);
+    fflush(invocation->output.file);
+    return report_verdicts(invocation->errors, response->verify);
 }
 
-int run_usage(struct session *session, const struct arguments *arguments) {
+int run_usage(struct invocation *invocation, const struct arguments *arguments) {
     Raftkv__V1__UsageRequest body = RAFTKV__V1__USAGE_REQUEST__INIT;
     _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
@@ -80,8 +80,8 @@ int run_usage(struct session *session, const struct arguments *arguments) {
     request.body_case = RAFTKV__V1__REQUEST__BODY_USAGE;
     request.usage = &body;
     progress_phase("measuring usage");
-    status = call_patiently(session, &request, &response);
+    status = call_patiently(invocation, &request, &response);
     if (status == 0)
-        output_usage(&session->output, response->usage);
+        output_usage(&invocation->output, response->usage);
     return status;
 }

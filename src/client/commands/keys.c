@@ -61,47 +61,47 @@ static Raftkv__V1__Compare *condition_of(const struct arguments *arguments,
     return compare;
 }
 
-static int send_put(struct session *session, const char *key, ProtobufCBinaryData value) {
+static int send_put(struct invocation *invocation, const char *key, ProtobufCBinaryData value) {
     Raftkv__V1__PutRequest body = RAFTKV__V1__PUT_REQUEST__INIT;
     Request request = RAFTKV__V1__REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
-    struct writes writes = {.session = session};
+    struct writes writes = {.invocation = invocation};
     Raftkv__V1__Compare compare;
     int r;
 
     body.key = bytes_of(key);
     body.value = value;
-    body.only_if = condition_of(session->arguments, &compare);
-    body.previous = session->arguments->previous;
-    body.lease = session->arguments->lease;
+    body.only_if = condition_of(invocation->arguments, &compare);
+    body.previous = invocation->arguments->previous;
+    body.lease = invocation->arguments->lease;
     request.body_case = RAFTKV__V1__REQUEST__BODY_PUT;
     request.put = &body;
     r = writes_call(&writes, &request, &response);
     writes_end(&writes);
     if (r == 0)
-        output_put(&session->output, response->put, body.previous);
+        output_put(&invocation->output, response->put, body.previous);
     return r;
 }
 
-int run_put(struct session *session, const struct arguments *arguments) {
+int run_put(struct invocation *invocation, const struct arguments *arguments) {
     _cleanup_(buffer_deinit) struct buffer read = BUFFER_NULL;
     const char *value = arguments->positional_count > 1 ? arguments->positional[1] : NULL;
     const char *source = arguments->file ? arguments->file : "standard input";
     int r;
 
     if (!value == !arguments->file) {
-        fputs("raftkvctl: put requires either VALUE or --file=PATH.\n", session->errors);
+        fputs("raftkvctl: put requires either VALUE or --file=PATH.\n", invocation->errors);
         return EXIT_STATUS_USAGE;
     }
     if (value && strcmp(value, "-") != 0)
-        return send_put(session, arguments->positional[0], bytes_of(value));
+        return send_put(invocation, arguments->positional[0], bytes_of(value));
 
     r = arguments->file ? read_value_from(arguments->file, &read) : read_value(STDIN_FILENO, &read);
     if (r < 0) {
-        fprintf(session->errors, "raftkvctl: %s: %s\n", source, strerror(-r));
+        fprintf(invocation->errors, "raftkvctl: %s: %s\n", source, strerror(-r));
         return EXIT_STATUS_LOCAL;
     }
-    return send_put(session, arguments->positional[0],
+    return send_put(invocation, arguments->positional[0],
                     (ProtobufCBinaryData){.data = read.data, .len = read.size});
 }
 
@@ -119,18 +119,18 @@ static const char *wrong_delete(const struct arguments *arguments) {
     return NULL;
 }
 
-int run_delete(struct session *session, const struct arguments *arguments) {
+int run_delete(struct invocation *invocation, const struct arguments *arguments) {
     Raftkv__V1__DeleteRequest body = RAFTKV__V1__DELETE_REQUEST__INIT;
     Raftkv__V1__KeyRange range = RAFTKV__V1__KEY_RANGE__INIT;
     Request request = RAFTKV__V1__REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
-    struct writes writes = {.session = session};
+    struct writes writes = {.invocation = invocation};
     const char *wrong = wrong_delete(arguments);
     Raftkv__V1__Compare compare;
     int r;
 
     if (wrong) {
-        fprintf(session->errors, "raftkvctl: %s\n", wrong);
+        fprintf(invocation->errors, "raftkvctl: %s\n", wrong);
         return EXIT_STATUS_USAGE;
     }
     if (arguments->positional_count > 0) {
@@ -154,9 +154,9 @@ int run_delete(struct session *session, const struct arguments *arguments) {
     if (r != 0)
         return r;
     if (body.range)
-        output_delete_range(&session->output, response->delete_);
+        output_delete_range(&invocation->output, response->delete_);
     else
-        output_delete(&session->output, response->delete_, body.previous);
+        output_delete(&invocation->output, response->delete_, body.previous);
     return 0;
 }
 
@@ -183,22 +183,23 @@ static Raftkv__V1__ListRequest list_request(const struct arguments *arguments,
     return body;
 }
 
-static int ask_for_page(struct session *session, Raftkv__V1__ListRequest *body, Response **ret) {
+static int ask_for_page(struct invocation *invocation, Raftkv__V1__ListRequest *body,
+                        Response **ret) {
     Request request = RAFTKV__V1__REQUEST__INIT;
 
     request.body_case = RAFTKV__V1__REQUEST__BODY_LIST;
     request.list = body;
     /* The default timeout applies to each page, so that it does not cut off a large list. */
-    if (!session->arguments->timeout_given)
-        transport_set_deadline(session->transport,
-                               transport_now() + session->arguments->timeout_ms);
-    return session_call(session, &request, ret);
+    if (!invocation->arguments->timeout_given)
+        transport_set_deadline(invocation->transport,
+                               transport_now() + invocation->arguments->timeout_ms);
+    return invocation_call(invocation, &request, ret);
 }
 
 /* Where a list that was cut at its limit goes on: the key that --from= takes or, with --reverse,
  * --to=. NULL when the keys behind are gone meanwhile. It is one of `last` or, where the node did
  * not say it (over D-Bus, or an older one), of *ret. */
-static int find_next(struct session *session, const struct arguments *arguments,
+static int find_next(struct invocation *invocation, const struct arguments *arguments,
                      const Raftkv__V1__ListResponse *last, Response **ret,
                      const ProtobufCBinaryData **ret_key) {
     Raftkv__V1__ListRequest body = list_request(arguments, last);
@@ -213,13 +214,13 @@ static int find_next(struct session *session, const struct arguments *arguments,
         return 0;
     }
     body.limit = 1;
-    r = ask_for_page(session, &body, ret);
+    r = ask_for_page(invocation, &body, ret);
     if (r == 0)
         *ret_key = (*ret)->list->n_items > 0 ? &(*ret)->list->items[0]->key : NULL;
     return r;
 }
 
-static int count_keys(struct session *session, const struct arguments *arguments) {
+static int count_keys(struct invocation *invocation, const struct arguments *arguments) {
     _cleanup_(response_free) Response *page = NULL;
     uint64_t count = 0;
 
@@ -230,17 +231,17 @@ static int count_keys(struct session *session, const struct arguments *arguments
 
         progress_count("counting", count, 0, "keys");
         body.count_only = true;
-        r = ask_for_page(session, &body, &page);
+        r = ask_for_page(invocation, &body, &page);
         if (r != 0)
             return r;
         count += page->list->count;
     } while (page->list->continuation.len > 0);
-    output_count(&session->output, count, page->list->revision);
+    output_count(&invocation->output, count, page->list->revision);
     return 0;
 }
 
 /* Asks for pages until the list or the limit ends. */
-int run_list(struct session *session, const struct arguments *arguments) {
+int run_list(struct invocation *invocation, const struct arguments *arguments) {
     _cleanup_(response_free) Response *page = NULL, *next = NULL;
     struct output_list list;
     uint64_t left = arguments->limit, listed = 0;
@@ -249,7 +250,7 @@ int run_list(struct session *session, const struct arguments *arguments) {
     bool more;
 
     if (arguments->count)
-        return count_keys(session, arguments);
+        return count_keys(invocation, arguments);
     for (bool first = true;; first = false) {
         _cleanup_(response_free) Response *previous = TAKE(page);
         Raftkv__V1__ListRequest body = list_request(arguments, previous ? previous->list : NULL);
@@ -257,31 +258,31 @@ int run_list(struct session *session, const struct arguments *arguments) {
 
         progress_count("listing", listed, 0, "keys");
         body.limit = left && left < LIST_ITEMS_DEFAULT ? (uint32_t)left : LIST_ITEMS_DEFAULT;
-        r = ask_for_page(session, &body, &page);
+        r = ask_for_page(invocation, &body, &page);
         if (r != 0) {
             if (!first)
                 list.table = table_free(list.table);
             return r;
         }
         if (first)
-            output_list_begin(&list, &session->output, arguments->keys_only);
+            output_list_begin(&list, &invocation->output, arguments->keys_only);
         output_list_page(&list, page->list);
         if (page->list->continuation.len == 0 || (left && page->list->n_items >= left))
             break;
-        fflush(session->output.file); /* progress is not drawn in the middle of a line */
+        fflush(invocation->output.file); /* progress is not drawn in the middle of a line */
         listed += page->list->n_items;
         left -= left ? page->list->n_items : 0;
     }
     more = page->list->continuation.len > 0;
-    if (more && (arguments->json || session->output.terminal))
-        status = find_next(session, arguments, page->list, &next, &next_key);
+    if (more && (arguments->json || invocation->output.terminal))
+        status = find_next(invocation, arguments, page->list, &next, &next_key);
     output_list_end(&list, page->list->revision, more, next_key,
                     arguments->reverse ? "--to" : "--from");
     return status;
 }
 
 /* With --prefix= it is list, as people know it from other stores. */
-int run_get(struct session *session, const struct arguments *arguments) {
+int run_get(struct invocation *invocation, const struct arguments *arguments) {
     bool has_key = arguments->positional_count > 0;
     bool lists = arguments->from || arguments->to || arguments->reverse || arguments->limit ||
                  arguments->keys_only || arguments->count || arguments->consistent;
@@ -292,8 +293,8 @@ int run_get(struct session *session, const struct arguments *arguments) {
     else if (has_key && lists)
         wrong = "get accepts the options of list only with --prefix=PREFIX.";
     if (wrong) {
-        fprintf(session->errors, "raftkvctl: %s\n", wrong);
+        fprintf(invocation->errors, "raftkvctl: %s\n", wrong);
         return EXIT_STATUS_USAGE;
     }
-    return has_key ? run_exchange(session, arguments) : run_list(session, arguments);
+    return has_key ? run_exchange(invocation, arguments) : run_list(invocation, arguments);
 }

@@ -11,7 +11,7 @@ typedef Raftkv__V1__Response Response;
 enum { LEASES_OF_PAGE = 10000 };
 
 /* Returns an exit status, as the others do. */
-static int grant(struct session *session, uint64_t ttl_ms) {
+static int grant(struct invocation *invocation, uint64_t ttl_ms) {
     Raftkv__V1__GrantLeaseRequest body = RAFTKV__V1__GRANT_LEASE_REQUEST__INIT;
     Request request = RAFTKV__V1__REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
@@ -20,13 +20,13 @@ static int grant(struct session *session, uint64_t ttl_ms) {
     body.ttl_ms = ttl_ms;
     request.body_case = RAFTKV__V1__REQUEST__BODY_GRANT_LEASE;
     request.grant_lease = &body;
-    status = session_call(session, &request, &response);
+    status = invocation_call(invocation, &request, &response);
     if (status == 0)
-        output_lease_granted(&session->output, response->grant_lease->lease);
+        output_lease_granted(&invocation->output, response->grant_lease->lease);
     return status;
 }
 
-static int renew(struct session *session, uint64_t lease) {
+static int renew(struct invocation *invocation, uint64_t lease) {
     Raftkv__V1__RenewLeasesRequest body = RAFTKV__V1__RENEW_LEASES_REQUEST__INIT;
     Request request = RAFTKV__V1__REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
@@ -37,16 +37,16 @@ static int renew(struct session *session, uint64_t lease) {
     body.n_leases = 1;
     request.body_case = RAFTKV__V1__REQUEST__BODY_RENEW_LEASES;
     request.renew_leases = &body;
-    status = session_call(session, &request, &response);
+    status = invocation_call(invocation, &request, &response);
     if (status != 0)
         return status;
     if (renewal_has_failed(response->renew_leases, &failure))
-        return report_failure(session->errors, &failure);
-    output_lease_renewed(&session->output, lease);
+        return report_failure(invocation->errors, &failure);
+    output_lease_renewed(&invocation->output, lease);
     return 0;
 }
 
-static int revoke(struct session *session, uint64_t lease) {
+static int revoke(struct invocation *invocation, uint64_t lease) {
     Raftkv__V1__RevokeLeaseRequest body = RAFTKV__V1__REVOKE_LEASE_REQUEST__INIT;
     Request request = RAFTKV__V1__REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
@@ -55,13 +55,14 @@ static int revoke(struct session *session, uint64_t lease) {
     body.lease = lease;
     request.body_case = RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE;
     request.revoke_lease = &body;
-    status = session_call(session, &request, &response);
+    status = invocation_call(invocation, &request, &response);
     if (status == 0)
-        output_lease_revoked(&session->output, response->revoke_lease);
+        output_lease_revoked(&invocation->output, response->revoke_lease);
     return status;
 }
 
-static int ask_for_leases(struct session *session, uint64_t lease, uint64_t from, Response **ret) {
+static int ask_for_leases(struct invocation *invocation, uint64_t lease, uint64_t from,
+                          Response **ret) {
     Raftkv__V1__LeasesRequest body = RAFTKV__V1__LEASES_REQUEST__INIT;
     Request request = RAFTKV__V1__REQUEST__INIT;
 
@@ -70,31 +71,31 @@ static int ask_for_leases(struct session *session, uint64_t lease, uint64_t from
     body.limit = lease > 0 ? 0 : LEASES_OF_PAGE;
     request.body_case = RAFTKV__V1__REQUEST__BODY_LEASES;
     request.leases = &body;
-    return session_call(session, &request, ret);
+    return invocation_call(invocation, &request, ret);
 }
 
-static int show(struct session *session, uint64_t lease) {
+static int show(struct invocation *invocation, uint64_t lease) {
     _cleanup_(response_free) Response *response = NULL;
-    int status = ask_for_leases(session, lease, 0, &response);
+    int status = ask_for_leases(invocation, lease, 0, &response);
 
     if (status == 0 && response->leases->n_leases > 0)
-        output_lease(&session->output, response->leases->leases[0]);
+        output_lease(&invocation->output, response->leases->leases[0]);
     return status;
 }
 
-static int list(struct session *session, uint64_t none) {
+static int list(struct invocation *invocation, uint64_t none) {
     struct output_leases leases;
     uint64_t next = 0;
 
     (void)none;
     do {
         _cleanup_(response_free) Response *response = NULL;
-        int status = ask_for_leases(session, 0, next, &response);
+        int status = ask_for_leases(invocation, 0, next, &response);
 
         if (status != 0)
             return status;
         if (next == 0)
-            output_leases_begin(&leases, &session->output);
+            output_leases_begin(&leases, &invocation->output);
         output_leases_page(&leases, response->leases);
         next = response->leases->next;
     } while (next > 0);
@@ -105,37 +106,37 @@ static int list(struct session *session, uint64_t none) {
 static const struct action {
     const char *name;
     const char *argument; /* NULL: it has none */
-    int (*run)(struct session *session, uint64_t number);
+    int (*run)(struct invocation *invocation, uint64_t number);
 } actions[] = {
     {"grant", "SECONDS", grant}, {"renew", "ID", renew}, {"revoke", "ID", revoke},
     {"show", "ID", show},        {"list", NULL, list},
 };
 
-static int refuse(struct session *session, const char *wrong) {
-    fprintf(session->errors, "raftkvctl: %s\n", wrong);
+static int refuse(struct invocation *invocation, const char *wrong) {
+    fprintf(invocation->errors, "raftkvctl: %s\n", wrong);
     return EXIT_STATUS_USAGE;
 }
 
-int run_lease(struct session *session, const struct arguments *arguments) {
+int run_lease(struct invocation *invocation, const struct arguments *arguments) {
     const char *argument = arguments->positional_count > 1 ? arguments->positional[1] : NULL;
     const struct action *action = actions;
     uint64_t number = 0;
 
     while (strcmp(action->name, arguments->positional[0]) != 0)
         if (++action == actions + sizeof actions / sizeof *actions)
-            return refuse(session,
+            return refuse(invocation,
                           "unknown lease action; expected grant, renew, revoke, show or list.");
     if (!action->argument != !argument) {
-        fprintf(session->errors, "raftkvctl: Usage: raftkvctl lease %s%s%s\n", action->name,
+        fprintf(invocation->errors, "raftkvctl: Usage: raftkvctl lease %s%s%s\n", action->name,
                 action->argument ? " " : "", action->argument ? action->argument : "");
         return EXIT_STATUS_USAGE;
     }
     if (argument)
         number = action->run == grant ? time_parse(argument) : number_parse(argument);
     if (argument && number == 0)
-        return refuse(session,
+        return refuse(invocation,
                       action->run == grant
                           ? "the TTL must be a number of seconds or a duration such as 2min."
                           : "a lease id must be a positive integer.");
-    return action->run(session, number);
+    return action->run(invocation, number);
 }

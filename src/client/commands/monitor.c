@@ -6,7 +6,7 @@
 #include "client/output/json.h"
 #include "client/output/text.h"
 
-int run_metrics(struct session *session, const struct arguments *arguments) {
+int run_metrics(struct invocation *invocation, const struct arguments *arguments) {
     Raftkv__V1__MetricsRequest body = RAFTKV__V1__METRICS_REQUEST__INIT;
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
     _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
@@ -15,21 +15,21 @@ int run_metrics(struct session *session, const struct arguments *arguments) {
 
     request.body_case = RAFTKV__V1__REQUEST__BODY_METRICS;
     request.metrics = &body;
-    status = session_call(session, &request, &response);
+    status = invocation_call(invocation, &request, &response);
     if (status != 0)
         return status;
     text = response->metrics->text;
     if (!text_is_printable((const uint8_t *)text, strlen(text), true)) {
-        fputs("raftkvctl: The node sent metrics with control characters.\n", session->errors);
+        fputs("raftkvctl: The node sent metrics with control characters.\n", invocation->errors);
         return EXIT_STATUS_LOCAL;
     }
     if (arguments->json) {
         struct json_object *object = json_object_new_object();
 
         json_add_string(object, "text", text);
-        json_print(&session->output, object);
+        json_print(&invocation->output, object);
     } else {
-        fputs(text, session->output.file);
+        fputs(text, invocation->output.file);
     }
     return 0;
 }
@@ -84,7 +84,7 @@ static void print_table(const struct output *output, const Raftkv__V1__ClientsRe
     table_free(table);
 }
 
-int run_clients(struct session *session, const struct arguments *arguments) {
+int run_clients(struct invocation *invocation, const struct arguments *arguments) {
     Raftkv__V1__ClientsRequest body = RAFTKV__V1__CLIENTS_REQUEST__INIT;
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
     _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
@@ -93,12 +93,12 @@ int run_clients(struct session *session, const struct arguments *arguments) {
     body.limit = arguments->limit < UINT32_MAX ? (uint32_t)arguments->limit : UINT32_MAX;
     request.body_case = RAFTKV__V1__REQUEST__BODY_CLIENTS;
     request.clients = &body;
-    status = session_call(session, &request, &response);
+    status = invocation_call(invocation, &request, &response);
     if (status != 0)
         return status;
-    (arguments->json ? print_json : print_table)(&session->output, response->clients);
+    (arguments->json ? print_json : print_table)(&invocation->output, response->clients);
     if (arguments->limit == 0 && response->clients->total > response->clients->n_clients)
-        fprintf(session->errors,
+        fprintf(invocation->errors,
                 "raftkvctl: These are the %zu busiest of %" PRIu64 " connections; see --limit.\n",
                 response->clients->n_clients, response->clients->total);
     return 0;

@@ -35,10 +35,10 @@ static bool fits(const Transaction *request, const Raftkv__V1__TransactionRespon
     return true;
 }
 
-static int carry_out(struct session *session, Transaction *transaction) {
+static int carry_out(struct invocation *invocation, Transaction *transaction) {
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
     _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
-    struct writes writes = {.session = session};
+    struct writes writes = {.invocation = invocation};
     int status;
 
     request.body_case = RAFTKV__V1__REQUEST__BODY_TRANSACTION;
@@ -50,14 +50,14 @@ static int carry_out(struct session *session, Transaction *transaction) {
     if (!fits(transaction, response->transaction)) {
         fputs("raftkvctl: The node's response does not match the transaction. The transaction may "
               "have taken effect.\n",
-              session->errors);
+              invocation->errors);
         return EXIT_STATUS_LOCAL;
     }
-    output_transaction(&session->output, transaction, response->transaction);
+    output_transaction(&invocation->output, transaction, response->transaction);
     return response->transaction->succeeded ? 0 : EXIT_STATUS_OTHERWISE;
 }
 
-int run_transaction(struct session *session, const struct arguments *arguments) {
+int run_transaction(struct invocation *invocation, const struct arguments *arguments) {
     _cleanup_(free_transaction) Transaction *transaction = NULL;
     const char *name = arguments->file ? arguments->file : "standard input";
     int fd = arguments->file ? open(arguments->file, O_RDONLY | O_CLOEXEC) : STDIN_FILENO;
@@ -65,14 +65,15 @@ int run_transaction(struct session *session, const struct arguments *arguments) 
     int r = fd < 0 ? -errno : 0;
 
     if (isatty(fd))
-        fputs("Enter the transaction, then press Ctrl-D:\n", session->errors);
+        fputs("Enter the transaction, then press Ctrl-D:\n", invocation->errors);
     if (r == 0)
-        r = read_from(fd, session->errors, &transaction, &failure);
+        r = read_from(fd, invocation->errors, &transaction, &failure);
     if (fd > STDIN_FILENO)
         close(fd);
     if (r < 0) {
-        fprintf(session->errors, "raftkvctl: %s: %s\n", name, strerror(-r));
+        fprintf(invocation->errors, "raftkvctl: %s: %s\n", name, strerror(-r));
         return EXIT_STATUS_LOCAL;
     }
-    return r > 0 ? report_failure(session->errors, &failure) : carry_out(session, transaction);
+    return r > 0 ? report_failure(invocation->errors, &failure)
+                 : carry_out(invocation, transaction);
 }

@@ -15,14 +15,14 @@
 #include "client/commands/watch_command.h"
 
 struct watch {
-    struct session *session;
+    struct invocation *invocation;
     struct watch_command command; /* without words: events are printed */
     int status;                   /* not 0: it ends with this */
 };
 
 static bool print_events(struct watch *watch, Raftkv__V1__Event *const *events, size_t count) {
-    const struct arguments *arguments = watch->session->arguments;
-    const struct output *output = &watch->session->output;
+    const struct arguments *arguments = watch->invocation->arguments;
+    const struct output *output = &watch->invocation->output;
 
     for (size_t i = 0; i < count; i++)
         output_event(output, events[i], arguments->keys_only, arguments->previous);
@@ -46,7 +46,7 @@ static bool take(void *data, Raftkv__V1__Event *const *events, size_t count) {
 
         if (r == 0)
             continue;
-        fprintf(watch->session->errors, "raftkvctl: %s: %s\n", watch->command.words[0],
+        fprintf(watch->invocation->errors, "raftkvctl: %s: %s\n", watch->command.words[0],
                 strerror(-r));
         watch->status = EXIT_STATUS_LOCAL;
         return false;
@@ -78,7 +78,7 @@ static int fill(Raftkv__V1__WatchRequest *request, const struct arguments *argum
 
 static int report(const struct watch *watch, const struct follow *follow, int r,
                   const struct failure *failure) {
-    FILE *errors = watch->session->errors;
+    FILE *errors = watch->invocation->errors;
     int status = EXIT_STATUS_LOCAL;
 
     if (r > 0)
@@ -102,7 +102,7 @@ static int run(struct watch *watch, struct follow *follow) {
     signal(SIGPIPE, SIG_IGN);
     watch->command.signals = follow->signals = signalfd(-1, &ending, SFD_CLOEXEC);
     if (follow->signals < 0) {
-        fprintf(watch->session->errors, "raftkvctl: %s\n", strerror(errno));
+        fprintf(watch->invocation->errors, "raftkvctl: %s\n", strerror(errno));
         return EXIT_STATUS_LOCAL;
     }
     r = follow_run(follow, follow->bus ? follow_over_bus : follow_over_tcp, &failure);
@@ -110,7 +110,7 @@ static int run(struct watch *watch, struct follow *follow) {
     return r != 0 ? report(watch, follow, r, &failure) : watch->status;
 }
 
-int run_watch(struct session *session, const struct arguments *arguments) {
+int run_watch(struct invocation *invocation, const struct arguments *arguments) {
     Raftkv__V1__WatchRequest request = RAFTKV__V1__WATCH_REQUEST__INIT;
     _cleanup_free_ ProtobufCBinaryData *keys =
         xcalloc((size_t)arguments->command_at + 1, sizeof *keys);
@@ -119,13 +119,13 @@ int run_watch(struct session *session, const struct arguments *arguments) {
     bool runs = arguments->command_at < arguments->positional_count;
     char *const node = (char *)(uintptr_t)arguments->node; /* it is only read */
     struct watch watch = {
-        .session = session,
+        .invocation = invocation,
         .command = {.words = runs ? words : NULL,
-                    .output = session->output,
+                    .output = invocation->output,
                     .keys_only = arguments->keys_only,
                     .previous = arguments->previous,
                     .kill_descendants = arguments->kill_descendants,
-                    .errors = session->errors},
+                    .errors = invocation->errors},
     };
     struct follow follow = {
         .bus = arguments->bus,
@@ -142,7 +142,7 @@ int run_watch(struct session *session, const struct arguments *arguments) {
     if (fill(&request, arguments, keys, ranges) < 0) {
         fputs("raftkvctl: watch requires KEY, --prefix=, --from= or --to=. An empty prefix selects "
               "all keys.\n",
-              session->errors);
+              invocation->errors);
         return EXIT_STATUS_USAGE;
     }
     if (runs && !arguments->bus)

@@ -6,8 +6,8 @@
 typedef Raftkv__V1__Request Request;
 typedef Raftkv__V1__Response Response;
 
-static uint64_t ttl_of(const struct session *session) {
-    return 3ull * session->arguments->timeout_ms + 1000;
+static uint64_t ttl_of(const struct invocation *invocation) {
+    return 3ull * invocation->arguments->timeout_ms + 1000;
 }
 
 /* Whether the write may succeed although no lease was granted. */
@@ -20,16 +20,16 @@ static bool can_do_without(const struct raftkv_session *lease) {
 
 /* Starts a session for the request, or sets `plain`. Returns an exit status. */
 static int begin(struct writes *writes, const Request *request) {
-    struct session *session = writes->session;
+    struct invocation *invocation = writes->invocation;
     struct raftkv_client *client;
     struct raftkv_pending *grant;
     struct failure failure = {0};
-    int r = transport_tcp_client(session->transport, &client, &failure);
+    int r = transport_tcp_client(invocation->transport, &client, &failure);
 
     if (r < 0)
-        return report_call(session, r, NULL, &failure);
-    raftkv_client_set_timeout(client, session->arguments->timeout_ms);
-    writes->lease = raftkv_session_new(client, ttl_of(session), NULL, NULL);
+        return report_call(invocation, r, NULL, &failure);
+    raftkv_client_set_timeout(client, invocation->arguments->timeout_ms);
+    writes->lease = raftkv_session_new(client, ttl_of(invocation), NULL, NULL);
     grant = session_grant(writes->lease);
     grant->hasty = grant->optional = true;
     r = raftkv_session_wait(writes->lease);
@@ -38,7 +38,7 @@ static int begin(struct writes *writes, const Request *request) {
         return 0;
     r = transport_tcp_result(client, raftkv_client_failure(client), &failure);
     session_explain_unsent(writes->lease, request->body_case, &failure);
-    return report_call(session, r, NULL, &failure);
+    return report_call(invocation, r, NULL, &failure);
 }
 
 static bool is_too_large(const Response *response) {
@@ -48,25 +48,25 @@ static bool is_too_large(const Response *response) {
 
 static int call_plainly(struct writes *writes, Request *request, uint64_t deadline,
                         Response **ret) {
-    struct session *session = writes->session;
+    struct invocation *invocation = writes->invocation;
     struct failure failure = {0};
     int r;
 
-    transport_set_deadline(session->transport, deadline);
+    transport_set_deadline(invocation->transport, deadline);
     if (!writes->repeatable)
-        return session_call(session, request, ret);
-    r = transport_call_again(session->transport, deadline, request, ret, &failure);
-    return report_call(session, r, *ret, &failure);
+        return invocation_call(invocation, request, ret);
+    r = transport_call_again(invocation->transport, deadline, request, ret, &failure);
+    return report_call(invocation, r, *ret, &failure);
 }
 
 int writes_call(struct writes *writes, Request *request, Response **ret) {
-    struct session *session = writes->session;
-    uint64_t deadline = transport_now() + session->arguments->timeout_ms;
+    struct invocation *invocation = writes->invocation;
+    uint64_t deadline = transport_now() + invocation->arguments->timeout_ms;
     struct failure failure = {0};
     int status, r;
 
     progress_set_waiting(true);
-    writes->plain |= session->arguments->bus || !request_writes(request);
+    writes->plain |= invocation->arguments->bus || !request_writes(request);
     /* Nothing renews the lease while an import waits for its input. */
     if (writes->lease && raftkv_session_get_state(writes->lease) != RAFTKV_SESSION_ALIVE)
         writes_end(writes);
@@ -77,12 +77,12 @@ int writes_call(struct writes *writes, Request *request, Response **ret) {
     }
     if (writes->plain)
         return call_plainly(writes, request, deadline, ret);
-    transport_set_deadline(session->transport, deadline);
-    session->transport->session = writes->lease;
-    r = transport_call(session->transport, request, ret, &failure);
-    session->transport->session = NULL;
+    transport_set_deadline(invocation->transport, deadline);
+    invocation->transport->session = writes->lease;
+    r = transport_call(invocation->transport, request, ret, &failure);
+    invocation->transport->session = NULL;
     if (r != 0 || !is_too_large(*ret))
-        return report_call(session, r, *ret, &failure);
+        return report_call(invocation, r, *ret, &failure);
     response_free(ret);
     return call_plainly(writes, request, deadline, ret);
 }

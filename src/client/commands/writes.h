@@ -9,13 +9,13 @@
 
 /* Zeros but for the first two members. */
 struct writes {
-    struct session *session;
+    struct invocation *invocation;
     bool repeatable;              /* to send one twice does no harm, even without a session */
     struct raftkv_session *lease; /* NULL: not started yet */
     bool plain;                   /* without a session */
 };
 
-/* As session_call(), for a put, a delete, or a transaction. It has the time of --timeout=. */
+/* As invocation_call(), for a put, a delete, or a transaction. It has the time of --timeout=. */
 int writes_call(struct writes *writes, Raftkv__V1__Request *request, Raftkv__V1__Response **ret);
 /* Ends the session, and waits for nothing. */
 void writes_end(struct writes *writes);

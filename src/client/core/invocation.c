@@ -28,26 +28,26 @@ int report_failure(FILE *file, const struct failure *failure) {
     return report(file, failure->code, failure->message, failure->outcome_unknown);
 }
 
-int report_call(struct session *session, int r, const Raftkv__V1__Response *response,
+int report_call(struct invocation *invocation, int r, const Raftkv__V1__Response *response,
                 const struct failure *failure) {
     progress_set_waiting(false);
     if (r < 0) {
-        fprintf(session->errors, "raftkvctl: no node could be reached: %s\n", failure->message);
+        fprintf(invocation->errors, "raftkvctl: no node could be reached: %s\n", failure->message);
         return EXIT_STATUS_LOCAL;
     }
     if (r > 0)
-        return report_failure(session->errors, failure);
-    return response->error ? report_error(session->errors, response->error) : 0;
+        return report_failure(invocation->errors, failure);
+    return response->error ? report_error(invocation->errors, response->error) : 0;
 }
 
-int session_call(struct session *session, Raftkv__V1__Request *request,
-                 Raftkv__V1__Response **ret) {
+int invocation_call(struct invocation *invocation, Raftkv__V1__Request *request,
+                    Raftkv__V1__Response **ret) {
     struct failure failure = {0};
     int r;
 
     progress_set_waiting(true);
-    r = transport_call(session->transport, request, ret, &failure);
-    return report_call(session, r, *ret, &failure);
+    r = transport_call(invocation->transport, request, ret, &failure);
+    return report_call(invocation, r, *ret, &failure);
 }
 
 void response_free(Raftkv__V1__Response **response) {

@@ -17,7 +17,7 @@ enum {
 };
 
 /* What a command runs with. */
-struct session {
+struct invocation {
     const struct arguments *arguments;
     struct transport *transport;
     struct output output;
@@ -32,12 +32,13 @@ int report_error(FILE *file, const Raftkv__V1__Error *error);
 int report_failure(FILE *file, const struct failure *failure);
 
 /* The same for what transport_call() has returned; 0: it was no error. */
-int report_call(struct session *session, int r, const Raftkv__V1__Response *response,
+int report_call(struct invocation *invocation, int r, const Raftkv__V1__Response *response,
                 const struct failure *failure);
 
 /* Returns 0 and the response, or the exit status after saying what went wrong; a response may be
  * there even then. */
-int session_call(struct session *session, Raftkv__V1__Request *request, Raftkv__V1__Response **ret);
+int invocation_call(struct invocation *invocation, Raftkv__V1__Request *request,
+                    Raftkv__V1__Response **ret);
 
 void response_free(Raftkv__V1__Response **response);
 /* A C string as bytes, which stay its own. */

@@ -69,7 +69,7 @@ enum option_id {
 #define OPTION_BIT(id) (UINT64_C(1) << (id))
 #define OPTIONS_GLOBAL (OPTION_BIT(OPTION_FILE) - 1)
 
-struct session;
+struct invocation;
 struct arguments;
 
 /* One command; the table of all drives parsing and help. */
@@ -81,7 +81,7 @@ struct command {
     uint64_t options;      /* its own, as a set */
     int arguments_min, arguments_max;
     /* Returns the exit status. NULL: help, which needs no node. */
-    int (*run)(struct session *session, const struct arguments *arguments);
+    int (*run)(struct invocation *invocation, const struct arguments *arguments);
 };
 
 struct arguments {

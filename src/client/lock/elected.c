@@ -48,7 +48,7 @@ static void keep_oldest(struct raftkv_item *oldest, const Raftkv__V1__ListRespon
     }
 }
 
-static int show(struct session *session, const char *folder) {
+static int show(struct invocation *invocation, const char *folder) {
     _cleanup_(response_free) Raftkv__V1__Response *page = NULL;
     _cleanup_(item_deinit) struct raftkv_item oldest = {0};
     struct failure failure;
@@ -65,7 +65,7 @@ static int show(struct session *session, const char *folder) {
             body.continuation = last->list->continuation;
         request.body_case = RAFTKV__V1__REQUEST__BODY_LIST;
         request.list = &body;
-        status = session_call(session, &request, &page);
+        status = invocation_call(invocation, &request, &page);
         if (status != 0)
             return status;
         if (!last)
@@ -75,16 +75,16 @@ static int show(struct session *session, const char *folder) {
     if (oldest.create_revision == 0) {
         failure_set(&failure, ERROR_NOT_FOUND, "Nobody is elected at revision %" PRIu64 ".",
                     revision);
-        return report_failure(session->errors, &failure);
+        return report_failure(invocation->errors, &failure);
     }
-    print_item(&session->output, &oldest, revision);
+    print_item(&invocation->output, &oldest, revision);
     return 0;
 }
 
 /* ---- --follow: a mirror ---- */
 
 struct follower {
-    struct session *session;
+    struct invocation *invocation;
     struct raftkv_mirror *mirror;
     bool started;
     uint64_t shown; /* the create revision of the candidate printed last; 0: nobody */
@@ -111,14 +111,14 @@ static void print_line(const struct output *output, const struct raftkv_item *it
 /* The first line is always a candidate: scripts use "| head -n 1" to wait for one. */
 static void on_exact(void *data, uint64_t revision) {
     struct follower *follower = data;
-    const struct output *output = &follower->session->output;
+    const struct output *output = &follower->invocation->output;
     const struct raftkv_item *item = raftkv_mirror_oldest(follower->mirror);
     uint64_t elected = item ? item->create_revision : 0;
 
     if (follower->started && elected == follower->shown)
         return;
     if (!item && output->terminal)
-        fputs("raftkvctl: nobody is elected.\n", follower->session->errors);
+        fputs("raftkvctl: nobody is elected.\n", follower->invocation->errors);
     if (elected != follower->shown)
         print_line(output, item, revision);
     follower->started = true;
@@ -143,7 +143,7 @@ static int catch_signals(void) {
 /* Until a signal arrives, the output is closed or the mirror fails. */
 static void run_mirror(const struct follower *follower, struct raftkv_client *client) {
     _cleanup_close_ int signals = catch_signals();
-    FILE *file = follower->session->output.file;
+    FILE *file = follower->invocation->output.file;
     struct pollfd entries[] = {{.fd = raftkv_client_descriptor(client), .events = POLLIN},
                                {.fd = signals, .events = POLLIN},
                                {.fd = STDOUT_FILENO}};
@@ -164,26 +164,26 @@ static void run_mirror(const struct follower *follower, struct raftkv_client *cl
     }
 }
 
-static int follow(struct session *session, const char *folder) {
-    const struct mirror_options options = {.limit_ms = session->arguments->timeout_ms,
+static int follow(struct invocation *invocation, const char *folder) {
+    const struct mirror_options options = {.limit_ms = invocation->arguments->timeout_ms,
                                            .exact = on_exact};
-    struct follower follower = {.session = session};
+    struct follower follower = {.invocation = invocation};
     struct raftkv_client *client;
     struct failure failure = {0};
-    int r = transport_tcp_client(session->transport, &client, &failure);
+    int r = transport_tcp_client(invocation->transport, &client, &failure);
 
     if (r < 0)
-        return report_call(session, r, NULL, &failure);
+        return report_call(invocation, r, NULL, &failure);
     follower.mirror = mirror_new(client, raftkv_prefix(folder), options, NULL, &follower);
     run_mirror(&follower, client);
     if (raftkv_mirror_failure(follower.mirror))
         r = transport_tcp_result(client, raftkv_mirror_failure(follower.mirror), &failure);
     raftkv_mirror_free(follower.mirror);
-    return r != 0 ? report_call(session, r, NULL, &failure) : 0;
+    return r != 0 ? report_call(invocation, r, NULL, &failure) : 0;
 }
 
-int show_elected(struct session *session, const struct arguments *arguments) {
+int show_elected(struct invocation *invocation, const struct arguments *arguments) {
     _cleanup_free_ char *folder = xasprintf("elections/%s/", arguments->positional[0]);
 
-    return arguments->follow ? follow(session, folder) : show(session, folder);
+    return arguments->follow ? follow(invocation, folder) : show(invocation, folder);
 }

@@ -4,4 +4,4 @@
 #include "client/core/invocation.h"
 
 /* Runs elect --show or --follow. Returns an exit status. */
-int show_elected(struct session *session, const struct arguments *arguments);
+int show_elected(struct invocation *invocation, const struct arguments *arguments);

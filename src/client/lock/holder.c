@@ -22,7 +22,7 @@ enum {
 };
 
 struct holder {
-    struct session *session;
+    struct invocation *invocation;
     struct claim claim;
     struct job *job;
     struct raftkv_client *client;
@@ -39,7 +39,7 @@ static uint64_t earlier(uint64_t a, uint64_t b) {
 }
 
 static uint64_t lease_time(const struct holder *holder, unsigned sixths) {
-    return session_confirmed_at(holder->lease) + holder->session->arguments->ttl_ms * sixths / 6;
+    return session_confirmed_at(holder->lease) + holder->invocation->arguments->ttl_ms * sixths / 6;
 }
 
 static void step(const struct holder *holder, uint64_t until) {
@@ -59,7 +59,7 @@ static void on_lock(void *data, struct raftkv_lock *lock, int state) {
 }
 
 static void join_queue(struct holder *holder) {
-    const struct arguments *arguments = holder->session->arguments;
+    const struct arguments *arguments = holder->invocation->arguments;
     _cleanup_free_ char *name = xasprintf("%s/%s", holder->claim.folder, holder->claim.name);
 
     /* The grant fails a little before --timeout= is over, because its error says more. */
@@ -98,7 +98,7 @@ static int stay_in_queue(struct holder *holder) {
     holder->had_lease |= raftkv_session_lease(holder->lease) > 0;
     lost = raftkv_lock_failure(holder->lock);
     if (lost && !(holder->had_lease && is_temporary(lost->code)))
-        return report_call(holder->session, transport_tcp_result(holder->client, lost, &failure),
+        return report_call(holder->invocation, transport_tcp_result(holder->client, lost, &failure),
                            NULL, &failure);
     /* A suspended waiter must neither start its command nor hold up the others. */
     if (lost || (raftkv_lock_token(holder->lock) > 0 && process_is_stopped(holder->job->front)))
@@ -123,13 +123,13 @@ static bool is_acquired(const struct holder *holder) {
 }
 
 static int give_up(const struct holder *holder, const char *why) {
-    fprintf(holder->session->errors, "raftkvctl: lock %s %s.\n", holder->claim.name, why);
+    fprintf(holder->invocation->errors, "raftkvctl: lock %s %s.\n", holder->claim.name, why);
     return EXIT_STATUS_WAITED;
 }
 
 /* Returns 0 when the lock is held, or the exit status. */
 static int acquire(struct holder *holder) {
-    const struct arguments *arguments = holder->session->arguments;
+    const struct arguments *arguments = holder->invocation->arguments;
     uint64_t until = arguments->timeout_given ? loop_now() + arguments->timeout_ms : LOOP_NEVER;
     _cleanup_(queue_display_end) struct queue_display display = {.client = holder->client,
                                                                  .claim = &holder->claim};
@@ -155,8 +155,9 @@ static int acquire(struct holder *holder) {
         if (loop_now() - before > OUTAGE_MS / 2)
             holder->connected_at = loop_now(); /* this process did not run, which is no outage */
         if (!arguments->timeout_given && outage_is_too_long(holder, loop_now())) {
-            fprintf(holder->session->errors, "raftkvctl: no node could be reached for %d s. %s\n",
-                    OUTAGE_MS / 1000, holder->client->unreachable.message);
+            fprintf(holder->invocation->errors,
+                    "raftkvctl: no node could be reached for %d s. %s\n", OUTAGE_MS / 1000,
+                    holder->client->unreachable.message);
             return EXIT_STATUS_LOCAL;
         }
     }
@@ -178,7 +179,7 @@ static const char *find_loss(struct holder *holder) {
         return "Its lease could not be renewed in time.";
     if (job->shared->suspended || !process_is_stopped(job->front))
         holder->attended_at = now;
-    if (now - holder->attended_at >= holder->session->arguments->ttl_ms * 4 / 6)
+    if (now - holder->attended_at >= holder->invocation->arguments->ttl_ms * 4 / 6)
         return "raftkvctl was stopped for too long.";
     return NULL;
 }
@@ -199,11 +200,11 @@ static int lose(struct holder *holder, const char *why) {
     }
     if (loop_now() < lease_time(holder, 5))
         job_terminate(holder->job);
-    end_processes(holder, loop_now() + holder->session->arguments->ttl_ms / 6);
-    fprintf(holder->session->errors, "raftkvctl: lock %s is lost: %s%s\n", holder->claim.name, why,
-            holder->claim.words ? " The command was terminated." : "");
+    end_processes(holder, loop_now() + holder->invocation->arguments->ttl_ms / 6);
+    fprintf(holder->invocation->errors, "raftkvctl: lock %s is lost: %s%s\n", holder->claim.name,
+            why, holder->claim.words ? " The command was terminated." : "");
     /* The cluster is probably out of reach, so do not wait for the release. */
-    holder->session->transport = transport_free(holder->session->transport);
+    holder->invocation->transport = transport_free(holder->invocation->transport);
     holder->lease = NULL;
     return EXIT_STATUS_LOST;
 }
@@ -214,7 +215,7 @@ static int finish(const struct holder *holder) {
 
     if (job_was_interrupted(job))
         end_processes(holder, loop_now() + JOB_GRACE_MS);
-    else if (holder->session->arguments->kill_descendants)
+    else if (holder->invocation->arguments->kill_descendants)
         job_kill(job);
     else
         job_release_daemons(job, earlier(loop_now() + DETACH_MS, lease_time(holder, 4)));
@@ -245,17 +246,18 @@ static int start_command(const struct holder *holder) {
     setenv("RAFTKV_LOCK_TOKEN", token, true);
     setenv("RAFTKV_LOCK_NAME", holder->claim.name, true);
     setenv("RAFTKV_LOCK_KEY", lock_key(holder->lock), true);
-    pass_endpoints_on(holder->session->arguments);
+    pass_endpoints_on(holder->invocation->arguments);
     job_set_deadline(holder->job, lease_time(holder, 5));
     r = job_start(holder->job, holder->claim.words, -1);
     if (r == 0)
         return 0;
-    fprintf(holder->session->errors, "raftkvctl: %s: %s\n", holder->claim.words[0], strerror(-r));
+    fprintf(holder->invocation->errors, "raftkvctl: %s: %s\n", holder->claim.words[0],
+            strerror(-r));
     return r == -ENOENT ? STATUS_NOT_FOUND : STATUS_CANNOT_RUN;
 }
 
 static int print_token(const struct holder *holder) {
-    const struct output *output = &holder->session->output;
+    const struct output *output = &holder->invocation->output;
     Raftkv__V1__PutResponse put = RAFTKV__V1__PUT_RESPONSE__INIT;
 
     put.revision = raftkv_lock_token(holder->lock);
@@ -263,7 +265,7 @@ static int print_token(const struct holder *holder) {
     output_put(output, &put, false);
     if (fflush(output->file) == 0)
         return 0;
-    fprintf(holder->session->errors, "raftkvctl: standard output: %s\n", strerror(errno));
+    fprintf(holder->invocation->errors, "raftkvctl: standard output: %s\n", strerror(errno));
     return EXIT_STATUS_LOCAL;
 }
 
@@ -281,12 +283,12 @@ static void release(const struct holder *holder) {
         return;
     request.body_case = RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE;
     request.revoke_lease = &body;
-    r = transport_call_again(holder->session->transport,
+    r = transport_call_again(holder->invocation->transport,
                              transport_now() + earlier(left, REQUEST_TIMEOUT_DEFAULT_MS), &request,
                              &response, &failure);
     if (r == 0 && (!response->error || (int)response->error->code == ERROR_NOT_FOUND))
         return;
-    fprintf(holder->session->errors,
+    fprintf(holder->invocation->errors,
             "raftkvctl: warning: lock %s could not be released; its lease expires in %d s.\n",
             holder->claim.name, loop_timeout(expiry) / 1000 + 1);
 }
@@ -294,10 +296,10 @@ static void release(const struct holder *holder) {
 static int supervise(struct job *job, void *data) {
     struct holder *holder = data;
     struct failure failure = {0};
-    int status = transport_tcp_client(holder->session->transport, &holder->client, &failure);
+    int status = transport_tcp_client(holder->invocation->transport, &holder->client, &failure);
 
     if (status < 0)
-        return report_call(holder->session, status, NULL, &failure);
+        return report_call(holder->invocation, status, NULL, &failure);
     status = acquire(holder);
     if (status == 0)
         status = holder->claim.words ? start_command(holder) : print_token(holder);
@@ -308,15 +310,15 @@ static int supervise(struct job *job, void *data) {
     return status;
 }
 
-int holder_run(struct session *session, struct claim claim) {
-    struct job job = {.errors = session->errors};
-    struct holder holder = {.session = session, .claim = claim, .job = &job};
+int holder_run(struct invocation *invocation, struct claim claim) {
+    struct job job = {.errors = invocation->errors};
+    struct holder holder = {.invocation = invocation, .claim = claim, .job = &job};
     int status;
 
     sigprocmask(SIG_SETMASK, NULL, &job.mask);
     status = job_run(&job, supervise, &holder);
     if (status < 0) {
-        fprintf(session->errors, "raftkvctl: cannot start a process: %s\n", strerror(-status));
+        fprintf(invocation->errors, "raftkvctl: cannot start a process: %s\n", strerror(-status));
         return EXIT_STATUS_LOCAL;
     }
     /* After Ctrl-C, a shell aborts its script only if the child died of the signal. */

@@ -22,4 +22,4 @@ struct claim {
 };
 
 /* Returns the exit status. */
-int holder_run(struct session *session, struct claim claim);
+int holder_run(struct invocation *invocation, struct claim claim);

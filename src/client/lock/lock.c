@@ -7,8 +7,8 @@
 #include "client/lock/holder.h"
 #include "client/lock/lock.h"
 
-static int refuse(struct session *session, const char *wrong) {
-    fprintf(session->errors, "raftkvctl: %s\n", wrong);
+static int refuse(struct invocation *invocation, const char *wrong) {
+    fprintf(invocation->errors, "raftkvctl: %s\n", wrong);
     return EXIT_STATUS_USAGE;
 }
 
@@ -26,24 +26,24 @@ static const char *wrong_name(const struct arguments *arguments) {
     return NULL;
 }
 
-int run_lock(struct session *session, const struct arguments *arguments) {
+int run_lock(struct invocation *invocation, const struct arguments *arguments) {
     const char *wrong = wrong_name(arguments);
     char host[256] = "";
     _cleanup_free_ char *value = NULL;
     char **words = arguments->positional + 1;
 
     if (wrong || arguments->positional_count < 2)
-        return refuse(session, wrong ? wrong : "lock requires a command after \"--\".");
+        return refuse(invocation, wrong ? wrong : "lock requires a command after \"--\".");
     gethostname(host, sizeof host - 1);
     /* Its arguments may be secret. */
     value = xasprintf("%s %d %s", host, (int)getpid(), words[0]);
-    return holder_run(session, (struct claim){.folder = "locks",
-                                              .name = arguments->positional[0],
-                                              .value = value,
-                                              .words = words});
+    return holder_run(invocation, (struct claim){.folder = "locks",
+                                                 .name = arguments->positional[0],
+                                                 .value = value,
+                                                 .words = words});
 }
 
-int run_elect(struct session *session, const struct arguments *arguments) {
+int run_elect(struct invocation *invocation, const struct arguments *arguments) {
     const char *wrong = wrong_name(arguments);
     bool has_command = arguments->positional_count > 1;
     const struct claim claim = {.folder = "elections",
@@ -52,12 +52,12 @@ int run_elect(struct session *session, const struct arguments *arguments) {
                                 .words = has_command ? arguments->positional + 1 : NULL};
 
     if ((arguments->value != NULL) + arguments->show + arguments->follow != 1)
-        return refuse(session, "elect requires exactly one of --value=, --show and --follow.");
+        return refuse(invocation, "elect requires exactly one of --value=, --show and --follow.");
     if (has_command && !arguments->value)
-        return refuse(session, "elect runs a command only with --value=.");
+        return refuse(invocation, "elect runs a command only with --value=.");
     if (wrong)
-        return refuse(session, wrong);
+        return refuse(invocation, wrong);
     if (!arguments->value)
-        return show_elected(session, arguments);
-    return holder_run(session, claim);
+        return show_elected(invocation, arguments);
+    return holder_run(invocation, claim);
 }

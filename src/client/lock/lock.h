@@ -6,5 +6,5 @@
 
 #include "client/core/invocation.h"
 
-int run_lock(struct session *session, const struct arguments *arguments);
-int run_elect(struct session *session, const struct arguments *arguments);
+int run_lock(struct invocation *invocation, const struct arguments *arguments);
+int run_elect(struct invocation *invocation, const struct arguments *arguments);

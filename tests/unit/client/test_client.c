@@ -247,16 +247,17 @@ static int status_of(const char *const *words) {
     struct arguments arguments;
     char *argv[ARGUMENTS_MAX], *text = NULL;
     size_t size;
-    struct session session = {.arguments = &arguments, .errors = open_memstream(&text, &size)};
+    struct invocation invocation = {.arguments = &arguments,
+                                    .errors = open_memstream(&text, &size)};
     int status;
 
     assert_int_equal(parse(&arguments, argv, words), 0);
-    if (option_rules_check(&arguments, session.errors) < 0)
+    if (option_rules_check(&arguments, invocation.errors) < 0)
         status = EXIT_STATUS_USAGE;
     else
-        status =
-            arguments.command->run(&session, &arguments); /* refused, so no transport is needed */
-    fclose(session.errors);
+        status = arguments.command->run(&invocation,
+                                        &arguments); /* refused, so no transport is needed */
+    fclose(invocation.errors);
     assert_non_null(strstr(text, "raftkvctl: "));
     free(text);
     arguments_deinit(&arguments);
