@@ -46,7 +46,7 @@ int endpoint_reach(const char *endpoint, struct sockaddr_storage *ret, socklen_t
     reach.loop.turned = on_turned;
     reach.endpoint.address = xstrdup(endpoint);
     dial_init(&reach.dial, &reach.loop, on_dialled);
-    dial_start(&reach.dial, &reach.endpoint);
+    dial_endpoint(&reach.dial, &reach.endpoint);
     while (!reach.done)
         check(loop_turn(&reach.loop, -1) == 0);
     endpoint_deinit(&reach.endpoint);

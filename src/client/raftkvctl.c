@@ -150,7 +150,7 @@ int main(int argc, char **argv) {
     atexit(restore_stderr);
     if (login_check_options(argv, stderr) < 0)
         return EXIT_STATUS_USAGE;
-    if (arguments_parse(&arguments, argc, argv, commands) == 0)
+    if (command_arguments_parse(&arguments, argc, argv, commands) == 0)
         status = dispatch(&arguments);
     arguments_deinit(&arguments);
     if ((fflush(stdout) != 0 || ferror(stdout)) && status == 0) {

@@ -107,7 +107,7 @@ static void refuse_too_much(struct raftkv_pending *call) {
                     "This client has %zu requests (%zu bytes) in flight; the limit is %d requests "
                     "or %zu bytes.",
                     client->calls, client->calls_bytes, CALLS_MAX, CALLS_BYTES_MAX);
-    call_fail(call, &failure);
+    client_call_fail(call, &failure);
 }
 
 /* Whether there is nothing to send of it but its body. */
@@ -131,8 +131,9 @@ static void encode(struct raftkv_pending *call, const Raftkv__V1__Request *messa
     call->frame = pack(&whole.base, FRAME_HEAD_MAX, &call->size);
 }
 
-struct raftkv_pending *call_new(struct raftkv_client *client, const Raftkv__V1__Request *message,
-                                uint32_t timeout_ms, struct receiver receiver) {
+struct raftkv_pending *client_call_new(struct raftkv_client *client,
+                                       const Raftkv__V1__Request *message, uint32_t timeout_ms,
+                                       struct receiver receiver) {
     struct raftkv_pending *call = xmalloc(sizeof *call);
 
     *call = (struct raftkv_pending){
@@ -209,7 +210,7 @@ static void finish(struct raftkv_pending *call, Raftkv__V1__Response *response,
     response_release(response);
 }
 
-void call_fail(struct raftkv_pending *call, const struct failure *failure) {
+void client_call_fail(struct raftkv_pending *call, const struct failure *failure) {
     struct failure *reason = xmemdup(failure, sizeof *failure);
 
     reason->outcome_unknown |= call->outcome_unknown;
@@ -279,7 +280,7 @@ void call_lost(struct raftkv_pending *call, const struct failure *failure, bool 
         call->outcome_unknown |= lost.outcome_unknown;
     if (!call->here && (!lost.outcome_unknown || call->repeats) && try_again(call, &lost))
         return;
-    call_fail(call, &lost);
+    client_call_fail(call, &lost);
 }
 
 /* Whether another node, or the same one later, may do better. */
@@ -396,7 +397,7 @@ static void expire(struct raftkv_pending *call) {
     } else {
         failure_set(&failure, ERROR_TIMEOUT, "The request could not be sent in time.");
     }
-    call_fail(call, &failure);
+    client_call_fail(call, &failure);
 }
 
 void calls_expire(struct call_list *list, uint64_t now) {

@@ -24,13 +24,13 @@ static struct raftkv_pending *begin(struct raftkv_client *client, struct raftkv_
 
     if (timeout_ms == 0)
         timeout_ms = watches ? CALL_WITHOUT_TIMEOUT : client->timeout_ms;
-    call = call_new(client, message_of(request), timeout_ms, receiver);
+    call = client_call_new(client, message_of(request), timeout_ms, receiver);
     if (watches)
         watch_begin(call);
     if (request->session)
         session_take(request->session, call);
     if (request->wrong)
-        call_fail(call, request->wrong);
+        client_call_fail(call, request->wrong);
     raftkv_request_free(request);
     return call;
 }

@@ -43,11 +43,11 @@ static void dispatch(struct raftkv_client *client) {
         connection_refresh(client->current);
     if (client->current) {
         while ((call = login_next_call(client->current)) && probe_permits(client->current, call))
-            connection_send(client->current, call);
+            connection_send_call(client->current, call);
     } else if (client->dial_at > loop_now()) {
         loop_wake(&client->loop, client->dial_at);
     } else if (!client->dial.endpoint) {
-        dial_start(&client->dial, &client->endpoints[client->current_endpoint]);
+        dial_endpoint(&client->dial, &client->endpoints[client->current_endpoint]);
     }
 }
 
@@ -185,8 +185,8 @@ static void end_sessions(struct raftkv_client *client) {
     keep_only_parting(&client->waiting);
     keep_only_parting(&client->current->output);
     while ((call = TAILQ_FIRST(&client->waiting)))
-        connection_send(client->current, call);
-    connection_finish(client->current);
+        connection_send_call(client->current, call);
+    connection_prepare_close(client->current);
 }
 
 /* After it no callback is called. */

@@ -2,9 +2,9 @@
  * client: what the files of the library share: a client with its calls and connections.
  *
  *     raftkv_call_async                       carry_out.c   the request becomes a call
- *     call_new                                calls.c       waiting
+ *     client_call_new                                calls.c       waiting
  *     dispatch                                client.c      to the current connection
- *     connection_send, connection_flush       connection.c  sending, then sent
+ *     connection_send_call, connection_flush       connection.c  sending, then sent
  *     call_answered                           calls.c       the callback; or waiting again
  *     client_lost                             failover.c    the same for all calls of a connection
  *     watch.c, session.c, lock.c, mirror.c    what goes on for longer than one answer
@@ -54,7 +54,7 @@ typedef void (*call_taker)(void *data, Raftkv__V1__Response **response,
 struct receiver {
     call_taker take;
     raftkv_callback callback;
-    struct raftkv_client *client; /* set by call_new() */
+    struct raftkv_client *client; /* set by client_call_new() */
     void *data;
     uint64_t revision; /* of a watch that has failed: everything up to it has come */
 };
@@ -275,7 +275,7 @@ struct connection *connection_new(struct raftkv_client *client, int fd, const ch
 void connection_free(struct connection *connection);
 /* To be called in each turn: ends it when the node does not answer the handshake of TLS. */
 void connection_check_handshake(struct connection *connection, uint64_t now);
-void connection_send(struct connection *connection, struct raftkv_pending *call);
+void connection_send_call(struct connection *connection, struct raftkv_pending *call);
 /* Sends a request that concerns this connection, and so is never repeated on another one. */
 void connection_ask(struct connection *connection, const Raftkv__V1__Request *request,
                     uint32_t timeout_ms, struct receiver receiver);
@@ -287,7 +287,7 @@ bool connection_receive(struct connection *connection);
 void connection_refresh(struct connection *connection);
 /* The same as flushing, before the connection is closed: what came meanwhile is dropped, as the
  * kernel would tell the node to forget what it has not read. */
-void connection_finish(struct connection *connection);
+void connection_prepare_close(struct connection *connection);
 
 /* ---- calls.c ---- */
 
@@ -296,8 +296,9 @@ void connection_finish(struct connection *connection);
 uint64_t answer_margin(uint64_t milliseconds);
 
 /* Makes a call of the message, which is only read, and lets it wait for a connection. */
-struct raftkv_pending *call_new(struct raftkv_client *client, const Raftkv__V1__Request *message,
-                                uint32_t timeout_ms, struct receiver receiver);
+struct raftkv_pending *client_call_new(struct raftkv_client *client,
+                                       const Raftkv__V1__Request *message, uint32_t timeout_ms,
+                                       struct receiver receiver);
 void call_set_deadline(struct raftkv_pending *call, uint64_t deadline);
 /* Out of its list, and into another one. */
 void call_move(struct raftkv_pending *call, struct call_list *list);
@@ -308,7 +309,7 @@ void call_ignore(void *data, Raftkv__V1__Response **response, const struct failu
 /* Takes the response to it. False: it does not belong to the request, and stays the caller's. */
 bool call_answered(struct raftkv_pending *call, Raftkv__V1__Response *response);
 /* Has the callback called soon. */
-void call_fail(struct raftkv_pending *call, const struct failure *failure);
+void client_call_fail(struct raftkv_pending *call, const struct failure *failure);
 /* An endpoint has failed while the call needed one. True: that has ended the call. */
 bool call_missed(struct raftkv_pending *call);
 /* It has no connection any more: it waits for the next one, or fails. `untouched`: the node did

@@ -104,7 +104,7 @@ static void write_head(struct raftkv_pending *call) {
     call->begin = (size_t)(at - call->frame);
 }
 
-void connection_send(struct connection *connection, struct raftkv_pending *call) {
+void connection_send_call(struct connection *connection, struct raftkv_pending *call) {
     if (call->hooks->sending)
         call->hooks->sending(call);
     call->connection = connection;
@@ -116,10 +116,11 @@ void connection_send(struct connection *connection, struct raftkv_pending *call)
 
 void connection_ask(struct connection *connection, const Raftkv__V1__Request *request,
                     uint32_t timeout_ms, struct receiver receiver) {
-    struct raftkv_pending *call = call_new(connection->client, request, timeout_ms, receiver);
+    struct raftkv_pending *call =
+        client_call_new(connection->client, request, timeout_ms, receiver);
 
     call->here = true;
-    connection_send(connection, call);
+    connection_send_call(connection, call);
 }
 
 static size_t frame_size(const struct raftkv_pending *call) {
@@ -303,7 +304,7 @@ void connection_refresh(struct connection *connection) {
         connection_receive(connection);
 }
 
-void connection_finish(struct connection *connection) {
+void connection_prepare_close(struct connection *connection) {
     struct buffer unread = BUFFER_NULL; /* a callback may get here while the input is in use */
 
     connection_flush(connection);

@@ -113,7 +113,7 @@ static const char *look_up(struct dial *dial, const char *host, const char *port
     int r = 0;
 
     if (!endpoint->lookup)
-        r = lookup_start(host, port, &endpoint->lookup, &endpoint->event);
+        r = lookup_new(host, port, &endpoint->lookup, &endpoint->event);
     if (r == 0) {
         dial->looking = (struct source){.fd = endpoint->event, .ready = on_looked_up};
         r = loop_add(dial->loop, &dial->looking, EPOLLIN);
@@ -123,7 +123,7 @@ static const char *look_up(struct dial *dial, const char *host, const char *port
     return r < 0 ? strerror(-r) : NULL;
 }
 
-void dial_start(struct dial *dial, struct endpoint *endpoint) {
+void dial_endpoint(struct dial *dial, struct endpoint *endpoint) {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICHOST};
     char host[ADDRESS_MAX + 1], port_text[8];
     unsigned port;

@@ -47,7 +47,7 @@ void dial_init(struct dial *dial, struct loop *loop,
                void (*done)(struct dial *dial, const struct endpoint *endpoint, int fd,
                             const char *reason));
 /* Never calls done() itself. The endpoint's address is valid. */
-void dial_start(struct dial *dial, struct endpoint *endpoint);
+void dial_endpoint(struct dial *dial, struct endpoint *endpoint);
 /* To be called whenever the loop is woken. */
 void dial_woken(struct dial *dial);
 /* Without done(). */

@@ -62,7 +62,7 @@ bool leader_dial(struct raftkv_client *client, const char *address) {
         return false;
     endpoint_deinit(&client->leader);
     client->leader = (struct endpoint){.address = xstrdup(address)};
-    dial_start(&client->dial, &client->leader);
+    dial_endpoint(&client->dial, &client->leader);
     return true;
 }
 

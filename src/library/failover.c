@@ -16,7 +16,7 @@ static void give_up(struct raftkv_client *client) {
         for (call = TAILQ_FIRST(lists[i]); call; call = next) {
             next = TAILQ_NEXT(call, entry);
             if (!call->patient && !call->outcome_unknown && !client->waits_for_nodes)
-                call_fail(call, &client->unreachable);
+                client_call_fail(call, &client->unreachable);
         }
     }
 }

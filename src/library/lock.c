@@ -61,8 +61,8 @@ static void destroy(struct raftkv_lock *lock) {
 /* Until the session ends, however long there is no node or no leader. */
 static struct raftkv_pending *begin(struct raftkv_lock *lock, const Request *request,
                                     call_taker take) {
-    struct raftkv_pending *call = call_new(lock->client, request, CALL_WITHOUT_TIMEOUT,
-                                           (struct receiver){.take = take, .data = lock});
+    struct raftkv_pending *call = client_call_new(lock->client, request, CALL_WITHOUT_TIMEOUT,
+                                                  (struct receiver){.take = take, .data = lock});
 
     call->patient = true;
     return call;

@@ -42,7 +42,7 @@ static void tell_waiting(struct raftkv_client *client, const struct failure *fai
             continue;
         call->asked = true;
         if (is_refusal(failure->code) || call->deadline <= retry_at + call->margin) {
-            call_fail(call, failure);
+            client_call_fail(call, failure);
         } else {
             free(call->reason);
             call->reason = xmemdup(failure, sizeof *failure);

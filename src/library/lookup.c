@@ -38,7 +38,7 @@ static void on_resolved(void *data, int error, struct addrinfo *list) {
     lookup_free(lookup);
 }
 
-int lookup_start(const char *host, const char *port, struct lookup **ret, int *ret_fd) {
+int lookup_new(const char *host, const char *port, struct lookup **ret, int *ret_fd) {
     struct lookup *lookup;
     int event = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), r;
 

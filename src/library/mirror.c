@@ -52,7 +52,7 @@ static void take_item(struct raftkv_mirror *mirror, const Raftkv__V1__KeyValue *
 
     entry->round = mirror->round;
     if (item.modify_revision > before.modify_revision || rolled_back) {
-        entry->item = item_copy(&item);
+        entry->item = item_duplicate(&item);
         entry->deleted = deleted;
         if (!was_deleted || !deleted)
             tell(mirror, was_deleted ? NULL : &before, deleted ? NULL : &entry->item);
@@ -183,8 +183,8 @@ static uint32_t timeout_of(const struct raftkv_mirror *mirror) {
 static void begin_watch(struct raftkv_mirror *mirror, uint64_t revision) {
     mirror->watch->body.watch.from_revision = revision + 1;
     mirror->watched = revision;
-    mirror->watching = call_new(mirror->client, &mirror->watch->message, timeout_of(mirror),
-                                (struct receiver){.take = take_changes, .data = mirror});
+    mirror->watching = client_call_new(mirror->client, &mirror->watch->message, timeout_of(mirror),
+                                       (struct receiver){.take = take_changes, .data = mirror});
     mirror->watching->patient = true;
     watch_begin(mirror->watching);
     watch_set_limit(mirror->watching, mirror->options.limit_ms);
@@ -194,8 +194,8 @@ static void take_page(void *data, Raftkv__V1__Response **response, const struct 
 
 static void ask_for_page(struct raftkv_mirror *mirror, ProtobufCBinaryData continuation) {
     mirror->list->body.list.continuation = continuation; /* the call has a copy */
-    mirror->listing = call_new(mirror->client, &mirror->list->message, timeout_of(mirror),
-                               (struct receiver){.take = take_page, .data = mirror});
+    mirror->listing = client_call_new(mirror->client, &mirror->list->message, timeout_of(mirror),
+                                      (struct receiver){.take = take_page, .data = mirror});
     mirror->listing->patient = mirror->begun;
     mirror->listing->hasty = !mirror->begun && mirror->options.limit_ms > 0;
 }

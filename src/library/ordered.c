@@ -7,7 +7,7 @@ int keys_compare(struct raftkv_bytes a, struct raftkv_bytes b) {
     return bytes_compare((struct bytes){a.data, a.size}, (struct bytes){b.data, b.size});
 }
 
-struct raftkv_item item_copy(const struct raftkv_item *item) {
+struct raftkv_item item_duplicate(const struct raftkv_item *item) {
     struct raftkv_item copy = *item;
 
     copy.key.data = xmemdup(item->key.data, item->key.size);
@@ -67,7 +67,7 @@ struct ordered_entry *ordered_put(struct ordered *list, struct raftkv_bytes key)
         return *links[0];
     levels = choose_levels(list);
     entry = xcalloc(1, sizeof *entry + levels * sizeof(struct ordered_entry *));
-    entry->item = item_copy(&item);
+    entry->item = item_duplicate(&item);
     entry->deleted = true;
     entry->levels = levels;
     for (unsigned i = 0; i < levels; i++) {

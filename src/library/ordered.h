@@ -33,5 +33,5 @@ void ordered_deinit(struct ordered *list);
 
 int keys_compare(struct raftkv_bytes a, struct raftkv_bytes b);
 /* A copy, with its own key and value. */
-struct raftkv_item item_copy(const struct raftkv_item *item);
+struct raftkv_item item_duplicate(const struct raftkv_item *item);
 void item_deinit(struct raftkv_item *item);

@@ -20,7 +20,7 @@ static void conclude(struct connection *connection, uint32_t protocol) {
             continue;
         request_option_refuse(call->option, &failure);
         call->asked = true;
-        call_fail(call, &failure);
+        client_call_fail(call, &failure);
     }
 }
 
@@ -49,7 +49,7 @@ static void conclude_without_leader(struct connection *connection, const struct 
         if (call->needs_leader)
             call_lost(call, failure, true);
         else if (call->option.protocol > 0)
-            connection_send(connection, call);
+            connection_send_call(connection, call);
     }
     client_leave(connection);
 }

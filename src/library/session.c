@@ -94,7 +94,7 @@ static void fail_write(const struct raftkv_session *session, struct raftkv_pendi
     struct failure failure = session->failure;
 
     session_explain_unsent(session, call->kind, &failure);
-    call_fail(call, &failure);
+    client_call_fail(call, &failure);
 }
 
 void session_take(struct raftkv_session *session, struct raftkv_pending *call) {
@@ -244,8 +244,8 @@ static struct raftkv_pending *renew(struct raftkv_session *session, struct raftk
     body.n_leases = 1;
     request.body_case = RAFTKV__V1__REQUEST__BODY_RENEW_LEASES;
     request.renew_leases = &body;
-    return call_new(through, &request, renewal_timeout(session),
-                    (struct receiver){.take = take, .data = session});
+    return client_call_new(through, &request, renewal_timeout(session),
+                           (struct receiver){.take = take, .data = session});
 }
 
 static void revoke(const struct raftkv_session *session) {
@@ -258,8 +258,8 @@ static void revoke(const struct raftkv_session *session) {
     body.lease = session->lease;
     request.body_case = RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE;
     request.revoke_lease = &body;
-    call = call_new(session->client, &request, session->client->timeout_ms,
-                    (struct receiver){.take = call_ignore});
+    call = client_call_new(session->client, &request, session->client->timeout_ms,
+                           (struct receiver){.take = call_ignore});
     call->parting = true;
 }
 
@@ -360,8 +360,8 @@ struct raftkv_session *raftkv_session_new(struct raftkv_client *client, uint64_t
     body.ttl_ms = ttl_ms;
     request.body_case = RAFTKV__V1__REQUEST__BODY_GRANT_LEASE;
     request.grant_lease = &body;
-    session->call = call_new(client, &request, client->timeout_ms,
-                             (struct receiver){.take = take_granted, .data = session});
+    session->call = client_call_new(client, &request, client->timeout_ms,
+                                    (struct receiver){.take = take_granted, .data = session});
     session->call->repeats = true;
     return session;
 }

@@ -202,7 +202,7 @@ static bool watch_missed(struct raftkv_pending *call) {
     if (++watch->missed < call->client->endpoints_count || !watch->compacted.code)
         return false;
     call->asked = true;
-    call_fail(call, &watch->compacted);
+    client_call_fail(call, &watch->compacted);
     return true;
 }
 

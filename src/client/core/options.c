@@ -519,8 +519,8 @@ static const char *word_after(char **argv, const char *word) {
     return *argv;
 }
 
-int arguments_parse(struct arguments *arguments, int argc, char **argv,
-                    const struct command *commands) {
+int command_arguments_parse(struct arguments *arguments, int argc, char **argv,
+                            const struct command *commands) {
     struct command_line line = {.program = "raftkvctl",
                                 .options = descriptions,
                                 .options_count = OPTION_COUNT,

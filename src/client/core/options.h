@@ -131,8 +131,8 @@ struct arguments {
  * RAFTKV_PASSWORD_FILE. Returns 0, or
  * -EINVAL for wrong usage, after saying on standard error what is wrong.
  */
-int arguments_parse(struct arguments *arguments, int argc, char **argv,
-                    const struct command *commands);
+int command_arguments_parse(struct arguments *arguments, int argc, char **argv,
+                            const struct command *commands);
 void arguments_deinit(struct arguments *arguments);
 
 /* The name of an option, without the dashes. */

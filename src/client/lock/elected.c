@@ -44,7 +44,7 @@ static void keep_oldest(struct raftkv_item *oldest, const Raftkv__V1__ListRespon
             (oldest->create_revision > 0 && oldest->create_revision <= item.create_revision))
             continue;
         item_deinit(oldest);
-        *oldest = item_copy(&item);
+        *oldest = item_duplicate(&item);
     }
 }
 

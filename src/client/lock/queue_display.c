@@ -57,8 +57,8 @@ static void request_queue(struct queue_display *display) {
     list.limit = LIST_ITEMS_MAX;
     request.body_case = RAFTKV__V1__REQUEST__BODY_LIST;
     request.list = &list;
-    display->call = call_new(display->client, &request, 3 * INTERVAL_MS,
-                             (struct receiver){.take = take_queue, .data = display});
+    display->call = client_call_new(display->client, &request, 3 * INTERVAL_MS,
+                                    (struct receiver){.take = take_queue, .data = display});
 }
 
 void queue_display_update(struct queue_display *display, uint64_t lease) {

@@ -77,8 +77,8 @@ int follow_over_tcp(struct follow *follow, struct failure *failure) {
     f.client = client;
     request.body_case = RAFTKV__V1__REQUEST__BODY_WATCH;
     request.watch = follow->request;
-    call =
-        call_new(client, &request, follow->timeout_ms, (struct receiver){.take = take, .data = &f});
+    call = client_call_new(client, &request, follow->timeout_ms,
+                           (struct receiver){.take = take, .data = &f});
     watch_begin(call);
     watch_set_limit(call, follow->timeout_ms);
     while (f.result == 0) {

@@ -87,8 +87,8 @@ static int tcp_call(struct transport *base, Raftkv__V1__Request *request,
     if (r < 0)
         return r;
     request->progress = base->progress != NULL;
-    call =
-        call_new(t->client, request, timeout_ms, (struct receiver){.take = take, .data = &waiter});
+    call = client_call_new(t->client, request, timeout_ms,
+                           (struct receiver){.take = take, .data = &waiter});
     call->repeats = base->repeats;
     call->hasty = true;
     if (base->session)

@@ -64,7 +64,7 @@ struct table {
     struct buffer undo_log;                     /* struct undo */
 };
 
-struct table *table_new(uint64_t first_value_id, size_t large_value) {
+struct table *table_create(uint64_t first_value_id, size_t large_value) {
     struct table *table = xcalloc(1, sizeof *table);
 
     table->head = xcalloc(1, sizeof *table->head + LEVELS_MAX * sizeof(struct table_node *));
@@ -282,8 +282,8 @@ static uint64_t number_of(const struct table_node *node, uint32_t index, uint32_
     return version->deleted || version->since == end ? 0 : end;
 }
 
-uint64_t table_add(struct table *table, struct table_node *node, const struct state_record *record,
-                   uint64_t revision) {
+uint64_t table_add_version(struct table *table, struct table_node *node,
+                           const struct state_record *record, uint64_t revision) {
     const struct version *previous = node->count > 0 ? node->versions[node->count - 1] : NULL;
     struct version version = {.since = revision, .deleted = !record};
     struct ended_version ended;

@@ -14,7 +14,7 @@ struct table_node;
 #define TABLE_LATEST UINT32_MAX
 
 /* Values of keys get an id from `first_value_id` on if they have `large_value` bytes or more. */
-struct table *table_new(uint64_t first_value_id, size_t large_value);
+struct table *table_create(uint64_t first_value_id, size_t large_value);
 struct table *table_ref(struct table *table);
 /* Takes NULL; returns NULL. */
 struct table *table_unref(struct table *table);
@@ -35,8 +35,8 @@ void table_prefetch(const struct table *table, uint32_t hash, unsigned depth);
 void table_inherit(struct table *table, struct table_node *node, const struct row *row);
 /* Copies a version, or with record NULL adds a tombstone. Returns the revision at which the
  * previous version of a user's key ends, or 0 if that adds nothing to the history. */
-uint64_t table_add(struct table *table, struct table_node *node, const struct state_record *record,
-                   uint64_t revision);
+uint64_t table_add_version(struct table *table, struct table_node *node,
+                           const struct state_record *record, uint64_t revision);
 
 /* Changes since a savepoint can be undone, until table_keep(). */
 uint32_t table_savepoint(const struct table *table);
@@ -75,5 +75,5 @@ void table_large_value(const struct table *table, uint64_t id, struct row *ret);
 /* The same for the index-th inherited version that has an id. False: there are no more. */
 bool table_inherited_value(const struct table *table, size_t index, struct row *ret);
 
-/* The sum of version_bytes() over versions that table_add() ended after a revision. */
+/* The sum of version_bytes() over versions that table_add_version() ended after a revision. */
 uint64_t table_history_bytes(const struct table *table, uint64_t floor);

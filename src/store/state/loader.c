@@ -38,7 +38,7 @@ int loader_open(struct loader **ret, const struct state_options *options) {
     loader->reader.pages = pages_new(loader->path, OPEN_FILES_MAX, &loader->error);
     block_cache_init(&loader->reader.cache, CACHE_SIZE);
     loader->layout = layout_new();
-    loader->table = table_new(loader->layout->next_value_id, loader->sizes.large_value);
+    loader->table = table_create(loader->layout->next_value_id, loader->sizes.large_value);
     *ret = loader;
     return 0;
 }
@@ -89,7 +89,7 @@ static int flush(struct loader *loader) {
     int r = take_step(loader, true);
 
     table_unref(loader->table);
-    loader->table = table_new(loader->layout->next_value_id, loader->sizes.large_value);
+    loader->table = table_create(loader->layout->next_value_id, loader->sizes.large_value);
     for (size_t i = 0; r == 0 && i < MERGE_STEPS_PER_FLUSH; i++)
         r = take_step(loader, false);
     return r;
@@ -104,7 +104,7 @@ static int add(struct loader *loader, const struct row_key *key,
     check(!loader->finished);
     if (table_node_latest(node, &row))
         return -EEXIST;
-    table_add(loader->table, node, record, 0);
+    table_add_version(loader->table, node, record, 0);
     table_keep(loader->table);
     if (key->number == ROW_CURRENT && table_node_latest(node, &row))
         lsm_header_count(&loader->layout->header, &row, 1);

@@ -70,7 +70,8 @@ static void freeze(struct state *state) {
 
     table_sort(table);
     state->tables[STATE_FROZEN] = table;
-    state->tables[STATE_ACTIVE] = table_new(table_next_value_id(table), state->sizes.large_value);
+    state->tables[STATE_ACTIVE] =
+        table_create(table_next_value_id(table), state->sizes.large_value);
     state->has_commits = false;
     maintenance->frozen_header = state->header;
     copy_configuration(&maintenance->frozen_configuration, buffer_bytes(&state->configuration));

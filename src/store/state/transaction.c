@@ -77,7 +77,8 @@ static int write_row(struct state *state, enum row_space space, struct bytes key
         return r;
     if (r == 0)
         lsm_header_count(&state->header, &old, -1);
-    if (table_add(state->tables[STATE_ACTIVE], node, record, revision) > state->header.floor)
+    if (table_add_version(state->tables[STATE_ACTIVE], node, record, revision) >
+        state->header.floor)
         state->header.history_bytes += version_bytes(key.size, old.record.value_size);
     check(table_node_latest(node, &row));
     if (r == 0)
@@ -115,8 +116,8 @@ void state_add_changes(struct state *state, struct change_place last, const void
     struct row_key key = row_key_of_changes(last.revision, last.number, &memory);
 
     check(state->in_transaction);
-    table_add(table, table_node_for(table, &key, row_key_hash(&key)),
-              &(struct state_record){.value = data, .value_size = size}, 0);
+    table_add_version(table, table_node_for(table, &key, row_key_hash(&key)),
+                      &(struct state_record){.value = data, .value_size = size}, 0);
 }
 
 void state_set_configuration(struct state *state, uint64_t index, const void *data, size_t size) {

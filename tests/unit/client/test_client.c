@@ -27,7 +27,7 @@ static int parse(struct arguments *arguments, char **argv, const char *const *wo
     for (; *words; words++)
         argv[argc++] = without_const(*words);
     argv[argc] = NULL;
-    return arguments_parse(arguments, argc, argv, commands);
+    return command_arguments_parse(arguments, argc, argv, commands);
 }
 
 #define PARSE(arguments, ...)  \

@@ -278,9 +278,9 @@ static void a_name_is_looked_up_while_the_loop_goes_on(void **state) {
     int other;
 
     (void)state;
-    assert_int_equal(lookup_start("localhost", "4711", &abandoned, &other), 0);
+    assert_int_equal(lookup_new("localhost", "4711", &abandoned, &other), 0);
     assert_null(lookup_free(abandoned));
-    assert_int_equal(lookup_start("localhost", "4711", &lookup, &entry.fd), 0);
+    assert_int_equal(lookup_new("localhost", "4711", &lookup, &entry.fd), 0);
     assert_int_equal(poll(&entry, 1, 60000), 1);
     assert_int_equal(lookup_result(lookup, &found), 0);
     assert_non_null(found->ai_addr);
