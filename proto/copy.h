@@ -1,18 +1,14 @@
-/* Deep copies of messages. */
+/* Deep copies of messages, including their unknown fields. */
 #pragma once
 
-#include "base/check.h"
-#include "base/memory.h"
+#include "base/arena.h"
 #include "proto/unpack.h"
 
-/* Free the copy with protobuf_c_message_free_unpacked(). It is encoded and decoded, so avoid this
- * on hot paths. */
-static inline void *message_copy(const ProtobufCMessage *message) {
-    size_t size;
-    uint8_t *data = pack(message, 0, &size);
-    ProtobufCMessage *copy = protobuf_c_message_unpack(message->descriptor, NULL, size, data);
+/* Both allocate from the arena, or from the heap if it is NULL. */
+void *message_copy_into(struct arena *arena, const ProtobufCMessage *message);
+ProtobufCBinaryData bytes_copy_into(struct arena *arena, ProtobufCBinaryData bytes);
 
-    free(data);
-    check(copy);
-    return copy;
+/* Free the copy with protobuf_c_message_free_unpacked(). */
+static inline void *message_copy(const ProtobufCMessage *message) {
+    return message_copy_into(NULL, message);
 }

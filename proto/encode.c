@@ -30,24 +30,6 @@ static inline void prepend_varint(struct output *output, uint64_t number) {
         varint_put(output->end - output->size, number);
 }
 
-/* For the types that raftkv's schemas use. */
-static inline size_t size_in_memory(ProtobufCType type) {
-    switch (type) {
-    case PROTOBUF_C_TYPE_BOOL:
-    case PROTOBUF_C_TYPE_ENUM:
-    case PROTOBUF_C_TYPE_INT32:
-    case PROTOBUF_C_TYPE_UINT32:
-        return sizeof(uint32_t);
-    case PROTOBUF_C_TYPE_BYTES:
-        return sizeof(ProtobufCBinaryData);
-    case PROTOBUF_C_TYPE_STRING:
-    case PROTOBUF_C_TYPE_MESSAGE:
-        return sizeof(void *);
-    default:
-        return sizeof(uint64_t);
-    }
-}
-
 static inline bool is_default(ProtobufCType type, const void *value) {
     if (type == PROTOBUF_C_TYPE_STRING)
         return !*(char *const *)value || !**(char *const *)value;

@@ -32,6 +32,24 @@ static inline unsigned wire_type_of(ProtobufCType type) {
     }
 }
 
+/* For the types that raftkv's schemas use. */
+static inline size_t size_in_memory(ProtobufCType type) {
+    switch (type) {
+    case PROTOBUF_C_TYPE_BOOL:
+    case PROTOBUF_C_TYPE_ENUM:
+    case PROTOBUF_C_TYPE_INT32:
+    case PROTOBUF_C_TYPE_UINT32:
+        return sizeof(uint32_t);
+    case PROTOBUF_C_TYPE_BYTES:
+        return sizeof(ProtobufCBinaryData);
+    case PROTOBUF_C_TYPE_STRING:
+    case PROTOBUF_C_TYPE_MESSAGE:
+        return sizeof(void *);
+    default:
+        return sizeof(uint64_t);
+    }
+}
+
 /* NULL: a field that the schema does not know. */
 static inline const ProtobufCFieldDescriptor *
 wire_find_field(const ProtobufCMessageDescriptor *type, uint64_t id) {

@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "client/transport/transport.h"
 #include "library/session.h"
+#include "proto/copy.h"
 
 struct tcp_transport {
     struct transport base;
@@ -22,15 +23,6 @@ struct waiter {
     bool done;
 };
 
-/* One that is freed as those of any transport. */
-static Raftkv__V1__Response *copy(const Raftkv__V1__Response *response) {
-    _cleanup_free_ uint8_t *data = NULL;
-    size_t size;
-
-    data = pack(&response->base, 0, &size);
-    return raftkv__v1__response__unpack(NULL, size, data);
-}
-
 static void take(void *data, Raftkv__V1__Response **response, const struct failure *failure) {
     struct waiter *waiter = data;
     const struct transport *transport = &waiter->transport->base;
@@ -43,7 +35,7 @@ static void take(void *data, Raftkv__V1__Response **response, const struct failu
     waiter->done = true;
     /* What the last node says is not all when an earlier one may have carried the request out. */
     if (*response && (!failure || failure->outcome_unknown == (*response)->error->outcome_unknown))
-        waiter->response = copy(*response);
+        waiter->response = message_copy(&(*response)->base);
     else
         waiter->failure = *failure;
 }

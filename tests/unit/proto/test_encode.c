@@ -1,4 +1,4 @@
-/* The encoder gives the same bytes as protobuf-c, for random messages of the real schemas. */
+/* The encoder and the deep copy, with random messages of the real schemas. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -7,6 +7,7 @@
 
 #include "base/arena.h"
 #include "kv.pb-c.h"
+#include "proto/copy.h"
 #include "proto/encode.h"
 #include "proto/unpack.h"
 #include "watch.pb-c.h"
@@ -105,15 +106,15 @@ static void assert_as_protobuf_c(const ProtobufCMessage *message) {
     assert_memory_equal(ours, theirs, size);
 }
 
-static void messages_are_encoded_as_by_protobuf_c(void **state) {
-    static const ProtobufCMessageDescriptor *const types[] = {
-        &raftkv__v1__request__descriptor,    &raftkv__v1__response__descriptor,
-        &raftkv__v1__link_frame__descriptor, &raftkv__v1__peer_message__descriptor,
-        &raftkv__v1__command__descriptor,    &etcd__txn_request__descriptor,
-        &etcd__txn_response__descriptor,     &etcd__watch_request__descriptor,
-        &etcd__watch_response__descriptor,
-    };
+static const ProtobufCMessageDescriptor *const types[] = {
+    &raftkv__v1__request__descriptor,    &raftkv__v1__response__descriptor,
+    &raftkv__v1__link_frame__descriptor, &raftkv__v1__peer_message__descriptor,
+    &raftkv__v1__command__descriptor,    &etcd__txn_request__descriptor,
+    &etcd__txn_response__descriptor,     &etcd__watch_request__descriptor,
+    &etcd__watch_response__descriptor,
+};
 
+static void messages_are_encoded_as_by_protobuf_c(void **state) {
     (void)state;
     for (size_t type = 0; type < sizeof types / sizeof(void *); type++)
         for (unsigned i = 0; i < MESSAGES; i++) {
@@ -123,8 +124,29 @@ static void messages_are_encoded_as_by_protobuf_c(void **state) {
         }
 }
 
+static void a_copy_equals_the_original_and_outlives_it(void **state) {
+    (void)state;
+    for (unsigned i = 0; i < MESSAGES; i++) {
+        struct arena arena = {0};
+        const ProtobufCMessage *message =
+            random_message(&arena, types[i % (sizeof types / sizeof(void *))], 1 + i % LEVELS);
+        ProtobufCMessage *copy = message_copy(message);
+        size_t size, copy_size;
+        _cleanup_free_ uint8_t *expected = pack(message, 0, &size), *actual = NULL;
+
+        arena_deinit(&arena);
+        actual = pack(copy, 0, &copy_size);
+        assert_int_equal(copy_size, size);
+        assert_memory_equal(actual, expected, size);
+        protobuf_c_message_free_unpacked(copy, NULL);
+    }
+}
+
 int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(messages_are_encoded_as_by_protobuf_c)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(messages_are_encoded_as_by_protobuf_c),
+        cmocka_unit_test(a_copy_equals_the_original_and_outlives_it),
+    };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

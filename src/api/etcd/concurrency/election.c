@@ -123,7 +123,7 @@ static void on_changes(void *data, const Raftkv__V1__Response *response) {
     if (response->error) {
         if (!etcd_error_is(response, ERROR_COMPACTED))
             observer->watch_error =
-                etcd_copy(rpc_arena(observer->call->rpc), &response->error->base);
+                message_copy_into(rpc_arena(observer->call->rpc), &response->error->base);
         etcd_schedule(observer->call->etcd, &observer->task);
         return;
     }

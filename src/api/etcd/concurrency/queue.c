@@ -95,7 +95,7 @@ static void on_watched(void *data, const Raftkv__V1__Response *response) {
     struct entry *entry = data;
 
     if (response->error && !etcd_error_is(response, ERROR_COMPACTED))
-        entry->watch_error = etcd_copy(rpc_arena(entry->call->rpc), &response->error->base);
+        entry->watch_error = message_copy_into(rpc_arena(entry->call->rpc), &response->error->base);
     if (response->error || response->watch->n_events > 0)
         etcd_schedule(entry->call->etcd, &entry->task);
 }

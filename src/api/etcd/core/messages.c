@@ -1,6 +1,5 @@
 #include "api/etcd/core/messages.h"
 
-#include "base/check.h"
 #include "base/limits.h"
 #include "proto/encode.h"
 
@@ -17,69 +16,11 @@ void *etcd_pointers(struct arena *arena, size_t count) {
 
 /* ---- copies ---- */
 
-static void *duplicate(struct arena *arena, const void *data, size_t size) {
-    return memcpy(arena ? arena_take(arena, size) : xmalloc(size), data, size);
-}
-
-ProtobufCBinaryData etcd_copy_bytes(struct arena *arena, ProtobufCBinaryData bytes) {
-    return bytes_field(bytes.len > 0 ? duplicate(arena, bytes.data, bytes.len) : NULL, bytes.len);
-}
-
-/* Replaces what one value points to with a copy. */
-static void detach_value(struct arena *arena, const ProtobufCFieldDescriptor *field, void *value) {
-    void **pointer = value;
-
-    if (field->type == PROTOBUF_C_TYPE_BYTES)
-        *(ProtobufCBinaryData *)value = etcd_copy_bytes(arena, *(ProtobufCBinaryData *)value);
-    else if (field->type == PROTOBUF_C_TYPE_MESSAGE && *pointer)
-        *pointer = etcd_copy(arena, *pointer);
-    else if (field->type == PROTOBUF_C_TYPE_STRING && *pointer &&
-             (*pointer != field->default_value || field->label == PROTOBUF_C_LABEL_REPEATED))
-        *pointer = duplicate(arena, *pointer, strlen(*pointer) + 1);
-}
-
-static size_t element_size(ProtobufCType type) {
-    if (type == PROTOBUF_C_TYPE_BYTES)
-        return sizeof(ProtobufCBinaryData);
-    if (type == PROTOBUF_C_TYPE_MESSAGE || type == PROTOBUF_C_TYPE_STRING)
-        return sizeof(void *);
-    check(type == PROTOBUF_C_TYPE_UINT64); /* the only repeated number in what is copied */
-    return sizeof(uint64_t);
-}
-
-static void detach_array(struct arena *arena, const ProtobufCFieldDescriptor *field, char **array,
-                         size_t count) {
-    size_t size = element_size(field->type);
-
-    *array = count > 0 ? duplicate(arena, *array, count * size) : NULL;
-    for (size_t i = 0; i < count; i++)
-        detach_value(arena, field, *array + i * size);
-}
-
-void *etcd_copy(struct arena *arena, const ProtobufCMessage *message) {
-    const ProtobufCMessageDescriptor *type = message->descriptor;
-    ProtobufCMessage *copy = duplicate(arena, message, type->sizeof_message);
-
-    *copy = (ProtobufCMessage)PROTOBUF_C_MESSAGE_INIT(type); /* drops unknown fields */
-    for (unsigned i = 0; i < type->n_fields; i++) {
-        const ProtobufCFieldDescriptor *field = &type->fields[i];
-        const void *quantifier = (char *)copy + field->quantifier_offset;
-        void *value = (char *)copy + field->offset;
-
-        if (field->label == PROTOBUF_C_LABEL_REPEATED)
-            detach_array(arena, field, value, *(const size_t *)quantifier);
-        else if (!(field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) ||
-                 *(const uint32_t *)quantifier == field->id)
-            detach_value(arena, field, value);
-    }
-    return copy;
-}
-
 /* The bodies share one union, so there is no need to look at each of them. */
 Raftkv__V1__Request *etcd_copy_request(const Raftkv__V1__Request *request) {
     Raftkv__V1__Request *copy = xmemdup(request, sizeof *request);
 
-    copy->put = etcd_copy(NULL, &request->put->base);
+    copy->put = message_copy(&request->put->base);
     return copy;
 }
 
@@ -142,7 +83,7 @@ static ProtobufCBinaryData round_up(struct arena *arena, ProtobufCBinaryData bou
     bound.len = KEY_SIZE_MAX;
     while (bound.len > 0 && bound.data[bound.len - 1] == UINT8_MAX)
         bound.len--;
-    bound = etcd_copy_bytes(arena, bound);
+    bound = bytes_copy_into(arena, bound);
     if (bound.len > 0)
         bound.data[bound.len - 1]++;
     return bound;
@@ -159,7 +100,7 @@ static ProtobufCBinaryData successor(struct arena *arena, ProtobufCBinaryData ke
 static ProtobufCBinaryData prefix_before(struct arena *arena, ProtobufCBinaryData key) {
     while (key.len > 0 && key.data[key.len - 1] == 0)
         key.len--;
-    key = etcd_copy_bytes(arena, key);
+    key = bytes_copy_into(arena, key);
     if (key.len > 0)
         key.data[key.len - 1]--;
     return key;

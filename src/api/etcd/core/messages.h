@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "proto/bytes.h"
+#include "proto/copy.h"
 #include "proto/etcd/messages.h"
 #include "proto/unpack.h"
 
@@ -14,9 +15,6 @@ void *etcd_message_new(struct arena *arena, const ProtobufCMessageDescriptor *ty
 /* Room for the elements of a repeated message field. */
 void *etcd_pointers(struct arena *arena, size_t count);
 
-/* Deep copies. Without an arena they are on the heap, as if they had been unpacked. */
-void *etcd_copy(struct arena *arena, const ProtobufCMessage *message);
-ProtobufCBinaryData etcd_copy_bytes(struct arena *arena, ProtobufCBinaryData bytes);
 /* A copy that the service can take over. */
 Raftkv__V1__Request *etcd_copy_request(const Raftkv__V1__Request *request);
 /* About how much memory a copy takes, if the message holds this many KeyValues. */

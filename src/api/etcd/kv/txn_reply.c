@@ -84,8 +84,8 @@ static bool append_page(struct etcd_call *call, Raftkv__V1__ListResponse *list,
         return false;
     list->items = memcpy(etcd_pointers(arena, count), list->items, list->n_items * sizeof(void *));
     for (size_t i = 0; i < page->n_items; i++)
-        list->items[list->n_items++] = etcd_copy(arena, &page->items[i]->base);
-    list->continuation = etcd_copy_bytes(arena, page->continuation);
+        list->items[list->n_items++] = message_copy_into(arena, &page->items[i]->base);
+    list->continuation = bytes_copy_into(arena, page->continuation);
     return true;
 }
 
@@ -178,7 +178,7 @@ void etcd_reply_txn(struct etcd_call *call, const Raftkv__V1__TransactionRespons
         return;
     }
     call->data = completion = etcd_alloc(call, sizeof *completion);
-    completion->transaction = etcd_copy(rpc_arena(call->rpc), &transaction->base);
+    completion->transaction = message_copy_into(rpc_arena(call->rpc), &transaction->base);
     find_steps(call->request, completion->transaction, completion);
     if (deferred)
         restart_deferred(call->request, completion);

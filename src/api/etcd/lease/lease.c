@@ -92,7 +92,7 @@ static bool collect_keys(struct etcd_call *call, const Raftkv__V1__Lease *lease)
     if (!etcd_reserve(call, etcd_copy_size(&lease->base, lease->n_keys)))
         return false;
     for (size_t i = 0; i < lease->n_keys; i++) {
-        ProtobufCBinaryData key = etcd_copy_bytes(rpc_arena(call->rpc), lease->keys[i]);
+        ProtobufCBinaryData key = bytes_copy_into(rpc_arena(call->rpc), lease->keys[i]);
 
         buffer_append(call->data, &key, sizeof key);
     }

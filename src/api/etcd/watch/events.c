@@ -95,7 +95,8 @@ static bool collect(struct etcd_watch *watch, const Raftkv__V1__WatchResponse *n
     split->bytes += bytes;
     for (size_t i = 0; i < native->n_events; i++) {
         ARENA_ON_STACK(arena, 512);
-        void *event = etcd_copy(&split->arena, &convert_event(&arena, native->events[i])->base);
+        void *event =
+            message_copy_into(&split->arena, &convert_event(&arena, native->events[i])->base);
 
         buffer_append(&split->events, &event, sizeof event);
     }
@@ -134,7 +135,7 @@ void etcd_watch_receive(void *data, const Raftkv__V1__Response *response) {
         receive_events(watch, response->watch);
         return;
     }
-    watch->error = etcd_copy(NULL, &response->error->base);
+    watch->error = message_copy(&response->error->base);
     list_remove(&watch->waiting);
     list_append(&stream->ended, &watch->waiting);
     etcd_schedule(stream->call->etcd, &stream->task);
