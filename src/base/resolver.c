@@ -3,45 +3,82 @@
 #include <pthread.h>
 #include <signal.h>
 
+#include "base/address.h"
 #include "base/check.h"
 #include "base/memory.h"
 
+static bool contains(const struct host_addresses *all, const struct sockaddr_storage *address) {
+    for (size_t i = 0; i < all->count; i++)
+        if (memcmp(&all->addresses[i], address, sizeof *address) == 0)
+            return true;
+    return false;
+}
+
+static void resolve(const char *host, int flags, struct host_addresses *ret) {
+    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = flags};
+    struct addrinfo *list = NULL;
+    int error = getaddrinfo(host[0] && !host_is_localhost(host) ? host : NULL, "0", &hints, &list);
+
+    *ret = (struct host_addresses){.error = error};
+    if (error)
+        return;
+    for (const struct addrinfo *a = list; a && ret->count < HOST_ADDRESSES_MAX; a = a->ai_next) {
+        struct sockaddr_storage address = {0};
+
+        if (a->ai_family != AF_INET && a->ai_family != AF_INET6)
+            continue;
+        memcpy(&address, a->ai_addr, a->ai_addrlen);
+        if (!contains(ret, &address))
+            ret->addresses[ret->count++] = address;
+    }
+    freeaddrinfo(list);
+    if (ret->count == 0)
+        ret->error = EAI_NONAME;
+}
+
+void resolve_host(const char *host, struct host_addresses *ret) {
+    resolve(host, host[0] ? 0 : AI_PASSIVE, ret);
+}
+
+bool resolve_literal(const char *host, struct host_addresses *ret) {
+    resolve(host, AI_NUMERICHOST, ret);
+    return ret->error == 0;
+}
+
 struct query {
-    char *host, *port;
+    char *host;
     resolver_cb done;
     void *data;
 };
 
 static void query_free(struct query *query) {
     free(query->host);
-    free(query->port);
     free(query);
 }
 
-static void *resolve(void *data) {
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+static void *run_query(void *data) {
     struct query *query = data;
-    struct addrinfo *list = NULL;
-    int error = getaddrinfo(query->host, query->port, &hints, &list);
+    struct host_addresses found;
 
-    query->done(query->data, error, error ? NULL : list);
+    resolve_host(query->host, &found);
+    query->done(query->data, &found);
     query_free(query);
     return NULL;
 }
 
-int resolver_start(const char *host, const char *port, resolver_cb done, void *data) {
+int resolver_start(const char *host, resolver_cb done, void *data) {
     struct query *query = xmalloc(sizeof *query);
     pthread_attr_t attributes;
     sigset_t all, before;
     pthread_t thread;
     int r;
 
-    *query = (struct query){xstrdup(host), xstrdup(port), done, data};
+    *query = (struct query){xstrdup(host), done, data};
     check(pthread_attr_init(&attributes) == 0);
     check(pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED) == 0);
     sigfillset(&all);
     check(pthread_sigmask(SIG_SETMASK, &all, &before) == 0);
-    r = pthread_create(&thread, &attributes, resolve, query);
+    r = pthread_create(&thread, &attributes, run_query, query);
     check(pthread_sigmask(SIG_SETMASK, &before, NULL) == 0);
     pthread_attr_destroy(&attributes);
     if (r != 0)

@@ -1,15 +1,30 @@
-/*
- * resolver: getaddrinfo(3) in the background. It has no timeout and cannot be interrupted, so each
- * query runs on a detached thread of its own, with all signals blocked.
- */
+/* resolver: finds the TCP addresses of a host with getaddrinfo(3). */
 #pragma once
 
 #include <netdb.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <sys/socket.h>
 
-/* Runs on the query's thread. `error` is the result of getaddrinfo(3). If it is 0, the callback
- * owns `list`; otherwise `list` is NULL. */
-typedef void (*resolver_cb)(void *data, int error, struct addrinfo *list);
+enum { HOST_ADDRESSES_MAX = 16 };
 
-/* Resolves the TCP addresses of a host; the strings are copied. Returns 0, or a negative errno, in
- * which case done() is not called. */
-int resolver_start(const char *host, const char *port, resolver_cb done, void *data);
+struct host_addresses {
+    int error;    /* for gai_strerror(3); 0: there is at least one address */
+    size_t count; /* in order of preference, without duplicates, with port 0 */
+    struct sockaddr_storage addresses[HOST_ADDRESSES_MAX];
+};
+
+/* May block for a long time. An empty host has the wildcard addresses. */
+void resolve_host(const char *host, struct host_addresses *ret);
+/* Resolves localhost and numeric addresses, which never blocks. Returns false for other hosts. */
+bool resolve_literal(const char *host, struct host_addresses *ret);
+
+/* Runs on the query's thread. */
+typedef void (*resolver_cb)(void *data, const struct host_addresses *found);
+
+/*
+ * Runs resolve_host() in the background. getaddrinfo(3) has no timeout and cannot be interrupted,
+ * so each query gets a detached thread with all signals blocked. `host` is copied. Returns 0, or a
+ * negative errno, in which case done() is not called.
+ */
+int resolver_start(const char *host, resolver_cb done, void *data);

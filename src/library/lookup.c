@@ -8,37 +8,32 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/resolver.h"
 
 struct lookup {
     atomic_uint owners; /* the client and the thread; the last one frees it */
     int event;
-    int error;
-    struct addrinfo *list;
-    atomic_bool ended; /* after these were written */
+    struct host_addresses found;
+    atomic_bool ended; /* set after `found` is written */
 };
 
 struct lookup *lookup_free(struct lookup *lookup) {
     if (!lookup || atomic_fetch_sub(&lookup->owners, 1) > 1)
         return NULL;
-    if (lookup->list)
-        freeaddrinfo(lookup->list);
     close(lookup->event);
     free(lookup);
     return NULL;
 }
 
-static void on_resolved(void *data, int error, struct addrinfo *list) {
+static void on_resolved(void *data, const struct host_addresses *found) {
     struct lookup *lookup = data;
 
-    lookup->error = error;
-    lookup->list = list;
+    lookup->found = *found;
     lookup->ended = true;
     check(eventfd_write(lookup->event, 1) == 0);
     lookup_free(lookup);
 }
 
-int lookup_new(const char *host, const char *port, struct lookup **ret, int *ret_fd) {
+int lookup_new(const char *host, struct lookup **ret, int *ret_fd) {
     struct lookup *lookup;
     int event = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), r;
 
@@ -47,7 +42,7 @@ int lookup_new(const char *host, const char *port, struct lookup **ret, int *ret
     lookup = xcalloc(1, sizeof *lookup);
     lookup->owners = 2;
     lookup->event = event;
-    r = resolver_start(host, port, on_resolved, lookup);
+    r = resolver_start(host, on_resolved, lookup);
     if (r < 0) {
         lookup->owners = 1;
         lookup_free(lookup);
@@ -58,10 +53,7 @@ int lookup_new(const char *host, const char *port, struct lookup **ret, int *ret
     return 0;
 }
 
-int lookup_result(const struct lookup *lookup, const struct addrinfo **ret) {
+const struct host_addresses *lookup_result(const struct lookup *lookup) {
     check(lookup->ended);
-    if (lookup->error)
-        return lookup->error;
-    *ret = lookup->list;
-    return 0;
+    return &lookup->found;
 }

@@ -150,7 +150,6 @@ static int bind_wildcard(const struct host_addresses *found, unsigned port,
 }
 
 int listen_bind(const char *address, struct listen_sockets *ret, struct failure *failure) {
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *list = NULL;
     struct host_addresses found;
     char host[ADDRESS_MAX + 1];
     unsigned port;
@@ -159,11 +158,7 @@ int listen_bind(const char *address, struct listen_sockets *ret, struct failure 
     if (address_split(address, host, &port) < 0)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "'%.300s' is not a valid listen address; use HOST:PORT.", address);
-    hints.ai_flags = host[0] ? 0 : AI_PASSIVE;
-    r = getaddrinfo(host[0] && !host_is_localhost(host) ? host : NULL, "0", &hints, &list);
-    host_addresses_take(&found, r, list);
-    if (list)
-        freeaddrinfo(list);
+    resolve_host(host, &found);
     if (found.error)
         return failure_set(failure, ERROR_UNAVAILABLE, "Cannot listen on %s: %s.", address,
                            gai_strerror(found.error));

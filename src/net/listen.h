@@ -5,7 +5,7 @@
 #include <uv.h>
 
 #include "base/error.h"
-#include "net/lookup.h"
+#include "base/resolver.h"
 #include "net/network.h"
 
 /* Bound, and listening: one for each address. */

@@ -1,13 +1,11 @@
 #include "net/lookup.h"
 
-#include <netdb.h>
 #include <pthread.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "base/limits.h"
 #include "base/memory.h"
-#include "base/resolver.h"
 
 enum {
     /* Names that no server answers for hold their threads for a minute. A host that has a thread
@@ -40,30 +38,6 @@ struct host_name {
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static LIST_HEAD(, host_name) hosts = LIST_HEAD_INITIALIZER(hosts);
 static size_t threads;
-
-static bool contains(const struct host_addresses *all, const struct sockaddr_storage *address) {
-    for (size_t i = 0; i < all->count; i++)
-        if (memcmp(&all->addresses[i], address, sizeof *address) == 0)
-            return true;
-    return false;
-}
-
-void host_addresses_take(struct host_addresses *ret, int error, const struct addrinfo *list) {
-    *ret = (struct host_addresses){.error = error};
-    if (error)
-        return;
-    for (const struct addrinfo *a = list; a && ret->count < HOST_ADDRESSES_MAX; a = a->ai_next) {
-        struct sockaddr_storage address = {0};
-
-        if (a->ai_family != AF_INET && a->ai_family != AF_INET6)
-            continue;
-        memcpy(&address, a->ai_addr, a->ai_addrlen);
-        if (!contains(ret, &address))
-            ret->addresses[ret->count++] = address;
-    }
-    if (ret->count == 0)
-        ret->error = EAI_NONAME;
-}
 
 /* ---- under the mutex ---- */
 
@@ -113,17 +87,13 @@ static void take_answer(struct host_name *host, const struct host_addresses *fou
 
 /* ---- threads ---- */
 
-static void on_resolved(void *data, int error, struct addrinfo *list) {
+static void on_resolved(void *data, const struct host_addresses *found) {
     struct host_name *host = data; /* stays while it has threads */
-    struct host_addresses found;
 
-    host_addresses_take(&found, error, list);
-    if (list)
-        freeaddrinfo(list);
     pthread_mutex_lock(&mutex);
     threads--;
     host->threads--;
-    take_answer(host, &found);
+    take_answer(host, found);
     forget_if_unused(host);
     pthread_mutex_unlock(&mutex);
 }
@@ -137,7 +107,7 @@ static void begin(struct host_name *host) {
         return;
     }
     if (threads < (host->threads > 0 ? THREADS_MAX / 2 : THREADS_MAX) &&
-        resolver_start(host->name, "0", on_resolved, host) == 0) {
+        resolver_start(host->name, on_resolved, host) == 0) {
         threads++;
         host->threads++;
     } else if (host->threads == 0) {

@@ -1,13 +1,14 @@
 #include "peer/dial.h"
 
 #include <errno.h>
-#include <netdb.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/address.h"
 #include "base/check.h"
+#include "base/connector.h"
 #include "base/memory.h"
 #include "base/without_const.h"
 #include "peer/hello.h"
@@ -16,8 +17,6 @@
 enum {
     DEAD_AFTER_S = 6,
     UNSENT_SIZE = 128 * 1024,
-    /* Until the next address is tried beside those that have not answered (RFC 8305, section 5). */
-    NEXT_ADDRESS_MS = 250,
     /* For the name of a node that somebody asks for by hand: a resolver that finds two of its
      * servers silent asks the third one after 10 s. Other dials are repeated, and find the late
      * answer then. */
@@ -37,9 +36,13 @@ static const bool allowed[][STATE_ENDED + 1] = {
 /* A connection to one of the addresses. It outlives the dial until it is closed. */
 struct attempt {
     struct connection connection;
-    uv_connect_t connect;
     struct dial *dial; /* NULL: given up */
-    size_t index;      /* of the address */
+};
+
+/* Watches the connector's descriptor. It outlives the dial until it is closed. */
+struct connector_poll {
+    uv_poll_t handle;
+    struct network *network;
 };
 
 /*
@@ -58,9 +61,8 @@ struct dial {
     struct deadline next;     /* when the next address has its turn */
     struct failure failure;   /* the most telling one; code 0: none */
     struct lookup *lookup;
-    struct host_addresses found;
-    struct attempt *attempts[HOST_ADDRESSES_MAX]; /* under way */
-    bool failed[HOST_ADDRESSES_MAX];
+    struct connector *connector; /* NULL: there are no addresses, or the link is up */
+    struct connector_poll *poll;
     bool plain[HOST_ADDRESSES_MAX]; /* speaks no TLS, and need not */
     struct attempt *greeted;        /* the one that hello was said to */
     void (*finished)(void *data);   /* after dial_finish() */
@@ -71,30 +73,37 @@ static void move(struct dial *dial, enum state state) {
     dial->state = state;
 }
 
-static void give_up(struct attempt *attempt) {
-    struct dial *dial = attempt->dial;
+static void give_up(struct dial *dial) {
+    struct attempt *attempt = TAKE(dial->greeted);
 
+    if (!attempt)
+        return;
     attempt->dial = NULL;
-    dial->attempts[attempt->index] = NULL;
-    if (dial->greeted == attempt)
-        dial->greeted = NULL;
     connection_close(&attempt->connection);
 }
 
-static void give_up_all_but(struct dial *dial, const struct attempt *kept) {
-    for (size_t i = 0; i < dial->found.count; i++)
-        if (dial->attempts[i] && dial->attempts[i] != kept)
-            give_up(dial->attempts[i]);
+static void on_poll_closed(uv_handle_t *handle) {
+    struct connector_poll *poll = container_of(handle, struct connector_poll, handle);
+
+    network_release(poll->network);
+    free(poll);
+}
+
+static void stop_connecting(struct dial *dial) {
+    deadline_stop(&dial->deadline);
+    deadline_stop(&dial->next);
+    if (dial->poll)
+        uv_close((uv_handle_t *)&TAKE(dial->poll)->handle, on_poll_closed);
+    dial->connector = connector_free(dial->connector);
 }
 
 struct dial *dial_close(struct dial *dial) {
     if (!dial)
         return NULL;
     move(dial, STATE_ENDED);
-    deadline_stop(&dial->deadline);
-    deadline_stop(&dial->next);
+    stop_connecting(dial);
     lookup_cancel(dial->lookup);
-    give_up_all_but(dial, NULL);
+    give_up(dial);
     free(dial);
     return NULL;
 }
@@ -123,8 +132,7 @@ static void keep_failure(struct dial *dial, const struct failure *failure) {
         dial->failure = *failure;
 }
 
-static void try_next_address(struct dial *dial);
-static void connect_to(struct dial *dial, size_t index);
+static void try_addresses(struct dial *dial);
 
 /* Others are tried, unless the link was up already. */
 static void fail_attempt(struct attempt *attempt, const struct failure *failure) {
@@ -134,13 +142,10 @@ static void fail_attempt(struct attempt *attempt, const struct failure *failure)
         fail(dial, failure);
         return;
     }
-    dial->failed[attempt->index] = true;
     keep_failure(dial, failure);
-    give_up(attempt);
-    if (dial->state == STATE_GREETING)
-        move(dial, STATE_CONNECTING);
-    if (!dial->greeted)
-        try_next_address(dial);
+    give_up(dial);
+    move(dial, STATE_CONNECTING);
+    try_addresses(dial);
 }
 
 static void fail_unreachable(struct attempt *attempt, const char *reason) {
@@ -227,8 +232,7 @@ static void take_welcome(struct attempt *attempt, const Raftkv__V1__Welcome *wel
         fail_attempt(attempt, &named);
         return;
     }
-    deadline_stop(&dial->deadline);
-    deadline_stop(&dial->next);
+    stop_connecting(dial);
     move(dial, STATE_UP);
     if (announcing)
         hello_get_announced(welcome->announced, &announced);
@@ -280,15 +284,15 @@ static void on_turn(struct connection *connection) {
 /* While a cluster moves to TLS: a node that does not speak it yet closes the connection. */
 static bool try_plain(struct attempt *attempt) {
     struct dial *dial = attempt->dial;
-    size_t index = attempt->index;
 
     if (!dial->options.network->rules.plain_too || dial->state != STATE_GREETING ||
-        dial->plain[index] || connection_is_secure(&attempt->connection))
+        dial->plain[dial->connector->connected] || connection_is_secure(&attempt->connection))
         return false;
-    dial->plain[index] = true;
-    give_up(attempt);
+    dial->plain[dial->connector->connected] = true;
+    give_up(dial);
     move(dial, STATE_CONNECTING);
-    connect_to(dial, index);
+    connector_repeat(dial->connector, uv_now(dial->options.network->loop));
+    try_addresses(dial);
     return true;
 }
 
@@ -370,83 +374,68 @@ static int limit_unsent(const uv_tcp_t *tcp) {
                : 0;
 }
 
-/* The first that neither failed nor is being tried; their count where there is none. */
-static size_t next_address(const struct dial *dial) {
-    size_t i = 0;
-
-    while (i < dial->found.count && (dial->attempts[i] || dial->failed[i]))
-        i++;
-    return i;
-}
-
-static void greet(struct attempt *attempt) {
-    struct dial *dial = attempt->dial;
+/* Takes over the connected socket, and sends the hello. */
+static void greet(struct dial *dial, int fd) {
+    struct attempt *attempt = xcalloc(1, sizeof *attempt);
+    struct connection *connection = &attempt->connection;
+    bool plain = dial->plain[dial->connector->connected];
+    int r;
 
     move(dial, STATE_GREETING);
+    attempt->dial = dial;
     dial->greeted = attempt;
-    give_up_all_but(dial, attempt);
+    connection_init(connection, dial->options.network, &events, FRAME_CHECKED, LINK_FRAME_SIZE_MAX);
+    r = uv_tcp_open(&connection->tcp, fd);
+    if (r < 0)
+        close(fd);
+    else
+        r = connection_start(connection, plain ? CONNECTION_DIALLED_PLAIN : CONNECTION_DIALLED,
+                             DEAD_AFTER_S);
+    if (r == 0)
+        r = limit_unsent(&connection->tcp);
+    if (r < 0) {
+        fail_unreachable(attempt, uv_strerror(r));
+        return;
+    }
     say_hello(attempt);
-    deadline_stop(&dial->next);
     /* One that connects and says nothing leaves half of the time to the others. */
-    if (next_address(dial) < dial->found.count)
+    if (dial->connector->next_at != CONNECTOR_NEVER)
         deadline_start(dial->options.network, &dial->next, dial->allowed_ms / 2);
 }
 
-static void on_connect(uv_connect_t *request, int status) {
-    struct attempt *attempt = request->data;
+static void fail_all_addresses(struct dial *dial) {
+    for (size_t i = 0; i < HOST_ADDRESSES_MAX; i++) {
+        struct failure failure;
 
-    if (!attempt->dial)
-        return;
-    if (status == 0)
-        status = connection_start(&attempt->connection,
-                                  attempt->dial->plain[attempt->index] ? CONNECTION_DIALLED_PLAIN
-                                                                       : CONNECTION_DIALLED,
-                                  DEAD_AFTER_S);
-    if (status == 0)
-        status = limit_unsent(&attempt->connection.tcp);
-    if (status < 0)
-        fail_unreachable(attempt, uv_strerror(status));
-    else
-        greet(attempt);
-}
-
-static void connect_to(struct dial *dial, size_t index) {
-    struct attempt *attempt = xcalloc(1, sizeof *attempt);
-    struct sockaddr_storage address = dial->found.addresses[index];
-    int r;
-
-    if (address.ss_family == AF_INET6)
-        ((struct sockaddr_in6 *)&address)->sin6_port = htons((uint16_t)dial->port);
-    else
-        ((struct sockaddr_in *)&address)->sin_port = htons((uint16_t)dial->port);
-    attempt->dial = dial;
-    attempt->index = index;
-    attempt->connect.data = attempt;
-    dial->attempts[index] = attempt;
-    connection_init(&attempt->connection, dial->options.network, &events, FRAME_CHECKED,
-                    LINK_FRAME_SIZE_MAX);
-    r = uv_tcp_connect(&attempt->connect, &attempt->connection.tcp,
-                       (const struct sockaddr *)&address, on_connect);
-    if (r < 0)
-        fail_unreachable(attempt, uv_strerror(r));
-}
-
-static bool is_connecting(const struct dial *dial) {
-    for (size_t i = 0; i < dial->found.count; i++)
-        if (dial->attempts[i])
-            return true;
-    return false;
-}
-
-static void try_next_address(struct dial *dial) {
-    size_t index = next_address(dial);
-
-    if (index < dial->found.count) {
-        deadline_start(dial->options.network, &dial->next, NEXT_ADDRESS_MS);
-        connect_to(dial, index);
-    } else if (!is_connecting(dial)) {
-        fail(dial, &dial->failure);
+        if (dial->connector->errors[i] == 0)
+            continue;
+        set_unreachable(dial, uv_strerror(dial->connector->errors[i]), &failure);
+        keep_failure(dial, &failure);
     }
+    fail(dial, &dial->failure);
+}
+
+static void try_addresses(struct dial *dial) {
+    struct network *network = dial->options.network;
+    uint64_t now = uv_now(network->loop);
+    int r = connector_step(dial->connector, now);
+
+    deadline_stop(&dial->next);
+    if (r >= 0)
+        greet(dial, r);
+    else if (r != -EINPROGRESS)
+        fail_all_addresses(dial);
+    else if (dial->connector->next_at != CONNECTOR_NEVER)
+        deadline_start(network, &dial->next, dial->connector->next_at - now);
+}
+
+static void on_connector_ready(uv_poll_t *handle, int status, int ready) {
+    struct dial *dial = handle->data;
+
+    (void)status, (void)ready;
+    /* The event may be older than the connection that is being greeted. */
+    if (dial->state == STATE_CONNECTING)
+        try_addresses(dial);
 }
 
 static void on_next(struct deadline *deadline) {
@@ -454,10 +443,29 @@ static void on_next(struct deadline *deadline) {
 
     if (dial->greeted)
         fail_unreachable(dial->greeted, "no answer to the hello");
+    else if (dial->poll)
+        try_addresses(dial);
     else
-        try_next_address(dial);
+        fail(dial, &dial->failure);
 }
 
+static int start_connector(struct dial *dial, const struct host_addresses *found) {
+    _cleanup_free_ struct connector_poll *poll = xcalloc(1, sizeof *poll);
+    int r = connector_new(found, dial->port, &dial->connector);
+
+    poll->network = dial->options.network;
+    if (r == 0)
+        r = uv_poll_init(poll->network->loop, &poll->handle, dial->connector->fd);
+    if (r < 0)
+        return r;
+    network_hold(poll->network);
+    poll->handle.data = dial;
+    check(uv_poll_start(&poll->handle, UV_READABLE, on_connector_ready) == 0);
+    dial->poll = TAKE(poll);
+    return 0;
+}
+
+/* Continues in on_next(), which also reports a failure to get this far. */
 static void connect_all(struct dial *dial) {
     move(dial, STATE_CONNECTING);
     set_deadline(dial, dial->options.timeout_ms);
@@ -466,30 +474,19 @@ static void connect_all(struct dial *dial) {
 
 static void on_found(void *data, const struct host_addresses *found) {
     struct dial *dial = data;
+    int r = found->error ? 0 : start_connector(dial, found);
 
     dial->lookup = NULL;
-    dial->found = *found;
-    if (found->error)
-        set_unreachable(dial, gai_strerror(found->error), &dial->failure);
+    if (found->error || r < 0)
+        set_unreachable(dial, r < 0 ? uv_strerror(r) : gai_strerror(found->error), &dial->failure);
     connect_all(dial);
-}
-
-/* For localhost and numeric addresses; anything else may take its time. */
-static bool find_without_lookup(const char *host, struct host_addresses *ret) {
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICHOST};
-    struct addrinfo *list = NULL;
-
-    host_addresses_take(ret, getaddrinfo(host_is_localhost(host) ? NULL : host, "0", &hints, &list),
-                        list);
-    if (list)
-        freeaddrinfo(list);
-    return ret->count > 0;
 }
 
 static void begin(struct dial *dial) {
     const struct dial_options *options = &dial->options;
     bool asked = options->purpose == RAFTKV__V1__LINK_PURPOSE__LINK_PURPOSE_IDENTIFY &&
                  options->timeout_ms >= HELLO_TIMEOUT_MS;
+    struct host_addresses found;
     char host[ADDRESS_MAX + 1];
 
     if (!address_valid(options->address) ||
@@ -500,8 +497,8 @@ static void begin(struct dial *dial) {
         return;
     }
     strcpy(dial->address, options->address);
-    if (find_without_lookup(host, &dial->found)) {
-        connect_all(dial);
+    if (resolve_literal(host, &found)) {
+        on_found(dial, &found);
         return;
     }
     dial->lookup = lookup_start(options->network, host, on_found, dial);

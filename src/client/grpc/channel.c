@@ -1,21 +1,23 @@
 #include "client/grpc/channel.h"
 
 #include <errno.h>
-#include <netdb.h>
-#include <netinet/tcp.h>
+#include <fcntl.h>
+#include <poll.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/address.h"
 #include "base/check.h"
+#include "base/connector.h"
+#include "library/loop.h"
 
 enum { READ_SIZE = 64 * 1024 };
 
 struct channel {
     const char *address;
     SSL_CTX *context;
-    struct timeval timeout;
+    uint32_t timeout_ms;
     int fd;
     struct grpc_connection *grpc; /* NULL: not connected */
     SSL *tls;
@@ -34,7 +36,7 @@ static int fail(struct channel *channel, int error, const char *text) {
 }
 
 static int fail_socket(struct channel *channel) {
-    return fail(channel, errno == EAGAIN || errno == EINPROGRESS ? -ETIMEDOUT : -errno, NULL);
+    return fail(channel, errno == EAGAIN ? -ETIMEDOUT : -errno, NULL);
 }
 
 static int fail_tls(struct channel *channel) {
@@ -64,20 +66,44 @@ static void on_complete(void *data, const char *path, unsigned client, unsigned 
         snprintf(channel->error, sizeof channel->error, "gRPC error %s", grpc_code_name(code));
 }
 
-/* Returns the socket. */
-static int connect_to(struct channel *channel, const struct addrinfo *address) {
-    int fd = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0), r;
+/* Returns a socket or a negative errno. The last address also gets the whole timeout. */
+static int await_connection(struct connector *connector, uint32_t timeout_ms) {
+    struct pollfd entry = {.fd = connector->fd, .events = POLLIN};
+    int r;
 
-    if (fd < 0)
-        return fail_socket(channel);
-    setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &channel->timeout, sizeof channel->timeout);
-    setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &channel->timeout, sizeof channel->timeout);
-    setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
-    if (connect(fd, address->ai_addr, address->ai_addrlen) == 0)
-        return fd;
-    r = fail_socket(channel);
-    close(fd);
+    while ((r = connector_step(connector, loop_now())) == -EINPROGRESS) {
+        bool is_last = connector->next_at == CONNECTOR_NEVER;
+        int ready = poll(&entry, 1, is_last ? (int)timeout_ms : loop_timeout(connector->next_at));
+
+        if (ready < 0 && errno != EINTR)
+            return -errno;
+        if (ready == 0 && is_last)
+            return -ETIMEDOUT;
+    }
     return r;
+}
+
+/* Returns a blocking socket with the channel's timeout, or a negative errno. */
+static int connect_to(struct channel *channel, const char *host, unsigned port) {
+    const struct timeval timeout = {channel->timeout_ms / 1000,
+                                    (long)(channel->timeout_ms % 1000) * 1000};
+    struct connector *connector = NULL;
+    struct host_addresses found;
+    int fd;
+
+    resolve_host(host, &found);
+    if (found.error)
+        return fail(channel, -EHOSTUNREACH, gai_strerror(found.error));
+    fd = connector_new(&found, port, &connector);
+    if (connector)
+        fd = await_connection(connector, channel->timeout_ms);
+    connector_free(connector);
+    if (fd < 0)
+        return fail(channel, fd, NULL);
+    check(fcntl(fd, F_SETFL, 0) == 0);
+    setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
+    setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
+    return fd;
 }
 
 static void start_tls(struct channel *channel, char *host) {
@@ -89,21 +115,12 @@ static void start_tls(struct channel *channel, char *host) {
 }
 
 static int open_connection(struct channel *channel) {
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
-    struct addrinfo *addresses;
     char host[ADDRESS_MAX + 1];
     unsigned port;
     int r;
 
     check(address_split(channel->address, host, &port) == 0);
-    r = getaddrinfo(host_is_localhost(host) ? NULL : host, strrchr(channel->address, ':') + 1,
-                    &hints, &addresses);
-    if (r != 0)
-        return fail(channel, -EHOSTUNREACH, gai_strerror(r));
-    r = -EHOSTUNREACH;
-    for (const struct addrinfo *address = addresses; address && r < 0; address = address->ai_next)
-        r = connect_to(channel, address);
-    freeaddrinfo(addresses);
+    r = connect_to(channel, host, port);
     if (r < 0)
         return r;
     channel->fd = r;
@@ -195,7 +212,7 @@ struct channel *channel_new(const char *address, SSL_CTX *tls, uint32_t timeout_
 
     channel->address = address;
     channel->context = tls;
-    channel->timeout = (struct timeval){timeout_ms / 1000, (long)(timeout_ms % 1000) * 1000};
+    channel->timeout_ms = timeout_ms;
     return channel;
 }
 

@@ -272,18 +272,17 @@ static void who_asks_for_it_waits_for_a_node(void **state) {
 }
 
 static void a_name_is_looked_up_while_the_loop_goes_on(void **state) {
-    const struct addrinfo *found = NULL;
     struct pollfd entry = {.events = POLLIN};
     struct lookup *lookup, *abandoned;
     int other;
 
     (void)state;
-    assert_int_equal(lookup_new("localhost", "4711", &abandoned, &other), 0);
+    assert_int_equal(lookup_new("localhost", &abandoned, &other), 0);
     assert_null(lookup_free(abandoned));
-    assert_int_equal(lookup_new("localhost", "4711", &lookup, &entry.fd), 0);
+    assert_int_equal(lookup_new("localhost", &lookup, &entry.fd), 0);
     assert_int_equal(poll(&entry, 1, 60000), 1);
-    assert_int_equal(lookup_result(lookup, &found), 0);
-    assert_non_null(found->ai_addr);
+    assert_int_equal(lookup_result(lookup)->error, 0);
+    assert_true(lookup_result(lookup)->count > 0);
     assert_null(lookup_free(lookup));
 }
 
