@@ -1,23 +1,24 @@
 #include "bench/etcd_channel.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/grpc/grpc_tls.h"
 #include "bench/report.h"
 #include "tls/user.h"
 
 #define DEFAULT_ENDPOINT "127.0.0.1:2379"
 
-static SSL_CTX *tls_context; /* NULL: no TLS */
+static struct tls_credentials *credentials; /* NULL: no TLS */
 
 struct etcd_channel *etcd_channel_new(struct connection *connection, grpc_complete complete) {
     struct etcd_channel *channel = xcalloc(1, sizeof *channel);
 
     channel->connection = connection;
     channel->grpc = grpc_connection_new("etcd", complete, channel);
-    channel->tls = tls_context ? grpc_tls_new(tls_context) : NULL;
+    if (credentials)
+        channel->tls = tls_new(credentials, &(struct tls_options){.role = TLS_DIALS_ETCD});
     return channel;
 }
 
@@ -25,7 +26,7 @@ void etcd_channel_free(void *data) {
     struct etcd_channel *channel = data;
 
     grpc_connection_free(channel->grpc);
-    SSL_free(channel->tls);
+    tls_free(channel->tls);
     buffer_deinit(&channel->received);
     buffer_deinit(&channel->unsent);
     free(channel);
@@ -33,21 +34,30 @@ void etcd_channel_free(void *data) {
 
 int etcd_channel_receive(void *data, const uint8_t *input, size_t size) {
     struct etcd_channel *channel = data;
-    int r;
 
     if (!channel->tls)
         return grpc_receive(channel->grpc, input, size);
     channel->received.size = 0;
-    r = grpc_tls_receive(channel->tls, input, size, &channel->received);
-    return r < 0 ? r : grpc_receive(channel->grpc, channel->received.data, channel->received.size);
+    if (tls_receive(channel->tls, input, size, &channel->received) != TLS_GOES_ON)
+        return -EPROTO;
+    return grpc_receive(channel->grpc, channel->received.data, channel->received.size);
 }
 
 int etcd_channel_flush(void *data) {
     struct etcd_channel *channel = data;
-    struct buffer *output = connection_output(channel->connection);
+    struct buffer *output = connection_output(channel->connection), *sealed;
     int r = grpc_flush(channel->grpc, channel->tls ? &channel->unsent : output);
 
-    return r < 0 || !channel->tls ? r : grpc_tls_send(channel->tls, &channel->unsent, output);
+    if (r < 0 || !channel->tls)
+        return r;
+    if (tls_is_open(channel->tls)) {
+        tls_seal(channel->tls, channel->unsent.data, channel->unsent.size);
+        channel->unsent.size = 0;
+    }
+    sealed = tls_output(channel->tls);
+    buffer_append(output, sealed->data, sealed->size);
+    sealed->size = 0;
+    return 0;
 }
 
 int etcd_bench_main(const char *program, const struct protocol *protocol,
@@ -63,8 +73,7 @@ int etcd_bench_main(const char *program, const struct protocol *protocol,
             .certificate = certificate, .key = key, .authority = authority};
         struct failure failure;
 
-        tls_context = grpc_tls_load(&paths, &failure);
-        if (!tls_context) {
+        if (tls_credentials_load_for_etcd(&credentials, &paths, &failure) != 0) {
             fprintf(stderr, "%s: %s\n", program, failure.message);
             return 1;
         }
@@ -75,6 +84,6 @@ int etcd_bench_main(const char *program, const struct protocol *protocol,
     else
         status = bench_main(options, protocol);
     bench_options_deinit(options);
-    SSL_CTX_free(tls_context);
+    tls_credentials_free(credentials);
     return status;
 }

@@ -1,16 +1,15 @@
 /* A connection to etcd's protocol, as etcd-bench and kubernetes-bench use it. */
 #pragma once
 
-#include <openssl/ssl.h>
-
 #include "bench/engine.h"
 #include "client/grpc/grpc.h"
 #include "proto/etcd/messages.h"
+#include "tls/tls.h"
 
 struct etcd_channel {
     struct connection *connection;
     struct grpc_connection *grpc;
-    SSL *tls;
+    struct tls *tls;
     struct buffer received, unsent; /* plain text, when TLS is used */
 };
 

@@ -46,7 +46,6 @@ lib_client = static_library(
     'etcd/remote.c',
     'grpc/channel.c',
     'grpc/grpc.c',
-    'grpc/grpc_tls.c',
     'input/backup_keys.c',
     'input/export.c',
     'input/json_read.c',

@@ -26,6 +26,12 @@ struct tls_credentials;
  */
 int tls_credentials_load(struct tls_credentials **ret, const struct tls_files *files,
                          struct failure *failure);
+/*
+ * The same for TLS_DIALS_ETCD, which follows etcd's conventions: TLS 1.2 is allowed, HTTP/2 is
+ * announced, and CRLs are ignored. Without an authority, the system's CAs are trusted.
+ */
+int tls_credentials_load_for_etcd(struct tls_credentials **ret, const struct tls_files *files,
+                                  struct failure *failure);
 /* Sessions that were started with them continue. Takes NULL; returns NULL. */
 struct tls_credentials *tls_credentials_free(struct tls_credentials *credentials);
 

@@ -30,6 +30,8 @@ struct tls_failure {
 
 /* Why the session has just failed; clears OpenSSL's queue of errors. */
 struct tls_failure tls_explain(SSL *ssl, enum tls_role role);
+/* The reason of tls_explain() for TLS_DIALS_ETCD. */
+const char *tls_explain_etcd(const SSL *ssl);
 /* The reason for an X509_V_ERR_ code about the other side's certificate. */
 const char *tls_explain_certificate(long error, enum tls_role role);
 /* Why OpenSSL has just refused one of our own certificates; clears its queue of errors. */

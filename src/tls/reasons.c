@@ -85,6 +85,8 @@ struct tls_failure tls_explain(SSL *ssl, enum tls_role role) {
     unsigned long error = ERR_peek_error();
     int reason = ERR_GET_REASON(error);
 
+    if (role == TLS_DIALS_ETCD)
+        return (struct tls_failure){tls_explain_etcd(ssl), false};
     ERR_clear_error();
     if (ERR_GET_LIB(error) != ERR_LIB_SSL)
         return (struct tls_failure){"the data from the other side failed a cryptographic check",

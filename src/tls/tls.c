@@ -167,12 +167,10 @@ static int verify_mode(const struct tls_options *options) {
     return options->demand == TLS_ALLOWS_CERTIFICATE ? SSL_VERIFY_PEER : SSL_VERIFY_NONE;
 }
 
-/* Only the alternative names count, not the common name. */
 static void expect_host(SSL *ssl, const char *host) {
     if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host) == 1)
         return;
     ERR_clear_error();
-    SSL_set_hostflags(ssl, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
     check(SSL_set1_host(ssl, host) == 1);
     SSL_set_tlsext_host_name(ssl, without_const(host)); /* optional; fails above 255 bytes */
 }
@@ -185,7 +183,8 @@ struct tls *tls_new(const struct tls_credentials *credentials, const struct tls_
     tls->ssl = SSL_new(credentials->context);
     check(tls->ssl);
     SSL_set_bio(tls->ssl, bio, bio);
-    tls->trust = trust_copy(&credentials->trust);
+    if (options->role != TLS_DIALS_ETCD)
+        tls->trust = trust_copy(&credentials->trust);
     check(SSL_set_app_data(tls->ssl, tls) == 1);
     SSL_set_verify(tls->ssl, verify_mode(options), NULL);
     check(SSL_set_purpose(tls->ssl, options->role == TLS_ACCEPTS_CLIENT
@@ -195,7 +194,9 @@ struct tls *tls_new(const struct tls_credentials *credentials, const struct tls_
     tls->http = options->http;
     if (options->http)
         allow_version_1_2(tls->ssl);
-    if (options->role == TLS_DIALS_HOST)
+    if (options->role == TLS_DIALS_HOST) /* only alternative names count, not the common name */
+        SSL_set_hostflags(tls->ssl, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
+    if (options->role == TLS_DIALS_HOST || (options->role == TLS_DIALS_ETCD && options->host))
         expect_host(tls->ssl, options->host);
     if (options->role == TLS_ACCEPTS_CLIENT || options->role == TLS_ACCEPTS_NODE) {
         SSL_set_accept_state(tls->ssl);
@@ -300,6 +301,10 @@ const char *tls_reason(const struct tls *tls) {
 
 bool tls_is_refused(const struct tls *tls) {
     return tls->failure.refused;
+}
+
+bool tls_is_untrusted(const struct tls *tls) {
+    return SSL_get_verify_result(tls->ssl) != X509_V_OK;
 }
 
 const char *tls_peer_name(const struct tls *tls) {

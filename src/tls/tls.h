@@ -20,6 +20,7 @@ enum tls_role {
     TLS_ACCEPTS_NODE,   /* both show the certificate of a node */
     TLS_DIALS_NODE,     /* the same */
     TLS_DIALS_HOST,     /* as a client: the certificate has to be for the host that was dialled */
+    TLS_DIALS_ETCD,     /* needs tls_credentials_load_for_etcd(); a NULL host is not checked */
 };
 
 /* What TLS_ACCEPTS_CLIENT wants of the other side. */
@@ -28,7 +29,7 @@ enum tls_demand { TLS_WANTS_NO_CERTIFICATE, TLS_ALLOWS_CERTIFICATE, TLS_REQUIRES
 struct tls_options {
     enum tls_role role;
     enum tls_demand demand;
-    const char *host; /* for TLS_DIALS_HOST: a name or an address, without a port */
+    const char *host; /* for TLS_DIALS_HOST and _ETCD: a name or an address, without a port */
     bool http; /* for TLS_ACCEPTS_CLIENT: negotiates HTTP by ALPN, and also accepts TLS 1.2 */
 };
 
@@ -66,6 +67,8 @@ const char *tls_reason(const struct tls *tls);
 /* Whether it failed because the other side has refused the certificate shown to it, or misses one:
  * that ends its handshake, so it has taken nothing that was sealed. */
 bool tls_is_refused(const struct tls *tls);
+/* Whether it failed because the certificate of the other side was not accepted. */
+bool tls_is_untrusted(const struct tls *tls);
 /* The common name in the certificate of the other side; empty: it has shown none, it has no single
  * name, or the handshake is not done. */
 const char *tls_peer_name(const struct tls *tls);

@@ -188,19 +188,17 @@ int run_backup_etcd(struct invocation *invocation, const struct arguments *argum
     _cleanup_free_ char *address = NULL;
     bool secure;
     const char *wrong = parse_arguments(arguments, &address, &secure);
-    SSL_CTX *tls;
+    _cleanup_(tls_credentials_freep) struct tls_credentials *credentials = NULL;
     int status;
 
     if (wrong) {
         fprintf(invocation->errors, "raftkvctl: %s\n", wrong);
         return EXIT_STATUS_USAGE;
     }
-    tls = secure ? grpc_tls_load(&files, &remote.failure) : NULL;
-    if (secure && !tls)
+    if (secure && tls_credentials_load_for_etcd(&credentials, &files, &remote.failure) != 0)
         return report_failure(invocation->errors, &remote.failure);
-    remote.channel = channel_new(address, tls, arguments->timeout_ms);
+    remote.channel = channel_new(address, credentials, arguments->timeout_ms);
     status = log_in_and_save(invocation, &remote);
     channel_free(remote.channel);
-    SSL_CTX_free(tls);
     return status;
 }

@@ -16,11 +16,11 @@ enum { READ_SIZE = 64 * 1024 };
 
 struct channel {
     const char *address;
-    SSL_CTX *context;
+    const struct tls_credentials *credentials;
     uint32_t timeout_ms;
     int fd;
     struct grpc_connection *grpc; /* NULL: not connected */
-    SSL *tls;
+    struct tls *tls;
     struct buffer unsent, decrypted;
 
     bool complete;
@@ -39,15 +39,10 @@ static int fail_socket(struct channel *channel) {
     return fail(channel, errno == EAGAIN ? -ETIMEDOUT : -errno, NULL);
 }
 
-static int fail_tls(struct channel *channel) {
-    long verdict = SSL_get_verify_result(channel->tls);
-    const char *reason = grpc_tls_reason();
-
-    if (verdict == X509_V_OK)
-        snprintf(channel->error, sizeof channel->error, "TLS failed (%s)", reason);
-    else
-        snprintf(channel->error, sizeof channel->error, "its certificate is not trusted (%s)",
-                 X509_verify_cert_error_string(verdict));
+static int fail_tls(struct channel *channel, enum tls_result result) {
+    snprintf(channel->error, sizeof channel->error, "%s (%s)",
+             tls_is_untrusted(channel->tls) ? "its certificate is not trusted" : "TLS failed",
+             result == TLS_FAILED ? tls_reason(channel->tls) : "unknown error");
     return -EPROTO;
 }
 
@@ -106,14 +101,6 @@ static int connect_to(struct channel *channel, const char *host, unsigned port) 
     return fd;
 }
 
-static void start_tls(struct channel *channel, char *host) {
-    channel->tls = grpc_tls_new(channel->context);
-    if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(channel->tls), host) == 1)
-        return;
-    check(SSL_set1_host(channel->tls, host) == 1);
-    SSL_set_tlsext_host_name(channel->tls, host);
-}
-
 static int open_connection(struct channel *channel) {
     char host[ADDRESS_MAX + 1];
     unsigned port;
@@ -125,8 +112,9 @@ static int open_connection(struct channel *channel) {
         return r;
     channel->fd = r;
     channel->grpc = grpc_connection_new(channel->address, on_complete, channel);
-    if (channel->context)
-        start_tls(channel, host);
+    if (channel->credentials)
+        channel->tls = tls_new(channel->credentials,
+                               &(struct tls_options){.role = TLS_DIALS_ETCD, .host = host});
     return 0;
 }
 
@@ -134,24 +122,26 @@ static void close_connection(struct channel *channel) {
     if (channel->grpc)
         close(channel->fd);
     channel->grpc = grpc_connection_free(channel->grpc);
-    SSL_free(TAKE(channel->tls));
+    channel->tls = tls_free(channel->tls);
     channel->unsent.size = 0;
 }
 
 static int send_pending(struct channel *channel) {
-    _cleanup_(buffer_deinit) struct buffer output = BUFFER_NULL;
-    int r = grpc_flush(channel->grpc, channel->tls ? &channel->unsent : &output);
+    struct buffer *output = channel->tls ? tls_output(channel->tls) : &channel->unsent;
+    int r = grpc_flush(channel->grpc, &channel->unsent);
 
     if (r < 0)
         return fail(channel, r, "the server ended the session, or does not speak gRPC");
-    if (channel->tls && grpc_tls_send(channel->tls, &channel->unsent, &output) < 0)
-        return fail_tls(channel);
-    while (output.size > 0) {
-        ssize_t n = send(channel->fd, output.data, output.size, MSG_NOSIGNAL);
+    if (channel->tls && tls_is_open(channel->tls)) {
+        tls_seal(channel->tls, channel->unsent.data, channel->unsent.size);
+        channel->unsent.size = 0;
+    }
+    while (output->size > 0) {
+        ssize_t n = send(channel->fd, output->data, output->size, MSG_NOSIGNAL);
 
         if (n < 0 && errno != EINTR)
             return fail_socket(channel);
-        buffer_consume(&output, n > 0 ? (size_t)n : 0);
+        buffer_consume(output, n > 0 ? (size_t)n : 0);
     }
     return 0;
 }
@@ -169,9 +159,12 @@ static int receive_some(struct channel *channel) {
     if (channel->received > CHANNEL_RESPONSE_MAX)
         return fail(channel, -EMSGSIZE, "the response is too large");
     if (channel->tls) {
+        enum tls_result result;
+
         channel->decrypted.size = 0;
-        if (grpc_tls_receive(channel->tls, data, input.size, &channel->decrypted) < 0)
-            return fail_tls(channel);
+        result = tls_receive(channel->tls, data, input.size, &channel->decrypted);
+        if (result != TLS_GOES_ON)
+            return fail_tls(channel, result);
         input = buffer_bytes(&channel->decrypted);
     }
     if (grpc_receive(channel->grpc, input.data, input.size) < 0)
@@ -207,11 +200,12 @@ const char *channel_error(const struct channel *channel) {
     return channel->error;
 }
 
-struct channel *channel_new(const char *address, SSL_CTX *tls, uint32_t timeout_ms) {
+struct channel *channel_new(const char *address, const struct tls_credentials *credentials,
+                            uint32_t timeout_ms) {
     struct channel *channel = xcalloc(1, sizeof *channel);
 
     channel->address = address;
-    channel->context = tls;
+    channel->credentials = credentials;
     channel->timeout_ms = timeout_ms;
     return channel;
 }

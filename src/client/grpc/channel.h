@@ -2,15 +2,16 @@
 #pragma once
 
 #include "client/grpc/grpc.h"
-#include "client/grpc/grpc_tls.h"
+#include "tls/tls.h"
 
 enum { CHANNEL_RESPONSE_MAX = 32 * 1024 * 1024 };
 
 struct channel;
 
-/* Borrows a valid HOST:PORT and `tls`, which may be NULL. The timeout limits the server's silence.
- */
-struct channel *channel_new(const char *address, SSL_CTX *tls, uint32_t timeout_ms);
+/* Borrows a valid HOST:PORT, and the result of tls_credentials_load_for_etcd() or NULL. The timeout
+ * limits the server's silence. */
+struct channel *channel_new(const char *address, const struct tls_credentials *credentials,
+                            uint32_t timeout_ms);
 void channel_free(struct channel *channel);
 
 /*
