@@ -48,3 +48,21 @@ bool base64_decode(struct bytes text, uint8_t *to, size_t *ret_size) {
     *ret_size = size;
     return true;
 }
+
+bool base64_decode_strict(struct bytes text, uint8_t *to, size_t *ret_size) {
+    _cleanup_free_ uint8_t *digits = xmalloc(text.size + 1);
+    _cleanup_free_ char *encoded = xmalloc(text.size + 1);
+    size_t count = 0, size;
+
+    for (size_t i = 0; i < text.size; i++)
+        if (text.data[i] != ' ' && (text.data[i] < '\t' || text.data[i] > '\r'))
+            digits[count++] = text.data[i];
+    if (!base64_decode((struct bytes){digits, count}, to, &size) ||
+        base64_encoded_size(size) != count)
+        return false;
+    base64_encode((struct bytes){to, size}, encoded);
+    if (memcmp(encoded, digits, count) != 0)
+        return false;
+    *ret_size = size;
+    return true;
+}

@@ -16,3 +16,5 @@ void base64_encode(struct bytes bytes, char *to);
 /* Accepts the standard and the URL-safe alphabet, line breaks, and missing padding. Writes at most
  * base64_decoded_max() bytes. */
 bool base64_decode(struct bytes text, uint8_t *to, size_t *ret_size);
+/* Accepts only what base64_encode() writes, with white space anywhere. */
+bool base64_decode_strict(struct bytes text, uint8_t *to, size_t *ret_size);

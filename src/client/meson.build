@@ -96,8 +96,7 @@ client_libraries = [
   lib_proto_generated,
   lib_base,
 ]
-# glibc's reader of base64
-client_dependencies = [openssl, libprotobuf_c, libjson_c, libnghttp2, libsystemd, threads, cc.find_library('resolv')]
+client_dependencies = [openssl, libprotobuf_c, libjson_c, libnghttp2, libsystemd, threads]
 
 raftkvctl = executable(
   'raftkvctl',

@@ -2,10 +2,9 @@
 
 #include <errno.h>
 #include <json-c/json_visit.h>
-#include <netinet/in.h>
-#include <resolv.h>
 #include <string.h>
 
+#include "base/base64.h"
 #include "base/limits.h"
 #include "base/utf8.h"
 
@@ -200,26 +199,20 @@ size_t json_name_length(const char *member) {
 
 uint8_t *json_bytes(struct json_object *value, bool is_base64, size_t *ret_size) {
     const char *text = json_object_get_string(value);
-    uint8_t *bytes;
-    size_t length;
-    int size;
+    _cleanup_free_ uint8_t *bytes = NULL;
+    size_t size;
 
     if (!json_object_is_type(value, json_type_string))
         return NULL;
-    length = (size_t)json_object_get_string_len(value);
-    if (!utf8_is_text((const uint8_t *)text, length))
+    size = (size_t)json_object_get_string_len(value);
+    if (!utf8_is_text((const uint8_t *)text, size))
         return NULL;
-    bytes = xmalloc(length + 1);
-    memcpy(bytes, text, length + 1);
-    *ret_size = length;
+    bytes = xmalloc((is_base64 ? base64_decoded_max(size) : size) + 1);
     if (!is_base64)
-        return bytes;
-    size = b64_pton(text, bytes, length + 1);
-    if (size < 0) {
-        free(bytes);
+        memcpy(bytes, text, size);
+    else if (!base64_decode_strict((struct bytes){(const uint8_t *)text, size}, bytes, &size))
         return NULL;
-    }
     bytes[size] = 0;
-    *ret_size = (size_t)size;
-    return bytes;
+    *ret_size = size;
+    return TAKE(bytes);
 }

@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "base/base64.h"
 #include "base/utf8.h"
 #include "client/certificates/certificate.h"
 #include "client/commands/commands.h"
@@ -367,6 +368,26 @@ static void what_could_steer_a_terminal_is_escaped(void **state) {
     assert_escaped("\xc3", 1, "\\xc3");
 }
 
+static void base64_input_must_be_canonical_apart_from_white_space(void **state) {
+    static const char *const accepted[] = {"Zg==", " Z\tg\r\n= =\v\f"};
+    static const char *const refused[] = {"Zg", "Zg=", "Zg===", "Zh==", "-_8=", "=", "Zg==Zg=="};
+    uint8_t bytes[16];
+    size_t size;
+
+    (void)state;
+    for (size_t i = 0; i < sizeof accepted / sizeof *accepted; i++) {
+        struct bytes text = {(const uint8_t *)accepted[i], strlen(accepted[i])};
+
+        assert_true(base64_decode_strict(text, bytes, &size));
+        assert_true(size == 1 && bytes[0] == 'f');
+    }
+    for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
+        struct bytes text = {(const uint8_t *)refused[i], strlen(refused[i])};
+
+        assert_false(base64_decode_strict(text, bytes, &size));
+    }
+}
+
 static void base64_is_padded(void **state) {
     static const char *const expected[] = {"", "Zg==", "Zm8=", "Zm9v", "Zm9vYg=="};
 
@@ -600,6 +621,7 @@ int main(void) {
         cmocka_unit_test(only_valid_utf8_without_nul_is_text),
         cmocka_unit_test(what_could_steer_a_terminal_is_escaped),
         cmocka_unit_test(base64_is_padded),
+        cmocka_unit_test(base64_input_must_be_canonical_apart_from_white_space),
         cmocka_unit_test(get_prints_the_value_alone),
         cmocka_unit_test(get_escapes_on_a_terminal_what_is_not_text),
         cmocka_unit_test(json_gives_text_as_strings_and_other_bytes_as_base64),
