@@ -155,23 +155,23 @@ uint64_t number_parse(const char *text) {
     return *text >= '0' && *text <= '9' && !*end && !errno ? number : 0;
 }
 
-static int parse_number(const char *option, const char *text, uint64_t *ret) {
+static int parse_number(const char *option, const char *text, void *ret) {
     uint64_t number = number_parse(text);
 
     if (number == 0)
         return wrong("--%s must be a positive integer, not \"%s\".", option, text);
-    *ret = number;
+    *(uint64_t *)ret = number;
     return 0;
 }
 
-static int parse_account(const char *text, uint32_t *ret) {
+static int parse_account(const char *option, const char *text, void *ret) {
     uint64_t number = 0;
-    int r = parse_number("account", text, &number);
+    int r = parse_number(option, text, &number);
 
     if (r == 0 && number >= UINT32_MAX)
-        return wrong("--account must be a Unix user ID below %u, not \"%s\".", UINT32_MAX, text);
+        return wrong("--%s must be a Unix user ID below %u, not \"%s\".", option, UINT32_MAX, text);
     if (r == 0)
-        *ret = (uint32_t)number;
+        *(uint32_t *)ret = (uint32_t)number;
     return r;
 }
 
@@ -230,35 +230,41 @@ uint64_t time_parse(const char *text) {
     return milliseconds >= 1 && milliseconds < 1e15 ? (uint64_t)milliseconds : 0;
 }
 
-static int parse_ttl(const char *text, uint64_t *ret) {
-    *ret = time_parse(text);
-    return *ret > 0
-               ? 0
-               : wrong("--ttl must be a number of seconds or a duration such as 2min, not \"%s\".",
-                       text);
+static int parse_ttl(const char *option, const char *text, void *ret) {
+    uint64_t milliseconds = time_parse(text);
+
+    if (milliseconds == 0)
+        return wrong("--%s must be a number of seconds or a duration such as 2min, not \"%s\".",
+                     option, text);
+    *(uint64_t *)ret = milliseconds;
+    return 0;
 }
 
-static int parse_timeout(const char *text, uint32_t *ret) {
+static int parse_timeout(const char *option, const char *text, void *ret) {
     double seconds = parse_seconds(text);
 
     if (!(seconds >= 0.001 && seconds <= REQUEST_TIMEOUT_MAX_MS / 1000.0))
-        return wrong("--timeout must be 0.001 to %d seconds (units such as 500ms or 2min are "
+        return wrong("--%s must be 0.001 to %d seconds (units such as 500ms or 2min are "
                      "allowed), not \"%s\".",
-                     REQUEST_TIMEOUT_MAX_MS / 1000, text);
-    *ret = (uint32_t)(seconds * 1000 + 0.5);
+                     option, REQUEST_TIMEOUT_MAX_MS / 1000, text);
+    *(uint32_t *)ret = (uint32_t)(seconds * 1000 + 0.5);
     return 0;
 }
 
-static int parse_output(const char *text, bool *ret_json) {
-    *ret_json = strcmp(text, "json") == 0;
-    if (!*ret_json && strcmp(text, "table") != 0)
-        return wrong("--output must be table or json, not \"%s\".", text);
+static int parse_output(const char *option, const char *text, void *ret_json) {
+    bool json = strcmp(text, "json") == 0;
+
+    if (!json && strcmp(text, "table") != 0)
+        return wrong("--%s must be table or json, not \"%s\".", option, text);
+    *(bool *)ret_json = json;
     return 0;
 }
 
-static int parse_endpoints(struct arguments *arguments, const char *text) {
+static int parse_endpoints(const char *option, const char *text, void *ret) {
+    struct arguments *arguments = ret;
     char *rest, *endpoint;
 
+    (void)option;
     free(arguments->endpoints);
     free(arguments->endpoints_text);
     arguments->endpoints_text = rest = xstrdup(text);
@@ -274,172 +280,109 @@ static int parse_endpoints(struct arguments *arguments, const char *text) {
     return arguments->endpoints_count > 0 ? 0 : wrong("The list of endpoints is empty.");
 }
 
-/* The option may stand there several times. */
-static int add_addresses(struct arguments *arguments, const char *text) {
-    _cleanup_free_ char *before = TAKE(arguments->addresses);
+/* The option may be given several times. */
+static int add_addresses(const char *option, const char *text, void *ret) {
+    char **addresses = ret;
+    _cleanup_free_ char *before = TAKE(*addresses);
 
-    arguments->addresses = xasprintf("%s%s%s", before ? before : "", before ? "," : "", text);
+    (void)option;
+    *addresses = xasprintf("%s%s%s", before ? before : "", before ? "," : "", text);
+    return 0;
+}
+
+static int parse_flag(const char *option, const char *text, void *ret) {
+    (void)option, (void)text;
+    *(bool *)ret = true;
+    return 0;
+}
+
+static int parse_text(const char *option, const char *text, void *ret) {
+    (void)option;
+    *(const char **)ret = text;
     return 0;
 }
 
 /* An empty path usually comes from an unset shell variable. */
-static int parse_path(enum option_id id, const char *text, const char **ret) {
-    if (!*text)
-        return wrong("--%s must not be empty.", option_name(id));
-    *ret = text;
-    return 0;
+static int parse_path(const char *option, const char *text, void *ret) {
+    return *text ? parse_text(option, text, ret) : wrong("--%s must not be empty.", option);
 }
 
-static int take_option(struct arguments *arguments, enum option_id id, const char *value) {
-    switch (id) {
-    case OPTION_ENDPOINTS:
-        return parse_endpoints(arguments, value);
-    case OPTION_BUS:
-        arguments->bus = value;
-        return 0;
-    case OPTION_NODE:
-        arguments->node = value;
-        return 0;
-    case OPTION_OUTPUT:
-        return parse_output(value, &arguments->json);
-    case OPTION_TIMEOUT:
-        arguments->timeout_given = true;
-        return parse_timeout(value, &arguments->timeout_ms);
-    case OPTION_USER:
-        arguments->login.user = value;
-        return 0;
-    case OPTION_PASSWORD_FILE:
-        arguments->password_file = value;
-        return 0;
-    case OPTION_HELP:
-        arguments->help = true;
-        return 0;
-    case OPTION_VERSION:
-        arguments->version = true;
-        return 0;
-    case OPTION_FILE:
-        arguments->file = value;
-        return 0;
-    case OPTION_RAW:
-        arguments->raw = true;
-        return 0;
-    case OPTION_STALE:
-        arguments->stale = true;
-        return 0;
-    case OPTION_FROM:
-        arguments->from = value;
-        return 0;
-    case OPTION_LIMIT:
-        return parse_number("limit", value, &arguments->limit);
-    case OPTION_KEYS_ONLY:
-        arguments->keys_only = true;
-        return 0;
-    case OPTION_EXPECTED_INDEX:
-        return parse_number("expected-index", value, &arguments->expected_index);
-    case OPTION_FORCE:
-        arguments->force = true;
-        return 0;
-    case OPTION_PENDING:
-        arguments->pending = true;
-        return 0;
-    case OPTION_REQUIRE_LEADER:
-        arguments->require_leader = true;
-        return 0;
-    case OPTION_KEEP:
-        return parse_number("keep", value, &arguments->keep);
-    case OPTION_STRICT:
-        arguments->strict = true;
-        return 0;
-    case OPTION_NONVOTER:
-        arguments->nonvoter = true;
-        return 0;
-    case OPTION_IF_ABSENT:
-        arguments->if_absent = true;
-        return 0;
-    case OPTION_IF_REVISION:
-        return parse_number("if-revision", value, &arguments->if_revision);
-    case OPTION_IF_VALUE:
-        arguments->if_value = value;
-        return 0;
-    case OPTION_PREVIOUS:
-        arguments->previous = true;
-        return 0;
-    case OPTION_PREFIX:
-        arguments->prefix = value;
-        return 0;
-    case OPTION_TO:
-        arguments->to = value;
-        return 0;
-    case OPTION_REVERSE:
-        arguments->reverse = true;
-        return 0;
-    case OPTION_COUNT_KEYS:
-        arguments->count = true;
-        return 0;
-    case OPTION_MIN_REVISION:
-        return parse_number("min-revision", value, &arguments->min_revision);
-    case OPTION_REVISION:
-        return parse_number("revision", value, &arguments->revision);
-    case OPTION_CONSISTENT:
-        arguments->consistent = true;
-        return 0;
-    case OPTION_FROM_REVISION:
-        return parse_number("from-revision", value, &arguments->from_revision);
-    case OPTION_SKIP:
-        return parse_number("skip", value, &arguments->skip);
-    case OPTION_DEPTH:
-        return parse_number("depth", value, &arguments->depth);
-    case OPTION_SEPARATOR:
-        arguments->separator = value;
-        return 0;
-    case OPTION_LEASE:
-        return parse_number("lease", value, &arguments->lease);
-    case OPTION_TTL:
-        return parse_ttl(value, &arguments->ttl_ms);
-    case OPTION_VALUE:
-        arguments->value = value;
-        return 0;
-    case OPTION_SHOW:
-        arguments->show = true;
-        return 0;
-    case OPTION_NONBLOCK:
-        arguments->nonblock = true;
-        return 0;
-    case OPTION_KILL_DESCENDANTS:
-        arguments->kill_descendants = true;
-        return 0;
-    case OPTION_FOLLOW:
-        arguments->follow = true;
-        return 0;
-    case OPTION_ADDRESS:
-        return add_addresses(arguments, value);
-    case OPTION_AUTHORITY:
-        return parse_path(id, value, &arguments->authority);
-    case OPTION_DAYS:
-        return parse_number("days", value, &arguments->days);
-    case OPTION_DIRECTORY:
-        return parse_path(id, value, &arguments->directory);
-    case OPTION_CACERT:
-        return parse_path(id, value, &arguments->cacert);
-    case OPTION_CERT:
-        return parse_path(id, value, &arguments->cert);
-    case OPTION_KEY:
-        return parse_path(id, value, &arguments->key);
-    case OPTION_ACCOUNT:
-        return parse_account(value, &arguments->account);
-    default:
-        return -EINVAL;
-    }
-}
+#define PARSED(member, parser) \
+    { parser, offsetof(struct arguments, member) }
+/* The type of the member selects the parser. */
+#define PLAIN(member) \
+    PARSED(member, _Generic(((struct arguments *)0)->member, bool: parse_flag, const char *: parse_text, uint64_t: parse_number))
+
+/* Where each option is stored in struct arguments. A parser returns 0, or -EINVAL after printing
+ * the error. */
+static const struct {
+    int (*parse)(const char *option, const char *text, void *ret);
+    size_t offset;
+} targets[OPTION_COUNT] = {
+    [OPTION_ENDPOINTS] = {parse_endpoints, 0}, /* sets several members */
+    [OPTION_BUS] = PLAIN(bus),
+    [OPTION_NODE] = PLAIN(node),
+    [OPTION_OUTPUT] = PARSED(json, parse_output),
+    [OPTION_TIMEOUT] = PARSED(timeout_ms, parse_timeout),
+    [OPTION_USER] = PLAIN(login.user),
+    [OPTION_PASSWORD_FILE] = PLAIN(password_file),
+    [OPTION_HELP] = PLAIN(help),
+    [OPTION_VERSION] = PLAIN(version),
+    [OPTION_FILE] = PLAIN(file),
+    [OPTION_RAW] = PLAIN(raw),
+    [OPTION_STALE] = PLAIN(stale),
+    [OPTION_FROM] = PLAIN(from),
+    [OPTION_LIMIT] = PLAIN(limit),
+    [OPTION_KEYS_ONLY] = PLAIN(keys_only),
+    [OPTION_EXPECTED_INDEX] = PLAIN(expected_index),
+    [OPTION_FORCE] = PLAIN(force),
+    [OPTION_PENDING] = PLAIN(pending),
+    [OPTION_REQUIRE_LEADER] = PLAIN(require_leader),
+    [OPTION_KEEP] = PLAIN(keep),
+    [OPTION_STRICT] = PLAIN(strict),
+    [OPTION_NONVOTER] = PLAIN(nonvoter),
+    [OPTION_IF_ABSENT] = PLAIN(if_absent),
+    [OPTION_IF_REVISION] = PLAIN(if_revision),
+    [OPTION_IF_VALUE] = PLAIN(if_value),
+    [OPTION_PREVIOUS] = PLAIN(previous),
+    [OPTION_PREFIX] = PLAIN(prefix),
+    [OPTION_TO] = PLAIN(to),
+    [OPTION_REVERSE] = PLAIN(reverse),
+    [OPTION_COUNT_KEYS] = PLAIN(count),
+    [OPTION_MIN_REVISION] = PLAIN(min_revision),
+    [OPTION_REVISION] = PLAIN(revision),
+    [OPTION_CONSISTENT] = PLAIN(consistent),
+    [OPTION_FROM_REVISION] = PLAIN(from_revision),
+    [OPTION_SKIP] = PLAIN(skip),
+    [OPTION_DEPTH] = PLAIN(depth),
+    [OPTION_SEPARATOR] = PLAIN(separator),
+    [OPTION_LEASE] = PLAIN(lease),
+    [OPTION_TTL] = PARSED(ttl_ms, parse_ttl),
+    [OPTION_VALUE] = PLAIN(value),
+    [OPTION_SHOW] = PLAIN(show),
+    [OPTION_NONBLOCK] = PLAIN(nonblock),
+    [OPTION_KILL_DESCENDANTS] = PLAIN(kill_descendants),
+    [OPTION_FOLLOW] = PLAIN(follow),
+    [OPTION_ADDRESS] = PARSED(addresses, add_addresses),
+    [OPTION_AUTHORITY] = PARSED(authority, parse_path),
+    [OPTION_DAYS] = PLAIN(days),
+    [OPTION_DIRECTORY] = PARSED(directory, parse_path),
+    [OPTION_CACERT] = PARSED(cacert, parse_path),
+    [OPTION_CERT] = PARSED(cert, parse_path),
+    [OPTION_KEY] = PARSED(key, parse_path),
+    [OPTION_ACCOUNT] = PARSED(account, parse_account),
+};
 
 /* Reads options up to the next argument. Returns 1 and that argument, 0 at the end, or -EINVAL. */
 static int next_argument(struct arguments *arguments, struct command_line *line, char **ret) {
     int id;
 
     while ((id = command_line_next(line, ret)) >= 0)
-        if (take_option(arguments, (enum option_id)id, *ret) < 0)
+        if (targets[id].parse(descriptions[id].name, *ret, (char *)arguments + targets[id].offset) <
+            0)
             return -EINVAL;
     arguments->given = line->given;
+    arguments->timeout_given = line->given & OPTION_BIT(OPTION_TIMEOUT);
     return id == COMMAND_LINE_ERROR ? -EINVAL : id == COMMAND_LINE_ARGUMENT;
 }
 
@@ -485,7 +428,7 @@ static int check_transport(struct arguments *arguments) {
         return wrong("--endpoints cannot be used with --bus.");
     if (arguments->bus || arguments->endpoints)
         return 0;
-    return parse_endpoints(arguments, variable && *variable ? variable : ENDPOINT_DEFAULT);
+    return parse_endpoints(NULL, variable && *variable ? variable : ENDPOINT_DEFAULT, arguments);
 }
 
 static const char *variable(const char *name) {
