@@ -86,6 +86,18 @@ void json_print(const struct output *output, struct json_object *object) {
     fputc('\n', output->file);
 }
 
+void json_array_print(const struct output *output, struct json_array *array, const char *name,
+                      struct json_object *element) {
+    if (!array->begun)
+        fprintf(output->file, "{ \"%s\": [", name);
+    array->begun = true;
+    if (!element)
+        return;
+    fputs(array->has_elements ? ", " : " ", output->file);
+    array->has_elements = true;
+    json_print_part(output, element);
+}
+
 struct json_object *json_event(const Raftkv__V1__Event *event, bool keys_only) {
     const Raftkv__V1__KeyValue *item = event->item;
     bool is_put = event->kind == RAFTKV__V1__EVENT_KIND__EVENT_KIND_PUT;

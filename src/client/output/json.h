@@ -21,3 +21,11 @@ struct json_object *json_event(const Raftkv__V1__Event *event, bool keys_only);
 /* Print and free the object: a document on a line of its own, or what is to stand in one. */
 void json_print(const struct output *output, struct json_object *object);
 void json_print_part(const struct output *output, struct json_object *object);
+
+/*
+ * Prints and frees the next element of an array that is the first member of a document, so that a
+ * long result needs no more memory than one page. The first call also prints the start of the
+ * document; `element` may be NULL for that. The caller prints the rest, starting with " ]".
+ */
+void json_array_print(const struct output *output, struct json_array *array, const char *name,
+                      struct json_object *element);

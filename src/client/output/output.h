@@ -150,10 +150,15 @@ void output_lease_revoked(const struct output *output,
 /* One, with its keys. */
 void output_lease(const struct output *output, const Raftkv__V1__Lease *lease);
 
+/* The state of a JSON array that is printed in parts; see json_array_print(). Starts zeroed. */
+struct json_array {
+    bool begun, has_elements;
+};
+
 /* All leases, printed page by page. */
 struct output_leases {
     const struct output *output;
-    bool started;
+    struct json_array array;
     struct table *table; /* NULL: JSON */
 };
 void output_leases_begin(struct output_leases *leases, const struct output *output);
@@ -164,7 +169,7 @@ void output_leases_end(struct output_leases *leases);
 struct output_list {
     const struct output *output;
     bool keys_only;
-    bool started;
+    struct json_array array;
     struct table *table; /* NULL: JSON, or one key a line */
 };
 void output_list_begin(struct output_list *list, const struct output *output, bool keys_only);

@@ -9,13 +9,10 @@ static void print_json(struct output_list *list, const Raftkv__V1__HistoryRespon
                        bool is_last) {
     FILE *file = list->output->file;
 
-    if (!list->started)
-        fputs("{ \"events\": [", file);
-    for (size_t i = 0; i < page->n_events; i++) {
-        fputs(list->started ? ", " : " ", file);
-        list->started = true;
-        json_print_part(list->output, json_event(page->events[i], list->keys_only));
-    }
+    json_array_print(list->output, &list->array, "events", NULL);
+    for (size_t i = 0; i < page->n_events; i++)
+        json_array_print(list->output, &list->array, "events",
+                         json_event(page->events[i], list->keys_only));
     if (!is_last)
         return;
     fprintf(file, " ], \"revision\": %" PRIu64 ", \"compacted_revision\": %" PRIu64, page->revision,

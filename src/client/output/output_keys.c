@@ -131,7 +131,7 @@ void output_list_begin(struct output_list *list, const struct output *output, bo
 
     *list = (struct output_list){.output = output, .keys_only = keys_only};
     if (output->json)
-        fputs("{ \"items\": [", output->file);
+        json_array_print(output, &list->array, "items", NULL);
     else if (!keys_only || output->terminal)
         list->table = table_new(keys_only ? without_values : with_values);
 }
@@ -148,9 +148,8 @@ void output_list_page(struct output_list *list, const Raftkv__V1__ListResponse *
         const Raftkv__V1__KeyValue *item = page->items[i];
 
         if (list->output->json) {
-            fputs(list->started ? ", " : " ", list->output->file);
-            list->started = true;
-            json_print_part(list->output, json_item(item, !list->keys_only));
+            json_array_print(list->output, &list->array, "items",
+                             json_item(item, !list->keys_only));
             continue;
         }
         if (!list->table) {

@@ -88,7 +88,7 @@ void output_lease(const struct output *output, const Raftkv__V1__Lease *lease) {
 void output_leases_begin(struct output_leases *leases, const struct output *output) {
     *leases = (struct output_leases){.output = output};
     if (output->json)
-        fputs("{ \"leases\": [", output->file);
+        json_array_print(output, &leases->array, "leases", NULL);
     else
         leases->table = new_table();
 }
@@ -97,13 +97,10 @@ void output_leases_page(struct output_leases *leases, const Raftkv__V1__LeasesRe
     const struct output *output = leases->output;
 
     for (size_t i = 0; i < page->n_leases; i++) {
-        if (!output->json) {
+        if (output->json)
+            json_array_print(output, &leases->array, "leases", json_lease(page->leases[i]));
+        else
             add_row(leases->table, page->leases[i]);
-            continue;
-        }
-        fputs(leases->started ? ", " : " ", output->file);
-        leases->started = true;
-        json_print_part(output, json_lease(page->leases[i]));
     }
     if (leases->table)
         table_print(leases->table, output->file, output->color);
