@@ -78,19 +78,13 @@ static bool knows_leader(const Raftkv__V1__StatusResponse *status) {
 /* A node does not report why a request is waiting, so ask on a second connection. Status
  * needs no authorization, so it never opens a polkit dialog. */
 static const char *probe_leader(void *transport) {
-    Raftkv__V1__StatusRequest body = RAFTKV__V1__STATUS_REQUEST__INIT;
     _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
-    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
     struct failure failure = {0};
     int r;
 
-    request.body_case = RAFTKV__V1__REQUEST__BODY_STATUS;
-    request.status = &body;
     transport_set_deadline(transport, transport_now() + PROBE_TIMEOUT_MS);
-    r = transport_call(transport, &request, &response, &failure);
-    if (r == 0 && response->error)
-        r = (int)response->error->code;
-    else if (r == 0 && response->status->self && !knows_leader(response->status))
+    r = transport_get_status(transport, false, &response, &failure);
+    if (r == 0 && response->status->self && !knows_leader(response->status))
         r = ERROR_NO_LEADER;
     return r == ERROR_NO_LEADER ? "waiting for a leader" : NULL;
 }

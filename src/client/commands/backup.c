@@ -203,16 +203,12 @@ static void record(const struct transfer *transfer) {
 
 /* A node is backed up despite this alarm if no member is known to be right, or if it is older. */
 static bool node_data_differs(const struct transfer *transfer) {
-    Raftkv__V1__StatusRequest body = RAFTKV__V1__STATUS_REQUEST__INIT;
-    Request request = RAFTKV__V1__REQUEST__INIT;
+    struct transport *transport = transfer->invocation->transport;
     _cleanup_(response_free) Response *response = NULL;
     struct failure ignored = {0};
 
-    request.body_case = RAFTKV__V1__REQUEST__BODY_STATUS;
-    request.status = &body;
-    transport_set_deadline(transfer->invocation->transport, transport_now() + transfer->timeout_ms);
-    if (transport_call(transfer->invocation->transport, &request, &response, &ignored) != 0 ||
-        response->error)
+    transport_set_deadline(transport, transport_now() + transfer->timeout_ms);
+    if (transport_get_status(transport, false, &response, &ignored) != 0)
         return false;
     for (size_t i = 0; i < response->status->self->n_alarms; i++)
         if (strcmp(response->status->self->alarms[i]->name, alarm_name(ALARM_DATA_DIFFERS)) == 0)

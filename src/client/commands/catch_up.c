@@ -22,14 +22,10 @@ static int read_revision(struct transport *transport, bool stale, uint64_t *ret,
     list.stale = stale;
     request.body_case = RAFTKV__V1__REQUEST__BODY_LIST;
     request.list = &list;
-    r = transport_call(transport, &request, &response, failure);
-    if (r != 0)
-        return r;
-    if (response->error)
-        return failure_set(failure, (enum error_code)response->error->code, "%s",
-                           response->error->message);
-    *ret = response->list->revision;
-    return 0;
+    r = transport_call_checked(transport, &request, &response, failure);
+    if (r == 0)
+        *ret = response->list->revision;
+    return r;
 }
 
 int catch_up_target(struct transport *transport, uint32_t timeout_ms, uint64_t *ret_revision,

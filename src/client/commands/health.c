@@ -19,26 +19,6 @@ enum {
 
 /* ---- asking ---- */
 
-static int ask_status(struct transport *transport, Raftkv__V1__Response **ret,
-                      struct failure *failure) {
-    Raftkv__V1__StatusRequest body = RAFTKV__V1__STATUS_REQUEST__INIT;
-    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
-    _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
-    int r;
-
-    body.cluster = true;
-    request.body_case = RAFTKV__V1__REQUEST__BODY_STATUS;
-    request.status = &body;
-    r = transport_call(transport, &request, &response, failure);
-    if (r != 0)
-        return r;
-    if (response->error)
-        return failure_set(failure, (enum error_code)response->error->code, "%s",
-                           response->error->message);
-    *ret = TAKE(response);
-    return 0;
-}
-
 /* Returns NULL if there is no answer in time: the exit status does not depend on it. */
 static Raftkv__V1__Health *ask_once(const struct invocation *invocation, uint64_t deadline) {
     _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
@@ -46,7 +26,7 @@ static Raftkv__V1__Health *ask_once(const struct invocation *invocation, uint64_
 
     if (!invocation->output.terminal)
         transport_set_deadline(invocation->transport, MIN(deadline, transport_now() + BRIEF_MS));
-    (void)ask_status(invocation->transport, &response, &failure);
+    (void)transport_get_status(invocation->transport, true, &response, &failure);
     return response ? health_of_status(response->status) : NULL;
 }
 
@@ -78,7 +58,7 @@ static int ask_strictly(struct transport *transport, uint64_t give_up, Raftkv__V
                         struct failure *failure) {
     for (uint64_t target = 0;; nanosleep(&(struct timespec){.tv_nsec = POLL_MS * 1000000L}, NULL)) {
         _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
-        int r = ask_status(transport, &response, failure);
+        int r = transport_get_status(transport, true, &response, failure);
         bool catching_up;
 
         if (!response)
@@ -193,17 +173,14 @@ int run_health(struct invocation *invocation, const struct arguments *arguments)
     request.body_case = RAFTKV__V1__REQUEST__BODY_VERIFY_LEADER;
     request.verify_leader = &body;
     progress_set_waiting(true);
-    r = transport_call(invocation->transport, &request, &response, &failure);
-    if (r == 0 && response->error)
-        r = failure_set(&failure, (enum error_code)response->error->code, "%s",
-                        response->error->message);
-    else if (r == 0 && arguments->strict)
+    r = transport_call_checked(invocation->transport, &request, &response, &failure);
+    if (r == 0 && arguments->strict)
         r = ask_strictly(invocation->transport, start + timeout_ms / 2, &health, &failure);
     else if (r == 0)
         health = ask_once(invocation, start + timeout_ms);
     progress_end();
     if (r != 0)
-        return report_unanswered(invocation, r, response && !response->error, &failure);
+        return report_unanswered(invocation, r, response != NULL, &failure);
     if (arguments->strict && health &&
         (health->state != HEALTHY || health->tolerated_failures == 0))
         return report_unsafe(invocation, health);

@@ -69,6 +69,35 @@ int transport_call_again(struct transport *transport, uint64_t deadline,
     }
 }
 
+int transport_call_checked(struct transport *transport, Raftkv__V1__Request *request,
+                           Raftkv__V1__Response **ret, struct failure *failure) {
+    Raftkv__V1__Response *response = NULL;
+    int r = transport_call(transport, request, &response, failure);
+
+    if (r != 0)
+        return r;
+    if (!response->error) {
+        *ret = response;
+        return 0;
+    }
+    failure_set(failure, ERROR_INTERNAL, "%s", response->error->message);
+    if (response->error->code > 0)
+        failure->code = error_of(response); /* may be a code that only newer nodes know */
+    raftkv__v1__response__free_unpacked(response, NULL);
+    return (int)failure->code;
+}
+
+int transport_get_status(struct transport *transport, bool cluster, Raftkv__V1__Response **ret,
+                         struct failure *failure) {
+    Raftkv__V1__StatusRequest body = RAFTKV__V1__STATUS_REQUEST__INIT;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+
+    body.cluster = cluster;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_STATUS;
+    request.status = &body;
+    return transport_call_checked(transport, &request, ret, failure);
+}
+
 char *endpoint_next(char **list) {
     char *endpoint;
 

@@ -67,6 +67,16 @@ int transport_call_again(struct transport *transport, uint64_t deadline,
                          Raftkv__V1__Request *request, Raftkv__V1__Response **ret,
                          struct failure *failure);
 
+/*
+ * Like transport_call(), but an error in the response is returned as a failure too. So 0 means
+ * success, and *ret is set only then.
+ */
+int transport_call_checked(struct transport *transport, Raftkv__V1__Request *request,
+                           Raftkv__V1__Response **ret, struct failure *failure);
+/* Requests the status of the node, or with `cluster` of all members. Returns as the above. */
+int transport_get_status(struct transport *transport, bool cluster, Raftkv__V1__Response **ret,
+                         struct failure *failure);
+
 /* Replaces the deadline, for the calls to come. */
 static inline void transport_set_deadline(struct transport *transport, uint64_t deadline) {
     transport->operations->set_deadline(transport, deadline);
