@@ -180,6 +180,7 @@ bus_introspection = executable(
 foreach name, row : {
   'bus-introspection': ['api', [bus_introspection, bus_interfaces]],
   'documents': ['project', root],
+  'function-names': ['project', root],
   'library-symbols': ['library', [root, libraftkv]],
   'pages': ['project', [root, raftkvd, raftkvctl, raftkv_bench]],
   'service-layers': ['service', root / 'src/service'],
