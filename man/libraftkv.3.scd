@@ -121,8 +121,7 @@ if (raftkv_mirror_wait(rooms, -1) == 0)
 
 While the node has no leader, changes may be delayed. *raftkv_answer_no_leader*() and *raftkv_mirror_no_leader*() report this.
 
-*raftkv_pending_request_progress*() makes a watch report at once up to which revision it is complete. With a node of an earlier
-release, that can take 5 seconds.
+*raftkv_pending_request_progress*() makes a watch report at once up to which revision it is complete.
 
 # HISTORY
 

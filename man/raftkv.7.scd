@@ -107,7 +107,8 @@ _/etc/raftkv/NAME.conf_
 	A node's configuration. See *raftkv.conf*(5).
 
 _/usr/share/doc/raftkv_
-	Guides, design documents, and an example configuration with all keys and their defaults.
+	Guides, design documents, and an example configuration with all keys and their defaults. Read
+	_docs/guide/upgrades.md_ before an upgrade.
 
 _/usr/share/raftkv/raftkv.proto_
 	The client protocol, including all errors. _snapshot.proto_ in the same directory defines the contents of a backup. The

@@ -416,8 +416,8 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	table shows snapshot transfers in progress.
 
 	On a terminal, a line shows the first revision, age and size of the history. In JSON, these are
-	_compacted\_revision_, _history\_milliseconds_ and _history\_bytes_. They are 0 for a member of an earlier release and,
-	with *--bus*=, for all members but the one that is asked.
+	_compacted\_revision_, _history\_milliseconds_ and _history\_bytes_. With *--bus*=, they are 0 for all other
+	members.
 
 	On a terminal, the last lines give the cluster's health. In JSON, the object _health_ has the _state_ (_healthy_, _degraded_, or
 	_unavailable_ if writes fail), the number of _tolerated\_failures_ of voters, and the _problems_. In a pipe, the problems
@@ -531,8 +531,8 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 
 *verify*
 	Compares the keys, users and roles of all members at one revision while they serve. A member that differs from the majority
-	gets the alarm _data-differs_, and one that agrees loses it. Members that are down, far behind or of an older version are
-	reported as unchecked. Without *--timeout*=, the comparison may take an hour.
+	gets the alarm _data-differs_, and one that agrees loses it. Members that are down or far behind are reported as
+	unchecked. Without *--timeout*=, the comparison may take an hour.
 
 	To repair a member that differs, stop it, remove it with *remove-server*, and add it again with an empty data directory.
 
@@ -626,8 +626,7 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 
 *check* _FILE_
 	Verifies the backup in _FILE_, or on standard input for "-". Shows what it holds, when it was taken (in UTC) and whether it
-	is possibly stale; backups written by older versions record neither. Needs no node. A damaged backup fails with
-	_InvalidArgument_.
+	is possibly stale. Needs no node. A damaged backup fails with _InvalidArgument_.
 
 ## Certificates
 
@@ -892,9 +891,9 @@ Take a backup and verify it:
 
 ```
 $ raftkvctl backup saved.raftkv
-index 14, 2 keys with 32 bytes, of cluster 8d1b1f06c5a5f10e, written by raftkv 0.1.0, taken 2026-12-01T03:00:00Z
+index 14, 2 keys with 32 bytes, of cluster 8d1b1f06c5a5f10e, written by raftkv 0.3.0, taken 2026-12-01T03:00:00Z
 $ raftkvctl check saved.raftkv
-index 14, 2 keys with 32 bytes, of cluster 8d1b1f06c5a5f10e, written by raftkv 0.1.0, taken 2026-12-01T03:00:00Z
+index 14, 2 keys with 32 bytes, of cluster 8d1b1f06c5a5f10e, written by raftkv 0.3.0, taken 2026-12-01T03:00:00Z
 ```
 
 Create a key only if it does not exist, then delete by prefix:

@@ -58,8 +58,6 @@ terminal and as a service.
 *--verify*
 	Read the entire data directory of a stopped node, print a summary or all problems found, and exit. The exit status is 0
 	only if the directory is intact and the member does not have the alarm _data-differs_. Progress is shown on a terminal.
-	The state of an earlier release is left as it is,
-	whereas a start or *--recover* migrates it to the current format, which that release cannot open.
 
 *--restore*=_FILE_
 	Restore a file written by *raftkvctl backup* and exit. The data directory must be empty or missing. The node becomes
@@ -80,8 +78,7 @@ terminal and as a service.
 
 	Lines that start with _Missing_ name the revisions, key ranges, leases, users and roles that the backup lacks. A version
 	that may be outdated is left out, and access control stays on if roles may be lost. The exit status is 0 whenever a
-	backup was written. The state of release 0.1.0 is converted in _$TMPDIR_ or _/var/tmp_. With the alarm _data-differs_,
-	a warning says that the saved data may be wrong.
+	backup was written. With the alarm _data-differs_, a warning says that the saved data may be wrong.
 
 *--min-revision*=_N_
 	With *--restore*= or *--recover*, make all new revisions, fencing tokens and lease IDs higher than _N_ (at most 2^52).
