@@ -1,9 +1,9 @@
 cmocka = dependency('cmocka', required: false)
+subdir('support')
+subdir('sim')
 if cmocka.found()
-  subdir('support')
   subdir('unit')
   subdir('cost')
 endif
 subdir('lib/programs')
-subdir('sim')
 subdir('fuzz')

@@ -37,82 +37,50 @@ sim_library_sources = files(
 )
 lib_sim = static_library('sim', sim_library_sources, dependencies: [dep_proto, node_dependencies], include_directories: includes)
 sim_link_args = '-Wl,--wrap=kv_encode_whole_ranges' # see model_deletes.c
-sim_sources = files('defects.c', 'main.c', 'seed.c')
+lib_sim_main = static_library('sim-main', ['main.c', 'seed.c'], dependencies: [dep_proto, node_dependencies])
 raftkv_sim = executable(
   'raftkv-sim',
-  sim_sources,
-  link_whole: lib_sim,
+  'defects.c',
+  link_whole: [lib_sim_main, lib_sim],
   link_args: sim_link_args,
   link_with: [node_libraries, lib_peer],
   dependencies: [dep_proto, node_dependencies],
-  include_directories: includes,
 )
 
-# The same with deliberate defects to choose from (base/defect.h): these files are compiled once more, and come before
-# those in the libraries of src.
+# The files of src that contain deliberate defects (base/defect.h) are compiled a second time. Their objects take precedence
+# over those in the libraries of src. A test that needs one defect extracts the object of that file.
 defect_sources = []
 foreach name : [
-  'access_write',
-  'apply',
-  'checkpoints',
-  'codec',
-  'collect',
-  'compaction',
-  'copies',
-  'delete_range',
-  'doors',
-  'entries',
-  'execute_leases',
-  'failover',
-  'flow_control',
-  'forward',
-  'frame',
-  'gaps',
-  'guard',
-  'hash',
-  'known_roles',
-  'leases',
-  'log_open',
-  'long_reads',
-  'member',
-  'open',
-  'lsm_pages',
-  'range',
-  'read',
-  'read_index',
-  'runs',
-  'second_cluster',
-  'scrub_inventory',
-  'scrub_record',
-  'send',
-  'merge_keys',
-  'stage',
-  'state_get',
-  'state_loader',
-  'state_view',
-  'storage',
-  'streams',
-  'times',
-  'transaction',
-  'watch_feed',
-  'watch_history',
-  'watch_progress',
-  'watches',
-  'withdrawal',
-  'write',
-  'write_queue',
+  'kv/access_write', 'kv/delete_range', 'kv/gaps', 'kv/range', 'kv/times', 'kv/transaction/transaction',
+  'net/frame',
+  'node/open', 'node/peers/admission', 'node/peers/copies', 'node/peers/incarnations', 'node/peers/second_cluster',
+  'node/storage/compaction', 'node/storage/storage', 'node/transfer/snapshot_streams',
+  'raft/apply', 'raft/codec', 'raft/entries', 'raft/failover', 'raft/guard', 'raft/member', 'raft/send', 'raft/withdrawal',
+  'raft/write',
+  'service/core/flow_control', 'service/core/forward', 'service/core/known_roles', 'service/core/long_reads',
+  'service/core/read', 'service/core/read_index', 'service/core/write_queue', 'service/inspect/hash',
+  'service/lease/checkpoints', 'service/lease/execute_leases', 'service/lease/leases', 'service/monitor/collect',
+  'service/watch/watch_feed', 'service/watch/watch_history', 'service/watch/watch_progress', 'service/watch/watches',
+  'store/log/log_open', 'store/lsm/file/pages', 'store/lsm/merge/keys', 'store/scrub/inventory', 'store/scrub/scrub_record',
+  'store/state/get', 'store/state/loader', 'store/state/stage', 'store/state/view',
 ]
-  defect_sources += files('defects/@0@.c'.format(name))
+  defect_sources += files('../../src/@0@.c'.format(name))
 endforeach
+lib_defects = static_library(
+  'defects',
+  defect_sources,
+  c_args: '-DRAFTKV_DEFECTS',
+  dependencies: [dep_proto, node_dependencies],
+  build_by_default: false,
+)
 raftkv_sim_defects = executable(
   'raftkv-sim-defects',
-  [sim_sources, defect_sources],
-  c_args: ['-DRAFTKV_DEFECTS'],
-  link_whole: lib_sim,
+  'defects.c',
+  c_args: '-DRAFTKV_DEFECTS',
+  link_whole: [lib_defects, lib_sim_main, lib_sim],
   link_args: sim_link_args,
   link_with: [node_libraries, lib_peer],
   dependencies: [dep_proto, node_dependencies],
-  include_directories: includes,
 )
 
 # Each seed takes about 0.4 s of CPU time.
@@ -266,7 +234,8 @@ endforeach
 if cmocka.found()
   test_failover = executable(
     'test_failover',
-    ['test_failover.c', 'defects/failover.c'],
+    'test_failover.c',
+    objects: lib_defects.extract_objects('../../src/raft/failover.c'),
     c_args: ['-DRAFTKV_DEFECTS'],
     link_whole: lib_sim,
     link_args: sim_link_args,
@@ -281,7 +250,8 @@ if cmocka.found()
     'linearizability',
     executable(
       'test_linearizability',
-      ['test_linearizability.c', 'linearizability.c'],
+      'test_linearizability.c',
+      objects: lib_sim.extract_objects('linearizability.c'),
       link_with: lib_base,
       dependencies: cmocka,
       include_directories: includes,
@@ -307,7 +277,8 @@ if cmocka.found()
     'torn-pages',
     executable(
       'test_torn_pages',
-      ['test_torn_pages.c', 'calls.c', 'disk.c', 'world.c'],
+      'test_torn_pages.c',
+      objects: lib_sim.extract_objects('calls.c', 'disk.c', 'world.c'),
       link_with: [support['state'], lib_store, lib_format, lib_base],
       dependencies: [cmocka, libdb, threads],
       include_directories: includes,

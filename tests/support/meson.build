@@ -1,5 +1,9 @@
 # Fixtures and fakes that tests share. Each is a library of its own, because some replace functions of src or of libc.
 
+if not cmocka.found()
+  subdir_done()
+endif
+
 # Added to every test program. The linker drops the libraries that a program does not use.
 test_dependencies = [cmocka, dep_proto, libdb, libprotobuf_c, libraft, libsystemd, libuv, openssl, threads]
 

@@ -5,7 +5,7 @@
 #   link            libraries of tests/support and src; a fake comes before the library whose functions it replaces
 #   whole           libraries that replace functions of libc
 #   suite, timeout  'unit' and 120 s by default
-#   sources, dependencies, c_args, link_args   as for executable()
+#   sources, objects, dependencies, c_args, link_args   as for executable()
 
 root = meson.project_source_root()
 proto_libraries = [lib_proto, lib_proto_generated, lib_base]
@@ -72,7 +72,7 @@ unit_tests = [
   {
     'folder': 'node',
     'names': ['node-watches'],
-    'sources': '../../src/service/watch/watch_history.c', # with its deliberate defect
+    'objects': lib_defects.extract_objects('../../src/service/watch/watch_history.c'),
     'c_args': '-DRAFTKV_DEFECTS',
     'link': [support['node_world'], node_libraries],
     'timeout': 240,
@@ -158,6 +158,7 @@ foreach row : unit_tests
       executable(
         program,
         [row['folder'] / program + '.c', row.get('sources', [])],
+        objects: row.get('objects', []),
         c_args: row.get('c_args', []),
         dependencies: [test_dependencies, row.get('dependencies', [])],
         link_args: row.get('link_args', []),
