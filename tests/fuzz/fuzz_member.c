@@ -290,8 +290,8 @@ static void finish_one(void) {
 static void set_links(void) {
     uint8_t byte = take_byte(&input);
 
-    stand.cut = byte & 1;
-    stand.backlog = byte & 2 ? 5 * 1024 * 1024 : 0;
+    stand.host.unlinked = byte & 1;
+    stand.host.backlog = byte & 2 ? 5 * 1024 * 1024 : 0;
     member_flush(stand.member);
 }
 

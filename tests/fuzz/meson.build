@@ -28,7 +28,7 @@ fuzz_targets = {
   'http': [[], [lib_rpc, lib_proto, lib_base], [dep_etcd_proto, libuv], 15000, 2048],
   'link': [[], [lib_peer, lib_proto, lib_proto_generated, lib_base], [dep_proto, libprotobuf_c, libuv], 8000, 4096],
   'log': [[], fuzz_store, fuzz_store_dependencies, 800, 1024],
-  'member': [['stand.c', 'stand_snapshot.c'], fuzz_raft, fuzz_raft_dependencies, 8000, 1024],
+  'member': [['stand.c', 'stand_snapshot.c'], [lib_fake_host] + fuzz_raft, fuzz_raft_dependencies, 8000, 1024],
   'options': [[], [lib_daemon, lib_base], [libuv], 5000, 4096],
   'peer_message': [[], fuzz_raft, fuzz_raft_dependencies, 50000, 4096],
   'record': [[], fuzz_store, fuzz_store_dependencies, 50000, 2048],

@@ -129,33 +129,6 @@ static Raftkv__V1__PeerMessage *decode(const uint8_t *data, size_t size, const c
 
 /* ---- the host ---- */
 
-static uint64_t host_now(struct host *host) {
-    (void)host;
-    return stand.now;
-}
-
-static uint64_t host_microseconds(struct host *host) {
-    return host_now(host) * 1000;
-}
-
-static uint64_t host_random(struct host *host) {
-    (void)host;
-    stand.random = stand.random * 6364136223846793005ull + 1442695040888963407ull;
-    return stand.random >> 16;
-}
-
-static void host_submit(struct host *host, enum lane lane, struct job *job) {
-    (void)host;
-    (void)lane;
-    (void)job;
-    check(!"a member runs no jobs");
-}
-
-static void host_wake_at(struct host *host, uint64_t time) {
-    (void)host;
-    (void)time;
-}
-
 static void host_send(struct host *host, uint64_t to, bool urgent, uint8_t *data, size_t size) {
     const char *reason;
     Raftkv__V1__PeerMessage *peer = decode(data, size, &reason);
@@ -167,24 +140,6 @@ static void host_send(struct host *host, uint64_t to, bool urgent, uint8_t *data
     check_message(to, peer);
     raftkv__v1__peer_message__free_unpacked(peer, NULL);
     free(data);
-}
-
-static size_t host_backlog(struct host *host, uint64_t id) {
-    (void)host;
-    (void)id;
-    return stand.backlog;
-}
-
-static bool host_linked(struct host *host, uint64_t id) {
-    (void)host;
-    (void)id;
-    return !stand.cut;
-}
-
-static void host_set_peers(struct host *host, const struct peer *peers, size_t count) {
-    (void)host;
-    (void)peers;
-    (void)count;
 }
 
 static void host_identify(struct host *host, const char *address, uint64_t timeout_ms,
@@ -385,7 +340,7 @@ static void start(void) {
     size_t count = stand.last + 1 - stand.first;
     _cleanup_free_ struct log_entry *entries = xcalloc(count + 1, sizeof *entries);
     struct member_options options = {
-        .host = &stand.host,
+        .host = &stand.host.base,
         .effects = &stand.effects,
         .identity = &stand.identity,
         .election_timeout = ELECTION_MS,
@@ -438,20 +393,10 @@ void stand_start(const struct configuration *configuration) {
     stand.now = 100000;
     stand.first = 1;
     stand.random = 42;
-    stand.host = (struct host){
-        .now = host_now,
-        .microseconds = host_microseconds,
-        .random = host_random,
-        .submit = host_submit,
-        .wake_at = host_wake_at,
-        .send = host_send,
-        .backlog = host_backlog,
-        .linked = host_linked,
-        .hears = host_linked,
-        .set_peers = host_set_peers,
-        .identify = host_identify,
-        .fatal = host_fatal,
-    };
+    fake_host_init(&stand.host, &stand.now, &stand.random, NO_LANES);
+    stand.host.base.send = host_send;
+    stand.host.base.identify = host_identify;
+    stand.host.base.fatal = host_fatal;
     stand.effects = (struct member_effects){
         .persist = effect_persist,
         .apply = effect_apply,

@@ -8,6 +8,7 @@
 
 #include "fuzz.h"
 #include "raft/member_internal.h"
+#include "tests/support/fake_host.h"
 
 enum {
     STAND_OWN_ID = 1,
@@ -27,7 +28,7 @@ struct stand_entry {
 struct stand {
     uint64_t now;
     uint64_t random;
-    struct host host;
+    struct fake_host host;
     struct member_effects effects;
     struct identity identity;
     struct member *member;
@@ -62,10 +63,6 @@ struct stand {
      * which the log is being cut. Index 0: none. */
     struct log_mark staged, compacting;
     bool installing, write_before_install;
-
-    /* What the links are like. */
-    size_t backlog;
-    bool cut;
 
     /* What must not go back. */
     uint64_t seen_term, seen_commit;

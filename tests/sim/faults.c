@@ -214,7 +214,7 @@ static void let_lag(struct machine *machine) {
 
 static void slow_lane(void) {
     struct machine *machine = &machines[chance_between(1, machine_count)];
-    struct lane_queue *lane = &machine->lanes[chance_below(LANE_PASSWORDS)];
+    struct lane_timing *lane = &machine->lanes[chance_below(LANE_PASSWORDS)];
 
     lane->latency_high = chance_latency(1 * MS, 3 * SECOND);
     record("a lane of %s takes up to %llu us", machine->name,
@@ -370,7 +370,7 @@ static void carry_out(enum fault fault) {
     case FAULT_JUMP:
         faults.figures.jumps++;
         machine_jump(machine, chance_latency(10, 60 * 1000));
-        machine->wall_clock_error =
+        machine->host.wall_clock_error =
             (int64_t)chance_latency(100, 48 * 3600 * 1000) * (chance_one_in(2) ? 1 : -1);
         break;
     case FAULT_DRIFT:
@@ -556,7 +556,7 @@ void faults_before(struct machine *machine, const struct job *job) {
 void faults_repair_lanes(void) {
     for (unsigned i = 1; i <= machine_count; i++)
         for (int number = 0; number < LANE_COUNT; number++) {
-            struct lane_queue *lane = &machines[i].lanes[number];
+            struct lane_timing *lane = &machines[i].lanes[number];
 
             lane->hangs_until = 0;
             lane->latency_low = MIN(lane->latency_low, MS);

@@ -73,13 +73,13 @@ static struct machine *other_voter(const struct machine *leader) {
     return NULL;
 }
 
-static void slow_down(struct lane_queue *lane) {
+static void slow_down(struct lane_timing *lane) {
     lane->latency_low = SLOW_JOB;
     lane->latency_high = SLOW_JOB + SLOW_JOB / 4;
 }
 
 static void check_one_bad_disk(struct machine *leader, struct machine *other) {
-    struct lane_queue *lane = &leader->lanes[chance_one_in(3) ? LANE_STATE : LANE_LOG];
+    struct lane_timing *lane = &leader->lanes[chance_one_in(3) ? LANE_STATE : LANE_LOG];
 
     record("the disk of the leader %s goes bad", leader->name);
     if (chance_one_in(2))

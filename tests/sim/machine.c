@@ -28,7 +28,7 @@ struct machine machines[MACHINES_MAX + 1];
 unsigned machine_count;
 
 static struct machine *machine_of(struct host *host) {
-    return container_of(host, struct machine, host);
+    return container_of(host, struct machine, host.base);
 }
 
 bool machine_up(const struct machine *machine) {
@@ -66,7 +66,7 @@ static void clock_set(struct clock *clock, uint64_t time, unsigned per_mille) {
 }
 
 uint64_t machine_clock(const struct machine *machine) {
-    return clock_now(&machine->clock) / MS + machine->ghost_time;
+    return clock_now(&machine->clock) / MS + machine->host.clock_ahead;
 }
 
 uint64_t machine_clock_reaches(const struct machine *machine, uint64_t milliseconds) {
@@ -112,8 +112,8 @@ static void wake(struct happening *happening) {
     if (!current)
         return;
     machine->wake_scheduled = UINT64_MAX;
-    if (machine->wake_time > machine_clock(machine)) {
-        schedule_waking(machine, machine->wake_time);
+    if (machine->host.wake_time > machine_clock(machine)) {
+        schedule_waking(machine, machine->host.wake_time);
         return;
     }
     if (machine->woken_ms != world_now() / MS) {
@@ -121,7 +121,7 @@ static void wake(struct happening *happening) {
         machine->woken = 0;
     }
     must(++machine->woken < 200, "%s spins: it wants to be woken in the past", machine->name);
-    machine->wake_time = UINT64_MAX;
+    machine->host.wake_time = UINT64_MAX;
     node_tick(machine->node);
     scrapes_check(machine);
     machine_turn(machine);
@@ -146,7 +146,7 @@ static void schedule_waking(struct machine *machine, uint64_t time) {
 static void host_wake_at(struct host *host, uint64_t time) {
     struct machine *machine = machine_of(host);
 
-    machine->wake_time = time;
+    machine->host.wake_time = time;
     if (!machine->ghost)
         schedule_waking(machine, time);
 }
@@ -181,18 +181,6 @@ static void schedule_lane(struct machine *machine, enum lane lane, uint64_t dela
     world_after(delay, &turn->happening, happen);
 }
 
-static struct job *take_job(struct lane_queue *lane) {
-    struct job *job = lane->first;
-
-    if (!job)
-        return NULL;
-    lane->first = job->next;
-    if (!lane->first)
-        lane->last = &lane->first;
-    job->next = NULL;
-    return job;
-}
-
 static void note_disk_trouble(struct machine *machine) {
     const struct disk_faults *faults = disk_faults(machine->disk);
 
@@ -205,9 +193,10 @@ static void lane_done(struct happening *happening);
 static void lane_run(struct happening *happening) {
     struct lane_turn *turn = container_of(happening, struct lane_turn, happening);
     struct machine *machine = turn->machine;
-    struct lane_queue *lane = &machine->lanes[turn->lane];
+    struct lane_timing *lane = &machine->lanes[turn->lane];
     enum lane number = turn->lane;
     bool current = turn->life == machine->life;
+    struct job *job;
 
     if (current && machine_paused(machine)) {
         world_at(machine->paused_until, happening, lane_run);
@@ -220,9 +209,9 @@ static void lane_run(struct happening *happening) {
     free(turn);
     if (!current)
         return;
-    lane->running = take_job(lane);
-    faults_before(machine, lane->running);
-    lane->running->run(lane->running);
+    job = fake_lane_take(&machine->host.lanes[number]);
+    faults_before(machine, job);
+    job->run(job);
     note_disk_trouble(machine);
     if (disk_crashed(machine->disk)) {
         machine_crash(machine,
@@ -230,15 +219,15 @@ static void lane_run(struct happening *happening) {
         return;
     }
     if (!machine->second_cluster)
-        oracle_ran(machine, lane->running);
+        oracle_ran(machine, job);
     schedule_lane(machine, number, chance_latency(lane->latency_low, lane->latency_high),
                   lane_done);
 }
 
 static void lane_next(struct machine *machine, enum lane number) {
-    struct lane_queue *lane = &machine->lanes[number];
+    struct lane_timing *lane = &machine->lanes[number];
 
-    if (lane->busy || !lane->first || machine->ghost)
+    if (lane->busy || !machine->host.lanes[number].first || machine->ghost)
         return;
     lane->busy = true;
     lane->busy_since = machine_clock(machine);
@@ -248,10 +237,9 @@ static void lane_next(struct machine *machine, enum lane number) {
 static void lane_done(struct happening *happening) {
     struct lane_turn *turn = container_of(happening, struct lane_turn, happening);
     struct machine *machine = turn->machine;
-    struct lane_queue *lane = &machine->lanes[turn->lane];
+    struct lane_timing *lane = &machine->lanes[turn->lane];
     enum lane number = turn->lane;
     bool current = turn->life == machine->life;
-    struct job *job;
 
     if (current && machine_paused(machine)) {
         world_at(machine->paused_until, happening, lane_done);
@@ -261,36 +249,27 @@ static void lane_done(struct happening *happening) {
     if (!current)
         return;
     lane->busy = false;
-    job = TAKE(lane->running);
-    job->done(job);
+    check(fake_lane_finish(&machine->host.lanes[number]));
     lane_next(machine, number);
     machine_turn(machine);
 }
 
 static void host_submit(struct host *host, enum lane number, struct job *job) {
-    struct machine *machine = machine_of(host);
-    struct lane_queue *lane = &machine->lanes[number];
-
-    job->next = NULL;
-    *lane->last = job;
-    lane->last = &job->next;
-    lane_next(machine, number);
+    fake_host_submit(host, number, job);
+    lane_next(machine_of(host), number);
 }
 
 static uint64_t host_job_age(struct host *host, enum lane number) {
     const struct machine *machine = machine_of(host);
-    const struct lane_queue *lane = &machine->lanes[number];
+    const struct lane_timing *lane = &machine->lanes[number];
 
     return lane->busy && !machine->ghost ? machine_clock(machine) - lane->busy_since : 0;
 }
 
 static void reset_lanes(struct machine *machine) {
     for (int i = 0; i < LANE_COUNT; i++) {
-        struct lane_queue *lane = &machine->lanes[i];
-
-        check(!lane->first && !lane->running);
-        lane->last = &lane->first;
-        lane->busy = false;
+        check(!machine->host.lanes[i].first && !machine->host.lanes[i].running);
+        machine->lanes[i].busy = false;
     }
 }
 
@@ -303,19 +282,24 @@ static void set_addresses(struct machine *machine) {
     snprintf(machine->address, sizeof machine->address, "10.0.0.%u:%u", host, port + 1);
 }
 
+/* Time, randomness and the network come from the simulation. */
+static void init_host(struct fake_host *host) {
+    fake_host_init(host, NULL, NULL, ALL_LANES);
+    host->base.now = host_now;
+    host->base.microseconds = host_microseconds;
+    host->base.wall_clock = host_wall_clock;
+    host->base.random = host_random;
+    host->base.submit = host_submit;
+    host->base.job_age = host_job_age;
+    host->base.wake_at = host_wake_at;
+    host->base.fatal = host_fatal;
+    network_attach(&host->base);
+}
+
 void machine_init(struct machine *machine, unsigned number) {
     *machine = (struct machine){
         .number = number,
         .wake_scheduled = UINT64_MAX,
-        .host = {.data = machine,
-                 .now = host_now,
-                 .microseconds = host_microseconds,
-                 .wall_clock = host_wall_clock,
-                 .random = host_random,
-                 .submit = host_submit,
-                 .job_age = host_job_age,
-                 .wake_at = host_wake_at,
-                 .fatal = host_fatal},
         .disk = disk_new(number),
         .clock = {.since = world_now(), .then = world_now(), .per_mille = 1000},
         .log_file_size = 16384u << chance_below(6),
@@ -326,8 +310,7 @@ void machine_init(struct machine *machine, unsigned number) {
     snprintf(machine->name, sizeof machine->name, "n%u", number);
     set_addresses(machine);
     snprintf(machine->directory, sizeof machine->directory, DISK_PREFIX "%u/data", number);
-    network_attach(&machine->host);
-    reset_lanes(machine);
+    init_host(&machine->host);
     machine->lanes[LANE_LOG].latency_low = 100;
     machine->lanes[LANE_LOG].latency_high = 20 * MS;
     machine->lanes[LANE_STATE].latency_low = 20;
@@ -336,24 +319,6 @@ void machine_init(struct machine *machine, unsigned number) {
     machine->lanes[LANE_BACKGROUND].latency_high = 500 * MS;
     machine->lanes[LANE_MERGE].latency_low = 1 * MS;
     machine->lanes[LANE_MERGE].latency_high = 100 * MS;
-}
-
-/* Brings everything that is under way to its end, without effect. */
-static void drain(struct machine *machine) {
-    for (bool busy = true; busy;) {
-        busy = false;
-        for (int i = 0; i < LANE_COUNT; i++) {
-            struct lane_queue *lane = &machine->lanes[i];
-            struct job *job = TAKE(lane->running);
-
-            if (!job && (job = take_job(lane)))
-                job->run(job);
-            if (!job)
-                continue;
-            busy = true;
-            job->done(job);
-        }
-    }
 }
 
 /* What has failed for good is never reported as done: a real process ends without closing. */
@@ -381,17 +346,17 @@ static void bury(struct machine *machine) {
     bursts_lose(machine);
     faults->log_full = faults->state_full = false;
     network_fail_askings(machine);
-    drain(machine);
+    fake_host_drain(&machine->host);
     /* A write that waits for space comes when it is asked again. */
     for (int i = 0; i < 10 && node_is_busy(machine->node); i++) {
-        machine->ghost_time += 4000 * 1000;
+        machine->host.clock_ahead += 4000 * 1000;
         node_tick(machine->node);
-        drain(machine);
+        fake_host_drain(&machine->host);
     }
     forget_work(machine->node);
     machine->node = node_close(machine->node);
     network_fail_askings(machine);
-    machine->ghost_time = machine->paused_until = 0;
+    machine->host.clock_ahead = machine->paused_until = 0;
     reset_lanes(machine);
     disk_restart(machine->disk);
     faults->log_full = log_full;
@@ -457,14 +422,14 @@ void machine_jump(struct machine *machine, uint64_t milliseconds) {
     clock_set(&machine->clock, clock_now(&machine->clock) + milliseconds * MS,
               machine->clock.per_mille);
     if (machine->node)
-        schedule_waking(machine, machine->wake_time);
+        schedule_waking(machine, machine->host.wake_time);
 }
 
 void machine_drift(struct machine *machine, unsigned per_mille) {
     record("%s's clock runs at %u/1000", machine->name, per_mille);
     clock_set(&machine->clock, clock_now(&machine->clock), per_mille);
     if (machine->node)
-        schedule_waking(machine, machine->wake_time);
+        schedule_waking(machine, machine->host.wake_time);
 }
 
 void machine_crash_at_write(struct machine *machine, uint64_t operations) {
@@ -521,8 +486,8 @@ void machine_start(struct machine *machine) {
     rot_configure(machine, &options);
     machine->life++;
     machine->starts++;
-    machine->wake_scheduled = machine->wake_time = UINT64_MAX;
-    result = node_open(&machine->node, &machine->host, &options, &failure);
+    machine->wake_scheduled = machine->host.wake_time = UINT64_MAX;
+    result = node_open(&machine->node, &machine->host.base, &options, &failure);
     if (result == 0)
         verifier_prepare(machine);
     note_disk_trouble(machine);

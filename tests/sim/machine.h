@@ -4,9 +4,9 @@
  */
 #pragma once
 
-#include "base/host.h"
 #include "disk.h"
 #include "node/node.h"
+#include "tests/support/fake_host.h"
 #include "world.h"
 
 /* One more than a cluster has: a copy (copies.h). */
@@ -14,10 +14,8 @@ enum { MACHINES_MAX = 8 };
 
 struct machine;
 
-/* A lane: its jobs run one after the other. */
-struct lane_queue {
-    struct job *first, **last;
-    struct job *running; /* has run, and is not done yet */
+/* When the jobs of a lane run. */
+struct lane_timing {
     bool busy;
     uint64_t busy_since;                /* on the machine's clock */
     uint64_t hangs_until;               /* no job starts before */
@@ -32,20 +30,17 @@ struct clock {
 
 struct machine {
     unsigned number; /* from 1 */
-    struct host host;
+    struct fake_host host;
     struct node *node; /* NULL: off */
     struct disk *disk;
     bool ghost;    /* died; what it still does has no effect */
     uint64_t life; /* raised at each start and each death */
-    uint64_t ghost_time;
-    struct lane_queue lanes[LANE_COUNT];
-    uint64_t wake_time; /* host time */
+    struct lane_timing lanes[LANE_COUNT];
     uint64_t wake_scheduled;
     uint64_t woken_ms, woken; /* how often within one millisecond */
     uint64_t paused_until;    /* nothing of its process runs before */
     uint64_t excused_until;   /* from the last pause or jump of its clock */
     struct clock clock;
-    int64_t wall_clock_error; /* ms */
     bool wiping;          /* comes back with an empty disk */
     bool disk_trouble;    /* may say that it can't go on */
     const char *dying_of; /* set while the node runs; it dies at the end of the turn */

@@ -35,7 +35,7 @@ sim_library_sources = files(
   'watchers.c',
   'world.c',
 )
-lib_sim = static_library('sim', sim_library_sources, dependencies: [dep_proto, node_dependencies], include_directories: includes)
+lib_sim = static_library('sim', sim_library_sources, link_with: lib_fake_host, dependencies: [dep_proto, node_dependencies])
 sim_link_args = '-Wl,--wrap=kv_encode_whole_ranges' # see model_deletes.c
 lib_sim_main = static_library('sim-main', ['main.c', 'seed.c'], dependencies: [dep_proto, node_dependencies])
 raftkv_sim = executable(

@@ -28,9 +28,9 @@ bool model_times_enabled(void) {
 }
 
 uint64_t model_times_wall_clock(const struct machine *machine) {
-    int64_t right = 1800000000000 + (int64_t)(world_now() / MS);
+    int64_t right = FAKE_HOST_EPOCH + (int64_t)(world_now() / MS);
 
-    return times.disabled ? 0 : (uint64_t)(right + machine->wall_clock_error);
+    return times.disabled ? 0 : (uint64_t)(right + machine->host.wall_clock_error);
 }
 
 void model_times_apply(uint64_t index, uint64_t time) {

@@ -91,7 +91,7 @@ static uint64_t connection_count;
 static struct network_figures figures;
 
 static struct machine *machine_of(struct host *host) {
-    return container_of(host, struct machine, host);
+    return container_of(host, struct machine, host.base);
 }
 
 static uint64_t delay(void) {

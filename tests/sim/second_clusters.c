@@ -68,6 +68,6 @@ void second_clusters_look(struct machine *machine) {
     must(!second.unrelated, "an unrelated cluster stops at the address of %s",
          second.original->name);
     machine_crash(machine, "it is a second cluster");
-    must(node_open(&node, &machine->host, &options, &failure) == ERROR_ALREADY_EXISTS,
+    must(node_open(&node, &machine->host.base, &options, &failure) == ERROR_ALREADY_EXISTS,
          "the second cluster of %s is not refused after a power failure", machine->name);
 }

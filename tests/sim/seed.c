@@ -171,7 +171,7 @@ static void begin(void) {
         machines[i].delete_step_keys = step;
         machines[i].history_ms = history_ms;
         machines[i].history_changes = history_changes;
-        machines[i].wall_clock_error = (int64_t)chance_below(3000);
+        machines[i].host.wall_clock_error = (int64_t)chance_below(3000);
         machines[i].history_bytes = history_bytes;
         if (history_bytes == 0 || history_bytes > LONG_HISTORY_BYTES)
             coarsen(&machines[i]);

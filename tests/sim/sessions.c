@@ -53,7 +53,7 @@ static struct {
 /* ---- time ---- */
 
 static uint64_t clock_of(const struct machine *machine) {
-    return machine_clock(machine) - machine->ghost_time;
+    return machine_clock(machine) - machine->host.clock_ahead;
 }
 
 /* Milliseconds, each measured by the machine that was leading. Clocks drift, and the time of one

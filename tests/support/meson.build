@@ -1,5 +1,8 @@
 # Fixtures and fakes that tests share. Each is a library of its own, because some replace functions of src or of libc.
 
+# The simulator and the fuzz targets use it too, and are built without cmocka.
+lib_fake_host = static_library('fake_host', 'fake_host.c', include_directories: includes)
+
 if not cmocka.found()
   subdir_done()
 endif
@@ -21,7 +24,7 @@ foreach name, page : {'fields': 'man/raftkvd.8.scd', 'rights': 'docs/reference/p
 endforeach
 
 # Name: sources, and the libraries above it that it uses.
-support = {}
+support = {'fake_host': lib_fake_host}
 foreach name, row : {
   'directories': [['directories.c'], []],
   'journal_fields': [['journal_fields.c', documented['fields']], []],
@@ -36,9 +39,9 @@ foreach name, row : {
   'library_node': [['net/library_node.c'], []],
   'bus': [['net/bus_fixture.c', 'net/bus_signals.c'], []],
   'raft_driver': [['worlds/raft_driver.c'], []],
-  'member_world': [['worlds/member_world.c'], ['journal_fields']],
-  'service_world': [['worlds/service_world.c'], ['journal_fields']],
-  'node_world': [['worlds/node_world.c', 'worlds/node_world_disk.c'], ['system_calls', 'directories', 'journal_fields']],
+  'member_world': [['worlds/member_world.c'], ['fake_host', 'journal_fields']],
+  'service_world': [['worlds/service_world.c'], ['fake_host', 'journal_fields']],
+  'node_world': [['worlds/node_world.c', 'worlds/node_world_disk.c'], ['fake_host', 'system_calls', 'directories', 'journal_fields']],
   'offline_world': [['worlds/offline_world.c'], ['state']],
 }
   uses = []

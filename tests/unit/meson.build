@@ -62,7 +62,7 @@ unit_tests = [
 
   {'folder': 'net', 'names': ['frame', 'send-queue'], 'link': net_libraries},
 
-  {'folder': 'node', 'names': ['node_backups', 'node_staging', 'node_storage'], 'link': [support['state'], node_libraries]},
+  {'folder': 'node', 'names': ['node_backups', 'node_staging', 'node_storage'], 'link': [support['fake_host'], support['state'], node_libraries]},
   {
     'folder': 'node',
     'names': ['node-copies', 'node-doors', 'node-history', 'node-merge', 'node-removal', 'node-space', 'node-streams'],

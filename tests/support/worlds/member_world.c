@@ -17,36 +17,10 @@ struct world_node *world_node(uint64_t id) {
 }
 
 static struct world_node *node_of(struct host *host) {
-    return container_of(host, struct world_node, host);
+    return container_of(host, struct world_node, host.base);
 }
 
 /* ---- the host ---- */
-
-static uint64_t host_now(struct host *host) {
-    (void)host;
-    return world.now;
-}
-
-static uint64_t host_microseconds(struct host *host) {
-    return host_now(host) * 1000;
-}
-
-static uint64_t host_random(struct host *host) {
-    (void)host;
-    world.random = world.random * 6364136223846793005ull + 1442695040888963407ull;
-    return world.random >> 16;
-}
-
-static void host_submit(struct host *host, enum lane lane, struct job *job) {
-    (void)host;
-    (void)lane;
-    (void)job;
-    fail_msg("a member runs no jobs");
-}
-
-static void host_wake_at(struct host *host, uint64_t time) {
-    node_of(host)->wake = time;
-}
 
 static void host_send(struct host *host, uint64_t to, bool urgent, uint8_t *data, size_t size) {
     struct world_message *message = &world.queue[world.tail % WORLD_QUEUE];
@@ -62,26 +36,9 @@ static void host_send(struct host *host, uint64_t to, bool urgent, uint8_t *data
     world.tail++;
 }
 
-static size_t host_backlog(struct host *host, uint64_t id) {
-    (void)id;
-    return node_of(host)->backlog;
-}
-
-/* Failures are silent here: no incoming connection closes. */
-static bool host_hears(struct host *host, uint64_t id) {
-    (void)host;
-    (void)id;
-    return true;
-}
-
+/* Failures are silent here: a node that is cut off still counts as heard. */
 static bool host_linked(struct host *host, uint64_t id) {
     return !node_of(host)->cut && world_node(id)->member && !world_node(id)->cut;
-}
-
-static void host_set_peers(struct host *host, const struct peer *peers, size_t count) {
-    (void)host;
-    (void)peers;
-    (void)count;
 }
 
 static void host_identify(struct host *host, const char *address, uint64_t timeout_ms,
@@ -91,13 +48,6 @@ static void host_identify(struct host *host, const char *address, uint64_t timeo
     world.identify.callback = callback;
     world.identify.data = data;
     snprintf(world.identify.address, sizeof world.identify.address, "%s", address);
-}
-
-static void host_fatal(struct host *host, const char *reason) {
-    struct world_node *node = node_of(host);
-
-    node->fatal++;
-    snprintf(node->fatal_reason, sizeof node->fatal_reason, "%s", reason);
 }
 
 /* ---- the effects ---- */
@@ -234,7 +184,7 @@ void world_restart(uint64_t id) {
     struct world_node *node = world_node(id);
     struct log_entry *entries = xcalloc(node->last + 1, sizeof *entries);
     struct member_options options = {
-        .host = &node->host,
+        .host = &node->host.base,
         .effects = &node->effects,
         .identity = &node->identity,
         .election_timeout = ELECTION_MS,
@@ -285,20 +235,10 @@ static void make_node(uint64_t id) {
     struct world_node *node = world_node(id);
     struct server server = world_server(id, MEMBER_VOTER);
 
-    node->host = (struct host){
-        .now = host_now,
-        .microseconds = host_microseconds,
-        .random = host_random,
-        .submit = host_submit,
-        .wake_at = host_wake_at,
-        .send = host_send,
-        .backlog = host_backlog,
-        .linked = host_linked,
-        .hears = host_hears,
-        .set_peers = host_set_peers,
-        .identify = host_identify,
-        .fatal = host_fatal,
-    };
+    fake_host_init(&node->host, &world.now, &world.random, NO_LANES);
+    node->host.base.send = host_send;
+    node->host.base.linked = host_linked;
+    node->host.base.identify = host_identify;
     node->effects = (struct member_effects){
         .data = node,
         .persist = effect_persist,
@@ -361,7 +301,7 @@ void world_stop(void) {
     for (uint64_t id = 1; id <= WORLD_NODES; id++) {
         struct world_node *node = world_node(id);
 
-        assert_int_equal(node->fatal, 0);
+        assert_int_equal(node->host.fatal, 0);
         if (node->member)
             world_crash(id);
         for (uint64_t i = node->first ? node->first : 1; i <= node->last; i++)

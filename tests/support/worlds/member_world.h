@@ -6,6 +6,7 @@
 
 #include "raft/codec.h"
 #include "raft/member_internal.h"
+#include "tests/support/fake_host.h"
 
 enum {
     WORLD_NODES = 5,
@@ -29,7 +30,7 @@ struct world_load {
 };
 
 struct world_node {
-    struct host host;
+    struct fake_host host;
     struct member_effects effects;
     struct identity identity;
     struct member *member; /* NULL: down */
@@ -50,9 +51,6 @@ struct world_node {
     const struct log_entry *apply_entries;
     size_t apply_count;
     struct world_load loads[8];
-    uint64_t wake;
-    int fatal;
-    char fatal_reason[512];
 
     bool installing;
     const struct log_mark *install_mark;
@@ -62,7 +60,6 @@ struct world_node {
     /* What the test says. */
     bool hold_writes, hold_applies, hold_loads, hold_install, cut;
     uint64_t write_ms; /* how long each write takes */
-    size_t backlog; /* of every link of this node */
     unsigned writes, largest_write;
     uint64_t max_applied_above_durable;
 };

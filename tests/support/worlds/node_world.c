@@ -42,7 +42,7 @@ struct asking {
 static struct asking *askings;
 
 static struct world_node *node_of(struct host *host) {
-    return container_of(host, struct world_node, host);
+    return container_of(host, struct world_node, host.base);
 }
 
 static uint64_t chance(void) {
@@ -57,44 +57,14 @@ static bool may_happen(void) {
 }
 
 static bool is_up(const struct world_node *node) {
-    return node->node && !node->ghost && !node->fatal;
+    return node->node && !node->ghost && !node->host.fatal;
 }
 
 /* ---- the host ---- */
 
-static uint64_t host_now(struct host *host) {
-    return world.now + node_of(host)->time_ahead;
-}
-
-static uint64_t host_microseconds(struct host *host) {
-    return host_now(host) * 1000;
-}
-
-static uint64_t host_wall_clock(struct host *host) {
-    return (uint64_t)(1800000000000 + (int64_t)world.now + node_of(host)->wall_clock_error);
-}
-
 static uint64_t host_random(struct host *host) {
     (void)host;
     return chance();
-}
-
-static void host_submit(struct host *host, enum lane number, struct job *job) {
-    struct world_lane *lane = &node_of(host)->lanes[number];
-
-    job->next = NULL;
-    *lane->last = job;
-    lane->last = &job->next;
-}
-
-/* Tests hold lanes to choose the order of events, not to imitate a slow disk. */
-static uint64_t host_job_age(struct host *host, enum lane lane) {
-    (void)host, (void)lane;
-    return 0;
-}
-
-static void host_wake_at(struct host *host, uint64_t time) {
-    node_of(host)->wake = time;
 }
 
 static struct world_node *find_member(uint64_t id) {
@@ -104,25 +74,25 @@ static struct world_node *find_member(uint64_t id) {
     return NULL;
 }
 
-static struct world_link *find_link(struct host *host, uint64_t id) {
+/* The node of that member, if the link to it is up. */
+static const struct world_node *find_linked(struct host *host, uint64_t id) {
     const struct world_node *from = node_of(host), *to = find_member(id);
 
-    if (from->ghost || !to || !links[from->number][to->number].up)
-        return NULL;
-    return &links[from->number][to->number];
+    return !from->ghost && to && links[from->number][to->number].up ? to : NULL;
 }
 
 static void host_send(struct host *host, uint64_t id, bool urgent, uint8_t *data, size_t size) {
+    const struct world_node *to = find_linked(host, id);
     struct world_message *message;
 
-    if (!find_link(host, id)) {
+    if (!to) {
         free(data);
         return;
     }
     message = xmalloc(sizeof *message);
     *message = (struct world_message){
         .from = node_of(host)->number,
-        .to = find_member(id)->number,
+        .to = to->number,
         .urgent = urgent,
         .data = data,
         .size = size,
@@ -142,7 +112,7 @@ static size_t host_backlog(struct host *host, uint64_t id) {
 }
 
 static bool host_linked(struct host *host, uint64_t id) {
-    return find_link(host, id);
+    return find_linked(host, id);
 }
 
 static bool host_hears(struct host *host, uint64_t id) {
@@ -200,12 +170,8 @@ static void host_announce(struct host *host, const char *address, uint64_t timeo
 }
 
 static void host_fatal(struct host *host, const char *reason) {
-    struct world_node *node = node_of(host);
-
-    if (node->ghost || node->fatal)
-        return;
-    node->fatal = true;
-    snprintf(node->fatal_reason, sizeof node->fatal_reason, "%s", reason);
+    if (!node_of(host)->ghost)
+        fake_host_fatal(host, reason);
 }
 
 /* ---- links ---- */
@@ -276,8 +242,8 @@ static bool connect_all(void) {
     bool any = false;
 
     for (unsigned i = 1; i <= WORLD_NODES; i++)
-        for (unsigned k = 1; k <= WORLD_NODES; k++)
-            if (i != k && is_up(&world.nodes[i]) && is_up(&world.nodes[k]))
+        for (unsigned k = 1; k <= WORLD_NODES && is_up(&world.nodes[i]); k++)
+            if (i != k && is_up(&world.nodes[k]))
                 any = connect_nodes(&world.nodes[i], &world.nodes[k]) || any;
     return any;
 }
@@ -372,25 +338,9 @@ static bool deliver_next(void) {
 
 /* ---- lanes ---- */
 
-static bool begin_job(struct world_lane *lane) {
-    struct job *job = lane->first;
-
-    if (!job || lane->running)
+static bool end_job(struct world_node *node, struct fake_lane *lane) {
+    if (!fake_lane_finish(lane))
         return false;
-    lane->first = job->next;
-    if (!lane->first)
-        lane->last = &lane->first;
-    lane->running = job;
-    job->run(job);
-    return true;
-}
-
-static bool end_job(struct world_node *node, struct world_lane *lane) {
-    struct job *job = TAKE(lane->running);
-
-    if (!job)
-        return false;
-    job->done(job);
     if (is_up(node))
         node_flush(node->node);
     return true;
@@ -398,9 +348,9 @@ static bool end_job(struct world_node *node, struct world_lane *lane) {
 
 bool world_run_job(unsigned number, enum lane which) {
     struct world_node *node = &world.nodes[number];
-    struct world_lane *lane = &node->lanes[which];
+    struct fake_lane *lane = &node->host.lanes[which];
 
-    if (!lane->running && !begin_job(lane))
+    if (!lane->running && !fake_lane_run(lane))
         return false;
     return end_job(node, lane);
 }
@@ -409,12 +359,12 @@ static bool run_lanes(struct world_node *node) {
     bool any = false;
 
     for (int i = 0; i < LANE_COUNT && is_up(node); i++) {
-        struct world_lane *lane = &node->lanes[i];
+        struct fake_lane *lane = &node->host.lanes[i];
 
         if (!lane->running && !lane->held && lane->first) {
             any = true;
             if (may_happen())
-                begin_job(lane);
+                fake_lane_run(lane);
         }
         if (lane->running) {
             any = true;
@@ -441,8 +391,8 @@ static bool turn(void) {
     for (unsigned i = 1; i <= WORLD_NODES; i++) {
         struct world_node *node = &world.nodes[i];
 
-        if (is_up(node) && node->wake <= world.now) {
-            node->wake = UINT64_MAX;
+        if (is_up(node) && node->host.wake_time <= world.now) {
+            node->host.wake_time = UINT64_MAX;
             node_tick(node->node);
         }
     }
@@ -460,8 +410,8 @@ static uint64_t next_time(uint64_t end) {
     uint64_t next = world.now + 25 < end ? world.now + 25 : end;
 
     for (unsigned i = 1; i <= WORLD_NODES; i++)
-        if (is_up(&world.nodes[i]) && world.nodes[i].wake < next)
-            next = world.nodes[i].wake;
+        if (is_up(&world.nodes[i]) && world.nodes[i].host.wake_time < next)
+            next = world.nodes[i].host.wake_time;
     return next > world.now ? next : world.now + 1;
 }
 
@@ -517,22 +467,18 @@ void world_boot(unsigned number) {
         options.log_file_size = 64 * 1024;
     }
     assert_null(node->node);
-    node->fatal = node->ghost = false;
-    node->wake = UINT64_MAX;
+    node->ghost = false;
+    node->host.fatal = 0;
+    node->host.wake_time = UINT64_MAX;
     node->peer_count = 0;
-    if (node_open(&node->node, &node->host, &options, &failure) != 0)
+    if (node_open(&node->node, &node->host.base, &options, &failure) != 0)
         fail_msg("%s does not start: %s", node->name, failure.message);
 }
 
-/* Brings everything that is under way to its end. */
+/* Completes all jobs. */
 static void drain(struct world_node *node) {
-    for (bool busy = true; busy;) {
-        busy = false;
-        for (int i = 0; i < LANE_COUNT; i++) {
-            begin_job(&node->lanes[i]);
-            busy = end_job(node, &node->lanes[i]) || busy;
-        }
-    }
+    while (fake_host_drain(&node->host) && is_up(node))
+        node_flush(node->node);
 }
 
 static void leave_askings(unsigned number) {
@@ -566,7 +512,7 @@ static void bury(struct world_node *node) {
     leave_askings(number);
     drain(node);
     for (int i = 0; i < 10 && node_is_busy(node->node); i++) {
-        node->time_ahead += 4000 * 1000;
+        node->host.clock_ahead += 4000 * 1000;
         node_tick(node->node);
         drain(node);
     }
@@ -574,10 +520,10 @@ static void bury(struct world_node *node) {
     node->node = node_close(node->node);
     leave_askings(number);
     for (int i = 0; i < LANE_COUNT; i++) {
-        assert_null(node->lanes[i].first);
-        node->lanes[i].held = false;
+        assert_null(node->host.lanes[i].first);
+        node->host.lanes[i].held = false;
     }
-    node->time_ahead = 0;
+    node->host.clock_ahead = 0;
 }
 
 void world_kill(unsigned number) {
@@ -657,26 +603,18 @@ static void check_journal(void *data, int priority, const char *message, const c
 static void init_node(struct world_node *node, unsigned number) {
     *node = (struct world_node){
         .number = number,
-        .host = {.now = host_now,
-                 .microseconds = host_microseconds,
-                 .wall_clock = host_wall_clock,
-                 .random = host_random,
-                 .submit = host_submit,
-                 .job_age = host_job_age,
-                 .wake_at = host_wake_at,
-                 .send = host_send,
-                 .backlog = host_backlog,
-                 .linked = host_linked,
-                 .hears = host_hears,
-                 .set_peers = host_set_peers,
-                 .identify = host_identify,
-                 .announce = host_announce,
-                 .fatal = host_fatal},
         .bootstrap = number == 1,
-        .wake = UINT64_MAX,
     };
-    for (int i = 0; i < LANE_COUNT; i++)
-        node->lanes[i].last = &node->lanes[i].first;
+    fake_host_init(&node->host, &world.now, NULL, ALL_LANES);
+    node->host.base.random = host_random;
+    node->host.base.send = host_send;
+    node->host.base.backlog = host_backlog;
+    node->host.base.linked = host_linked;
+    node->host.base.hears = host_hears;
+    node->host.base.set_peers = host_set_peers;
+    node->host.base.identify = host_identify;
+    node->host.base.announce = host_announce;
+    node->host.base.fatal = host_fatal;
     snprintf(node->name, sizeof node->name, "n%u", number);
     snprintf(node->address, sizeof node->address, "127.0.0.1:%u", 5000 + number);
     snprintf(node->client_address, sizeof node->client_address, "127.0.0.1:%u", 4000 + number);
@@ -718,8 +656,8 @@ void world_stop(void) {
     assert_null(messages);
     remove_tree(directory);
     for (unsigned i = 1; i <= WORLD_NODES; i++)
-        if (world.nodes[i].fatal)
-            fail_msg("%s ended: %s", world.nodes[i].name, world.nodes[i].fatal_reason);
+        if (world.nodes[i].host.fatal)
+            fail_msg("%s ended: %s", world.nodes[i].name, world.nodes[i].host.fatal_reason);
 }
 
 /* ---- looking ---- */

@@ -17,6 +17,7 @@
 #include "node/node_internal.h"
 #include "proto/unpack.h"
 #include "service/service.h"
+#include "tests/support/fake_host.h"
 
 enum {
     WORLD_NODES = 4,
@@ -25,26 +26,15 @@ enum {
     WORLD_CHUNK_BYTES = 8 * 1024
 };
 
-struct world_lane {
-    struct job *first, **last;
-    struct job *running; /* has run, and is not done yet */
-    bool held;           /* nothing is begun */
-};
-
 struct world_node {
-    struct host host;
+    struct fake_host host;
     struct node *node; /* NULL: down */
     unsigned number;
     char name[16], address[32], client_address[32], directory[96];
     bool bootstrap;
-    struct world_lane lanes[LANE_COUNT];
-    uint64_t wake, time_ahead;
-    int64_t wall_clock_error; /* ms */
     struct peer peers[MEMBERS_MAX];
     size_t peer_count;
     bool ghost; /* what it does has no effect any more */
-    bool fatal;
-    char fatal_reason[512];
 };
 
 struct world {

@@ -18,32 +18,14 @@ struct world world;
 
 /* ---- the host ---- */
 
-static uint64_t host_now(struct host *host) {
-    (void)host;
-    return world.now;
-}
-
-static uint64_t host_microseconds(struct host *host) {
-    return host_now(host) * 1000;
-}
-
-static uint64_t host_random(struct host *host) {
-    (void)host;
-    return 0x1234567890abcdef;
-}
-
 static void do_nothing(struct job *job) {
     (void)job;
 }
 
 static void host_submit(struct host *host, enum lane lane, struct job *job) {
-    (void)host;
-    assert_true(lane == LANE_STATE || lane == LANE_PASSWORDS);
     if (lane == LANE_PASSWORDS && world.skips_passwords)
         job->run = do_nothing;
-    job->next = NULL;
-    *world.jobs_end = job;
-    world.jobs_end = &job->next;
+    fake_host_submit(host, lane, job);
     world.jobs_submitted++;
 }
 
@@ -62,12 +44,6 @@ static void host_send(struct host *host, uint64_t member, bool urgent, uint8_t *
     *sent = (struct sent){member, urgent, (Raftkv__V1__PeerMessage *)decoded};
 }
 
-static size_t host_backlog(struct host *host, uint64_t member) {
-    (void)host;
-    (void)member;
-    return world.backlog;
-}
-
 static bool host_linked(struct host *host, uint64_t member) {
     (void)host;
     return !world.unlinked[member & 15];
@@ -81,19 +57,8 @@ void pass(uint64_t ms) {
 }
 
 size_t run_jobs(void) {
-    struct job *job = world.jobs;
-    size_t count = 0;
+    size_t count = fake_host_run_queued(&world.host);
 
-    world.jobs = NULL;
-    world.jobs_end = &world.jobs;
-    while (job) {
-        struct job *next = job->next;
-
-        job->run(job);
-        job->done(job);
-        job = next;
-        count++;
-    }
     if (world.service)
         service_flush(world.service);
     return count;
@@ -635,21 +600,17 @@ void set_access(struct kv_access *access) {
 
 int world_setup(void **state) {
     struct service_options options = {
-        .node = &world.node, .host = &world.host, .identity = &world.identity};
+        .node = &world.node, .host = &world.host.base, .identity = &world.identity};
 
     (void)state;
     journal_set_sink(check_message, NULL, "console");
     memset(&world, 0, sizeof world);
-    world.host = (struct host){
-        .now = host_now,
-        .microseconds = host_microseconds,
-        .wall_clock = host_now,
-        .random = host_random,
-        .submit = host_submit,
-        .send = host_send,
-        .backlog = host_backlog,
-        .linked = host_linked,
-    };
+    fake_host_init(&world.host, &world.now, &world.random,
+                   LANE_BIT(LANE_STATE) | LANE_BIT(LANE_PASSWORDS));
+    world.host.wall_clock_error = -FAKE_HOST_EPOCH; /* both clocks read world.now */
+    world.host.base.submit = host_submit;
+    world.host.base.send = host_send;
+    world.host.base.linked = host_linked;
     world.node = (struct service_node){
         .compact = compact_nothing,
         .compacting = report_flush,
@@ -663,7 +624,6 @@ int world_setup(void **state) {
     world.now = 1000000;
     world.common_protocol = world.leader_protocol = PROTOCOL_MAX;
     world.progress.phase = "";
-    world.jobs_end = &world.jobs;
     world.identity = (struct identity){.cluster_id = 77, .member_id = NODE_A, .incarnation = 1};
     strcpy(world.identity.name, "nodeA");
     strcpy(world.identity.peer_address, "hostA:4712");

@@ -15,6 +15,7 @@
 #include "proto/unpack.h"
 #include "raft/member.h"
 #include "service/service.h"
+#include "tests/support/fake_host.h"
 
 enum { NODE_A = 0xa, NODE_B = 0xb, NODE_C = 0xc, SENT_MAX = 256, PROPOSED_MAX = 4096 };
 enum { LEASE_TTL = 5000 };
@@ -34,18 +35,16 @@ struct fake_checkpoint {
 };
 
 struct world {
-    struct host host;
+    struct fake_host host;
     struct service_node node;
     uint64_t flush_done, flush_total; /* bytes of a compaction; 0: not known */
     size_t state_failures;
     size_t measurements; /* begun */
     struct identity identity;
-    uint64_t now;
+    uint64_t now, random;
     bool unlinked[16]; /* by member id */
-    size_t backlog;
     struct sent sent[SENT_MAX];
     size_t sent_count;
-    struct job *jobs, **jobs_end;
     size_t jobs_submitted;
     bool skips_passwords; /* as they take long: none is right then */
 

@@ -8,14 +8,14 @@
 #include "base/version.h"
 #include "format/backup.h"
 #include "node/node_internal.h"
+#include "tests/support/fake_host.h"
 
 enum { KEYS = 40, VALUE = 20000 };
 
 struct world {
     struct node node;
-    struct host host;
+    struct fake_host host;
     uint64_t now, random;
-    struct job *jobs, **jobs_end;
     char *directory;
     /* What the service was told last. */
     unsigned told;
@@ -66,34 +66,9 @@ void node_state_fatal(struct node *node, const char *what, int error) {
     fail_msg("%s: %s", what, strerror(-error));
 }
 
-static uint64_t host_now(struct host *host) {
-    (void)host;
-    return world.now;
-}
-
 static uint64_t host_random(struct host *host) {
     (void)host;
     return world.random++; /* 0 first: no token */
-}
-
-static void host_submit(struct host *host, enum lane lane, struct job *job) {
-    (void)host;
-    assert_int_equal(lane, LANE_STATE);
-    job->next = NULL;
-    *world.jobs_end = job;
-    world.jobs_end = &job->next;
-}
-
-static void run_jobs(void) {
-    struct job *job;
-
-    while ((job = world.jobs)) {
-        world.jobs = job->next;
-        if (!world.jobs)
-            world.jobs_end = &world.jobs;
-        job->run(job);
-        job->done(job);
-    }
 }
 
 /* ---- setup ---- */
@@ -114,10 +89,9 @@ static int setup(void **state) {
     (void)state;
     memset(&world, 0, sizeof world);
     world.now = 1000;
-    world.jobs_end = &world.jobs;
-    world.host = (struct host){
-        .now = host_now, .microseconds = host_now, .random = host_random, .submit = host_submit};
-    world.node.host = &world.host;
+    fake_host_init(&world.host, &world.now, NULL, LANE_BIT(LANE_STATE));
+    world.host.base.random = host_random;
+    world.node.host = &world.host.base;
     world.node.identity.cluster_id = 77;
     world.directory = make_directory();
     world.node.state = open_state(world.directory, 0);
@@ -126,7 +100,7 @@ static int setup(void **state) {
 
 static int teardown(void **state) {
     (void)state;
-    run_jobs();
+    fake_host_drain(&world.host);
     backups_deinit(&world.node);
     state_close(world.node.state);
     remove_directory(world.directory);
@@ -148,7 +122,7 @@ static int ask(uint64_t *token, uint64_t sequence) {
     struct failure failure;
     int r = backups_read(&world.node, token, sequence, &failure);
 
-    run_jobs();
+    fake_host_drain(&world.host);
     return r;
 }
 
@@ -288,7 +262,7 @@ static void the_place_of_one_that_ends_is_free_at_once(void **state) {
         assert_int_equal(backups_read(&world.node, &tokens[i], 0, &failure), 0);
     }
     assert_int_equal(backups_read(&world.node, &one_more, 0, &failure), ERROR_BUSY);
-    run_jobs();
+    fake_host_drain(&world.host);
     for (unsigned i = 0; i < BACKUPS_MAX; i++)
         assert_int_equal(ask(&tokens[i], 1), 0);
 }
@@ -303,7 +277,7 @@ static void one_chunk_is_read_at_a_time(void **state) {
     assert_int_equal(backups_read(&world.node, &token, 1, &failure), 0);
     assert_int_equal(backups_read(&world.node, &token, 1, &failure), ERROR_BUSY);
     assert_true(backups_busy(&world.node));
-    run_jobs();
+    fake_host_drain(&world.host);
     assert_false(backups_busy(&world.node));
 }
 
@@ -317,7 +291,7 @@ static void an_end_during_a_read_answers_it(void **state) {
     assert_int_equal(backups_read(&world.node, &token, 1, &failure), 0);
     assert_int_equal(backups_end(&world.node, token, &failure), 0);
     world.told = 0;
-    run_jobs();
+    fake_host_drain(&world.host);
     assert_int_equal(world.told, 1);
     assert_int_equal(world.failure.code, ERROR_NOT_FOUND);
     for (unsigned i = 0; i < BACKUPS_MAX; i++)
@@ -338,7 +312,7 @@ static void who_asks_no_more_is_given_up(void **state) {
     assert_int_equal(ask(&other, 1), 0);
     world.now += 1;
     backups_tick(&world.node);
-    run_jobs();
+    fake_host_drain(&world.host);
     assert_int_equal(world.ended.code, ERROR_TIMEOUT);
     assert_int_equal(ask(&silent, 1), ERROR_NOT_FOUND);
     assert_int_equal(ask(&other, 2), 0);
@@ -356,7 +330,7 @@ static void to_ask_for_the_same_chunk_again_is_no_progress(void **state) {
         world.now += 1000;
         backups_tick(&world.node);
     }
-    run_jobs();
+    fake_host_drain(&world.host);
     assert_int_equal(world.ended.code, ERROR_TIMEOUT);
     assert_int_equal(ask(&token, 0), ERROR_NOT_FOUND);
 }
@@ -384,7 +358,7 @@ static void who_takes_too_little_is_given_up(void **state) {
     assert_int_equal(ask(&token, 2), 0);
     world.now += 1;
     backups_tick(&world.node);
-    run_jobs();
+    fake_host_drain(&world.host);
     assert_int_equal(world.ended.code, ERROR_TIMEOUT);
     assert_int_equal(ask(&token, 3), ERROR_NOT_FOUND);
 }

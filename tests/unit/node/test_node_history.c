@@ -98,7 +98,7 @@ static void a_wall_clock_that_jumps_expires_nothing(void **state) {
     put(100);
     restart(1, false);
     world_pass(1000);
-    world.nodes[1].wall_clock_error = DAY;
+    world.nodes[1].host.wall_clock_error = DAY;
     put(100);
     world_pass(MINUTE / 2);
     assert_int_equal(floor_of(1), 0);
@@ -109,7 +109,7 @@ static void a_member_whose_clock_is_ahead_ages_the_history_by_the_leaders(void *
     start(NODES);
     put(100);
     world_pass(2000);
-    world.nodes[2].wall_clock_error = world.nodes[3].wall_clock_error = DAY;
+    world.nodes[2].host.wall_clock_error = world.nodes[3].host.wall_clock_error = DAY;
     restart(2, false);
     restart(3, false);
     world_pass(5000);
@@ -131,14 +131,14 @@ static uint64_t time_of(uint64_t revision) {
 }
 
 static void a_time_in_the_future_lasts_only_until_its_revision_expires(void **state) {
-    struct host *host = &world.nodes[1].host;
+    struct host *host = &world.nodes[1].host.base;
     uint64_t wrong, clamped, right;
 
     (void)state;
     start(1);
-    world.nodes[1].wall_clock_error = DAY;
+    world.nodes[1].host.wall_clock_error = DAY;
     wrong = put(100);
-    world.nodes[1].wall_clock_error = 0;
+    world.nodes[1].host.wall_clock_error = 0;
     world_pass(MINUTE / 2);
     clamped = put(100);
     assert_int_equal(time_of(clamped), time_of(wrong));
@@ -352,12 +352,12 @@ static void a_follower_answers_a_history_compaction_after_applying_it(void **sta
     compact.revision = put(100);
     request.body_case = RAFTKV__V1__REQUEST__BODY_COMPACT;
     request.compact = &compact;
-    world.nodes[2].lanes[LANE_STATE].held = true;
+    world.nodes[2].host.lanes[LANE_STATE].held = true;
     handle_as_root(node_service(world_node(2)), message_copy(&request.base), note_code, &code);
     world_pass(1000);
     assert_int_equal(floor_of(1), compact.revision - 1);
     assert_int_equal(code, -1);
-    world.nodes[2].lanes[LANE_STATE].held = false;
+    world.nodes[2].host.lanes[LANE_STATE].held = false;
     world_pass(100);
     assert_int_equal(code, ERROR_OK);
 }

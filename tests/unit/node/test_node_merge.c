@@ -82,7 +82,7 @@ static void writes_wait_and_memory_is_bounded_while_the_disk_takes_no_pages(void
     unsigned puts = 0;
 
     (void)state;
-    world.nodes[1].lanes[LANE_MERGE].held = true;
+    world.nodes[1].host.lanes[LANE_MERGE].held = true;
     do {
         char key[32];
 
@@ -93,7 +93,7 @@ static void writes_wait_and_memory_is_bounded_while_the_disk_takes_no_pages(void
                     space_for_table(world_node(1)) * 3 / 2 + UINT64_C(2) * VALUE_SIZE);
     } while (world_run(is_answered, 2000));
     assert_true(world_node(1)->apply_held);
-    world.nodes[1].lanes[LANE_MERGE].held = false;
+    world.nodes[1].host.lanes[LANE_MERGE].held = false;
     assert_true(world_run(is_answered, 2000));
     assert_int_equal(world_answer(), ERROR_OK);
 }
@@ -107,11 +107,11 @@ static void an_idle_node_takes_no_steps(void **state) {
     world_fill(0, 3, VALUE_SIZE);
     world_pass(3000);
     assert_true(all_is_flushed());
-    world.nodes[1].lanes[LANE_MERGE].held = true;
+    world.nodes[1].host.lanes[LANE_MERGE].held = true;
     assert_false(world_run(takes_a_step, 40000));
     world_fill(0, 1, VALUE_SIZE);
     assert_true(world_run(takes_a_step, 2000));
-    world.nodes[1].lanes[LANE_MERGE].held = false;
+    world.nodes[1].host.lanes[LANE_MERGE].held = false;
 }
 
 /* A follower goes on applying until its stop is complete. */
@@ -126,9 +126,9 @@ static void a_stopping_node_merges_only_to_keep_up_with_flushes(void **state) {
     }
     assert_in_range(node->state->stats.runs, 1, 10);
     assert_true(state_wants_merge(node->state));
-    world.nodes[1].lanes[LANE_MERGE].held = true;
+    world.nodes[1].host.lanes[LANE_MERGE].held = true;
     assert_false(world_run(takes_a_step, 5000));
-    world.nodes[1].lanes[LANE_MERGE].held = false;
+    world.nodes[1].host.lanes[LANE_MERGE].held = false;
     node->stopping = false;
 }
 

@@ -46,8 +46,8 @@ static bool no_alarm(void) {
 
 static void assert_nobody_ended(void) {
     for (unsigned i = 1; i <= WORLD_NODES; i++)
-        if (world.nodes[i].fatal)
-            fail_msg("%s ended: %s", world.nodes[i].name, world.nodes[i].fatal_reason);
+        if (world.nodes[i].host.fatal)
+            fail_msg("%s ended: %s", world.nodes[i].name, world.nodes[i].host.fatal_reason);
 }
 
 static bool is_full(void) {

@@ -15,25 +15,15 @@
 #include "base/crc32c.h"
 #include "node/node_internal.h"
 #include "store/fs/ballast.h"
+#include "tests/support/fake_host.h"
 
 enum { STREAM = 7, LEADER = 2, INDEX = 100 };
 
 static char directory[64];
 static struct node *node;
-static struct job *submitted;
+static const uint64_t now = 1000;
+static struct fake_host fake;
 static unsigned acknowledged;
-
-static uint64_t now(struct host *host) {
-    (void)host;
-    return 1000;
-}
-
-static void submit(struct host *host, enum lane lane, struct job *job) {
-    (void)host;
-    assert_int_equal(lane, LANE_BACKGROUND);
-    assert_null(submitted);
-    submitted = job;
-}
 
 static void send_message(struct host *host, uint64_t to, bool urgent, uint8_t *data, size_t size) {
     (void)host;
@@ -44,7 +34,11 @@ static void send_message(struct host *host, uint64_t to, bool urgent, uint8_t *d
     free(data);
 }
 
-static struct host host = {.now = now, .submit = submit, .send = send_message};
+/* Runs the only queued job, without its completion. */
+static void run_job(void) {
+    assert_true(fake_lane_run(&fake.lanes[LANE_BACKGROUND]));
+    assert_null(fake.lanes[LANE_BACKGROUND].first);
+}
 
 /* A stream that has begun. */
 static int setup(void **state) {
@@ -52,14 +46,15 @@ static int setup(void **state) {
     snprintf(directory, sizeof directory, "/tmp/raftkv-test-staging-XXXXXX");
     assert_non_null(mkdtemp(directory));
     node = xcalloc(1, sizeof *node);
-    node->host = &host;
+    fake_host_init(&fake, &now, NULL, LANE_BIT(LANE_BACKGROUND));
+    fake.base.send = send_message;
+    node->host = &fake.base;
     node->directory.state_path = directory;
     node->directory.ballast = ballast_open(directory); /* there is none */
     node->staging.number = STREAM;
     node->staging.from = LEADER;
     node->staging.header.index = INDEX;
     node->staging.header.term = 1;
-    submitted = NULL;
     acknowledged = 0;
     return 0;
 }
@@ -115,15 +110,14 @@ static void receive(uint64_t sequence, bool chunk_is_last, bool part_is_last) {
 static void a_state_of_one_chunk_is_staged(void **state) {
     (void)state;
     receive(1, true, true);
-    assert_non_null(submitted);
-    submitted->run(submitted);
+    run_job();
     assert_int_equal(node->staging.result, 0);
 }
 
 static void a_message_that_is_said_to_be_the_last_one_too_early_is_refused(void **state) {
     (void)state;
     receive(1, false, true);
-    submitted->run(submitted);
+    run_job();
     assert_int_equal(node->staging.result, -EBADMSG);
     assert_true(node->staging.failure.message[0]);
 }
@@ -131,7 +125,7 @@ static void a_message_that_is_said_to_be_the_last_one_too_early_is_refused(void 
 static void a_last_chunk_that_is_not_said_to_be_one_is_refused(void **state) {
     (void)state;
     receive(1, true, false);
-    submitted->run(submitted);
+    run_job();
     assert_int_equal(node->staging.result, -EBADMSG);
 }
 
@@ -141,6 +135,7 @@ static void nothing_is_taken_behind_the_last_message(void **state) {
     receive(2, true, true);
     assert_int_equal(node->staging.received, 1);
     assert_int_equal(acknowledged, 1);
+    run_job();
 }
 
 int main(void) {

@@ -9,6 +9,7 @@
 #include "node/node_internal.h"
 #include "store/fs/hooks.h"
 #include "store/state/state_internal.h"
+#include "tests/support/fake_host.h"
 
 static bool full;
 
@@ -27,16 +28,12 @@ static int setup(void **state) {
     return test_log_setup(state);
 }
 
-static uint64_t microseconds(struct host *host) {
-    (void)host;
-    return 0;
-}
-
 /* What waits for space is the log's: a mark, say. Then a write with a new term and entries. */
 static void entries_that_come_with_a_vote_are_written_when_there_is_space(void **state) {
     struct test_log *test = *state;
     struct node *node = xcalloc(1, sizeof *node);
-    struct host host = {.microseconds = microseconds};
+    const uint64_t now = 0;
+    struct fake_host host;
     struct log_entry entry = {.term = 7, .type = ENTRY_COMMAND, .size = 10};
 
     test_log_open(test);
@@ -46,7 +43,8 @@ static void entries_that_come_with_a_vote_are_written_when_there_is_space(void *
 
     entry.data = test_data(401, 7, entry.size);
     storage_init(node);
-    node->host = &host;
+    fake_host_init(&host, &now, NULL, NO_LANES);
+    node->host = &host.base;
     node->log = test->log;
     node->state = xcalloc(1, sizeof *node->state); /* that takes nothing of the disk */
     node->write = (struct member_write){

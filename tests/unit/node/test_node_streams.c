@@ -130,12 +130,12 @@ static void assert_caught_up_anew(void) {
 static void hold_half(void) {
     world_leave_behind(3, 0, KEYS);
     assert_true(world_run(some_is_staged, 10000));
-    world.nodes[3].lanes[LANE_BACKGROUND].held = true;
+    world.nodes[3].host.lanes[LANE_BACKGROUND].held = true;
     world_settle();
 }
 
 static void go_on(void) {
-    world.nodes[3].lanes[LANE_BACKGROUND].held = false;
+    world.nodes[3].host.lanes[LANE_BACKGROUND].held = false;
 }
 
 /* Until node 3 has staged some; what happens then happens by chance. */
@@ -417,8 +417,8 @@ static void a_follower_killed_at_any_step_of_the_switch_is_whole(void **state) {
     (void)state;
     for (unsigned step = 0; step < 6; step++) {
         world_leave_behind(3, step * KEYS, KEYS);
-        world.nodes[3].lanes[LANE_LOG].held = true;
-        world.nodes[3].lanes[LANE_STATE].held = true;
+        world.nodes[3].host.lanes[LANE_LOG].held = true;
+        world.nodes[3].host.lanes[LANE_STATE].held = true;
         assert_true(world_run(is_installing, 10000));
         for (unsigned i = 0; i < step; i++)
             if (!world_run_job(3, LANE_LOG))
@@ -469,13 +469,12 @@ static void a_leader_can_be_stopped_in_the_middle_of_it(void **state) {
 }
 
 static uint64_t tick(struct host *host) {
-    return ++*(uint64_t *)host->data;
+    return ++fake_host_of(host)->clock_ahead;
 }
 
 static void rate_and_duration_come_from_one_reading_of_the_clock(void **fixture) {
-    uint64_t time = 0;
-    struct host host = {.data = &time, .now = tick};
-    const struct node node = {.host = &host};
+    struct fake_host host = {.base.now = tick};
+    const struct node node = {.host = &host.base};
     struct progress progress = progress_begin(&node, 2000);
     Raftkv__V1__SnapshotProgress *shown;
 

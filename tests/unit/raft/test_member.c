@@ -304,7 +304,7 @@ static void L1_a_configuration_is_alone_in_its_message(void **state) {
 
     (void)state;
     name[4] = (char)('0' + away);
-    world_node(away)->backlog = 0;
+    world_node(away)->host.backlog = 0;
     world_propose(leader, &proposals[0]);
     world_settle();
     /* A demotion among commands, sent to a follower that was away, in one go. */
@@ -612,11 +612,11 @@ static void L6_an_error_of_a_step_stops_the_node(void **state) {
     event.submit.entries = &entry;
     event.submit.n = 1;
     assert_false(member_step(node->member, &event)); /* not the leader */
-    assert_int_equal(node->fatal, 1);
+    assert_int_equal(node->host.fatal, 1);
     assert_false(member_step(node->member, &event)); /* and nothing more is stepped */
-    assert_int_equal(node->fatal, 1);
+    assert_int_equal(node->host.fatal, 1);
     free(batch);
-    node->fatal = 0;
+    node->host.fatal = 0;
 }
 
 static void L12_a_write_that_was_cut_off_meanwhile_is_not_reported(void **state) {
@@ -881,12 +881,12 @@ static void a_heartbeat_that_overtakes_entries_is_not_refused(void **state) {
 
     (void)state;
     world.filter = watch_rejections;
-    world_node(leader)->backlog = 64 * 1024 * 1024; /* no entries leave */
+    world_node(leader)->host.backlog = 64 * 1024 * 1024; /* no entries leave */
     world_propose(leader, &proposals[0]);
     world_pass(5 * ELECTION_MS);
     assert_false(proposals[0].done);
     assert_int_equal(term_of(leader), term); /* but the heartbeats do */
-    world_node(leader)->backlog = 0;
+    world_node(leader)->host.backlog = 0;
     assert_true(world_run(first_done, 1000));
     assert_true(proposals[0].applied);
 }

@@ -273,7 +273,7 @@ static void a_leader_that_has_not_applied_a_demotion_hands_over_to_a_voter(void 
     assert_int_not_equal(world_leader(), demoted);
     world_node(next)->hold_applies = false;
     world_pass(1000);
-    assert_int_equal(world_node(next)->fatal, 0);
+    assert_int_equal(world_node(next)->host.fatal, 0);
 }
 
 static void two_full_voters_of_five_stop_nothing(void **state) {

@@ -124,11 +124,11 @@ static void only_large_reads_wait_for_capacity(void **state) {
 static void a_large_answer_to_a_member_waits_until_the_link_has_capacity(void **state) {
     (void)state;
     world.value_size = MIB;
-    world.backlog = LINK_QUEUE_SIZE_MAX;
+    world.host.backlog = LINK_QUEUE_SIZE_MAX;
     forward_to_us(NODE_B, 5, get_request("key", true));
     run_jobs();
     assert_int_equal(world.sent_count, 0);
-    world.backlog = 0;
+    world.host.backlog = 0;
     pass(1);
     assert_int_equal(answer(0)->response->get->item->value.len, MIB);
 }

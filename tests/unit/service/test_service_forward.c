@@ -162,7 +162,7 @@ static void a_full_link_to_the_leader_is_busy(void **state) {
 
     (void)state;
     follow(NODE_B);
-    world.backlog = LINK_QUEUE_SIZE_MAX / 2;
+    world.host.backlog = LINK_QUEUE_SIZE_MAX / 2;
     ask(&caller, put_request("key", "value"));
     assert_null(caller.call);
     assert_error(&caller, ERROR_BUSY);
