@@ -80,3 +80,13 @@ void copy_directory(const char *from, const char *to) {
     copy_to = to;
     assert_int_equal(nftw(from, copy_one, DESCRIPTORS, FTW_PHYS), 0);
 }
+
+int directory_setup(void **fixture) {
+    *fixture = make_directory();
+    return 0;
+}
+
+int directory_teardown(void **fixture) {
+    remove_directory(*fixture);
+    return 0;
+}

@@ -11,3 +11,9 @@ void remove_tree(const char *directory);
 void remove_directory(char *directory);
 /* Copies a directory of files and directories; the copy may exist. */
 void copy_directory(const char *from, const char *to);
+
+/* Setup and teardown for cmocka: the fixture is the path of a new directory. */
+int directory_setup(void **fixture);
+int directory_teardown(void **fixture);
+#define WITH_DIRECTORY(test) \
+    cmocka_unit_test_setup_teardown(test, directory_setup, directory_teardown)

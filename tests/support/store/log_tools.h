@@ -146,3 +146,13 @@ static inline void test_expect(struct test_log *test, uint64_t first, uint64_t l
         free(entries);
     }
 }
+
+/* Drops and removes the files before `keep_from`. Returns the first index that is left. */
+static inline uint64_t test_drop(struct test_log *test, uint64_t keep_from) {
+    uint64_t first_index;
+
+    assert_int_equal(log_store_drop(test->log, keep_from, &first_index), 0);
+    assert_int_equal(log_store_remove_dropped(test->log), 0);
+    assert_int_equal(first_index, log_store_first_index(test->log));
+    return first_index;
+}

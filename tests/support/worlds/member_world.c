@@ -312,6 +312,30 @@ void world_stop(void) {
         free(world.queue[world.head++ % WORLD_QUEUE].data);
 }
 
+int world_teardown(void **state) {
+    (void)state;
+    world_stop();
+    return 0;
+}
+
+int world_setup_three(void **state) {
+    (void)state;
+    world_start(3, 3);
+    assert_true(world_run(world_has_leader, 10000));
+    return 0;
+}
+
+uint64_t world_start_stable(unsigned voters) {
+    uint64_t leader;
+
+    world_start(voters, voters);
+    assert_true(world_run(world_has_leader, 20000));
+    leader = world_leader();
+    world_pass(3 * ELECTION_MS);
+    assert_int_equal(world_leader(), leader);
+    return leader;
+}
+
 /* ---- running ---- */
 
 static void deliver(struct world_message *message) {
@@ -453,6 +477,10 @@ uint64_t world_leader(void) {
 
 bool world_has_leader(void) {
     return world_leader() != 0;
+}
+
+uint64_t world_other_than(uint64_t id) {
+    return id == 1 ? 2 : 1;
 }
 
 /* ---- proposals and changes ---- */

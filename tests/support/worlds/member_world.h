@@ -92,6 +92,12 @@ extern struct world world;
 /* Members 1..voters know each other as voters; further ones up to `nodes` know nothing. */
 void world_start(unsigned nodes, unsigned voters);
 void world_stop(void);
+/* The same as a teardown function for cmocka. */
+int world_teardown(void **state);
+/* A setup function for cmocka: three voters that have elected a leader. */
+int world_setup_three(void **state);
+/* Starts voters, and runs until the leader has heard from all of them. Returns the leader. */
+uint64_t world_start_stable(unsigned voters);
 struct world_node *world_node(uint64_t id);
 /* What is durable survives. */
 void world_crash(uint64_t id);
@@ -109,6 +115,8 @@ void world_settle(void);
 /* The id of the one serving leader of the highest term; 0: none. */
 uint64_t world_leader(void);
 bool world_has_leader(void);
+/* The lowest id except `id`. */
+uint64_t world_other_than(uint64_t id);
 
 /* A command as a proposal that remembers its end. */
 struct world_proposal {

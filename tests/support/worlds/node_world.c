@@ -660,6 +660,12 @@ void world_stop(void) {
             fail_msg("%s ended: %s", world.nodes[i].name, world.nodes[i].host.fatal_reason);
 }
 
+int world_teardown(void **state) {
+    (void)state;
+    world_stop();
+    return 0;
+}
+
 /* ---- looking ---- */
 
 unsigned world_leader(void) {

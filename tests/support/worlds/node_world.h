@@ -56,6 +56,8 @@ extern bool world_has_default_sizes;
 /* Node 1 makes a cluster and leads; the others up to `nodes` are added to it. */
 void world_start(unsigned nodes);
 void world_stop(void);
+/* The same as a teardown function for cmocka. */
+int world_teardown(void **state);
 struct node *world_node(unsigned number);
 void world_boot(unsigned number);
 /* What was written survives, synced or not, as with a process that is killed. */

@@ -13,6 +13,8 @@
 #include "kv/events.h"
 #include "kv/gaps.h"
 #include "kv/history.h"
+#include "service/core/validate.h"
+#include "service/feature_list.h"
 
 struct world world;
 
@@ -195,6 +197,17 @@ void finish_proposal(const struct failure *failure, const struct kv_result *resu
     memmove(world.proposed, world.proposed + 1, world.proposed_count * sizeof world.proposed[0]);
     free(proposal->data);
     proposal->done(proposal, failure, proposal->type == ENTRY_COMMAND ? result : NULL);
+}
+
+void apply_result(const struct kv_result *result) {
+    struct service_batch batch = {
+        .first_index = result->revision,
+        .entries = &(struct log_entry){0},
+        .results = result,
+        .count = 1,
+    };
+
+    service_applied(world.service, &batch);
 }
 
 void apply_proposal(uint64_t revision, bool existed) {
@@ -731,6 +744,23 @@ void assert_body(const struct caller *caller, Raftkv__V1__Response__BodyCase bod
     assert_int_equal(caller->response->body_case, body);
 }
 
+void assert_verdict(Raftkv__V1__Request__BodyCase body, void *message, int code,
+                    const char *expected) {
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    struct failure failure = {0};
+
+    request.body_case = body;
+    request.put = message;
+    assert_int_equal(validate_request(features_find_handler(request.body_case), &request, &failure),
+                     code);
+    if (code == 0)
+        return;
+    assert_int_equal(failure.code, code);
+    assert_false(failure.outcome_unknown);
+    if (!strstr(failure.message, expected))
+        fail_msg("'%s' does not say '%s'", failure.message, expected);
+}
+
 /* ---- requests ---- */
 
 /* A copy of `like` on the heap, as unpack() would have made it. */
@@ -777,6 +807,13 @@ Raftkv__V1__Request *list_request(const char *prefix) {
 
     list.prefix = bytes_field_of(prefix);
     return new_request(RAFTKV__V1__REQUEST__BODY_LIST, &list.base);
+}
+
+Raftkv__V1__Request *stale_list_request(void) {
+    Raftkv__V1__Request *request = list_request("k");
+
+    request->list->stale = true;
+    return request;
 }
 
 Raftkv__V1__Request *status_request(bool cluster) {

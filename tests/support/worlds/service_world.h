@@ -100,6 +100,8 @@ void pass(uint64_t ms);
 size_t run_jobs(void);
 /* Ends the oldest proposal that has not ended. */
 void finish_proposal(const struct failure *failure, const struct kv_result *result);
+/* Reports an applied entry to the service, without ending a proposal. */
+void apply_result(const struct kv_result *result);
 void apply_proposal(uint64_t revision, bool existed);
 void fail_proposal(enum error_code code, bool outcome_unknown);
 
@@ -121,12 +123,17 @@ void ask_with_progress(struct caller *caller, Raftkv__V1__Request *request);
 const Raftkv__V1__Error *assert_error(const struct caller *caller, enum error_code code);
 /* Asserts that it was answered once, with this body. */
 void assert_body(const struct caller *caller, Raftkv__V1__Response__BodyCase body);
+/* Asserts that validation of a request with this body returns `code`, and unless that is 0, a
+ * message that contains `expected`. The caller keeps `message`. */
+void assert_verdict(Raftkv__V1__Request__BodyCase body, void *message, int code,
+                    const char *expected);
 
 Raftkv__V1__Request *new_request(Raftkv__V1__Request__BodyCase body, const ProtobufCMessage *like);
 Raftkv__V1__Request *put_request(const char *key, const char *value);
 Raftkv__V1__Request *get_request(const char *key, bool stale);
 Raftkv__V1__Request *delete_request(const char *key);
 Raftkv__V1__Request *list_request(const char *prefix);
+Raftkv__V1__Request *stale_list_request(void); /* of the prefix "k" */
 Raftkv__V1__Request *status_request(bool cluster);
 Raftkv__V1__Request *members_request(bool stale);
 Raftkv__V1__Request *add_voter_request(const char *name, const char *address);

@@ -7,12 +7,6 @@ static int start_three(void **state) {
     return 0;
 }
 
-static int stop(void **state) {
-    (void)state;
-    world_stop();
-    return 0;
-}
-
 static bool node_4_is_a_copy(void) {
     return node_is_copy(world_node(4));
 }
@@ -234,7 +228,7 @@ static void a_copy_elects_nobody_before_a_leader_has_moved_it(void **state) {
     }
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, start_three, stop)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, start_three, world_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {

@@ -7,12 +7,6 @@ static int start_four(void **state) {
     return 0;
 }
 
-static int stop(void **state) {
-    (void)state;
-    world_stop();
-    return 0;
-}
-
 static int admitted(unsigned by, const struct identity *from) {
     struct failure failure;
 
@@ -244,19 +238,21 @@ static void only_members_vouch_for_those_who_ask(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_replaced_member_is_let_in_by_who_has_not_heard_of_it,
-                                        start_four, stop),
+                                        start_four, world_teardown),
         cmocka_unit_test_setup_teardown(a_new_directory_is_not_let_in_under_a_name_that_is_taken,
-                                        start_four, stop),
+                                        start_four, world_teardown),
         cmocka_unit_test_setup_teardown(a_member_at_an_address_where_nobody_answers_is_asked_rarely,
-                                        start_four, stop),
-        cmocka_unit_test_setup_teardown(only_members_vouch_for_those_who_ask, start_four, stop),
+                                        start_four, world_teardown),
+        cmocka_unit_test_setup_teardown(only_members_vouch_for_those_who_ask, start_four,
+                                        world_teardown),
         cmocka_unit_test_setup_teardown(a_farewell_of_a_former_run_says_nothing_about_this_one,
-                                        start_four, stop),
+                                        start_four, world_teardown),
         cmocka_unit_test_setup_teardown(
-            a_write_on_its_way_to_a_leader_that_stops_goes_to_the_next_one, start_four, stop),
+            a_write_on_its_way_to_a_leader_that_stops_goes_to_the_next_one, start_four,
+            world_teardown),
         cmocka_unit_test_setup_teardown(
             a_leader_that_stops_does_not_wait_for_a_successor_that_nobody_can_elect, start_four,
-            stop),
+            world_teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

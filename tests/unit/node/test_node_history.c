@@ -26,12 +26,6 @@ static void start(unsigned nodes) {
     world_pass(1000);
 }
 
-static int stop(void **state) {
-    (void)state;
-    world_stop();
-    return 0;
-}
-
 static void an_idle_cluster_compacts_once_and_then_writes_nothing(void **state) {
     uint64_t last, growths;
 
@@ -415,25 +409,31 @@ static void a_lagging_follower_calls_only_future_revisions_invalid(void **state)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(an_idle_cluster_compacts_once_and_then_writes_nothing, stop),
-        cmocka_unit_test_teardown(a_new_leader_knows_the_age_of_the_history, stop),
-        cmocka_unit_test_teardown(a_restarted_node_continues_with_the_stored_ages, stop),
-        cmocka_unit_test_teardown(the_history_expires_despite_frequent_restarts, stop),
-        cmocka_unit_test_teardown(a_wall_clock_that_jumps_expires_nothing, stop),
+        cmocka_unit_test_teardown(an_idle_cluster_compacts_once_and_then_writes_nothing,
+                                  world_teardown),
+        cmocka_unit_test_teardown(a_new_leader_knows_the_age_of_the_history, world_teardown),
+        cmocka_unit_test_teardown(a_restarted_node_continues_with_the_stored_ages, world_teardown),
+        cmocka_unit_test_teardown(the_history_expires_despite_frequent_restarts, world_teardown),
+        cmocka_unit_test_teardown(a_wall_clock_that_jumps_expires_nothing, world_teardown),
         cmocka_unit_test_teardown(a_member_whose_clock_is_ahead_ages_the_history_by_the_leaders,
-                                  stop),
-        cmocka_unit_test_teardown(a_time_in_the_future_lasts_only_until_its_revision_expires, stop),
-        cmocka_unit_test_teardown(the_newest_changes_outlast_their_age, stop),
-        cmocka_unit_test_teardown(a_full_disk_keeps_a_history_that_is_too_small_to_matter, stop),
-        cmocka_unit_test_teardown(failed_writes_leave_the_history_alone_while_space_is_free, stop),
-        cmocka_unit_test_teardown(a_follower_answers_a_history_compaction_after_applying_it, stop),
-        cmocka_unit_test_teardown(a_lagging_follower_calls_only_future_revisions_invalid, stop),
-        cmocka_unit_test_teardown(the_history_stays_within_its_size, stop),
-        cmocka_unit_test_teardown(low_disk_space_shortens_the_history, stop),
+                                  world_teardown),
+        cmocka_unit_test_teardown(a_time_in_the_future_lasts_only_until_its_revision_expires,
+                                  world_teardown),
+        cmocka_unit_test_teardown(the_newest_changes_outlast_their_age, world_teardown),
+        cmocka_unit_test_teardown(a_full_disk_keeps_a_history_that_is_too_small_to_matter,
+                                  world_teardown),
+        cmocka_unit_test_teardown(failed_writes_leave_the_history_alone_while_space_is_free,
+                                  world_teardown),
+        cmocka_unit_test_teardown(a_follower_answers_a_history_compaction_after_applying_it,
+                                  world_teardown),
+        cmocka_unit_test_teardown(a_lagging_follower_calls_only_future_revisions_invalid,
+                                  world_teardown),
+        cmocka_unit_test_teardown(the_history_stays_within_its_size, world_teardown),
+        cmocka_unit_test_teardown(low_disk_space_shortens_the_history, world_teardown),
         cmocka_unit_test_teardown(
-            members_that_trimmed_alone_agree_before_a_transaction_reads_the_past, stop),
+            members_that_trimmed_alone_agree_before_a_transaction_reads_the_past, world_teardown),
         cmocka_unit_test_teardown(
-            a_quiet_cluster_reads_the_past_in_transactions_while_a_member_is_down, stop),
+            a_quiet_cluster_reads_the_past_in_transactions_while_a_member_is_down, world_teardown),
     };
 
     journal_set_level(LOG_EMERG);

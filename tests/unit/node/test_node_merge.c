@@ -13,12 +13,6 @@ static int start(void **state) {
     return 0;
 }
 
-static int stop(void **state) {
-    (void)state;
-    world_stop();
-    return 0;
-}
-
 static struct state_backlog backlog(void) {
     return state_get_backlog(world_node(1)->state);
 }
@@ -171,7 +165,7 @@ static void tables_are_flushed_at_varying_sizes(void **state) {
     assert_in_range(shortest, longest / 2, longest * 95 / 100);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, start, world_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {

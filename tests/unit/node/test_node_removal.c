@@ -13,12 +13,6 @@ static int remove_4(void **state) {
     return 0;
 }
 
-static int stop(void **state) {
-    (void)state;
-    world_stop();
-    return 0;
-}
-
 static bool node_4_is_removed(void) {
     return node_is_removed(world_node(4));
 }
@@ -160,12 +154,13 @@ static void who_is_being_added_is_not_told(void **state) {
     assert_int_equal(asked(&from), ERROR_NOT_FOUND);
 }
 
-#define TEST(test) cmocka_unit_test_setup_teardown(test, remove_4, stop)
+#define TEST(test) cmocka_unit_test_setup_teardown(test, remove_4, world_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_member_that_was_removed_while_it_was_away_is_told_when_it_is_back),
-        cmocka_unit_test_teardown(it_is_sent_to_a_leader_that_was_added_after_its_time, stop),
+        cmocka_unit_test_teardown(it_is_sent_to_a_leader_that_was_added_after_its_time,
+                                  world_teardown),
         TEST(a_member_that_only_hears_of_no_leader_stays_one),
         TEST(the_leader_says_it_after_a_majority_has_confirmed_that_it_leads),
         TEST(a_leader_that_is_cut_off_says_nothing),

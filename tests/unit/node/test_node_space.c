@@ -27,12 +27,6 @@ static int start_one(void **state) {
     return 0;
 }
 
-static int stop(void **state) {
-    (void)state;
-    world_stop();
-    return 0;
-}
-
 static bool was_installed(void) {
     return state_installed_index(world_node(3)->state) > 0;
 }
@@ -187,8 +181,8 @@ static void a_joiner_with_a_full_disk_joins_when_there_is_space(void **state) {
     }
 }
 
-#define WITH(test) cmocka_unit_test_setup_teardown(test, start_three, stop)
-#define ALONE(test) cmocka_unit_test_setup_teardown(test, start_one, stop)
+#define WITH(test) cmocka_unit_test_setup_teardown(test, start_three, world_teardown)
+#define ALONE(test) cmocka_unit_test_setup_teardown(test, start_one, world_teardown)
 
 int main(int argc, char **argv) {
     const struct CMUnitTest tests[] = {

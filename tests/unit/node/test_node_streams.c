@@ -78,12 +78,6 @@ static int start_three(void **state) {
     return 0;
 }
 
-static int stop(void **state) {
-    (void)state;
-    world_stop();
-    return 0;
-}
-
 static const struct staging *staging(void) {
     return &world_node(3)->staging;
 }
@@ -485,7 +479,7 @@ static void rate_and_duration_come_from_one_reading_of_the_clock(void **fixture)
     raftkv__v1__snapshot_progress__free_unpacked(shown, NULL);
 }
 
-#define WITH(test) cmocka_unit_test_setup_teardown(test, start_three, stop)
+#define WITH(test) cmocka_unit_test_setup_teardown(test, start_three, world_teardown)
 
 int main(int argc, char **argv) {
     const struct CMUnitTest tests[] = {

@@ -24,23 +24,6 @@ static uint64_t term_of(uint64_t id) {
     return world_node(id)->member->raft.current_term;
 }
 
-static uint64_t other_than(uint64_t id) {
-    return id == 1 ? 2 : 1;
-}
-
-static int start_three(void **state) {
-    (void)state;
-    world_start(3, 3);
-    assert_true(world_run(world_has_leader, 10000));
-    return 0;
-}
-
-static int stop(void **state) {
-    (void)state;
-    world_stop();
-    return 0;
-}
-
 /* ---- proposals ---- */
 
 static void a_command_is_applied_on_every_member(void **state) {
@@ -78,7 +61,7 @@ static void what_arrives_during_a_write_is_one_submission(void **state) {
 
 static void a_follower_refuses_proposals(void **state) {
     (void)state;
-    world_propose(other_than(world_leader()), &proposals[0]);
+    world_propose(world_other_than(world_leader()), &proposals[0]);
     assert_true(proposals[0].done);
     assert_int_equal(proposals[0].failure.code, ERROR_NOT_LEADER);
     assert_false(proposals[0].failure.outcome_unknown);
@@ -150,7 +133,7 @@ static void all_survives_a_restart_of_all(void **state) {
 }
 
 static void a_follower_that_was_away_catches_up_from_the_disk(void **state) {
-    uint64_t leader = world_leader(), away = other_than(leader);
+    uint64_t leader = world_leader(), away = world_other_than(leader);
 
     (void)state;
     world_node(away)->cut = true;
@@ -168,7 +151,7 @@ static void a_follower_that_was_away_catches_up_from_the_disk(void **state) {
 }
 
 static void entries_stay_in_memory_while_a_follower_lacks_them(void **state) {
-    uint64_t leader = world_leader(), away = other_than(leader),
+    uint64_t leader = world_leader(), away = world_other_than(leader),
              first = world_node(leader)->last + 1;
     struct entries *entries = &world_node(leader)->member->entries;
 
@@ -189,7 +172,7 @@ static void entries_stay_in_memory_while_a_follower_lacks_them(void **state) {
 }
 
 static void a_member_that_applies_nothing_does_not_keep_all_in_memory(void **state) {
-    uint64_t leader = world_leader(), stuck = other_than(leader);
+    uint64_t leader = world_leader(), stuck = world_other_than(leader);
     const struct entries *entries = &world_node(stuck)->member->entries;
 
     (void)state;
@@ -232,7 +215,7 @@ static bool watch_refusals(const struct world_message *message,
 }
 
 static void L37_who_refuses_a_pre_vote_says_its_higher_term(void **state) {
-    uint64_t follower = other_than(world_leader()), third = 6 - world_leader() - follower;
+    uint64_t follower = world_other_than(world_leader()), third = 6 - world_leader() - follower;
     Raftkv__V1__PeerMessage peer = RAFTKV__V1__PEER_MESSAGE__INIT;
     Raftkv__V1__RequestVote vote = RAFTKV__V1__REQUEST_VOTE__INIT;
     const char *reason = "";
@@ -251,7 +234,7 @@ static void L37_who_refuses_a_pre_vote_says_its_higher_term(void **state) {
 }
 
 static void no_message_leaves_before_term_and_vote_are_durable(void **state) {
-    uint64_t leader = world_leader(), candidate = other_than(leader);
+    uint64_t leader = world_leader(), candidate = world_other_than(leader);
 
     (void)state;
     world_node(leader)->cut = true;
@@ -299,7 +282,7 @@ static bool watch_changes(const struct world_message *message,
 }
 
 static void L1_a_configuration_is_alone_in_its_message(void **state) {
-    uint64_t leader = world_leader(), away = other_than(leader);
+    uint64_t leader = world_leader(), away = world_other_than(leader);
     char name[] = "node0";
 
     (void)state;
@@ -365,7 +348,7 @@ static void a_leader_that_takes_leave_of_a_removed_member_does_not_spin(void **s
     char name[] = "node0";
 
     (void)state;
-    name[4] = (char)('0' + other_than(leader));
+    name[4] = (char)('0' + world_other_than(leader));
     world_change(leader, &change, CHANGE_REMOVE, name);
     assert_true(world_run(change_is_done, 5000));
     assert_true(change.succeeded);
@@ -390,7 +373,7 @@ static void a_removed_member_that_has_left_may_come_back_to_be_added_again(void 
     char name[] = "node0";
 
     (void)state;
-    removed = other_than(leader);
+    removed = world_other_than(leader);
     name[4] = (char)('0' + removed);
     world_change(leader, &change, CHANGE_REMOVE, name);
     assert_true(world_run(the_removed_one_knows, 1000));
@@ -416,7 +399,7 @@ static void only_the_leader_and_only_of_a_later_configuration_is_believed(void *
     uint64_t leader = world_leader(), known;
 
     (void)state;
-    removed = other_than(leader);
+    removed = world_other_than(leader);
     known = member_configuration(world_node(removed)->member)->index;
     assert_false(told_by(6 - leader - removed, known + 1));
     assert_false(told_by(4, known + 1)); /* is no member */
@@ -434,7 +417,7 @@ static bool drop_results_of_the_unheard(const struct world_message *message,
 
 /* Leadership goes from `old` to the result, which has heard only of `old` since. */
 static uint64_t lead_without_hearing_all(uint64_t old) {
-    uint64_t next = other_than(old);
+    uint64_t next = world_other_than(old);
     char name[] = "node0";
 
     unheard = 6 - old - next;
@@ -527,7 +510,7 @@ static void L3_a_leader_serves_only_after_an_entry_of_its_term_is_applied(void *
 }
 
 static void L5_nothing_is_applied_before_it_is_durable_here(void **state) {
-    uint64_t leader = world_leader(), slow = other_than(leader);
+    uint64_t leader = world_leader(), slow = world_other_than(leader);
     uint64_t applied;
 
     (void)state;
@@ -557,7 +540,7 @@ static void L5_a_leader_does_not_apply_what_only_its_followers_have(void **state
 }
 
 static void L5_a_restart_finds_more_applied_than_committed(void **state) {
-    uint64_t leader = world_leader(), id = other_than(leader);
+    uint64_t leader = world_leader(), id = world_other_than(leader);
 
     (void)state;
     world_propose(leader, &proposals[0]);
@@ -574,7 +557,7 @@ static void L5_a_restart_finds_more_applied_than_committed(void **state) {
 static void
 a_restarted_member_is_not_readable_before_it_has_applied_what_it_had_shown(void **state) {
     static struct world_proposal many[2 * APPLY_ENTRIES_MAX];
-    struct world_node *node = world_node(other_than(world_leader()));
+    struct world_node *node = world_node(world_other_than(world_leader()));
     uint64_t id = node->identity.member_id, before = node->applied, last;
     struct member_view view;
 
@@ -603,7 +586,7 @@ a_restarted_member_is_not_readable_before_it_has_applied_what_it_had_shown(void 
 }
 
 static void L6_an_error_of_a_step_stops_the_node(void **state) {
-    struct world_node *node = world_node(other_than(world_leader()));
+    struct world_node *node = world_node(world_other_than(world_leader()));
     void *batch = xcalloc(1, 8);
     struct raft_entry entry = {.term = 1, .type = RAFT_BARRIER, .batch = batch};
     struct raft_event event = {.time = world.now, .type = RAFT_SUBMIT};
@@ -679,7 +662,7 @@ static void L14_L21_a_voter_is_added_without_raft_catch_up(void **state) {
 }
 
 static void adding_a_voter_again_succeeds_and_changes_nothing(void **state) {
-    uint64_t leader = world_leader(), other = other_than(leader);
+    uint64_t leader = world_leader(), other = world_other_than(leader);
     uint64_t index = member_configuration(world_node(leader)->member)->index;
     char name[] = "node0";
 
@@ -697,7 +680,7 @@ static void adding_a_voter_again_succeeds_and_changes_nothing(void **state) {
 }
 
 static void L7_a_voter_whose_disk_was_wiped_is_not_the_voter_that_it_was(void **state) {
-    uint64_t leader = world_leader(), wiped = other_than(leader);
+    uint64_t leader = world_leader(), wiped = world_other_than(leader);
     uint64_t index = member_configuration(world_node(leader)->member)->index;
     struct identity identity = world_node(wiped)->identity;
 
@@ -739,7 +722,7 @@ static void L20_a_timeout_is_fired_only_when_due(void **state) {
 }
 
 static void L19_leadership_is_handed_over_under_load(void **state) {
-    uint64_t old = world_leader(), target = other_than(old);
+    uint64_t old = world_leader(), target = world_other_than(old);
     char name[] = "node0";
     int next = 0;
 
@@ -775,7 +758,7 @@ static void L19_a_lost_timeout_now_is_sent_again(void **state) {
     char name[] = "node0";
 
     (void)state;
-    name[4] = (char)('0' + other_than(old));
+    name[4] = (char)('0' + world_other_than(old));
     world.filter = drop_timeout_now_once;
     world_change(old, &change, CHANGE_TRANSFER, name);
     assert_true(world_run(change_is_done, 9000));
@@ -784,7 +767,7 @@ static void L19_a_lost_timeout_now_is_sent_again(void **state) {
 }
 
 static void L19_a_transfer_to_a_silent_voter_fails_and_the_leader_serves_on(void **state) {
-    uint64_t old = world_leader(), target = other_than(old);
+    uint64_t old = world_leader(), target = world_other_than(old);
     char name[] = "node0";
 
     (void)state;
@@ -817,7 +800,7 @@ static void L19_a_transfer_ends_when_the_leader_loses_its_majority(void **state)
 }
 
 static void L22_a_standby_forgets_a_silent_leader(void **state) {
-    uint64_t leader = world_leader(), standby = other_than(leader);
+    uint64_t leader = world_leader(), standby = world_other_than(leader);
     struct member_view view;
     char name[] = "node0";
 
@@ -891,8 +874,8 @@ static void a_heartbeat_that_overtakes_entries_is_not_refused(void **state) {
     assert_true(proposals[0].applied);
 }
 
-#define THREE(test) cmocka_unit_test_setup_teardown(test, start_three, stop)
-#define OWN(test) cmocka_unit_test_teardown(test, stop)
+#define THREE(test) cmocka_unit_test_setup_teardown(test, world_setup_three, world_teardown)
+#define OWN(test) cmocka_unit_test_teardown(test, world_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {

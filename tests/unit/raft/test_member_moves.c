@@ -10,19 +10,6 @@
 
 static struct world_change change;
 
-static int start(void **state) {
-    (void)state;
-    world_start(3, 3);
-    assert_true(world_run(world_has_leader, 10000));
-    return 0;
-}
-
-static int stop(void **state) {
-    (void)state;
-    world_stop();
-    return 0;
-}
-
 static bool change_is_done(void) {
     return change.done;
 }
@@ -252,7 +239,7 @@ static void who_is_no_member_is_not_found(void **state) {
     refuses(ERROR_NOT_FOUND, "no member");
 }
 
-#define TEST(function) cmocka_unit_test_setup_teardown(function, start, stop)
+#define TEST(function) cmocka_unit_test_setup_teardown(function, world_setup_three, world_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {

@@ -27,16 +27,6 @@ static void start(unsigned voters) {
     confirmed = refused = 0;
 }
 
-static int stop(void **state) {
-    (void)state;
-    world_stop();
-    return 0;
-}
-
-static uint64_t follower_of(uint64_t leader) {
-    return leader == 1 ? 2 : 1;
-}
-
 static void a_leader_that_is_cut_off_confirms_nothing(void **state) {
     struct world_node *leader;
 
@@ -71,7 +61,7 @@ static void one_of_three_voters_confirms_the_term_by_asking(void **state) {
     (void)state;
     start(3);
     leader = world_node(world_leader())->member;
-    asking = follower_of(leader->id);
+    asking = world_other_than(leader->id);
     term = leader->raft.current_term;
     assert_int_equal(member_read_index(leader, asking, term), leader->commit_index);
     assert_int_equal(member_read_index(leader, asking, term - 1), 0);
@@ -86,8 +76,8 @@ static void one_of_five_voters_is_not_enough(void **state) {
     (void)state;
     start(5);
     leader = world_node(world_leader())->member;
-    assert_int_equal(member_read_index(leader, follower_of(leader->id), leader->raft.current_term),
-                     0);
+    assert_int_equal(
+        member_read_index(leader, world_other_than(leader->id), leader->raft.current_term), 0);
 }
 
 static void a_follower_that_asks_need_not_wait_for_the_next_heartbeat(void **state) {
@@ -97,7 +87,7 @@ static void a_follower_that_asks_need_not_wait_for_the_next_heartbeat(void **sta
     (void)state;
     start(3);
     leader = world_leader();
-    follower = world_node(follower_of(leader));
+    follower = world_node(world_other_than(leader));
     world_propose(leader, &proposal);
     world_settle();
     assert_true(proposal.applied);
@@ -117,7 +107,7 @@ static void followers_learn_of_a_commit_without_a_heartbeat(void **state) {
         world_propose(leader, &proposal);
         world_settle();
         world_pass(10);
-        assert_int_equal(world_node(follower_of(leader))->applied, proposal.proposal.index);
+        assert_int_equal(world_node(world_other_than(leader))->applied, proposal.proposal.index);
     }
 }
 
@@ -145,7 +135,7 @@ static void a_busy_leader_holds_a_small_submission_back_for_a_moment(void **stat
     assert_true(world_run(proposal_is_done, 100));
 }
 
-#define TEST(name) cmocka_unit_test_teardown(name, stop)
+#define TEST(name) cmocka_unit_test_teardown(name, world_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {

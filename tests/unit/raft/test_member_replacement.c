@@ -35,12 +35,6 @@ static int start(void **state) {
     return 0;
 }
 
-static int stop(void **state) {
-    (void)state;
-    world_stop();
-    return 0;
-}
-
 static const struct configuration *configuration(void) {
     return member_configuration(world_node(world_leader())->member);
 }
@@ -191,7 +185,7 @@ static void a_replacement_that_is_not_who_it_should_be_is_tried_again(void **sta
     assert_true(votes(4));
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, start, world_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {

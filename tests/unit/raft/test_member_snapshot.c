@@ -10,10 +10,6 @@
 
 static struct world_proposal proposals[64];
 
-static uint64_t other_than(uint64_t id) {
-    return id == 1 ? 2 : 1;
-}
-
 static void propose_many(int rounds) {
     for (int round = 0; round < rounds; round++) {
         for (int i = 0; i < 50; i++)
@@ -22,22 +18,9 @@ static void propose_many(int rounds) {
     }
 }
 
-static int start_three(void **state) {
-    (void)state;
-    world_start(3, 3);
-    assert_true(world_run(world_has_leader, 10000));
-    return 0;
-}
-
-static int stop(void **state) {
-    (void)state;
-    world_stop();
-    return 0;
-}
-
 /* A follower that is away while the leader's log goes on and is cut. */
 static uint64_t leave_behind(void) {
-    uint64_t leader = world_leader(), away = other_than(leader);
+    uint64_t leader = world_leader(), away = world_other_than(leader);
 
     world_node(away)->cut = true;
     propose_many(10);
@@ -58,7 +41,7 @@ static struct log_mark stage(uint64_t id) {
 }
 
 static void a_cut_log_still_serves_a_follower_that_is_near(void **state) {
-    uint64_t leader = world_leader(), away = other_than(leader);
+    uint64_t leader = world_leader(), away = world_other_than(leader);
 
     (void)state;
     propose_many(5);
@@ -128,7 +111,7 @@ static bool is_reached(const struct world_message *message, const Raftkv__V1__Pe
 }
 
 static void a_follower_that_ends_right_before_a_cut_log_gets_the_state(void **state) {
-    uint64_t leader = world_leader(), away = other_than(leader), last;
+    uint64_t leader = world_leader(), away = world_other_than(leader), last;
     struct log_mark mark;
 
     (void)state;
@@ -168,7 +151,7 @@ static void an_install_without_a_staged_state_is_ignored(void **state) {
 }
 
 static void L12_a_write_under_way_when_a_snapshot_is_installed_is_not_reported(void **state) {
-    uint64_t leader = world_leader(), away = other_than(leader);
+    uint64_t leader = world_leader(), away = world_other_than(leader);
     struct log_mark mark;
 
     (void)state;
@@ -337,7 +320,7 @@ static void a_restarted_leader_of_a_cut_log_serves(void **state) {
         assert_int_equal(world_node(id)->applied, world_node(leader)->applied);
 }
 
-#define THREE(test) cmocka_unit_test_setup_teardown(test, start_three, stop)
+#define THREE(test) cmocka_unit_test_setup_teardown(test, world_setup_three, world_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {

@@ -13,14 +13,9 @@ static struct world_change change;
 static uint64_t was_leader;
 
 static int start(unsigned voters) {
-    world_start(voters, voters);
     memset(proposals, 0, sizeof proposals);
     change = (struct world_change){0};
-    assert_true(world_run(world_has_leader, 20000));
-    was_leader = world_leader();
-    /* Long enough to have heard of everybody. */
-    world_pass(3 * ELECTION_MS);
-    assert_int_equal(world_leader(), was_leader);
+    was_leader = world_start_stable(voters);
     return 0;
 }
 
@@ -37,12 +32,6 @@ static int start_three(void **state) {
 static int start_five(void **state) {
     (void)state;
     return start(5);
-}
-
-static int stop(void **state) {
-    (void)state;
-    world_stop();
-    return 0;
 }
 
 /* The n-th member besides the leader of the beginning, from 1. */
@@ -298,7 +287,7 @@ static void a_transfer_that_names_nobody_prefers_who_has_room(void **state) {
     assert_int_equal(world_leader(), other(3));
 }
 
-#define WITH(voters, test) cmocka_unit_test_setup_teardown(test, start_##voters, stop)
+#define WITH(voters, test) cmocka_unit_test_setup_teardown(test, start_##voters, world_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {

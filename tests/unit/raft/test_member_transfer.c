@@ -12,12 +12,6 @@
 static struct world_change change;
 static uint64_t silent;
 
-static int three_voters(void **state) {
-    (void)state;
-    world_start(3, 3);
-    return world_run(world_has_leader, 10000) ? 0 : -1;
-}
-
 static int stop(void **state) {
     (void)state;
     world_stop();
@@ -27,10 +21,6 @@ static int stop(void **state) {
 
 static bool change_is_done(void) {
     return change.done;
-}
-
-static uint64_t first_other_than(uint64_t leader) {
-    return leader == 1 ? 2 : 1;
 }
 
 /* Its links stay up, as those of a machine that lost its power do for a while. */
@@ -45,7 +35,7 @@ static void leadership_goes_to_a_voter_that_answers_now(void **state) {
 
     (void)state;
     world_pass(500);
-    silent = first_other_than(leader); /* of two that have the same entries */
+    silent = world_other_than(leader); /* of two that have the same entries */
     world.filter = lose_those_of_the_silent;
     world_pass(400);
     world_change(leader, &change, CHANGE_TRANSFER, "");
@@ -55,7 +45,7 @@ static void leadership_goes_to_a_voter_that_answers_now(void **state) {
 }
 
 static void a_transfer_ends_when_the_link_to_its_target_breaks(void **state) {
-    uint64_t leader = world_leader(), target = first_other_than(leader);
+    uint64_t leader = world_leader(), target = world_other_than(leader);
 
     (void)state;
     world_pass(500);
@@ -71,7 +61,7 @@ static void another_voter_takes_over_when_the_first_one_is_lost(void **state) {
 
     (void)state;
     world_pass(500);
-    silent = first_other_than(leader);
+    silent = world_other_than(leader);
     world.filter = lose_those_of_the_silent;
     world_change(leader, &change, CHANGE_TRANSFER, "");
     world_pass(100);
@@ -81,7 +71,7 @@ static void another_voter_takes_over_when_the_first_one_is_lost(void **state) {
     assert_true(change.succeeded);
 }
 
-#define TEST(test) cmocka_unit_test_setup_teardown(test, three_voters, stop)
+#define TEST(test) cmocka_unit_test_setup_teardown(test, world_setup_three, stop)
 
 int main(void) {
     const struct CMUnitTest tests[] = {

@@ -13,12 +13,9 @@ static struct world_change change;
 static uint64_t first; /* the leader at the start */
 
 static int start(unsigned voters) {
-    world_start(voters, voters);
     memset(proposals, 0, sizeof proposals);
     change = (struct world_change){0};
-    assert_true(world_run(world_has_leader, 20000));
-    world_pass(3 * ELECTION_MS);
-    first = world_leader();
+    first = world_start_stable(voters);
     return 0;
 }
 
@@ -35,12 +32,6 @@ static int start_two(void **state) {
 static int start_three(void **state) {
     (void)state;
     return start(3);
-}
-
-static int stop(void **state) {
-    (void)state;
-    world_stop();
-    return 0;
 }
 
 /* The n-th of three members after the first leader. */
@@ -247,7 +238,7 @@ static void L39_followers_get_heartbeats_while_a_change_waits_for_the_disk(void 
     assert_leadership_stays();
 }
 
-#define WITH(voters, test) cmocka_unit_test_setup_teardown(test, start_##voters, stop)
+#define WITH(voters, test) cmocka_unit_test_setup_teardown(test, start_##voters, world_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {

@@ -191,13 +191,6 @@ static void the_leader_tells_the_connections_of_a_follower_apart(void **state) {
 
 /* ---- reads ---- */
 
-static Raftkv__V1__Request *stale_list(void) {
-    Raftkv__V1__Request *request = list_request("k");
-
-    request->list->stale = true;
-    return request;
-}
-
 static void a_read_does_not_wait_for_the_backlog_of_another_connection(void **state) {
     (void)state;
     for (size_t i = 0; i < OTHER; i++)
@@ -214,11 +207,11 @@ static void long_reads_take_turns_by_connection(void **state) {
     world.list_unfinished = true;
     for (size_t i = 0; i < BURST; i++) {
         world.value_size = LIST_BYTES_MAX / 4;
-        send_on(&busy, i, stale_list());
+        send_on(&busy, i, stale_list_request());
         run_jobs();
         run_jobs();
     }
-    send_on(&other, OTHER, stale_list());
+    send_on(&other, OTHER, stale_list_request());
     run_jobs();
     run_jobs();
     world.list_unfinished = false;

@@ -43,20 +43,9 @@ static void go_on(uint64_t ms) {
         pass(100);
 }
 
-static void apply(const struct kv_result *result) {
-    struct service_batch batch = {
-        .first_index = result->revision,
-        .entries = &(struct log_entry){0},
-        .results = result,
-        .count = 1,
-    };
-
-    service_applied(world.service, &batch);
-}
-
 /* The entry is applied, and then the proposal ends. */
 static void finish(const struct kv_result *result) {
-    apply(result);
+    apply_result(result);
     finish_proposal(NULL, result);
 }
 
@@ -186,8 +175,8 @@ static void a_renewal_waits_until_all_leases_are_known(void **state) {
     ask(&caller, renew_request(9999, 10001));
     assert_int_equal(world.proposed_count, 0);
     /* Ended and granted while the first ones are read. */
-    apply(&(struct kv_result){.revision = 20000, .ended_lease = 9998});
-    apply(&(struct kv_result){.revision = 20001, .granted_ttl_ms = 1000});
+    apply_result(&(struct kv_result){.revision = 20000, .ended_lease = 9998});
+    apply_result(&(struct kv_result){.revision = 20001, .granted_ttl_ms = 1000});
     while (run_jobs() > 0)
         continue;
     assert_int_equal(world.proposed_count, 1);
@@ -427,7 +416,7 @@ static void lead_with_checkpoints(void) {
     world.common_protocol = PROTOCOL_V4;
     become_leader();
     world.lease_count = 1;
-    apply(&(struct kv_result){.revision = 1, .granted_ttl_ms = LEASE_TTL});
+    apply_result(&(struct kv_result){.revision = 1, .granted_ttl_ms = LEASE_TTL});
     pass(0);
 }
 
@@ -491,7 +480,7 @@ static void a_stop_waits_until_all_leases_are_saved(void **state) {
     (void)state;
     lead_with_checkpoints();
     for (uint64_t id = 2; id <= 10000; id++)
-        apply(&(struct kv_result){.revision = id, .granted_ttl_ms = LEASE_TTL});
+        apply_result(&(struct kv_result){.revision = id, .granted_ttl_ms = LEASE_TTL});
     run_for(300);
     for (; service_drain(world.service) > 0; checkpoints++) {
         pass(0);

@@ -26,17 +26,6 @@ static void assert_proposed(const char *expected) {
     assert_false(world.proposed[0]->grows);
 }
 
-static void apply(const struct kv_result *result) {
-    struct service_batch batch = {
-        .first_index = result->revision,
-        .entries = &(struct log_entry){0},
-        .results = result,
-        .count = 1,
-    };
-
-    service_applied(world.service, &batch);
-}
-
 /* The entry is applied, and then its proposal ends. */
 static void finish(uint64_t index, uint64_t deleted, bool keys_left) {
     struct kv_result result = {
@@ -48,7 +37,7 @@ static void finish(uint64_t index, uint64_t deleted, bool keys_left) {
         .next_range_delete = keys_left ? 30 : 0,
     };
     /* The service may propose the next entry before this proposal ends. */
-    apply(&result);
+    apply_result(&result);
     finish_proposal(NULL, &result);
 }
 
@@ -145,7 +134,7 @@ static void a_delete_of_a_former_leader_is_answered_when_the_next_one_has_ended_
     fail_proposal(ERROR_NOT_LEADER, false);
     assert_int_equal(world.proposed_count, 0);
     assert_int_equal(caller.answers, 0);
-    apply(&result);
+    apply_result(&result);
     assert_deleted(&caller, 1500, false);
     caller_clear(&caller);
 }
@@ -159,7 +148,7 @@ static void a_delete_that_has_ended_meanwhile_is_answered(void **state) {
     (void)state;
     become_leader();
     ask(&caller, range_request(0));
-    apply(&(struct kv_result){.revision = 40, .range_delete = 30, .deleted = 1500});
+    apply_result(&(struct kv_result){.revision = 40, .range_delete = 30, .deleted = 1500});
     finish_proposal(NULL, &again);
     assert_deleted(&caller, 1500, false);
     caller_clear(&caller);
@@ -171,7 +160,7 @@ static void a_refused_entry_is_proposed_again(void **state) {
     become_leader();
     fail_proposal(ERROR_BUSY, false);
     assert_int_equal(world.proposed_count, 0);
-    apply(&(struct kv_result){.revision = 40});
+    apply_result(&(struct kv_result){.revision = 40});
     assert_proposed("go on with 30, 100 keys");
     finish(41, 5000, false);
 }

@@ -22,13 +22,6 @@ static int tear_down(void **state) {
     return 0;
 }
 
-static Raftkv__V1__Request *stale_list(void) {
-    Raftkv__V1__Request *request = list_request("k");
-
-    request->list->stale = true;
-    return request;
-}
-
 static void run_all(void) {
     for (size_t i = 0; run_jobs() > 0; i++)
         assert_true(i < 1000);
@@ -42,7 +35,7 @@ static void finish_lists(void) {
 static void a_get_waits_for_at_most_two_slices_of_eight_lists(void **state) {
     (void)state;
     for (size_t i = 0; i < 8; i++) {
-        ask(&callers[i], stale_list());
+        ask(&callers[i], stale_list_request());
         run_jobs();
     }
     run_jobs();
@@ -58,7 +51,7 @@ static void a_list_pins_its_revision_until_it_ends(void **state) {
     uint64_t revision = world.view.applied_index;
 
     (void)state;
-    ask(&callers[0], stale_list());
+    ask(&callers[0], stale_list_request());
     run_jobs();
     world.view.applied_index++;
     run_jobs();
@@ -89,7 +82,7 @@ static void the_oldest_hold_is_pinned_unless_it_came_after_its_history_compactio
 
 static void a_list_starts_again_on_a_replaced_state(void **state) {
     (void)state;
-    ask(&callers[0], stale_list());
+    ask(&callers[0], stale_list_request());
     run_jobs();
     world.generation = ++world.view.applied_index;
     finish_lists();
@@ -98,8 +91,8 @@ static void a_list_starts_again_on_a_replaced_state(void **state) {
 
 static void lists_stop_when_they_are_cancelled_or_time_out(void **state) {
     (void)state;
-    ask(&callers[0], stale_list());
-    ask(&callers[1], stale_list());
+    ask(&callers[0], stale_list_request());
+    ask(&callers[1], stale_list_request());
     run_jobs();
     run_jobs();
     service_cancel(world.service, callers[0].call);
@@ -113,7 +106,7 @@ static void partial_results_have_bounded_memory(void **state) {
     (void)state;
     world.value_size = LIST_BYTES_MAX / 2;
     for (size_t i = 0; i < CALLERS; i++) {
-        ask(&callers[i], stale_list());
+        ask(&callers[i], stale_list_request());
         run_jobs();
         assert_true(world.service->long_reads.bytes <= (size_t)5 * LIST_BYTES_MAX);
     }
@@ -127,7 +120,7 @@ static void later_pages_of_one_revision_are_not_counted_again(void **state) {
     (void)state;
     world.list_more = true;
     for (size_t i = 0; i < 2; i++) {
-        Raftkv__V1__Request *request = stale_list();
+        Raftkv__V1__Request *request = stale_list_request();
 
         request->list->with_total = true;
         request->list->revision = world.view.applied_index;

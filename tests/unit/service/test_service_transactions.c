@@ -4,24 +4,8 @@
 #include <string.h>
 
 #include "proto/bytes.h"
-#include "service/core/validate.h"
-#include "service/feature_list.h"
 #include "service/keys/continuation.h"
 #include "tests/support/worlds/service_world.h"
-
-/* Checks a request whose memory is the test's. */
-static void assert_refused(Raftkv__V1__Request__BodyCase body, void *message, int code,
-                           const char *expected) {
-    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
-    struct failure failure = {0};
-
-    request.body_case = body;
-    request.put = message;
-    assert_int_equal(validate_request(features_find_handler(request.body_case), &request, &failure),
-                     code);
-    if (!strstr(failure.message, expected))
-        fail_msg("'%s' does not say '%s'", failure.message, expected);
-}
 
 static void a_condition_says_what_and_names_no_other_key(void **state) {
     Raftkv__V1__PutRequest put = RAFTKV__V1__PUT_REQUEST__INIT;
@@ -30,16 +14,16 @@ static void a_condition_says_what_and_names_no_other_key(void **state) {
     (void)state;
     put.key = bytes_field_of("key");
     put.only_if = &only_if;
-    assert_refused(RAFTKV__V1__REQUEST__BODY_PUT, &put, ERROR_INVALID_ARGUMENT, "no target");
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_PUT, &put, ERROR_INVALID_ARGUMENT, "no target");
     only_if.target_case = RAFTKV__V1__COMPARE__TARGET_EXISTS;
-    assert_refused(RAFTKV__V1__REQUEST__BODY_PUT, &put, 0, "");
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_PUT, &put, 0, "");
     only_if.relation = RAFTKV__V1__RELATION__RELATION_LESS;
-    assert_refused(RAFTKV__V1__REQUEST__BODY_PUT, &put, ERROR_INVALID_ARGUMENT, "less or greater");
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_PUT, &put, ERROR_INVALID_ARGUMENT, "less or greater");
     only_if.relation = 9;
-    assert_refused(RAFTKV__V1__REQUEST__BODY_PUT, &put, ERROR_INVALID_ARGUMENT, "relation 9");
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_PUT, &put, ERROR_INVALID_ARGUMENT, "relation 9");
     only_if.relation = RAFTKV__V1__RELATION__RELATION_EQUAL;
     only_if.key = bytes_field_of("other");
-    assert_refused(RAFTKV__V1__REQUEST__BODY_PUT, &put, ERROR_INVALID_ARGUMENT, "its own key");
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_PUT, &put, ERROR_INVALID_ARGUMENT, "its own key");
 }
 
 static void a_range_has_an_order(void **state) {
@@ -50,19 +34,19 @@ static void a_range_has_an_order(void **state) {
     (void)state;
     list.from = bytes_field_of("b");
     list.to = bytes_field_of("a");
-    assert_refused(RAFTKV__V1__REQUEST__BODY_LIST, &list, ERROR_INVALID_ARGUMENT,
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_LIST, &list, ERROR_INVALID_ARGUMENT,
                    "before it begins");
     list.to = bytes_field_of("b");
-    assert_refused(RAFTKV__V1__REQUEST__BODY_LIST, &list, ERROR_INVALID_ARGUMENT,
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_LIST, &list, ERROR_INVALID_ARGUMENT,
                    "before it begins");
     list.to = bytes_field_of("c");
-    assert_refused(RAFTKV__V1__REQUEST__BODY_LIST, &list, 0, "");
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_LIST, &list, 0, "");
     list.prefix = bytes_field_of("d");
-    assert_refused(RAFTKV__V1__REQUEST__BODY_LIST, &list, ERROR_INVALID_ARGUMENT, "prefix");
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_LIST, &list, ERROR_INVALID_ARGUMENT, "prefix");
     delete.range = &range;
-    assert_refused(RAFTKV__V1__REQUEST__BODY_DELETE, &delete, 0, "");
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_DELETE, &delete, 0, "");
     delete.key = bytes_field_of("key");
-    assert_refused(RAFTKV__V1__REQUEST__BODY_DELETE, &delete, ERROR_INVALID_ARGUMENT, "not both");
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_DELETE, &delete, ERROR_INVALID_ARGUMENT, "not both");
 }
 
 enum { TOO_MANY = OPERATIONS_OF_TRANSACTION_MAX + 1 };
@@ -97,25 +81,25 @@ static void a_transaction_has_128_operations_and_writes_no_key_twice(void **stat
 
     (void)state;
     make_puts(&made, 0);
-    assert_refused(RAFTKV__V1__REQUEST__BODY_TRANSACTION, &made.transaction, ERROR_INVALID_ARGUMENT,
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_TRANSACTION, &made.transaction, ERROR_INVALID_ARGUMENT,
                    "empty");
     make_puts(&made, OPERATIONS_OF_TRANSACTION_MAX);
-    assert_refused(RAFTKV__V1__REQUEST__BODY_TRANSACTION, &made.transaction, 0, "");
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_TRANSACTION, &made.transaction, 0, "");
     made.puts[7].key = made.puts[3].key;
-    assert_refused(RAFTKV__V1__REQUEST__BODY_TRANSACTION, &made.transaction, ERROR_INVALID_ARGUMENT,
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_TRANSACTION, &made.transaction, ERROR_INVALID_ARGUMENT,
                    "Operations 4 and 8");
     make_puts(&made, TOO_MANY);
-    assert_refused(RAFTKV__V1__REQUEST__BODY_TRANSACTION, &made.transaction, ERROR_INVALID_ARGUMENT,
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_TRANSACTION, &made.transaction, ERROR_INVALID_ARGUMENT,
                    "129 operations; the limit is 128");
     make_puts(&made, 3);
     range.prefix = bytes_field_of("k002");
     delete.range = &range;
     made.operations[0].body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE;
     made.operations[0].delete_ = &delete;
-    assert_refused(RAFTKV__V1__REQUEST__BODY_TRANSACTION, &made.transaction, ERROR_INVALID_ARGUMENT,
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_TRANSACTION, &made.transaction, ERROR_INVALID_ARGUMENT,
                    "Operations 1 and 3");
     range.prefix = bytes_field_of("x");
-    assert_refused(RAFTKV__V1__REQUEST__BODY_TRANSACTION, &made.transaction, 0, "");
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_TRANSACTION, &made.transaction, 0, "");
 }
 
 static Raftkv__V1__Request *put_if_absent(const char *key) {

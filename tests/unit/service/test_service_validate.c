@@ -8,23 +8,6 @@
 
 static uint8_t long_bytes[VALUE_SIZE_MAX + 1];
 
-static void assert_refused(Raftkv__V1__Request__BodyCase body, void *message, int code,
-                           const char *says) {
-    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
-    struct failure failure = {0};
-
-    request.body_case = body;
-    request.put = message;
-    assert_int_equal(validate_request(features_find_handler(request.body_case), &request, &failure),
-                     code);
-    if (code == 0)
-        return;
-    assert_int_equal(failure.code, code);
-    assert_false(failure.outcome_unknown);
-    if (!strstr(failure.message, says))
-        fail_msg("'%s' does not say '%s'", failure.message, says);
-}
-
 static ProtobufCBinaryData of_size(size_t size) {
     return (ProtobufCBinaryData){size, long_bytes};
 }
@@ -41,9 +24,9 @@ static void keys_have_1_to_4096_bytes(void **state) {
     (void)state;
     for (size_t i = 0; i < sizeof sizes / sizeof sizes[0]; i++) {
         put.key = get.key = delete.key = of_size(sizes[i].size);
-        assert_refused(RAFTKV__V1__REQUEST__BODY_PUT, &put, sizes[i].code, "1 to 4096 bytes");
-        assert_refused(RAFTKV__V1__REQUEST__BODY_GET, &get, sizes[i].code, "1 to 4096 bytes");
-        assert_refused(RAFTKV__V1__REQUEST__BODY_DELETE, &delete, sizes[i].code, "1 to 4096 bytes");
+        assert_verdict(RAFTKV__V1__REQUEST__BODY_PUT, &put, sizes[i].code, "1 to 4096 bytes");
+        assert_verdict(RAFTKV__V1__REQUEST__BODY_GET, &get, sizes[i].code, "1 to 4096 bytes");
+        assert_verdict(RAFTKV__V1__REQUEST__BODY_DELETE, &delete, sizes[i].code, "1 to 4096 bytes");
     }
 }
 
@@ -53,36 +36,36 @@ static void values_have_at_most_4_mib(void **state) {
     (void)state;
     put.key = of_size(1);
     put.value = of_size(0);
-    assert_refused(RAFTKV__V1__REQUEST__BODY_PUT, &put, 0, "");
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_PUT, &put, 0, "");
     put.value = of_size(VALUE_SIZE_MAX);
-    assert_refused(RAFTKV__V1__REQUEST__BODY_PUT, &put, 0, "");
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_PUT, &put, 0, "");
     put.value = of_size(VALUE_SIZE_MAX + 1);
-    assert_refused(RAFTKV__V1__REQUEST__BODY_PUT, &put, ERROR_TOO_LARGE, "limit is 4194304 bytes");
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_PUT, &put, ERROR_TOO_LARGE, "limit is 4194304 bytes");
 }
 
 static void lists_keep_within_their_limits(void **state) {
     Raftkv__V1__ListRequest list = RAFTKV__V1__LIST_REQUEST__INIT;
 
     (void)state;
-    assert_refused(RAFTKV__V1__REQUEST__BODY_LIST, &list, 0, "");
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_LIST, &list, 0, "");
     list.limit = 10000;
     list.max_bytes = LIST_BYTES_MAX;
     list.prefix = of_size(4096);
     list.from = of_size(4096);
-    assert_refused(RAFTKV__V1__REQUEST__BODY_LIST, &list, 0, "");
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_LIST, &list, 0, "");
     list.limit = 10001;
-    assert_refused(RAFTKV__V1__REQUEST__BODY_LIST, &list, ERROR_INVALID_ARGUMENT,
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_LIST, &list, ERROR_INVALID_ARGUMENT,
                    "limit is 10000 (0 means 1000)");
     list.limit = 0;
     list.max_bytes = LIST_BYTES_MAX + 1;
-    assert_refused(RAFTKV__V1__REQUEST__BODY_LIST, &list, ERROR_INVALID_ARGUMENT,
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_LIST, &list, ERROR_INVALID_ARGUMENT,
                    "limit is 4194304 (0 means 1048576)");
     list.max_bytes = 0;
     list.prefix = of_size(4097);
-    assert_refused(RAFTKV__V1__REQUEST__BODY_LIST, &list, ERROR_TOO_LARGE, "prefix");
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_LIST, &list, ERROR_TOO_LARGE, "prefix");
     list.prefix = of_size(0);
     list.from = of_size(4097);
-    assert_refused(RAFTKV__V1__REQUEST__BODY_LIST, &list, ERROR_TOO_LARGE, "start of the range");
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_LIST, &list, ERROR_TOO_LARGE, "start of the range");
 }
 
 static void names_are_words(void **state) {
@@ -100,18 +83,18 @@ static void names_are_words(void **state) {
     raftkv__v1__transfer_leadership_request__init(&transfer);
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         removal.name = demotion.name = transfer.name = bad[i];
-        assert_refused(RAFTKV__V1__REQUEST__BODY_REMOVE_SERVER, &removal, ERROR_INVALID_ARGUMENT,
+        assert_verdict(RAFTKV__V1__REQUEST__BODY_REMOVE_SERVER, &removal, ERROR_INVALID_ARGUMENT,
                        "1 to 63 letters");
-        assert_refused(RAFTKV__V1__REQUEST__BODY_DEMOTE_VOTER, &demotion, ERROR_INVALID_ARGUMENT,
+        assert_verdict(RAFTKV__V1__REQUEST__BODY_DEMOTE_VOTER, &demotion, ERROR_INVALID_ARGUMENT,
                        "1 to 63 letters");
         /* An empty one means any voter here. */
-        assert_refused(RAFTKV__V1__REQUEST__BODY_TRANSFER_LEADERSHIP, &transfer,
+        assert_verdict(RAFTKV__V1__REQUEST__BODY_TRANSFER_LEADERSHIP, &transfer,
                        i == 0 ? 0 : ERROR_INVALID_ARGUMENT, "1 to 63 letters");
     }
     removal.name = demotion.name = transfer.name = good;
-    assert_refused(RAFTKV__V1__REQUEST__BODY_REMOVE_SERVER, &removal, 0, "");
-    assert_refused(RAFTKV__V1__REQUEST__BODY_DEMOTE_VOTER, &demotion, 0, "");
-    assert_refused(RAFTKV__V1__REQUEST__BODY_TRANSFER_LEADERSHIP, &transfer, 0, "");
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_REMOVE_SERVER, &removal, 0, "");
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_DEMOTE_VOTER, &demotion, 0, "");
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_TRANSFER_LEADERSHIP, &transfer, 0, "");
 }
 
 static void peer_addresses_can_be_dialled(void **state) {
@@ -128,26 +111,26 @@ static void peer_addresses_can_be_dialled(void **state) {
     add.name = standby.name = name;
     for (size_t i = 0; i < sizeof good / sizeof good[0]; i++) {
         add.peer_address = good[i];
-        assert_refused(RAFTKV__V1__REQUEST__BODY_ADD_VOTER, &add, 0, "");
+        assert_verdict(RAFTKV__V1__REQUEST__BODY_ADD_VOTER, &add, 0, "");
         standby.peer_address = good[i];
-        assert_refused(RAFTKV__V1__REQUEST__BODY_ADD_NONVOTER, &standby, 0, "");
+        assert_verdict(RAFTKV__V1__REQUEST__BODY_ADD_NONVOTER, &standby, 0, "");
     }
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
         add.peer_address = bad[i];
-        assert_refused(RAFTKV__V1__REQUEST__BODY_ADD_VOTER, &add, ERROR_INVALID_ARGUMENT,
+        assert_verdict(RAFTKV__V1__REQUEST__BODY_ADD_VOTER, &add, ERROR_INVALID_ARGUMENT,
                        "HOST:PORT");
     }
     for (size_t i = 0; i < sizeof wildcards / sizeof wildcards[0]; i++) {
         add.peer_address = wildcards[i];
-        assert_refused(RAFTKV__V1__REQUEST__BODY_ADD_VOTER, &add, ERROR_INVALID_ARGUMENT,
+        assert_verdict(RAFTKV__V1__REQUEST__BODY_ADD_VOTER, &add, ERROR_INVALID_ARGUMENT,
                        "wildcard");
         standby.peer_address = wildcards[i];
-        assert_refused(RAFTKV__V1__REQUEST__BODY_ADD_NONVOTER, &standby, ERROR_INVALID_ARGUMENT,
+        assert_verdict(RAFTKV__V1__REQUEST__BODY_ADD_NONVOTER, &standby, ERROR_INVALID_ARGUMENT,
                        "wildcard");
     }
     add.peer_address = good[0];
     add.name = bad_name;
-    assert_refused(RAFTKV__V1__REQUEST__BODY_ADD_VOTER, &add, ERROR_INVALID_ARGUMENT,
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_ADD_VOTER, &add, ERROR_INVALID_ARGUMENT,
                    "'node B' is not");
 }
 
@@ -186,25 +169,25 @@ static void leases_keep_within_their_limits(void **state) {
     (void)state;
     for (size_t i = 0; i < sizeof times / sizeof times[0]; i++) {
         grant.ttl_ms = times[i].ttl_ms;
-        assert_refused(RAFTKV__V1__REQUEST__BODY_GRANT_LEASE, &grant, times[i].code,
+        assert_verdict(RAFTKV__V1__REQUEST__BODY_GRANT_LEASE, &grant, times[i].code,
                        "9000000000000 ms");
     }
     renew.leases = ids;
-    assert_refused(RAFTKV__V1__REQUEST__BODY_RENEW_LEASES, &renew, ERROR_INVALID_ARGUMENT,
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_RENEW_LEASES, &renew, ERROR_INVALID_ARGUMENT,
                    "1 to 10000");
     renew.n_leases = LEASES_RENEWED_MAX;
-    assert_refused(RAFTKV__V1__REQUEST__BODY_RENEW_LEASES, &renew, 0, "");
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_RENEW_LEASES, &renew, 0, "");
     renew.n_leases++;
-    assert_refused(RAFTKV__V1__REQUEST__BODY_RENEW_LEASES, &renew, ERROR_INVALID_ARGUMENT,
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_RENEW_LEASES, &renew, ERROR_INVALID_ARGUMENT,
                    "10001 leases");
-    assert_refused(RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE, &revoke, ERROR_INVALID_ARGUMENT,
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE, &revoke, ERROR_INVALID_ARGUMENT,
                    "greater than 0");
     leases.limit = LEASES_LISTED_MAX + 1;
-    assert_refused(RAFTKV__V1__REQUEST__BODY_LEASES, &leases, ERROR_INVALID_ARGUMENT, "maximum is");
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_LEASES, &leases, ERROR_INVALID_ARGUMENT, "maximum is");
     leases.limit = LEASES_LISTED_MAX;
-    assert_refused(RAFTKV__V1__REQUEST__BODY_LEASES, &leases, 0, "");
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_LEASES, &leases, 0, "");
     leases.lease = 7;
-    assert_refused(RAFTKV__V1__REQUEST__BODY_LEASES, &leases, ERROR_INVALID_ARGUMENT,
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_LEASES, &leases, ERROR_INVALID_ARGUMENT,
                    "cannot be combined");
 }
 
@@ -252,10 +235,10 @@ static void a_request_without_a_known_body_is_unsupported(void **state) {
     Raftkv__V1__StatusRequest status = RAFTKV__V1__STATUS_REQUEST__INIT;
 
     (void)state;
-    assert_refused(RAFTKV__V1__REQUEST__BODY__NOT_SET, NULL, ERROR_UNSUPPORTED, "no body");
-    assert_refused(RAFTKV__V1__REQUEST__BODY_PUT, NULL, ERROR_UNSUPPORTED, "no body");
-    assert_refused((Raftkv__V1__Request__BodyCase)9, &status, ERROR_UNSUPPORTED, "no body");
-    assert_refused((Raftkv__V1__Request__BodyCase)1000, &status, ERROR_UNSUPPORTED, "no body");
+    assert_verdict(RAFTKV__V1__REQUEST__BODY__NOT_SET, NULL, ERROR_UNSUPPORTED, "no body");
+    assert_verdict(RAFTKV__V1__REQUEST__BODY_PUT, NULL, ERROR_UNSUPPORTED, "no body");
+    assert_verdict((Raftkv__V1__Request__BodyCase)9, &status, ERROR_UNSUPPORTED, "no body");
+    assert_verdict((Raftkv__V1__Request__BodyCase)1000, &status, ERROR_UNSUPPORTED, "no body");
 }
 
 int main(void) {

@@ -14,16 +14,6 @@
 #include "store/state/backup.h"
 #include "store/state/snapshot.h"
 
-static int setup(void **fixture) {
-    *fixture = make_directory();
-    return 0;
-}
-
-static int teardown(void **fixture) {
-    remove_directory(*fixture);
-    return 0;
-}
-
 static const uint64_t cluster = 0x1234567890abcdef;
 
 static int check_bytes(const void *data, size_t size, struct failure *failure) {
@@ -298,17 +288,15 @@ static void a_damaged_backup_restores_nothing(void **fixture) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_check_says_what_the_backup_holds, setup, teardown),
-        cmocka_unit_test_setup_teardown(every_flipped_bit_is_noticed, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_backup_of_another_length_is_refused, setup, teardown),
-        cmocka_unit_test_setup_teardown(the_failure_names_the_place, setup, teardown),
+        WITH_DIRECTORY(a_check_says_what_the_backup_holds),
+        WITH_DIRECTORY(every_flipped_bit_is_noticed),
+        WITH_DIRECTORY(a_backup_of_another_length_is_refused),
+        WITH_DIRECTORY(the_failure_names_the_place),
         cmocka_unit_test(an_index_that_cannot_be_restored_fails_the_check),
-        cmocka_unit_test_setup_teardown(what_cannot_be_read_is_no_damage, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_restored_state_equals_the_one_that_was_backed_up, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(the_first_release_is_read_and_written_unchanged, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(a_damaged_backup_restores_nothing, setup, teardown),
+        WITH_DIRECTORY(what_cannot_be_read_is_no_damage),
+        WITH_DIRECTORY(a_restored_state_equals_the_one_that_was_backed_up),
+        WITH_DIRECTORY(the_first_release_is_read_and_written_unchanged),
+        WITH_DIRECTORY(a_damaged_backup_restores_nothing),
     };
 
     return cmocka_run_group_tests_name("backup", tests, NULL, NULL);

@@ -9,16 +9,6 @@
 #include "base/memory.h"
 #include "store/state/state.h"
 
-static int setup(void **fixture) {
-    *fixture = make_directory();
-    return 0;
-}
-
-static int teardown(void **fixture) {
-    remove_directory(*fixture);
-    return 0;
-}
-
 /* What a test was told while a state was verified. */
 struct told {
     uint64_t bytes, percent;
@@ -132,10 +122,10 @@ static void damage_on_every_page_is_found(void **fixture) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_sound_state_is_verified, setup, teardown),
-        cmocka_unit_test_setup_teardown(no_state_is_not_a_sound_one, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_wrong_record_is_found, setup, teardown),
-        cmocka_unit_test_setup_teardown(damage_on_every_page_is_found, setup, teardown),
+        WITH_DIRECTORY(a_sound_state_is_verified),
+        WITH_DIRECTORY(no_state_is_not_a_sound_one),
+        WITH_DIRECTORY(a_wrong_record_is_found),
+        WITH_DIRECTORY(damage_on_every_page_is_found),
     };
 
     return cmocka_run_group_tests_name("backup_verify", tests, NULL, NULL);

@@ -25,15 +25,6 @@ static void set_mark(struct test_log *test, uint64_t index) {
     test->options.applied_term = 1;
 }
 
-static uint64_t drop(struct test_log *test, uint64_t keep_from) {
-    uint64_t first_index;
-
-    assert_int_equal(log_store_drop(test->log, keep_from, &first_index), 0);
-    assert_int_equal(log_store_remove_dropped(test->log), 0);
-    assert_int_equal(first_index, log_store_first_index(test->log));
-    return first_index;
-}
-
 static void expect_mark(struct test_log *test, uint64_t index) {
     struct log_mark mark = mark_at(index);
 
@@ -82,7 +73,7 @@ static void files_below_the_mark_go_and_the_others_stay(void **state) {
         test_write(test, index, 10, 1, 500);
     assert_in_range(count_files(test), 8, 10);
     set_mark(test, 900);
-    first = drop(test, 501);
+    first = test_drop(test, 501);
     assert_in_range(first, 300, 501);
     assert_in_range(count_files(test), 4, 6);
     for (int i = 0; i < 2; i++) {
@@ -102,10 +93,10 @@ static void files_below_the_mark_go_and_the_others_stay(void **state) {
         assert_int_equal(test->recovery.entries[0].term, 1);
         assert_int_equal(test->recovery.vote, 9);
     }
-    assert_int_equal(drop(test, first), first);
+    assert_int_equal(test_drop(test, first), first);
     test_write(test, 1001, 10, 1, 500);
-    assert_true(drop(test, 901) > first);
-    assert_in_range(drop(test, 901), 700, 901);
+    assert_true(test_drop(test, 901) > first);
+    assert_in_range(test_drop(test, 901), 700, 901);
     test_log_open(test);
     test_expect(test, test->recovery.first_index, 1010, 1, 500);
 }
@@ -115,12 +106,12 @@ static void nothing_above_the_mark_goes(void **state) {
 
     test_log_open(test);
     test_write(test, 1, 1, 1, 500);
-    assert_int_equal(drop(test, 1000), 1);
+    assert_int_equal(test_drop(test, 1000), 1);
     for (uint64_t index = 2; index <= 1000; index++)
         test_write(test, index, 1, 1, 500);
-    assert_int_equal(drop(test, 1000), 1);
+    assert_int_equal(test_drop(test, 1000), 1);
     set_mark(test, 300);
-    assert_in_range(drop(test, 1000), 150, 301);
+    assert_in_range(test_drop(test, 1000), 150, 301);
     test_log_open(test);
     assert_in_range(test->recovery.first_index, 150, 301);
 }
@@ -134,9 +125,9 @@ static void nothing_goes_before_the_mark_is_durable(void **state) {
         test_write(test, index, 1, 1, 500);
     set_mark(test, 200);
     assert_int_equal(log_store_set_mark(test->log, &mark), 0);
-    assert_in_range(drop(test, 900), 100, 201);
+    assert_in_range(test_drop(test, 900), 100, 201);
     assert_int_equal(log_store_flush(test->log), 0);
-    assert_in_range(drop(test, 900), 700, 900);
+    assert_in_range(test_drop(test, 900), 700, 900);
 }
 
 static void the_file_that_is_written_to_stays(void **state) {
@@ -147,7 +138,7 @@ static void the_file_that_is_written_to_stays(void **state) {
     for (uint64_t index = 1; index <= 1000; index++)
         test_write(test, index, 1, 1, 500);
     set_mark(test, 1000);
-    first = drop(test, 1001);
+    first = test_drop(test, 1001);
     assert_in_range(first, 800, 1000);
     assert_int_equal(count_files(test), 1);
     test_log_open(test);
@@ -167,7 +158,7 @@ static void a_file_that_went_is_not_held_open(void **state) {
         test_write(test, index, 1, 1, 500);
     set_mark(test, 900);
     test_expect(test, 1, 1, 1, 500);
-    assert_true(drop(test, 800) > 1);
+    assert_true(test_drop(test, 800) > 1);
     directory = opendir("/proc/self/fd");
     assert_non_null(directory);
     while ((entry = readdir(directory))) {
@@ -193,10 +184,10 @@ static void a_batch_that_was_cut_off_in_its_middle_may_go(void **state) {
     index -= 30;
     test_write(test, index, 60, 2, 500);
     set_mark(test, index + 8);
-    assert_true(drop(test, index + 9) < index);
+    assert_true(test_drop(test, index + 9) < index);
     assert_int_equal(count_files(test), 2);
     set_mark(test, index + 9);
-    assert_int_equal(drop(test, index + 10), index);
+    assert_int_equal(test_drop(test, index + 10), index);
     for (int i = 0; i < 2; i++) {
         assert_int_equal(count_files(test), 1);
         test_expect(test, index, index + 59, 2, 500);
@@ -248,10 +239,10 @@ static void a_reset_log_goes_on_behind_the_mark(void **state) {
         assert_int_equal(log_store_first_index(test->log), mark.index + 1);
         assert_int_equal(log_store_last_index(test->log), mark.index);
         /* Before it is durable the old log may be what a crash leaves. */
-        assert_int_equal(drop(test, mark.index + 1), mark.index + 1);
+        assert_int_equal(test_drop(test, mark.index + 1), mark.index + 1);
         assert_true(count_files(test) > 5);
         assert_int_equal(log_store_flush(test->log), 0);
-        assert_int_equal(drop(test, mark.index + 1), mark.index + 1);
+        assert_int_equal(test_drop(test, mark.index + 1), mark.index + 1);
         assert_int_equal(count_files(test), 1);
         test->options.applied_index = mark.index;
         for (int k = 0; k < 2; k++) {
@@ -363,7 +354,7 @@ static void mark_at_random(struct test_log *test, struct model *model) {
 
 static void drop_at_random(struct test_log *test, struct model *model) {
     uint64_t keep_from = model->first + (uint64_t)random() % (model->mark + 20 - model->first + 1);
-    uint64_t first = drop(test, keep_from);
+    uint64_t first = test_drop(test, keep_from);
 
     assert_true(first >= model->first);
     assert_true(first <= model->mark + 1);
@@ -452,7 +443,7 @@ static void disk_use_stays_bounded(void **state) {
         test_write(test, index, BATCH, 1, SIZE);
         if (last % SNAPSHOT == 0) {
             set_mark(test, last);
-            drop(test, last - TRAILING + 1);
+            test_drop(test, last - TRAILING + 1);
         }
         if (last % 500 == 0) {
             log_store_get_stats(test->log, &stats);

@@ -34,14 +34,6 @@ static void put_mark(struct test_log *test, uint64_t index) {
     test->options.applied_term = 1;
 }
 
-static uint64_t drop(struct test_log *test, uint64_t keep_from) {
-    uint64_t first_index;
-
-    assert_int_equal(log_store_drop(test->log, keep_from, &first_index), 0);
-    assert_int_equal(log_store_remove_dropped(test->log), 0);
-    return first_index;
-}
-
 static void fill(struct test_log *test) {
     test_log_open(test);
     for (uint64_t index = 1; index <= ENTRIES; index++)
@@ -54,7 +46,7 @@ static uint64_t cut_and_crash(struct test_log *test) {
 
     fill(test);
     put_mark(test, MARK);
-    first = drop(test, KEEP_FROM);
+    first = test_drop(test, KEEP_FROM);
     test_write(test, ENTRIES + 1, 1, 1, ENTRY_SIZE);
     crash(test);
     return first;
@@ -174,7 +166,7 @@ static void old_files_that_come_back_are_removed(void **state) {
     before = take_copy(test);
     test_log_open(test);
     put_mark(test, MARK);
-    first = drop(test, KEEP_FROM);
+    first = test_drop(test, KEEP_FROM);
     crash(test);
     after = take_copy(test);
     for (unsigned some = 1; some < 1 << (FIRST_FILE - 1); some++) {
@@ -201,7 +193,7 @@ static void an_old_floor_alone_is_refused(void **state) {
     fill(test);
     assert_int_equal(store_read_file(test->directory, "floor", &floor), 0);
     put_mark(test, MARK);
-    drop(test, KEEP_FROM);
+    test_drop(test, KEEP_FROM);
     crash(test);
     assert_int_equal(store_replace_file(test->directory, "floor", floor), 0);
     expect_refused(test, 1, "is missing");
@@ -233,7 +225,7 @@ static void an_interrupted_drop_is_completed(void **state) {
     test_log_open(test);
     crash(test);
     test_log_open(test);
-    first = drop(test, KEEP_FROM);
+    first = test_drop(test, KEEP_FROM);
     crash(test);
     after = take_copy(test);
     /* Before the floor is replaced: torn, or whole, but not renamed. */
@@ -282,11 +274,11 @@ static void a_file_stays_until_the_first_record_of_the_next_one_is_durable(void 
     test_log_open(test);
     assert_int_equal(test->recovery.cut_file, 2);
     assert_int_equal(test->recovery.cut_offset, FIRST_OFFSET);
-    assert_int_equal(drop(test, 3), 1);
+    assert_int_equal(test_drop(test, 3), 1);
     test_append(test, 3, 1, 1, 100);
-    assert_int_equal(drop(test, 3), 1);
+    assert_int_equal(test_drop(test, 3), 1);
     assert_int_equal(log_store_flush(test->log), 0);
-    assert_int_equal(drop(test, 3), 3);
+    assert_int_equal(test_drop(test, 3), 3);
     test_log_open(test);
     assert_int_equal(test->recovery.first_index, 3);
     test_expect(test, 3, 3, 1, 100);
@@ -323,7 +315,7 @@ static void a_damaged_mark_is_refused_once_files_went(void **state) {
 
     fill(test);
     put_mark(test, MARK);
-    first = drop(test, KEEP_FROM);
+    first = test_drop(test, KEEP_FROM);
     crash(test);
     layout = layout_of(test, LAST_FILE);
     for (uint32_t at = layout.offsets[layout.count - 1]; at < layout.end; at += 3) {

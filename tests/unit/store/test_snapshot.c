@@ -13,16 +13,6 @@
 #include "format/snapshot_codec.h"
 #include "store/state/snapshot.h"
 
-static int setup(void **fixture) {
-    *fixture = make_directory();
-    return 0;
-}
-
-static int teardown(void **fixture) {
-    remove_directory(*fixture);
-    return 0;
-}
-
 static void collect(struct snapshot *snapshot, size_t max_bytes, struct buffer *ret) {
     bool last = false;
 
@@ -353,20 +343,16 @@ static void a_chunk_fits_only_behind_the_one_before_it(void **fixture) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(the_header_says_what_the_state_said, setup, teardown),
-        cmocka_unit_test_setup_teardown(estimates_are_near, setup, teardown),
+        WITH_DIRECTORY(the_header_says_what_the_state_said),
+        WITH_DIRECTORY(estimates_are_near),
         cmocka_unit_test(a_header_that_cannot_be_is_refused),
-        cmocka_unit_test_setup_teardown(a_snapshot_outlives_its_state_only_to_be_closed, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(chunks_keep_to_their_size, setup, teardown),
-        cmocka_unit_test_setup_teardown(many_small_records_stay_within_the_limits, setup, teardown),
-        cmocka_unit_test_setup_teardown(the_largest_record_fits_behind_a_full_chunk, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(an_emptied_state_is_one_chunk_without_records, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(every_flipped_bit_of_a_chunk_is_noticed, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_chunk_fits_only_behind_the_one_before_it, setup,
-                                        teardown),
+        WITH_DIRECTORY(a_snapshot_outlives_its_state_only_to_be_closed),
+        WITH_DIRECTORY(chunks_keep_to_their_size),
+        WITH_DIRECTORY(many_small_records_stay_within_the_limits),
+        WITH_DIRECTORY(the_largest_record_fits_behind_a_full_chunk),
+        WITH_DIRECTORY(an_emptied_state_is_one_chunk_without_records),
+        WITH_DIRECTORY(every_flipped_bit_of_a_chunk_is_noticed),
+        WITH_DIRECTORY(a_chunk_fits_only_behind_the_one_before_it),
     };
 
     return cmocka_run_group_tests_name("snapshot", tests, NULL, NULL);

@@ -9,16 +9,6 @@
 #include "base/memory.h"
 #include "store/state/snapshot.h"
 
-static int setup(void **fixture) {
-    *fixture = make_directory();
-    return 0;
-}
-
-static int teardown(void **fixture) {
-    remove_directory(*fixture);
-    return 0;
-}
-
 /* ---- a model: a pool of keys, each there or not; also as names of shared records ---- */
 
 enum { POOL = 300, LARGE = 20000, SNAPSHOTS_MAX = 6 };
@@ -275,7 +265,7 @@ static void the_stream_is_the_state_at_its_index(void **fixture) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(the_stream_is_the_state_at_its_index, setup, teardown),
+        WITH_DIRECTORY(the_stream_is_the_state_at_its_index),
     };
 
     return cmocka_run_group_tests_name("snapshot_walk", tests, NULL, NULL);

@@ -14,16 +14,6 @@
 #include "store/state/history.h"
 #include "tests/support/store/system_calls.h"
 
-static int setup(void **fixture) {
-    *fixture = make_directory();
-    return 0;
-}
-
-static int teardown(void **fixture) {
-    remove_directory(*fixture);
-    return 0;
-}
-
 static void put(struct state *state, const void *key, size_t key_size, const void *value,
                 size_t value_size) {
     struct state_record record = {1, 2, 3, 0, value, value_size};
@@ -405,25 +395,20 @@ static void a_batch_that_the_disk_refuses_is_no_lack_of_space(void **fixture) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_new_state_is_empty, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_commit_sets_everything_at_once, setup, teardown),
-        cmocka_unit_test_setup_teardown(an_abort_leaves_nothing, setup, teardown),
-        cmocka_unit_test_setup_teardown(closing_undoes_an_open_transaction, setup, teardown),
-        cmocka_unit_test_setup_teardown(deleting_a_missing_key_says_so, setup, teardown),
-        cmocka_unit_test_setup_teardown(values_of_every_size_come_back, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_walk_goes_in_byte_order, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_walk_reads_the_longest_keys_and_large_values, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(the_hash_follows_content_and_index, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_cache_far_smaller_than_the_data_is_enough, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(a_batch_that_finds_no_space_is_undone, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_quota_that_is_used_up_is_a_lack_of_space, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(a_state_that_finds_no_space_when_it_is_closed_loses_nothing,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(a_batch_that_the_disk_refuses_is_no_lack_of_space, setup,
-                                        teardown),
+        WITH_DIRECTORY(a_new_state_is_empty),
+        WITH_DIRECTORY(a_commit_sets_everything_at_once),
+        WITH_DIRECTORY(an_abort_leaves_nothing),
+        WITH_DIRECTORY(closing_undoes_an_open_transaction),
+        WITH_DIRECTORY(deleting_a_missing_key_says_so),
+        WITH_DIRECTORY(values_of_every_size_come_back),
+        WITH_DIRECTORY(a_walk_goes_in_byte_order),
+        WITH_DIRECTORY(a_walk_reads_the_longest_keys_and_large_values),
+        WITH_DIRECTORY(the_hash_follows_content_and_index),
+        WITH_DIRECTORY(a_cache_far_smaller_than_the_data_is_enough),
+        WITH_DIRECTORY(a_batch_that_finds_no_space_is_undone),
+        WITH_DIRECTORY(a_quota_that_is_used_up_is_a_lack_of_space),
+        WITH_DIRECTORY(a_state_that_finds_no_space_when_it_is_closed_loses_nothing),
+        WITH_DIRECTORY(a_batch_that_the_disk_refuses_is_no_lack_of_space),
     };
 
     return cmocka_run_group_tests_name("state", tests, NULL, NULL);

@@ -23,11 +23,6 @@ static int setup(void **fixture) {
     return 0;
 }
 
-static int teardown(void **fixture) {
-    remove_directory(*fixture);
-    return 0;
-}
-
 static void assert_refused(const char *directory, enum error_code code, const char *what) {
     struct state_options options = {.directory = directory};
     struct failure failure = {0};
@@ -456,28 +451,34 @@ static void an_abandoned_state_comes_back_at_the_end_of_a_batch(void **fixture) 
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(after_a_crash_the_state_stands_at_the_end_of_a_batch, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(what_was_flushed_survives_a_kill, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_damaged_page_is_an_error_and_no_crash, setup, teardown),
+                                        directory_teardown),
+        cmocka_unit_test_setup_teardown(what_was_flushed_survives_a_kill, setup,
+                                        directory_teardown),
+        cmocka_unit_test_setup_teardown(a_damaged_page_is_an_error_and_no_crash, setup,
+                                        directory_teardown),
         cmocka_unit_test_setup_teardown(damaged_history_expires_and_frees_its_values, setup,
-                                        teardown),
+                                        directory_teardown),
         cmocka_unit_test_setup_teardown(a_damaged_value_file_is_left_out_of_merges, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(closing_replaces_a_lost_manifest, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_damaged_current_is_refused, setup, teardown),
+                                        directory_teardown),
+        cmocka_unit_test_setup_teardown(closing_replaces_a_lost_manifest, setup,
+                                        directory_teardown),
+        cmocka_unit_test_setup_teardown(a_damaged_current_is_refused, setup, directory_teardown),
         cmocka_unit_test_setup_teardown(a_first_start_that_was_cut_short_is_taken_up, setup,
-                                        teardown),
+                                        directory_teardown),
         cmocka_unit_test_setup_teardown(an_emptied_directory_is_not_taken_for_a_new_state, setup,
-                                        teardown),
+                                        directory_teardown),
         cmocka_unit_test_setup_teardown(an_abandoned_state_comes_back_at_the_end_of_a_batch, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(a_flipped_bit_is_found_in_every_file, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_zeroed_or_misplaced_page_is_found, setup, teardown),
+                                        directory_teardown),
+        cmocka_unit_test_setup_teardown(a_flipped_bit_is_found_in_every_file, setup,
+                                        directory_teardown),
+        cmocka_unit_test_setup_teardown(a_zeroed_or_misplaced_page_is_found, setup,
+                                        directory_teardown),
         cmocka_unit_test_setup_teardown(a_missing_or_truncated_file_prevents_a_start, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(a_file_of_another_state_is_found, setup, teardown),
+                                        directory_teardown),
+        cmocka_unit_test_setup_teardown(a_file_of_another_state_is_found, setup,
+                                        directory_teardown),
         cmocka_unit_test_setup_teardown(an_earlier_format_is_reported_and_left_alone, setup,
-                                        teardown),
+                                        directory_teardown),
     };
 
     return cmocka_run_group_tests_name("state_damage", tests, NULL, NULL);

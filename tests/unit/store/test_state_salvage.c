@@ -23,11 +23,6 @@ static int setup(void **fixture) {
     return 0;
 }
 
-static int teardown(void **fixture) {
-    remove_directory(*fixture);
-    return 0;
-}
-
 static struct bytes key_of(size_t number, char text[static 16]) {
     return (struct bytes){(const uint8_t *)text, (size_t)snprintf(text, 16, "key/%04zu", number)};
 }
@@ -222,12 +217,13 @@ static void entries_of_two_leaders_are_not_mixed_across_a_lost_record(void **fix
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_damaged_page_costs_only_its_own_keys, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_damaged_page_costs_only_its_own_keys, setup,
+                                        directory_teardown),
         cmocka_unit_test_setup_teardown(without_history_older_versions_in_a_gap_are_doubtful, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(damaged_history_proves_nothing, setup, teardown),
+                                        directory_teardown),
+        cmocka_unit_test_setup_teardown(damaged_history_proves_nothing, setup, directory_teardown),
         cmocka_unit_test_setup_teardown(entries_of_two_leaders_are_not_mixed_across_a_lost_record,
-                                        setup, teardown),
+                                        setup, directory_teardown),
     };
 
     return cmocka_run_group_tests_name("state_salvage", tests, NULL, NULL);

@@ -10,16 +10,6 @@
 #include "store/state/history.h"
 #include "store/state/history.h"
 
-static int setup(void **fixture) {
-    *fixture = make_directory();
-    return 0;
-}
-
-static int teardown(void **fixture) {
-    remove_directory(*fixture);
-    return 0;
-}
-
 static struct bytes text(const char *string) {
     return (struct bytes){(const uint8_t *)string, strlen(string)};
 }
@@ -200,13 +190,11 @@ static void records_keep_their_lease(void **fixture) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(shared_records_come_back, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_is_undone_leaves_no_shared_record, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_walk_visits_shared_records_in_their_order, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(shared_records_and_the_history_leave_each_other_alone,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(records_keep_their_lease, setup, teardown),
+        WITH_DIRECTORY(shared_records_come_back),
+        WITH_DIRECTORY(what_is_undone_leaves_no_shared_record),
+        WITH_DIRECTORY(a_walk_visits_shared_records_in_their_order),
+        WITH_DIRECTORY(shared_records_and_the_history_leave_each_other_alone),
+        WITH_DIRECTORY(records_keep_their_lease),
     };
 
     return cmocka_run_group_tests_name("state_shared", tests, NULL, NULL);
