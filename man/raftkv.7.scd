@@ -52,7 +52,7 @@ atomically, at one revision.
 ## Watches
 
 A _watch_ delivers each change to a set of keys exactly once, in revision order. It starts at the current revision, or at any
-revision that is still in the log. Every node serves watches. A watch never skips a change silently: if it cannot
+revision that is still in the history. Every node serves watches. A watch never skips a change silently: if it cannot
 continue, it ends with an error and the revision from which to resume. If the node has had no leader for 3 seconds, it
 notifies the client and keeps the watch open.
 
@@ -94,11 +94,12 @@ non-voter replaces a voter that has stopped responding. See *raftkv.conf*(5).
 
 # INTERFACES
 
-There are four ways to access a node:
+A node can be accessed with:
 
 - *raftkvctl*(1), over TCP or D-Bus.
 - *busctl*(1) or any D-Bus library on the same machine, with the bus name _org.raftkv1.NAME_. See *org.raftkv1*(5).
 - *libraftkv*(3), for C programs.
+- Clients of etcd's v3 API, over gRPC or JSON, if _ListenEtcd_= is set.
 - A small protobuf protocol over TCP, defined in _/usr/share/raftkv/raftkv.proto_.
 
 # FILES
@@ -107,8 +108,8 @@ _/etc/raftkv/NAME.conf_
 	A node's configuration. See *raftkv.conf*(5).
 
 _/usr/share/doc/raftkv_
-	Guides, design documents, and an example configuration with all keys and their defaults. Read
-	_docs/guide/upgrades.md_ before an upgrade.
+	Guides, design documents, and an example configuration with all keys and their defaults. Read the guide
+	_upgrades_ before you install a new release.
 
 _/usr/share/raftkv/raftkv.proto_
 	The client protocol, including all errors. _snapshot.proto_ in the same directory defines the contents of a backup. The

@@ -443,7 +443,7 @@ RAFTKV_CLUSTER
 	The cluster ID.
 
 RAFTKV_INDEX
-	The index of the last log entry included in the snapshot or backup.
+	The index of the last log entry included in the snapshot, backup or comparison.
 
 RAFTKV_BYTES, RAFTKV_TOTAL_BYTES, RAFTKV_PERCENT, RAFTKV_BYTES_PER_SECOND
 	The bytes transferred so far, the total as estimated at the start, the percentage completed, and the average rate.
@@ -462,13 +462,13 @@ RAFTKV_USER, RAFTKV_REQUEST
 	account, _account ID_ for a Unix account that belongs to no user, or _nobody_.
 
 RAFTKV_SUBJECT
-	The name of the user, role or member being changed.
+	The name of the user, role or member that is changed, or whose data differs.
 
 RAFTKV_MILLISECONDS
 	The duration of a slow request.
 
 RAFTKV_ALARM
-	_file-damaged_, _no-space_ or _no-space-for-snapshot_; empty when _no-space_ is cleared.
+	_data-differs_, _file-damaged_, _no-space_ or _no-space-for-snapshot_; empty when _no-space_ is cleared.
 
 RAFTKV_CERTIFICATE_ENDS
 	When the certificate or CRL expires, in seconds since 1970.
