@@ -160,7 +160,7 @@ unless it is a number.
 	keys are overwritten, and keys that are not in the input are unchanged. Keys that have a lease in the input, such as locks,
 	are skipped because they would never expire.
 
-	An export that was made with *--keys-only* is refused, also among others in the same input. *etcdctl* omits empty values, so
+	An input is refused if any export in it was made with *--keys-only*. *etcdctl* omits empty values, so
 	an export of etcd must have at least one key with a value.
 
 	A regular file is validated before anything is written. From a pipe, keys that precede an error may already be written.
@@ -363,11 +363,11 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 
 	When the command exits, the descendants in its process group are killed before the lock is released. Those that have left the
 	group, such as a daemon started with *setsid*(1), keep running. If *raftkvctl* received one of the four signals below, or a
-	signal killed the command, all descendants get 2 s to exit and are then killed. The exception is a SIGTERM that was not sent
-	through *raftkvctl*, as by *kill 0*: descendants in a session of their own survive that.
+	signal killed the command, all descendants get 2 s to exit and are then killed. If the command is killed by a
+	SIGTERM that did not go through *raftkvctl*, such as that of *kill 0*, descendants in a session of their own survive.
 
 	SIGTERM, SIGINT, SIGHUP and SIGQUIT are passed on to all descendants. SIGUSR1 and SIGUSR2 are passed on to the command, and to
-	the descendants in its process group. A suspended waiter lets the others go first.
+	the descendants in its process group. While a waiter is suspended, later ones overtake it.
 
 	Without a terminal, the command runs in a new process group, so *kill 0* in it does not reach the calling script. That includes
 	a background job whose standard streams are all redirected. With a terminal, it stays in the group of *raftkvctl*, so that
@@ -406,7 +406,7 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 
 	*--follow*
 		Wait until a candidate is elected and print its value. Then print a line for every change, until SIGTERM or SIGINT, or
-		until the output is closed. When nobody is elected any more, the line is empty; in JSON, it is an object with _elected_
+		until the output is closed. When no candidate is left, the line is empty; in JSON, it is an object with _elected_
 		set to false and _revision_.
 
 ## Members
@@ -429,12 +429,12 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	no node can be reached. The default timeout is 5 s. The JSON output has _healthy_, which is true exactly if the exit status
 	is 0, and either _leader_ and _term_ or _error_ and _message_.
 
-	Status 0 and _healthy_ do not mean that writes succeed: a majority also confirms a leader while disks are full or hang. A
+	Status 0 and _healthy_ do not mean that writes succeed: they may still fail because disks are full or hang. A
 	monitor should read _state_ from the JSON output, and a load balancer should use the page _/readyz_ of each node.
 
 	_state_, _tolerated\_failures_ and _problems_ give the cluster's health as in *status*, and do not change the exit status.
-	The state is _unavailable_ also if no leader is confirmed or no node can be reached. It is _unknown_, without the other two,
-	if the verdict is refused or does not arrive in time. Unless the output is a terminal, problems go to standard error, and
+	The state is also _unavailable_ if no leader is confirmed or no node can be reached. If the status request fails or times
+	out, it is _unknown_, and the other two are omitted. Unless the output is a terminal, problems go to standard error, and
 	members have only half a second to answer.
 
 	*--strict*
