@@ -145,9 +145,7 @@ Changes require a restart, unless the description of the key mentions a reload (
 	in 10 s. 0 disables this. Takes a time span from 0s to 1h. Default: _500ms_.
 	Changes take effect on reload.
 
-To change a member's addresses, stop it, edit its configuration, and start it again. It notifies the leader, which
-updates the cluster configuration so that clients are directed to the new address. Move one member at a time: at least
-one other member must remain at its known address.
+To change a member's addresses, see *Members* in *raftkv*(7).
 
 # [RAFT] SECTION
 
