@@ -2,7 +2,6 @@ lib_node = static_library(
   'node',
   [
     'core/logging.c',
-    'measure.c',
     'node.c',
     'open.c',
     'peers/admission.c',
@@ -18,6 +17,7 @@ lib_node = static_library(
     'storage/compaction.c',
     'storage/history.c',
     'storage/install.c',
+    'storage/measure.c',
     'storage/merge.c',
     'storage/scrubbing.c',
     'storage/slow_disk.c',
