@@ -2,6 +2,7 @@ lib_node = static_library(
   'node',
   [
     'core/logging.c',
+    'messages.c',
     'node.c',
     'open.c',
     'peers/admission.c',

@@ -1,8 +1,9 @@
 /* node: what a node does at the end of each turn of the loop, and when the time has come that it
  * asked for; and its end. */
 #include <string.h>
+#include <sys/param.h>
 
-#include "node/node_internal.h"
+#include "node/parts.h"
 
 const struct identity *node_identity(const struct node *node) {
     return &node->identity;
@@ -17,36 +18,15 @@ struct member *node_member(struct node *node) {
 }
 
 bool node_is_removed(const struct node *node) {
-    struct member_view view;
-
-    member_get_view(node->member, &view);
-    return view.removed;
+    return member_is_removed(node->member);
 }
 
-static void ask_to_wake(struct node *node) {
-    uint64_t deadline = member_deadline(node->member);
-    uint64_t others[] = {
-        service_next_deadline(node->service),
-        storage_deadline(node),
-        node->history.deadline,
-        node->merge.deadline,
-        streams_deadline(node),
-        backups_deadline(node),
-        staging_deadline(node),
-        install_deadline(node),
-        compaction_deadline(node),
-        space_deadline(node),
-        scrubbing_deadline(node),
-        slow_disk_deadline(node),
-        announce_deadline(node),
-        copies_deadline(node),
-        stop_deadline(node),
-    };
+bool node_is_copy(const struct node *node) {
+    return node->peers->copies.noted;
+}
 
-    for (size_t i = 0; i < sizeof others / sizeof others[0]; i++)
-        if (others[i] < deadline)
-            deadline = others[i];
-    node->host->wake_at(node->host, deadline);
+bool node_is_second_cluster(const struct node *node) {
+    return node->peers->second.recorded;
 }
 
 /* The newest configuration says whom to have links with, and where this node should be. */
@@ -55,9 +35,9 @@ static void update_peers(struct node *node) {
     struct peer peers[MEMBERS_MAX];
     size_t count = 0;
 
-    if (node->copies.undecided || member_peers_version(node->member) == node->peers_version)
+    if (node->peers->copies.undecided || member_peers_version(node->member) == node->peers->version)
         return;
-    node->peers_version = member_peers_version(node->member);
+    node->peers->version = member_peers_version(node->member);
     member_peers(node->member, &configuration);
     announce_update_peers(node, &configuration);
     copies_update(node);
@@ -72,7 +52,57 @@ static void update_peers(struct node *node) {
         count++;
     }
     node->host->set_peers(node->host, peers, count);
-    runs_note(node);
+    incarnations_save(node);
+}
+
+/* The hooks of one part of a node. Each may be NULL. */
+struct node_part {
+    void (*tick)(struct node *node);               /* when any deadline has passed */
+    void (*flush)(struct node *node);              /* at the end of each turn of the loop */
+    uint64_t (*deadline)(const struct node *node); /* host time; UINT64_MAX: none */
+    bool (*busy)(const struct node *node);         /* it has unfinished work */
+    void (*deinit)(struct node *node);             /* also after a failed node_open() */
+};
+
+/* In the order of their calls. The member and the service come before all of them. */
+static const struct node_part parts[] = {
+    {NULL, update_peers, NULL, NULL, incarnations_deinit},
+    {NULL, removal_note, NULL, NULL, NULL},
+    {NULL, history_advance, history_deadline, history_busy, history_deinit},
+    {storage_tick, storage_resume_apply, storage_deadline, NULL, storage_deinit},
+    {streams_advance, NULL, streams_deadline, streams_busy, streams_deinit},
+    {backups_tick, NULL, backups_deadline, backups_busy, backups_deinit},
+    {staging_advance, NULL, staging_deadline, staging_busy, staging_deinit},
+    {install_advance, NULL, install_deadline, install_busy, install_deinit},
+    {compaction_tick, compaction_resume, compaction_deadline, compaction_busy, compaction_deinit},
+    {NULL, merge_advance, merge_deadline, merge_busy, NULL},
+    {space_tick, NULL, space_deadline, space_busy, NULL},
+    {scrubbing_tick, NULL, scrubbing_deadline, scrubbing_busy, scrubbing_deinit},
+    {NULL, NULL, slow_disk_deadline, NULL, NULL},
+    {NULL, NULL, NULL, measure_busy, NULL},
+    {announce_tick, NULL, announce_deadline, NULL, NULL},
+    {copies_tick, NULL, copies_deadline, NULL, NULL},
+    {NULL, stop_advance, stop_deadline, NULL, NULL},
+};
+
+enum { PART_COUNT = sizeof parts / sizeof *parts };
+
+/* Visits the parts that have this hook. Unrolling turns the loop into a list of direct calls. */
+#define FOR_EACH_PART(part, hook) \
+    _Pragma("GCC unroll 32") \
+    for (const struct node_part *part = parts; part < parts + PART_COUNT; part++) \
+        if (part->hook)
+
+static void ask_to_wake(struct node *node) {
+    uint64_t earliest = member_deadline(node->member);
+    uint64_t deadline = service_next_deadline(node->service);
+
+    earliest = MIN(earliest, deadline);
+    FOR_EACH_PART(part, deadline) {
+        deadline = part->deadline(node);
+        earliest = MIN(earliest, deadline);
+    }
+    node->host->wake_at(node->host, earliest);
 }
 
 /* What the member ends may be routed anew, and want a read index again. */
@@ -93,66 +123,43 @@ void node_flush(struct node *node) {
         service_member_changed(node->service);
         flush_requests(node);
     }
-    update_peers(node);
-    removal_note(node);
-    history_advance(node);
-    storage_resume_apply(node);
-    compaction_resume(node);
-    merge_advance(node);
-    if (node->stopping)
-        stop_advance(node);
+    FOR_EACH_PART(part, flush)
+        part->flush(node);
     ask_to_wake(node);
 }
 
 void node_tick(struct node *node) {
     member_tick(node->member);
     service_tick(node->service);
-    storage_tick(node);
-    streams_advance(node);
-    backups_tick(node);
-    staging_advance(node);
-    install_advance(node);
-    compaction_tick(node);
-    space_tick(node);
-    scrubbing_tick(node);
-    announce_tick(node);
-    copies_tick(node);
+    FOR_EACH_PART(part, tick)
+        part->tick(node);
     node_flush(node);
 }
 
 bool node_is_busy(const struct node *node) {
-    return member_busy(node->member) || node->compaction.under_way || streams_busy(node) ||
-           backups_busy(node) || staging_busy(node) || node->install.under_way ||
-           space_busy(node) || node->measure.under_way || node->merge.under_way ||
-           node->history.planning || node->scrubbing.under_way;
-}
-
-bool node_waits(const struct node *node) {
-    return retry_waits(&node->write_retry) || retry_waits(&node->install.retry) ||
-           node->apply_held || node->compaction.awaits_merge;
+    FOR_EACH_PART(part, busy) {
+        if (part->busy(node))
+            return true;
+    }
+    return member_busy(node->member);
 }
 
 struct node *node_close(struct node *node) {
     if (!node)
         return NULL;
     if (node->member)
-        check(!node_is_busy(node) || node_waits(node));
+        check(!node_is_busy(node) || storage_waits(node));
     /* The service answers what it can; what the member still holds ends after it, unheard. */
     node->service = service_free(node->service);
     node->member = member_free(node->member);
-    streams_deinit(node);
-    backups_deinit(node);
-    staging_deinit(node);
-    node->install.stage = stage_discard(node->install.stage);
-    node->install.access = kv_access_unref(node->install.access);
-    log_mark_deinit(&node->compaction.mark);
-    kv_stored_history_free(&node->history.loaded.stored);
-    storage_deinit(node);
-    runs_deinit(node);
-    scrub_close(node->scrubbing.scrub);
+    FOR_EACH_PART(part, deinit)
+        part->deinit(node);
     node->state = state_close(node->state);
     node->log = log_store_close(node->log);
     directory_deinit(&node->directory);
+    free(node->transfers);
+    free(node->storage);
+    free(node->peers);
     free(node);
     return NULL;
 }

@@ -11,6 +11,7 @@
 
 #include "base/error.h"
 #include "base/host.h"
+#include "node/peers/handshake.h"
 #include "proto/unpack.h"
 #include "service/service.h"
 
@@ -82,29 +83,6 @@ void node_tick(struct node *node);
  * gathered as one batch. */
 void node_flush(struct node *node);
 
-/*
- * The door for other nodes. Whether to accept a link whose hello claims this identity: 0, or a
- * positive code with the failure to send back. `expected` is the member id that the dialler wants
- * to talk to (0: anyone).
- */
-int node_admit(struct node *node, const struct identity *from, uint64_t expected,
-               struct failure *failure);
-/* Precedes node_admit() if the dialler expects another member at this node's address. The expected
- * name and address are empty if the dialler did not send them. */
-void node_misdialled(struct node *node, const struct identity *from, const struct peer *expected);
-/*
- * The node at the other end says who it is and where. A member whose addresses are not those of the
- * configuration is moved there, by the leader; one that is no member asks to become one. Fills in
- * what to answer.
- */
-void node_announced(struct node *node, const struct identity *from, struct announce_reply *ret);
-/* A welcome came from a node that was dialled as member `expected`: the same checks from the other
- * side. */
-int node_check_welcome(struct node *node, const struct identity *from, uint64_t expected,
-                       struct failure *failure);
-/* Adds the fields of a message in the journal about a link with this member: the term, its id and
- * its name, which is empty when it is in no configuration. */
-void node_describe_peer(const struct node *node, uint64_t member_id, struct journal_event *event);
 /*
  * One encoded PeerMessage from an admitted link. 0, or -EBADMSG with a reason: the sender broke the
  * protocol and the link must be closed.

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/defect.h"
-#include "node/node_internal.h"
+#include "node/parts.h"
 #include "store/state/current.h"
 #include "upgrade/upgrade.h"
 
@@ -231,8 +231,8 @@ static int open_all(struct node *node, const struct node_options *options,
     if (result == 0)
         result = open_member(node, options, &recovery, failure);
     if (result == 0)
-        node->merge.backlog = state_get_backlog(node->state);
-    runs_load(node);
+        node->storage->merge.backlog = state_get_backlog(node->state);
+    incarnations_load(node);
     log_recovery_deinit(&recovery);
     return name_failure(result, node, failure);
 }
@@ -267,14 +267,14 @@ void node_set_limits(struct node *node, const struct node_options *options) {
         options->trailing_entries ? options->trailing_entries : TRAILING_ENTRIES_DEFAULT;
     node->limits.trailing_bytes =
         options->trailing_bytes ? options->trailing_bytes : TRAILING_BYTES_DEFAULT;
-    node->history.max_age = options->history_ms ?: HISTORY_MS_DEFAULT;
-    node->history.min_changes = options->history_changes;
-    node->history.max_bytes = options->history_bytes ?: HISTORY_BYTES_DEFAULT;
-    node->space.reserve = reserve_of(options);
-    node->scrubbing.interval = options->scrub_ms;
+    node->storage->history.max_age = options->history_ms ?: HISTORY_MS_DEFAULT;
+    node->storage->history.min_changes = options->history_changes;
+    node->storage->history.max_bytes = options->history_bytes ?: HISTORY_BYTES_DEFAULT;
+    node->storage->space.reserve = reserve_of(options);
+    node->storage->scrubbing.interval = options->scrub_ms;
     space_set_ballast(node, ballast_of(options));
     member_set_replacement(node->member, options->auto_promote_voters, options->auto_promote_after);
-    node->allow_join = options->allow_join;
+    node->peers->allow_join = options->allow_join;
 }
 
 static void note_changed(void *data) {
@@ -311,12 +311,16 @@ static int make_service(struct node *node, const struct node_options *options,
     return 0;
 }
 
-int node_open(struct node **ret, struct host *host, const struct node_options *options,
-              struct failure *failure) {
+static struct node *allocate(struct host *host, const struct node_options *options) {
     struct node *node = xcalloc(1, sizeof *node);
-    int result;
 
     node->host = host;
+    node->peers = xcalloc(1, sizeof *node->peers);
+    node->storage = xcalloc(1, sizeof *node->storage);
+    node->transfers = xcalloc(1, sizeof *node->transfers);
+    node->peers->node = node->storage->node = node->transfers->node = node;
+    node->storage->is_staging = staging_is_active;
+    node->storage->streams_keep_from = streams_keep_from;
     node->directory = DIRECTORY_NULL;
     storage_init(node);
     node->effects = (struct member_effects){
@@ -325,18 +329,25 @@ int node_open(struct node **ret, struct host *host, const struct node_options *o
         .apply = storage_apply,
         .load = storage_load,
         .snapshot_wanted = streams_want,
-        .install = install_start,
+        .install = staging_install,
         .changed = note_changed,
         .submitting = wall_time_stamp,
     };
     space_init(node);
-    slow_disk_init(node, options);
+    slow_disk_init(node, options->election_timeout, options->heartbeat);
     announce_init(node, options->join, options->election_timeout);
     node->limits.table_bytes = table_size_of(options);
     node->limits.state_file_bytes = options->state_file_size;
     node->limits.chunk_bytes =
         options->snapshot_chunk_bytes ? options->snapshot_chunk_bytes : SNAPSHOT_CHUNK_BYTES;
-    result = open_all(node, options, failure);
+    return node;
+}
+
+int node_open(struct node **ret, struct host *host, const struct node_options *options,
+              struct failure *failure) {
+    struct node *node = allocate(host, options);
+    int result = open_all(node, options, failure);
+
     if (result != 0) {
         node_close(node);
         return result;

@@ -3,7 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "node/node_internal.h"
+#include "node/parts.h"
 
 void status_compact(void *data) {
     compaction_start(data);
@@ -21,20 +21,20 @@ void status_state_failed(void *data, int error) {
 
 void status_fill(void *data, Raftkv__V1__MemberStatus *status) {
     struct node *node = data;
-    const struct staging *staging = &node->staging;
+    const struct staging *staging = &node->transfers->staging;
 
-    status->free_bytes = node->space.free == UINT64_MAX ? 0 : node->space.free;
+    status->free_bytes = node->storage->space.free == UINT64_MAX ? 0 : node->storage->space.free;
     status->state_bytes = state_get_room(node->state).bytes;
     history_fill_status(node, status);
-    status->snapshot_count = node->compaction.stats.count;
-    status->snapshot_index = node->compaction.stats.index;
-    status->snapshot_milliseconds = node->compaction.stats.duration_ms;
-    status->snapshot_bytes = node->compaction.stats.bytes;
+    status->snapshot_count = node->storage->compaction.stats.count;
+    status->snapshot_index = node->storage->compaction.stats.index;
+    status->snapshot_milliseconds = node->storage->compaction.stats.duration_ms;
+    status->snapshot_bytes = node->storage->compaction.stats.bytes;
     if (staging->number != 0)
         status->receiving = progress_describe(node, &staging->progress, staging->from_name);
     status->sending = xcalloc(STREAMS_MAX, sizeof *status->sending);
     for (size_t i = 0; i < STREAMS_MAX; i++) {
-        const struct stream *stream = &node->streams[i];
+        const struct stream *stream = &node->transfers->streams[i];
 
         if (stream->phase == STREAM_SENDING || stream->phase == STREAM_STAGED)
             status->sending[status->n_sending++] = progress_describe(

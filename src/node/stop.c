@@ -1,6 +1,6 @@
 /* stop: a node's orderly end: no new requests, leadership handed over, what is under way finished,
  * all within a limit. */
-#include "node/node_internal.h"
+#include "node/parts.h"
 
 enum {
     POLL_MS = 20,
@@ -77,7 +77,7 @@ static void say_farewell(struct node *node) {
     if (node->farewell_until != 0)
         return;
     node->farewell_until = node->host->now(node->host) + FAREWELL_MS;
-    doors_say_farewell(node);
+    messages_send_farewell(node);
 }
 
 /* Nothing is under way any more, and the others have been told. */
@@ -86,16 +86,17 @@ static bool is_finished(struct node *node) {
         node->stop_delayed)
         return false;
     say_farewell(node);
-    return node->host->now(node->host) >= node->farewell_until || doors_all_sent(node);
+    return node->host->now(node->host) >= node->farewell_until || messages_all_sent(node);
 }
 
 /* Waits for requests and the transfer up to the deadline; for the lanes the caller waits. */
 void stop_advance(struct node *node) {
     void (*stopped)(void *data) = node->stopped;
-    bool late = node->host->now(node->host) >= node->stop_deadline;
+    bool late;
 
     if (!stopped)
         return;
+    late = node->host->now(node->host) >= node->stop_deadline;
     member_stop_awaiting(node->member);
     if (!late && !is_finished(node))
         return;

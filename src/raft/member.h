@@ -94,6 +94,8 @@ struct member_view {
     uint64_t removed_index;
 };
 void member_get_view(const struct member *member, struct member_view *ret);
+/* member_view.removed, without computing the rest of the view. */
+bool member_is_removed(const struct member *member);
 /* The same as member_view.state == MEMBER_LEADER, and cheaper. */
 bool member_is_leader(const struct member *member);
 /* MiB of its own disk that are left for writes, at most UINT16_MAX. */

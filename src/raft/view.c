@@ -81,6 +81,10 @@ void member_get_view(const struct member *member, struct member_view *ret) {
     };
 }
 
+bool member_is_removed(const struct member *member) {
+    return member->expelled;
+}
+
 void member_get_statistics(const struct member *member, struct member_statistics *ret) {
     *ret = member->statistics;
     ret->leader_heard = member->leader_heard;

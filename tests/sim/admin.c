@@ -7,7 +7,7 @@
 #include "tests/support/as_root.h"
 #include "base/check.h"
 #include "base/memory.h"
-#include "node/node_internal.h"
+#include "node/parts.h"
 #include "old_disks.h"
 #include "oracle.h"
 #include "proto/unpack.h"

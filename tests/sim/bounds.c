@@ -3,7 +3,7 @@
 #include <sys/param.h>
 
 #include "base/limits.h"
-#include "node/node_internal.h"
+#include "node/parts.h"
 #include "raft/member_internal.h"
 #include "service/cluster/cluster.h"
 #include "service/core/core.h"
@@ -65,14 +65,16 @@ static void look_at_chunks(const struct machine *machine, const char *what, cons
 }
 
 static void look_at_states(const struct machine *machine, const struct node *node) {
-    const struct staging *staging = &node->staging;
+    const struct staging *staging = &node->transfers->staging;
     uint64_t snapshots = 0;
 
     for (size_t i = 0; i < STREAMS_MAX; i++)
-        if (node->streams[i].phase == STREAM_SENDING)
+        if (node->transfers->streams[i].phase == STREAM_SENDING)
             look_at_chunks(machine, "chunks of a state that have not arrived",
-                           "bytes of a state that have not arrived", node->streams[i].window,
-                           node->streams[i].made - node->streams[i].arrived, STREAM_BYTES_MAX);
+                           "bytes of a state that have not arrived",
+                           node->transfers->streams[i].window,
+                           node->transfers->streams[i].made - node->transfers->streams[i].arrived,
+                           STREAM_BYTES_MAX);
     if (staging->number != 0)
         look_at_chunks(machine, "chunks of a state that are not staged",
                        "bytes of a state that are not staged", staging->queue,
@@ -90,7 +92,8 @@ static void look_at_runs(const struct machine *machine, const struct node *node)
     static uint64_t allowed[MACHINES_MAX + 1];
     uint64_t runs = node->state->stats.runs, *limit = &allowed[machine->number];
 
-    if (node->merge.scratch_retry_at != 0 || node->space.alarm || runs + MARGIN < *limit)
+    if (node->storage->merge.scratch_retry_at != 0 || node->storage->space.alarm ||
+        runs + MARGIN < *limit)
         *limit = runs + MARGIN;
     within(machine, "runs", runs, MAX(*limit, RUNS_MAX));
 }

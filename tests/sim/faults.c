@@ -10,7 +10,7 @@
 #include "machine.h"
 #include "network.h"
 #include "old_disks.h"
-#include "node/node_internal.h"
+#include "node/parts.h"
 #include "oracle.h"
 #include "raft/member_internal.h"
 #include "scrapes.h"
@@ -513,13 +513,13 @@ void faults_start(void) {
 /* How often to crash at a job that chance alone seldom crashes at, and at which change or sync. */
 static unsigned bad_moment(const struct node *node, const struct job *job, uint64_t *ret_at) {
     *ret_at = chance_latency(1, 60);
-    if (job == &node->install.job && node->install.switched)
+    if (job == &node->storage->install.job && node->storage->install.switched)
         *ret_at = chance_between(1, 3); /* the log still is what it was before */
-    if (job == &node->install.job)
-        return node->install.switched ? 3 : node->install.identified ? 2 : 4;
-    if (job == &node->merge.job)
+    if (job == &node->storage->install.job)
+        return node->storage->install.switched ? 3 : node->storage->install.identified ? 2 : 4;
+    if (job == &node->storage->merge.job)
         return 500;
-    return job == &node->staging.job || job == &node->compaction.job ? 200 : 0;
+    return job == &node->transfers->staging.job || job == &node->storage->compaction.job ? 200 : 0;
 }
 
 /*
@@ -528,7 +528,7 @@ static unsigned bad_moment(const struct node *node, const struct job *job, uint6
  * behind its hole must not come back behind what the second one has written.
  */
 static void tear(struct machine *machine) {
-    const struct member_write *write = &machine->node->write;
+    const struct member_write *write = &machine->node->storage->write;
     unsigned *left = &faults.tears[machine->number];
     bool first = faults.wrote[machine->number] != machine->life;
 
@@ -546,7 +546,7 @@ void faults_before(struct machine *machine, const struct job *job) {
 
     if (faults.stopped || machine->number > machine_count)
         return;
-    if (job == &machine->node->persist_job)
+    if (job == &machine->node->storage->persist_job)
         tear(machine);
     odds = faults.odds[FAULT_CRASH] > 0 ? bad_moment(machine->node, job, &at) : 0;
     if (odds > 0 && chance_one_in(odds))

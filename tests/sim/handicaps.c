@@ -2,7 +2,7 @@
 
 #include "clients.h"
 #include "faults.h"
-#include "node/node_internal.h"
+#include "node/parts.h"
 #include "oracle.h"
 
 /* In microseconds. The election timeout is one second. */
@@ -42,7 +42,7 @@ static bool write_within(struct machine *machine, uint64_t limit) {
 
 static bool is_calm(void) {
     for (unsigned i = 1; i <= machine_count; i++)
-        if (!machine_up(&machines[i]) || machines[i].node->slow_disk.slow)
+        if (!machine_up(&machines[i]) || machines[i].node->storage->slow_disk.slow)
             return false;
     return clients_idle() && oracle_agree();
 }
@@ -92,7 +92,7 @@ static void check_one_bad_disk(struct machine *leader, struct machine *other) {
         must(view_of(leader).state != MEMBER_LEADER, "%s leads with a bad disk", leader->name);
         must(write_within(other, RESUME_LIMIT), "writes stall again");
     }
-    must(leader->node->slow_disk.slow, "%s has no alarm for its disk", leader->name);
+    must(leader->node->storage->slow_disk.slow, "%s has no alarm for its disk", leader->name);
 }
 
 static void check_all_slow(struct machine *leader) {

@@ -4,7 +4,7 @@
 
 #include "answers.h"
 #include "clients.h"
-#include "node/node_internal.h"
+#include "node/parts.h"
 #include "service/position.h"
 #include "service/service.h"
 #include "store/state/state_internal.h"

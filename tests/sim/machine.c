@@ -15,7 +15,7 @@
 #include "model_times.h"
 #include "network.h"
 #include "old_disks.h"
-#include "node/node_internal.h"
+#include "node/parts.h"
 #include "oracle.h"
 #include "verifier.h"
 #include "raft/member_internal.h"
@@ -329,8 +329,9 @@ static void forget_work(struct node *node) {
     member->installing = false;
     for (size_t i = 0; i < member->sender_count; i++)
         member->senders[i].loading = false;
-    node->compaction.under_way = node->scrubbing.under_way = false;
-    node->install.under_way = node->space.under_way = node->merge.under_way = false;
+    node->storage->compaction.under_way = node->storage->scrubbing.under_way = false;
+    node->storage->install.under_way = node->storage->space.under_way =
+        node->storage->merge.under_way = false;
 }
 
 static void bury(struct machine *machine) {

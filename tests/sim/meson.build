@@ -53,8 +53,8 @@ defect_sources = []
 foreach name : [
   'kv/access_write', 'kv/delete_range', 'kv/gaps', 'kv/range', 'kv/times', 'kv/transaction/transaction',
   'net/frame',
-  'node/open', 'node/peers/admission', 'node/peers/copies', 'node/peers/incarnations', 'node/peers/second_cluster',
-  'node/storage/compaction', 'node/storage/storage', 'node/transfer/snapshot_streams',
+  'node/messages', 'node/open', 'node/peers/admission', 'node/peers/copies', 'node/peers/incarnations',
+  'node/peers/second_cluster', 'node/storage/compaction', 'node/storage/storage', 'node/transfer/snapshot_streams',
   'raft/apply', 'raft/codec', 'raft/entries', 'raft/failover', 'raft/guard', 'raft/member', 'raft/send', 'raft/withdrawal',
   'raft/write',
   'service/core/flow_control', 'service/core/forward', 'service/core/known_roles', 'service/core/long_reads',

@@ -4,7 +4,7 @@
 
 #include "base/without_const.h"
 #include "model.h"
-#include "node/node_internal.h"
+#include "node/parts.h"
 
 struct compaction_entry {
     uint64_t index, compacted;

@@ -4,7 +4,7 @@
 #include <sys/param.h>
 
 #include "model_history.h"
-#include "node/node_internal.h"
+#include "node/parts.h"
 
 enum { RESET_SEC = 3600, SAMPLES = 16 };
 

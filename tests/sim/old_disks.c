@@ -6,7 +6,7 @@
 
 #include "admin.h"
 #include "copies.h"
-#include "node/node_internal.h"
+#include "node/parts.h"
 
 static struct {
     struct disk *image;
@@ -29,12 +29,12 @@ static void keep(struct machine *machine) {
 
 /* Whether that is on the disk of the other one. */
 static bool remembers(const struct machine *other, const struct identity *identity) {
-    const struct runs *runs = &other->node->runs;
+    const struct incarnations *file = &other->node->peers->incarnations;
     char line[80];
 
     snprintf(line, sizeof line, "%016" PRIx64 "=%" PRIu64 " %" PRIx64 " ", identity->member_id,
              identity->incarnation, identity->runs[0]);
-    return !runs->writing && runs->text && strstr(runs->text, line);
+    return !file->writing && file->text && strstr(file->text, line);
 }
 
 static bool may_set_back(const struct machine *machine) {

@@ -9,7 +9,7 @@
 #include "bounds.h"
 #include "model_history.h"
 #include "model_times.h"
-#include "node/node_internal.h"
+#include "node/parts.h"
 #include "raft/member_internal.h"
 #include "sessions.h"
 
@@ -472,9 +472,9 @@ void oracle_look(struct machine *machine) {
 
 static void look_at_write(struct machine *machine) {
     const struct node *node = machine->node;
-    const struct member_write *write = &node->write;
+    const struct member_write *write = &node->storage->write;
 
-    if (node->write_result != 0)
+    if (node->storage->write_result != 0)
         return;
     for (size_t i = 0; i < write->count; i++)
         set_term(&oracle.seen[machine->number].durable, write->first_index + i,
@@ -558,7 +558,7 @@ static void look_at_state(struct machine *machine) {
 /* A state that came from the leader has taken the place of this node's. */
 static void look_at_install(struct machine *machine) {
     const struct node *node = machine->node;
-    const struct install *install = &node->install;
+    const struct install *install = &node->storage->install;
     uint64_t index, term;
 
     if (!install->identified || install->result != 0)
@@ -585,18 +585,20 @@ void oracle_ran(struct machine *machine, struct job *job) {
     struct node *node = machine->node;
     uint64_t applied, term;
 
-    if (job == &node->persist_job)
+    if (job == &node->storage->persist_job)
         look_at_write(machine);
-    if (job == &node->install.job)
+    if (job == &node->storage->install.job)
         look_at_install(machine);
-    oracle.figures.flushes +=
-        job == &node->merge.job && node->merge.options.flush && !node->merge.running;
-    if (job != &node->apply_job || node->apply_result != 0)
+    oracle.figures.flushes += job == &node->storage->merge.job &&
+                              node->storage->merge.options.flush && !node->storage->merge.running;
+    if (job != &node->storage->apply_job || node->storage->apply_result != 0)
         return;
-    for (size_t i = node->apply_done; i < node->apply_done + node->apply_part; i++)
-        look_at_entry(machine, node->apply_first + i, &node->apply_entries[i]);
+    for (size_t i = node->storage->apply_done;
+         i < node->storage->apply_done + node->storage->apply_part; i++)
+        look_at_entry(machine, node->storage->apply_first + i, &node->storage->apply_entries[i]);
     state_applied(node->state, &applied, &term);
-    must(applied == node->apply_first + node->apply_done + node->apply_part - 1,
+    must(applied ==
+             node->storage->apply_first + node->storage->apply_done + node->storage->apply_part - 1,
          "%s's state says applied index %" PRIu64, machine->name, applied);
     record("%s applies %" PRIu64, machine->name, applied);
     look_at_state(machine);

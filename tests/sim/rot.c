@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/node_internal.h"
+#include "node/parts.h"
 #include "store/lsm/file/page_format.h"
 #include "store/scrub/inventory.h"
 
@@ -79,7 +79,7 @@ void rot_stop(void) {
 }
 
 static const char *alarm_of(const struct machine *machine) {
-    return machine->node->scrubbing.status.damage;
+    return machine->node->storage->scrubbing.status.damage;
 }
 
 void rot_check(const struct machine *machine) {
@@ -100,10 +100,10 @@ static bool is_in_use(const struct machine *machine, const char *name) {
 
 /* A pass that is in progress may have been past the file already. */
 static void await_two_passes(const struct machine *machine) {
-    uint64_t passes = machine->node->scrubbing.status.passes + 2;
+    uint64_t passes = machine->node->storage->scrubbing.status.passes + 2;
     uint64_t end = world_now() + LIMIT_S * (uint64_t)SECOND;
 
-    while (machine->node->scrubbing.status.passes < passes) {
+    while (machine->node->storage->scrubbing.status.passes < passes) {
         must(world_now() < end, "%s does not finish its scrub", machine->name);
         must(world_step(), "nothing is left to happen");
     }

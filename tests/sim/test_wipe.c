@@ -15,7 +15,7 @@
 
 #include "admin.h"
 #include "machine.h"
-#include "node/node_internal.h"
+#include "node/parts.h"
 #include "oracle.h"
 #include "store/fs/hooks.h"
 

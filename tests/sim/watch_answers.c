@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "model.h"
-#include "node/node_internal.h"
+#include "node/parts.h"
 
 static uint64_t id_of(const struct watched *watched) {
     return watched->request->id;

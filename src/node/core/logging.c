@@ -1,14 +1,10 @@
-/* events: the fields of the journal's messages about a node, and the reason when it can't go on. */
+/* logging: the fields of the journal's messages about a node, and the reason when it can't go on.
+ */
 #include <stdio.h>
 #include <string.h>
 
-#include "node/node_internal.h"
-
-void node_describe_peer(const struct node *node, uint64_t member_id, struct journal_event *event) {
-    member_event(event, node->member,
-                 configuration_name_of(member_configuration(node->member), member_id));
-    journal_field(event, "RAFTKV_MEMBER_ID=%016llx", (unsigned long long)member_id);
-}
+#include "node/core/core.h"
+#include "store/scrub/scrub.h"
 
 void node_event(struct journal_event *event, const struct node *node, uint64_t index,
                 const char *about) {
@@ -29,6 +25,7 @@ void node_fatal(struct node *node, const char *what, int error) {
 }
 
 void node_state_fatal(struct node *node, const char *what, int error) {
+    uint64_t suspect = state_take_damaged_file(node->state);
     char message[256], reason[640];
 
     state_last_message(node->state, message, sizeof message);
@@ -36,6 +33,7 @@ void node_state_fatal(struct node *node, const char *what, int error) {
              "%s: %s. Run raftkvd --verify %s to check for damage. If no other member has the "
              "data, save it with raftkvd --salvage=FILE.",
              what, message[0] ? message : strerror(-error), node->identity.name);
-    scrubbing_note_fatal(node);
+    if (suspect != 0)
+        scrub_leave_suspect(&node->directory, suspect);
     node->host->fatal(node->host, reason);
 }

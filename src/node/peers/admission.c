@@ -1,10 +1,10 @@
-/* doors: what other nodes are allowed to do here: who may link, and where their messages go. */
+/* admission: which nodes may link to this one, and how it adopts the id of its cluster. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/defect.h"
-#include "node/node_internal.h"
+#include "node/peers/peers.h"
 #include "store/fs/space.h"
 
 /*
@@ -35,7 +35,8 @@ static int check_against_configuration(const struct node *node, const struct ide
     return 0;
 }
 
-int doors_check_identity(struct node *node, const struct identity *from, struct failure *failure) {
+int admission_check_identity(struct node *node, const struct identity *from,
+                             struct failure *failure) {
     uint64_t own_cluster = node->identity.cluster_id;
     int result;
 
@@ -88,19 +89,19 @@ static int check_membership(const struct node *node, const struct identity *from
 
 static void remember(struct node *node, const struct identity *from) {
     known_remember(node, from);
-    runs_note(node);
+    incarnations_save(node);
 }
 
 int node_admit(struct node *node, const struct identity *from, uint64_t expected,
                struct failure *failure) {
     int result = check_expected(node, expected, failure);
 
-    if (node->copies.undecided)
+    if (node->peers->copies.undecided)
         return failure_set(failure, ERROR_UNAVAILABLE,
                            "%s is still checking whether its data directory is a copy.",
                            node->identity.name);
     if (result == 0)
-        result = doors_check_identity(node, from, failure);
+        result = admission_check_identity(node, from, failure);
     if (result == 0)
         result = check_membership(node, from, failure);
     if (result == 0)
@@ -117,7 +118,7 @@ int node_check_welcome(struct node *node, const struct identity *from, uint64_t 
                            "Member %016llx (%s) answered at that address; expected %016llx.",
                            (unsigned long long)from->member_id, from->name,
                            (unsigned long long)expected);
-    result = doors_check_identity(node, from, failure);
+    result = admission_check_identity(node, from, failure);
     if (result == 0)
         remember(node, from);
     return result;
@@ -129,21 +130,21 @@ struct adoption {
     int result;
 };
 
-int doors_write_cluster(struct node *node) {
+int admission_write_cluster(struct node *node) {
     int result;
 
-    if (!node->cluster_unwritten)
+    if (!node->peers->cluster_unwritten)
         return 0;
     result = directory_set_cluster(&node->directory, node->identity.cluster_id, false);
-    node->cluster_unwritten = result < 0;
+    node->peers->cluster_unwritten = result < 0;
     return store_space_error(result);
 }
 
 static void run_adoption(struct job *job) {
     struct adoption *adoption = container_of(job, struct adoption, job);
 
-    adoption->node->cluster_unwritten = true;
-    adoption->result = doors_write_cluster(adoption->node);
+    adoption->node->peers->cluster_unwritten = true;
+    adoption->result = admission_write_cluster(adoption->node);
 }
 
 static void adoption_done(struct job *job) {
@@ -160,7 +161,7 @@ static void adoption_done(struct job *job) {
  * state: a leader writes to members only. The log lane is serial, so the id is durable before any
  * of those entries is.
  */
-void doors_adopt(struct node *node, uint64_t from) {
+void admission_adopt_cluster(struct node *node, uint64_t from) {
     struct adoption *adoption = xcalloc(1, sizeof *adoption);
     struct journal_event event = JOURNAL_EVENT(MESSAGE_CLUSTER_JOINED);
 
@@ -176,157 +177,8 @@ void doors_adopt(struct node *node, uint64_t from) {
     node->host->submit(node->host, LANE_LOG, &adoption->job);
 }
 
-static bool comes_from_a_leader(const Raftkv__V1__PeerMessage *message) {
-    return message->body_case == RAFTKV__V1__PEER_MESSAGE__BODY_APPEND_ENTRIES ||
-           message->body_case == RAFTKV__V1__PEER_MESSAGE__BODY_SNAPSHOT_PART;
-}
-
-/* A leader whose log does not begin at the beginning any more sends its state instead of the first
- * entries. */
-static bool makes_a_member(const struct node *node, uint64_t from,
-                           const Raftkv__V1__PeerMessage *message) {
-    struct member_view view;
-
-    if (message->body_case == RAFTKV__V1__PEER_MESSAGE__BODY_APPEND_ENTRIES)
-        return message->append_entries->n_entries > 0;
-    member_get_view(node->member, &view);
-    return view.leader == from;
-}
-
-static int receive_raft(struct node *node, uint64_t from, Raftkv__V1__PeerMessage *message,
-                        const char **ret_reason) {
-    uint64_t cluster = known_cluster_of(node, from);
-
-    if (node->identity.cluster_id == 0) {
-        if (cluster == 0 || !comes_from_a_leader(message))
-            return 0;
-        if (makes_a_member(node, from, message))
-            doors_adopt(node, from);
-    } else if (cluster == 0 && !member_is_peer(node->member, from)) {
-        /* A joiner said hello before it belonged to the cluster; its link has not changed since. */
-        *ret_reason = "the sender belongs to no cluster";
-        return -EBADMSG;
-    } else if (cluster != 0 && cluster != node->identity.cluster_id) {
-        *ret_reason = "the sender belongs to another cluster";
-        return -EBADMSG;
-    }
-    if (message->body_case == RAFTKV__V1__PEER_MESSAGE__BODY_SNAPSHOT_PART)
-        staging_receive(node, from, message->snapshot_part);
-    else if (message->body_case == RAFTKV__V1__PEER_MESSAGE__BODY_SNAPSHOT_ACK)
-        streams_receive_ack(node, from, message->snapshot_ack);
-    else
-        return member_receive(node->member, from, message, ret_reason);
-    return 0;
-}
-
-/* ---- farewells ---- */
-
-static void note_forwarded(struct node *node, uint64_t from, uint64_t id) {
-    struct known_member *known = known_find(node, from);
-
-    if (known)
-        known->last_forward_id = id;
-}
-
-static void say_farewell(struct node *node, const struct known_member *known) {
-    Raftkv__V1__PeerMessage message = RAFTKV__V1__PEER_MESSAGE__INIT;
-    Raftkv__V1__Farewell farewell = RAFTKV__V1__FAREWELL__INIT;
-    uint8_t *data;
-    size_t size;
-
-    farewell.last_forward_id = DEFECT(FAREWELL_TO_ALL) ? 0 : known->last_forward_id;
-    farewell.incarnation = node->identity.incarnation;
-    message.body_case = RAFTKV__V1__PEER_MESSAGE__BODY_FAREWELL;
-    message.farewell = &farewell;
-    data = pack(&message.base, 0, &size);
-    node->host->send(node->host, known->id, false, data, size);
-}
-
-/* One of a former run, which a lost segment has held up, says nothing about this one. */
-static void hear_farewell(struct node *node, uint64_t from, const Raftkv__V1__Farewell *farewell) {
-    const struct known_member *known = known_find(node, from);
-
-    if (known && known->incarnation == farewell->incarnation)
-        service_member_leaves(node->service, from, farewell->last_forward_id);
-}
-
-void doors_say_farewell(struct node *node) {
-    for (size_t i = 0; i < node->known_count; i++)
-        if (!node->known[i].forwards_forgotten && member_is_peer(node->member, node->known[i].id))
-            say_farewell(node, &node->known[i]);
-}
-
-bool doors_all_sent(const struct node *node) {
-    for (size_t i = 0; i < node->known_count; i++)
-        if (node->host->backlog(node->host, node->known[i].id) > 0)
-            return false;
-    return true;
-}
-
-/* Only members vouch for those who ask. A follower also has links to nodes that were removed, or
- * that it has not heard of yet. */
-static void receive_forwarded(struct node *node, uint64_t from,
-                              Raftkv__V1__ForwardRequest *message) {
-    if (!member_is_peer(node->member, from))
-        raftkv__v1__asker__free_unpacked(TAKE(message->asker), NULL);
-    if (message->request)
-        service_forward_request(node->service, from, message);
-}
-
-static int dispatch(struct node *node, uint64_t from, Raftkv__V1__PeerMessage *message,
-                    const char **ret_reason) {
-    int result = 0;
-
-    switch (message->body_case) {
-    case RAFTKV__V1__PEER_MESSAGE__BODY_FORWARD_REQUEST:
-        note_forwarded(node, from, message->forward_request->forward_id);
-        receive_forwarded(node, from, message->forward_request);
-        break;
-    case RAFTKV__V1__PEER_MESSAGE__BODY_FAREWELL:
-        hear_farewell(node, from, message->farewell);
-        break;
-    case RAFTKV__V1__PEER_MESSAGE__BODY_FORWARD_RESPONSE:
-        service_forward_response(node->service, from, message->forward_response);
-        break;
-    case RAFTKV__V1__PEER_MESSAGE__BODY_READ_INDEX_REQUEST:
-        service_read_index_request(node->service, from, message->read_index_request);
-        break;
-    case RAFTKV__V1__PEER_MESSAGE__BODY_READ_INDEX_RESPONSE:
-        service_read_index_response(node->service, from, message->read_index_response);
-        break;
-    case RAFTKV__V1__PEER_MESSAGE__BODY__NOT_SET:
-        break; /* a newer kind of message */
-    default:
-        result = receive_raft(node, from, message, ret_reason);
-        break;
-    }
-    return result;
-}
-
-/* Whether the receiver keeps parts of such a message, which must then be on the heap. */
-static bool is_taken_apart(unsigned body) {
-    return body == RAFTKV__V1__PEER_MESSAGE__BODY_FORWARD_REQUEST ||
-           body == RAFTKV__V1__PEER_MESSAGE__BODY_SNAPSHOT_PART;
-}
-
-int node_receive(struct node *node, uint64_t from, const uint8_t *data, size_t size,
-                 const char **ret_reason) {
-    const ProtobufCMessageDescriptor *type = &raftkv__v1__peer_message__descriptor;
-    ARENA_ON_STACK(arena, 8192);
-    ProtobufCMessage *base;
-    int result;
-
-    /* The first tag predicts the body, which usually saves decoding the message twice. */
-    if (size == 0 || !is_taken_apart(data[0] >> 3)) {
-        if (unpack_into((struct decode_memory){&arena, .borrows = true}, type,
-                        (struct bytes){data, size}, &unpack_peer_limits, &base, ret_reason) < 0)
-            return -EBADMSG;
-        if (!is_taken_apart(((Raftkv__V1__PeerMessage *)base)->body_case))
-            return dispatch(node, from, (Raftkv__V1__PeerMessage *)base, ret_reason);
-    }
-    if (unpack(type, data, size, &unpack_peer_limits, &base, ret_reason) < 0)
-        return -EBADMSG;
-    result = dispatch(node, from, (Raftkv__V1__PeerMessage *)base, ret_reason);
-    protobuf_c_message_free_unpacked(base, NULL);
-    return result;
+void node_describe_peer(const struct node *node, uint64_t member_id, struct journal_event *event) {
+    member_event(event, node->member,
+                 configuration_name_of(member_configuration(node->member), member_id));
+    journal_field(event, "RAFTKV_MEMBER_ID=%016llx", (unsigned long long)member_id);
 }

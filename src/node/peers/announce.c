@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "base/address.h"
-#include "node/node_internal.h"
+#include "node/peers/peers.h"
 
 enum {
     ANSWER_MS = 5000,
@@ -20,27 +20,27 @@ enum {
 };
 
 static bool is_joining(const struct node *node) {
-    return node->identity.cluster_id == 0 && node->announcement.join_count > 0;
+    return node->identity.cluster_id == 0 && node->peers->announcement.join_count > 0;
 }
 
 void announce_update_peers(struct node *node, const struct configuration *peers) {
     const struct server *self = configuration_find(peers, node->identity.member_id);
 
-    node->announcement.misplaced =
+    node->peers->announcement.misplaced =
         self && !server_is_at(self, node->identity.peer_address, node->identity.client_address);
 }
 
 /* The host time from when on this member does without a leader for too long. */
 static uint64_t lonely_from(const struct node *node, const struct member_view *view) {
     struct member_statistics statistics;
-    uint64_t heard = node->announcement.begun;
+    uint64_t heard = node->peers->announcement.begun;
 
     if (node->identity.cluster_id == 0 || view->state == MEMBER_LEADER || view->awaits_adding)
         return UINT64_MAX;
     member_get_statistics(node->member, &statistics);
     if (statistics.leader_heard > heard)
         heard = statistics.leader_heard;
-    return heard + node->announcement.patience;
+    return heard + node->peers->announcement.patience;
 }
 
 static uint64_t wanted_from(const struct node *node) {
@@ -49,13 +49,13 @@ static uint64_t wanted_from(const struct node *node) {
     member_get_view(node->member, &view);
     if (node->stopping || view.removed)
         return UINT64_MAX;
-    if (is_joining(node) || node->announcement.misplaced)
+    if (is_joining(node) || node->peers->announcement.misplaced)
         return 0;
     return lonely_from(node, &view);
 }
 
 void announce_init(struct node *node, const char *join, uint64_t election_timeout) {
-    struct announcement *announcement = &node->announcement;
+    struct announcement *announcement = &node->peers->announcement;
     _cleanup_free_ char *copy = xstrdup(join ? join : "");
     char *rest = NULL;
 
@@ -81,23 +81,23 @@ static void say_not_found(const struct node *node, const char *text) {
 }
 
 static void say(struct node *node, enum error_code code, const char *text) {
-    char *said = node->announcement.said;
+    char *said = node->peers->announcement.said;
     struct journal_event event = JOURNAL_EVENT(MESSAGE_JOIN_WAITS);
 
     if (strcmp(said, text) == 0)
         return;
-    snprintf(said, sizeof node->announcement.said, "%s", text);
+    snprintf(said, sizeof node->peers->announcement.said, "%s", text);
     add_own_fields(node, &event);
     if (is_joining(node))
         journal_with(code == ERROR_OK ? LOG_NOTICE : LOG_WARNING, event.fields,
                      "This node asks to join a cluster: %s", text);
-    else if (node->announcement.misplaced && code != ERROR_OK)
+    else if (node->peers->announcement.misplaced && code != ERROR_OK)
         say_not_found(node, text);
 }
 
 /* Not of each attempt: when none of those to ask has answered, of the last one. */
 static void say_unreachable(struct node *node, const struct failure *failure) {
-    struct announcement *announcement = &node->announcement;
+    struct announcement *announcement = &node->peers->announcement;
 
     announcement->unreached++;
     if (!is_joining(node) || announcement->unreached < announcement->join_count)
@@ -110,7 +110,7 @@ static void say_unreachable(struct node *node, const struct failure *failure) {
 static void answered(void *data, const struct announce_reply *announced,
                      const struct failure *failure) {
     struct node *node = data;
-    struct announcement *announcement = &node->announcement;
+    struct announcement *announcement = &node->peers->announcement;
     uint64_t now = node->host->now(node->host);
 
     announcement->under_way = false;
@@ -137,8 +137,8 @@ static void answered(void *data, const struct announce_reply *announced,
 
 /* Members that were added while this one was away have said hello to it all the same. */
 static void add_known(const struct node *node, struct configuration *members) {
-    for (size_t i = 0; i < node->known_count && members->count < MEMBERS_MAX; i++) {
-        const struct known_member *known = &node->known[i];
+    for (size_t i = 0; i < node->peers->known_count && members->count < MEMBERS_MAX; i++) {
+        const struct known_member *known = &node->peers->known[i];
         struct server *server = &members->servers[members->count];
 
         if (configuration_find(members, known->id) ||
@@ -152,7 +152,7 @@ static void add_known(const struct node *node, struct configuration *members) {
 
 /* The leader, as far as it is known, then each of the others. */
 static void next_address(struct node *node, char *ret) {
-    struct announcement *announcement = &node->announcement;
+    struct announcement *announcement = &node->peers->announcement;
     unsigned turn = announcement->turn++;
     struct configuration members;
     const struct server *server;
@@ -172,7 +172,7 @@ static void next_address(struct node *node, char *ret) {
 }
 
 void announce_tick(struct node *node) {
-    struct announcement *announcement = &node->announcement;
+    struct announcement *announcement = &node->peers->announcement;
     uint64_t now = node->host->now(node->host);
     char address[ADDRESS_MAX + 1] = "";
     struct member_view view;
@@ -184,7 +184,7 @@ void announce_tick(struct node *node) {
     if (view.state == MEMBER_LEADER) {
         announcement->next_at = now + RETRY_MS;
         if (view.serving)
-            answers_move(node, &node->identity);
+            announce_replies_move(node, &node->identity);
         return;
     }
     strcpy(address, announcement->leader_address);
@@ -202,8 +202,8 @@ void announce_tick(struct node *node) {
 uint64_t announce_deadline(const struct node *node) {
     uint64_t from;
 
-    if (node->announcement.under_way)
+    if (node->peers->announcement.under_way)
         return UINT64_MAX;
     from = wanted_from(node);
-    return from > node->announcement.next_at ? from : node->announcement.next_at;
+    return from > node->peers->announcement.next_at ? from : node->peers->announcement.next_at;
 }

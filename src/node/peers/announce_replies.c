@@ -13,7 +13,7 @@
 #include <string.h>
 
 #include "base/announce_reply.h"
-#include "node/node_internal.h"
+#include "node/peers/peers.h"
 
 enum {
     MOVE_MS = 30 * 1000,
@@ -24,8 +24,8 @@ enum {
 
 static struct failed_move *find_failed(struct node *node, uint64_t id) {
     for (size_t i = 0; i < MEMBERS_MAX; i++)
-        if (node->answers.failed[i].id == id)
-            return &node->answers.failed[i];
+        if (node->peers->replies.failed[i].id == id)
+            return &node->peers->replies.failed[i];
     return NULL;
 }
 
@@ -38,10 +38,10 @@ static struct failed_move *note_failed(struct node *node, const struct change *c
     if (!failed)
         failed = find_failed(node, 0);
     if (!failed) { /* of members that were removed since */
-        failed = &node->answers.failed[0];
+        failed = &node->peers->replies.failed[0];
         for (size_t i = 1; i < MEMBERS_MAX; i++)
-            if (node->answers.failed[i].attempts.not_before < failed->attempts.not_before)
-                failed = &node->answers.failed[i];
+            if (node->peers->replies.failed[i].attempts.not_before < failed->attempts.not_before)
+                failed = &node->peers->replies.failed[i];
     }
     *failed = (struct failed_move){.id = change->member_id};
     snprintf(failed->peer_address, sizeof failed->peer_address, "%s", change->peer_address);
@@ -72,22 +72,22 @@ static void move_failed(struct node *node, const struct change *change,
 
 static void move_done(struct change *change, const struct failure *failure, uint64_t index,
                       const char *leader) {
-    struct node *node = container_of(change, struct node, answers.move);
+    struct node *node = container_of(change, struct peers, replies.move)->node;
     struct failed_move *failed = find_failed(node, change->member_id);
 
     (void)index;
     (void)leader;
-    node->answers.moving = false;
+    node->peers->replies.moving = false;
     if (failure)
         move_failed(node, change, failure);
     else if (failed)
         *failed = (struct failed_move){0};
 }
 
-void answers_move(struct node *node, const struct identity *mover) {
-    struct change *change = &node->answers.move;
+void announce_replies_move(struct node *node, const struct identity *mover) {
+    struct change *change = &node->peers->replies.move;
 
-    if (node->answers.moving)
+    if (node->peers->replies.moving)
         return;
     *change = (struct change){
         .kind = CHANGE_MOVE,
@@ -97,20 +97,20 @@ void answers_move(struct node *node, const struct identity *mover) {
     };
     snprintf(change->name, sizeof change->name, "%s", mover->name);
     snprintf(change->peer_address, sizeof change->peer_address, "%s", mover->peer_address);
-    node->answers.moving = true;
+    node->peers->replies.moving = true;
     member_change(node->member, change);
 }
 
 /* The change goes on after the answer; its outcome is the answer to the next announcement. */
 static void answer_moved(struct node *node, const struct identity *from,
                          struct announce_reply *ret) {
-    const struct answers *answers = &node->answers;
+    const struct announce_replies *replies = &node->peers->replies;
     const struct failed_move *failed = find_failed(node, from->member_id);
     bool is_known = failed && strcmp(failed->peer_address, from->peer_address) == 0;
 
-    if (answers->moving) {
-        announce_reply_set(ret, answers->move.member_id == from->member_id ? ERROR_OK : ERROR_BUSY,
-                           "The address of member %s is being updated.", answers->move.name);
+    if (replies->moving) {
+        announce_reply_set(ret, replies->move.member_id == from->member_id ? ERROR_OK : ERROR_BUSY,
+                           "The address of member %s is being updated.", replies->move.name);
         return;
     }
     if (is_known)
@@ -118,50 +118,50 @@ static void answer_moved(struct node *node, const struct identity *from,
     else
         announce_reply_set(ret, ERROR_OK, "The address is being updated.");
     if (!is_known || node->host->now(node->host) >= failed->attempts.not_before)
-        answers_move(node, from);
+        announce_replies_move(node, from);
 }
 
 /* ---- members that were removed ---- */
 
 static void confirmed(struct proposal *barrier, const struct failure *failure, const void *result) {
-    struct node *node = container_of(barrier, struct node, answers.barrier);
-    struct answers *answers = &node->answers;
+    struct node *node = container_of(barrier, struct peers, replies.barrier)->node;
+    struct announce_replies *replies = &node->peers->replies;
     struct member_view view;
 
     (void)result;
-    answers->confirming = false;
+    replies->confirming = false;
     member_get_view(node->member, &view);
     /* The next leader can have committed it. */
-    if (!failure && view.serving && view.term == answers->term)
-        answers->confirmed_until = node->host->now(node->host) + CONFIRMED_MS;
+    if (!failure && view.serving && view.term == replies->term)
+        replies->confirmed_until = node->host->now(node->host) + CONFIRMED_MS;
 }
 
 static void confirm(struct node *node, const struct identity *from, uint64_t term) {
-    struct answers *answers = &node->answers;
+    struct announce_replies *replies = &node->peers->replies;
 
-    answers->member_id = from->member_id;
-    answers->incarnation = from->incarnation;
-    answers->term = term;
-    answers->confirmed_until = 0;
-    answers->confirming = true;
-    answers->barrier = proposal_of_barrier(confirmed);
-    member_propose(node->member, &answers->barrier);
+    replies->member_id = from->member_id;
+    replies->incarnation = from->incarnation;
+    replies->term = term;
+    replies->confirmed_until = 0;
+    replies->confirming = true;
+    replies->barrier = proposal_of_barrier(confirmed);
+    member_propose(node->member, &replies->barrier);
 }
 
 static void answer_removed(struct node *node, const struct identity *from, uint64_t term,
                            struct announce_reply *ret) {
-    const struct answers *answers = &node->answers;
+    const struct announce_replies *replies = &node->peers->replies;
     bool is_confirmed =
-        node->host->now(node->host) < answers->confirmed_until && answers->term == term;
+        node->host->now(node->host) < replies->confirmed_until && replies->term == term;
 
     announce_reply_set(ret, ERROR_OK, "The leader is checking whether %s is a member.", from->name);
     if (member_is_peer(node->member, from->member_id) || member_is_adding(node->member, from->name))
         return;
-    if (is_confirmed && answers->member_id == from->member_id &&
-        answers->incarnation == from->incarnation) {
+    if (is_confirmed && replies->member_id == from->member_id &&
+        replies->incarnation == from->incarnation) {
         announce_reply_set(ret, ERROR_NOT_FOUND, "%s is not a member of the cluster.", from->name);
         ret->configuration_index = member_configuration(node->member)->index;
-    } else if (!is_confirmed && !answers->confirming) {
+    } else if (!is_confirmed && !replies->confirming) {
         confirm(node, from, term);
     }
 }
@@ -190,7 +190,7 @@ static bool is_of_this_cluster(const struct node *node, const struct identity *f
 /* Only the leader decides that a node runs on a copy. */
 static bool is_refused(struct node *node, const struct identity *from, bool serving,
                        struct announce_reply *ret) {
-    int result = doors_check_identity(node, from, &ret->said);
+    int result = admission_check_identity(node, from, &ret->said);
 
     ret->copy = serving && result == ERROR_ALREADY_EXISTS;
     return serving ? result != 0 : result == ERROR_INVALID_ARGUMENT;
@@ -210,7 +210,7 @@ void node_announced(struct node *node, const struct identity *from, struct annou
     else if (!view.serving)
         name_leader(node, &view, ret);
     else if (!server)
-        service_join(node->service, from, node->allow_join, ret);
+        service_join(node->service, from, node->peers->allow_join, ret);
     else if (server_is_at(server, from->peer_address, from->client_address))
         announce_reply_set(ret, ERROR_OK, "The configuration already has this address.");
     else

@@ -25,13 +25,13 @@
 #include <string.h>
 
 #include "base/defect.h"
-#include "node/node_internal.h"
+#include "node/peers/peers.h"
 
 enum { ANSWER_MS = 1500, PAUSE_MS = 1000 };
 
 /* ---- runs of others ---- */
 
-enum succession { SAME_RUN, LATER_RUN, ANOTHER_HISTORY };
+enum succession { SAME_INCARNATION, LATER_INCARNATION, ANOTHER_HISTORY };
 
 /* How this identity continues the last known run of the same member. */
 static enum succession compare(const struct known_member *known, const struct identity *from) {
@@ -39,10 +39,10 @@ static enum succession compare(const struct known_member *known, const struct id
 
     if (from->incarnation < known->incarnation)
         return ANOTHER_HISTORY;
-    if (later < RUNS_KEPT && known->run != 0 && from->runs[later] != 0 &&
-        from->runs[later] != known->run)
+    if (later < RUNS_KEPT && known->nonce != 0 && from->runs[later] != 0 &&
+        from->runs[later] != known->nonce)
         return ANOTHER_HISTORY;
-    return later == 0 ? SAME_RUN : LATER_RUN;
+    return later == 0 ? SAME_INCARNATION : LATER_INCARNATION;
 }
 
 /*
@@ -70,18 +70,18 @@ static bool is_known_copy(const struct known_member *known, const struct identit
 
 static void examined(void *data, const struct identity *there, const struct failure *failure) {
     struct node *node = data;
-    struct copies *copies = &node->copies;
+    struct copies *copies = &node->peers->copies;
     struct known_member *known = known_find(node, copies->examined_id);
 
     (void)failure;
     copies->examining = false;
     copies->examine_at = node->host->now(node->host) + PAUSE_MS;
-    if (!there || !known || known->run == copies->examined_run)
+    if (!there || !known || known->nonce == copies->examined_nonce)
         return;
-    if (there->member_id != known->id || compare(known, there) != SAME_RUN)
+    if (there->member_id != known->id || compare(known, there) != SAME_INCARNATION)
         known->ended = true;
     else
-        known->copies[known->copy_count++ % COPIES_KNOWN] = copies->examined_run;
+        known->copies[known->copy_count++ % COPIES_KNOWN] = copies->examined_nonce;
 }
 
 static int say_copy(const char *name, const char *where, struct failure *failure) {
@@ -92,13 +92,13 @@ static int say_copy(const char *name, const char *where, struct failure *failure
 /* Asks whether the last known run is still there, as another one claims to follow it. */
 static void examine(struct node *node, const struct known_member *known,
                     const struct identity *from) {
-    struct copies *copies = &node->copies;
+    struct copies *copies = &node->peers->copies;
 
     if (copies->examining || node->host->now(node->host) < copies->examine_at || node->stopping)
         return;
     copies->examining = true;
     copies->examined_id = from->member_id;
-    copies->examined_run = from->runs[0];
+    copies->examined_nonce = from->runs[0];
     node->host->identify(node->host, known->peer_address, ANSWER_MS, examined, node);
 }
 
@@ -118,17 +118,17 @@ static int say_outdated(const struct known_member *known, const struct identity 
 }
 
 /* What an earlier run of this node has met has no links to this one. */
-static const struct known_member *find_last_run(struct node *node, uint64_t id,
-                                                struct known_member *past) {
+static const struct known_member *find_last_incarnation(struct node *node, uint64_t id,
+                                                        struct known_member *past) {
     const struct known_member *known = known_find(node, id);
-    const struct past_run *run = runs_past(node, id);
+    const struct past_incarnation *recorded = incarnations_past(node, id);
 
-    if (known || !run)
+    if (known || !recorded)
         return known;
     *past = (struct known_member){
         .id = id,
-        .incarnation = run->incarnation,
-        .run = run->run,
+        .incarnation = recorded->incarnation,
+        .nonce = recorded->nonce,
         .ended = true,
     };
     return past;
@@ -136,16 +136,17 @@ static const struct known_member *find_last_run(struct node *node, uint64_t id,
 
 int copies_check(struct node *node, const struct identity *from, struct failure *failure) {
     struct known_member past;
-    const struct known_member *known = find_last_run(node, from->member_id, &past);
-    enum succession succession = known ? compare(known, from) : SAME_RUN;
+    const struct known_member *known = find_last_incarnation(node, from->member_id, &past);
+    enum succession succession = known ? compare(known, from) : SAME_INCARNATION;
 
     if (!known || DEFECT(WIPED_UNDER_OLD_ID) || DEFECT(COPY_TAKES_PART))
         return 0;
     if (is_known_copy(known, from))
         return say_copy(from->name, known->peer_address, failure);
-    if (succession == ANOTHER_HISTORY || (succession == LATER_RUN && was_set_back(node, from)))
+    if (succession == ANOTHER_HISTORY ||
+        (succession == LATER_INCARNATION && was_set_back(node, from)))
         return say_outdated(known, from, failure);
-    if (succession == SAME_RUN || known->ended ||
+    if (succession == SAME_INCARNATION || known->ended ||
         (!node->host->hears(node->host, known->id) && !node->host->linked(node->host, known->id)))
         return 0;
     examine(node, known, from);
@@ -173,8 +174,8 @@ static bool is_elsewhere(const struct node *node, char *ret_address) {
 }
 
 void copies_update(struct node *node) {
-    struct copies *copies = &node->copies;
-    const struct announcement *announcement = &node->announcement;
+    struct copies *copies = &node->peers->copies;
+    const struct announcement *announcement = &node->peers->announcement;
     uint64_t now = node->host->now(node->host);
     char address[ADDRESS_MAX + 1];
     bool abstains =
@@ -189,29 +190,29 @@ void copies_update(struct node *node) {
 void copies_begin(struct node *node) {
     char address[ADDRESS_MAX + 1];
 
-    node->copies.undecided = is_elsewhere(node, address);
-    member_hold(node->member, node->copies.undecided);
+    node->peers->copies.undecided = is_elsewhere(node, address);
+    member_hold(node->member, node->peers->copies.undecided);
     copies_update(node);
 }
 
 static void run_note(struct job *job) {
-    struct node *node = container_of(job, struct node, copies.job);
+    struct node *node = container_of(job, struct peers, copies.job)->node;
 
-    node->copies.result = directory_set_copy(&node->directory);
+    node->peers->copies.result = directory_set_copy(&node->directory);
 }
 
 static void note_done(struct job *job) {
-    struct node *node = container_of(job, struct node, copies.job);
-    int result = node->copies.result;
+    struct node *node = container_of(job, struct peers, copies.job)->node;
+    int result = node->peers->copies.result;
 
     /* Without space it finds out again at its next start. */
     if (result < 0 && result != -ENOSPC && result != -EDQUOT)
         node_fatal(node, "Cannot mark the data directory as a copy", result);
-    node->copies.noted = true;
+    node->peers->copies.noted = true;
 }
 
 void copies_found(struct node *node, const char *why) {
-    struct copies *copies = &node->copies;
+    struct copies *copies = &node->peers->copies;
     struct journal_event event = JOURNAL_EVENT(MESSAGE_NODE_IS_COPY);
 
     if (copies->found)
@@ -227,20 +228,21 @@ void copies_found(struct node *node, const char *why) {
     node->host->submit(node->host, LANE_LOG, &copies->job);
 }
 
-static bool is_this_run(const struct node *node, const struct identity *there) {
+static bool is_this_incarnation(const struct node *node, const struct identity *there) {
     return there->incarnation == node->identity.incarnation &&
            there->runs[0] == node->identity.runs[0];
 }
 
 static void answered(void *data, const struct identity *there, const struct failure *failure) {
     struct node *node = data;
-    struct copies *copies = &node->copies;
+    struct copies *copies = &node->peers->copies;
     struct failure found;
 
     (void)failure;
     copies->asking = false;
     copies->ask_at = node->host->now(node->host) + PAUSE_MS;
-    if (there && there->member_id == node->identity.member_id && !is_this_run(node, there)) {
+    if (there && there->member_id == node->identity.member_id &&
+        !is_this_incarnation(node, there)) {
         say_copy(there->name, there->peer_address, &found);
         copies_found(node, found.message);
     } else if (copies->undecided && !copies->found) {
@@ -250,16 +252,16 @@ static void answered(void *data, const struct identity *there, const struct fail
 }
 
 uint64_t copies_deadline(const struct node *node) {
-    const struct copies *copies = &node->copies;
+    const struct copies *copies = &node->peers->copies;
 
     if (copies->asking || copies->found || node->stopping ||
-        (!copies->undecided && !node->announcement.misplaced))
+        (!copies->undecided && !node->peers->announcement.misplaced))
         return UINT64_MAX;
     return copies->ask_at;
 }
 
 void copies_tick(struct node *node) {
-    struct copies *copies = &node->copies;
+    struct copies *copies = &node->peers->copies;
     uint64_t now = node->host->now(node->host);
     char address[ADDRESS_MAX + 1];
 
@@ -271,8 +273,4 @@ void copies_tick(struct node *node) {
         return;
     copies->asking = true;
     node->host->identify(node->host, address, ANSWER_MS, answered, node);
-}
-
-bool node_is_copy(const struct node *node) {
-    return node->copies.noted;
 }

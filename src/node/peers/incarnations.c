@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/defect.h"
-#include "node/node_internal.h"
+#include "node/peers/peers.h"
 #include "store/fs/files.h"
 #include "store/fs/sync.h"
 
@@ -18,30 +18,30 @@
 
 /* Lines "MEMBER=INCARNATION RUN PROTOCOL", the ids and runs in hexadecimal digits. Earlier releases
  * write no protocol. */
-static void parse(struct runs *runs, const char *text) {
-    for (const char *line = text; *line && runs->count < MEMBERS_MAX;) {
-        struct past_run *past = &runs->past[runs->count];
+static void parse(struct incarnations *file, const char *text) {
+    for (const char *line = text; *line && file->count < MEMBERS_MAX;) {
+        struct past_incarnation *past = &file->past[file->count];
 
         if (sscanf(line, "%" SCNx64 "=%" SCNu64 " %" SCNx64 "%*[ ]%" SCNu32, &past->id,
-                   &past->incarnation, &past->run, &past->protocol) >= 3)
-            runs->count++;
+                   &past->incarnation, &past->nonce, &past->protocol) >= 3)
+            file->count++;
         line += strcspn(line, "\n");
         line += *line == '\n';
     }
 }
 
 /* What can't be read is forgotten: the members are met again. */
-void runs_load(struct node *node) {
+void incarnations_load(struct node *node) {
     if (DEFECT(RUNS_FORGOTTEN))
         return;
-    if (store_read_file(node->directory.path, RUNS_FILE, &node->runs.text) == 0)
-        parse(&node->runs, node->runs.text);
+    if (store_read_file(node->directory.path, RUNS_FILE, &node->peers->incarnations.text) == 0)
+        parse(&node->peers->incarnations, node->peers->incarnations.text);
 }
 
-const struct past_run *runs_past(const struct node *node, uint64_t id) {
-    for (size_t i = 0; i < node->runs.count; i++)
-        if (node->runs.past[i].id == id)
-            return &node->runs.past[i];
+const struct past_incarnation *incarnations_past(const struct node *node, uint64_t id) {
+    for (size_t i = 0; i < node->peers->incarnations.count; i++)
+        if (node->peers->incarnations.past[i].id == id)
+            return &node->peers->incarnations.past[i];
     return NULL;
 }
 
@@ -53,68 +53,68 @@ static char *format(struct node *node) {
     for (size_t i = 0; i < members.count; i++) {
         uint64_t id = members.servers[i].id;
         const struct known_member *known = known_find(node, id);
-        const struct past_run *past = runs_past(node, id);
+        const struct past_incarnation *past = incarnations_past(node, id);
         _cleanup_free_ char *before = text;
 
         if (id == node->identity.member_id || (!known && !past))
             text = TAKE(before);
         else
-            text =
-                xasprintf("%s%016" PRIx64 "=%" PRIu64 " %" PRIx64 " %" PRIu32 "\n", before, id,
-                          known ? known->incarnation : past->incarnation,
-                          known ? known->run : past->run, known ? known->protocol : past->protocol);
+            text = xasprintf("%s%016" PRIx64 "=%" PRIu64 " %" PRIx64 " %" PRIu32 "\n", before, id,
+                             known ? known->incarnation : past->incarnation,
+                             known ? known->nonce : past->nonce,
+                             known ? known->protocol : past->protocol);
     }
     return text;
 }
 
 static void run_write(struct job *job) {
-    struct runs *runs = container_of(job, struct runs, job);
-    const struct node *node = container_of(runs, struct node, runs);
+    struct incarnations *file = container_of(job, struct incarnations, job);
+    const struct node *node = container_of(file, struct peers, incarnations)->node;
 
-    runs->result = store_replace_file(node->directory.path, RUNS_FILE, runs->text);
+    file->result = store_replace_file(node->directory.path, RUNS_FILE, file->text);
 }
 
 static void write_done(struct job *job) {
-    struct runs *runs = container_of(job, struct runs, job);
-    struct node *node = container_of(runs, struct node, runs);
+    struct incarnations *file = container_of(job, struct incarnations, job);
+    struct node *node = container_of(file, struct peers, incarnations)->node;
 
-    runs->writing = false;
+    file->writing = false;
     /* Without space it is written with the next change. */
-    if (runs->result < 0 && runs->result != -ENOSPC && runs->result != -EDQUOT)
-        node_fatal(node, "Cannot write the file `runs`", runs->result);
-    else if (runs->result < 0)
-        free(TAKE(runs->text));
+    if (file->result < 0 && file->result != -ENOSPC && file->result != -EDQUOT)
+        node_fatal(node, "Cannot write the file `runs`", file->result);
+    else if (file->result < 0)
+        free(TAKE(file->text));
     else
-        runs_note(node);
+        incarnations_save(node);
 }
 
-void runs_note(struct node *node) {
-    struct runs *runs = &node->runs;
+void incarnations_save(struct node *node) {
+    struct incarnations *file = &node->peers->incarnations;
     _cleanup_free_ char *text = NULL;
 
-    if (runs->writing || node->stopping)
+    if (file->writing || node->stopping)
         return;
     text = format(node);
-    if (strcmp(text, runs->text ? runs->text : "") == 0)
+    if (strcmp(text, file->text ? file->text : "") == 0)
         return;
-    free(runs->text);
-    runs->text = TAKE(text);
-    runs->writing = true;
-    runs->job = (struct job){.run = run_write, .done = write_done};
-    node->host->submit(node->host, LANE_BACKGROUND, &runs->job);
+    free(file->text);
+    file->text = TAKE(text);
+    file->writing = true;
+    file->job = (struct job){.run = run_write, .done = write_done};
+    node->host->submit(node->host, LANE_BACKGROUND, &file->job);
 }
 
-bool runs_file_is_missing(const struct node *node) {
+bool incarnations_file_is_missing(const struct node *node) {
     return store_is_missing(node->directory.path, RUNS_FILE);
 }
 
-void runs_write_again(struct node *node) {
-    if (node->runs.writing || !node->runs.text)
+void incarnations_save_again(struct node *node) {
+    if (node->peers->incarnations.writing || !node->peers->incarnations.text)
         return;
-    free(TAKE(node->runs.text));
-    runs_note(node);
+    free(TAKE(node->peers->incarnations.text));
+    incarnations_save(node);
 }
 
-void runs_deinit(struct node *node) {
-    free(TAKE(node->runs.text));
+void incarnations_deinit(struct node *node) {
+    free(TAKE(node->peers->incarnations.text));
 }

@@ -2,50 +2,50 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/node_internal.h"
+#include "node/peers/peers.h"
 
 static const struct known_member *find(const struct node *node, uint64_t id) {
-    for (size_t i = 0; i < node->known_count; i++)
-        if (node->known[i].id == id)
-            return &node->known[i];
+    for (size_t i = 0; i < node->peers->known_count; i++)
+        if (node->peers->known[i].id == id)
+            return &node->peers->known[i];
     return NULL;
 }
 
 struct known_member *known_find(struct node *node, uint64_t id) {
     const struct known_member *known = find(node, id);
 
-    return known ? &node->known[known - node->known] : NULL;
+    return known ? &node->peers->known[known - node->peers->known] : NULL;
 }
 
 void known_remember(struct node *node, const struct identity *from) {
     const struct known_member *found = find(node, from->member_id);
-    struct known_member *known = &node->known[0];
-    bool same_run = found && found->incarnation == from->incarnation;
-    bool replaced = !found && node->known_count == KNOWN_MEMBERS_MAX;
+    struct known_member *known = &node->peers->known[0];
+    bool same_incarnation = found && found->incarnation == from->incarnation;
+    bool replaced = !found && node->peers->known_count == KNOWN_MEMBERS_MAX;
 
     if (found)
-        known += found - node->known;
+        known += found - node->peers->known;
     else if (!replaced)
-        known = &node->known[node->known_count++];
+        known = &node->peers->known[node->peers->known_count++];
     else
-        for (size_t i = 1; i < node->known_count; i++)
-            if (node->known[i].used < known->used)
-                known = &node->known[i];
+        for (size_t i = 1; i < node->peers->known_count; i++)
+            if (node->peers->known[i].used < known->used)
+                known = &node->peers->known[i];
     if (!found)
         *known = (struct known_member){.id = from->member_id, .forwards_forgotten = replaced};
-    if (!same_run) {
+    if (!same_incarnation) {
         known->last_forward_id = 0;
         known->forwards_forgotten = replaced;
         known->ended = false;
     }
     known->incarnation = from->incarnation;
-    known->run = from->runs[0];
+    known->nonce = from->runs[0];
     known->cluster_id = from->cluster_id;
     known->protocol = from->protocol;
     known->used = node->host->now(node->host);
     strcpy(known->peer_address, from->peer_address);
-    node->common_protocol_of = 0;
-    if (!same_run)
+    node->peers->common_protocol_of = 0;
+    if (!same_incarnation)
         service_member_begins(node->service, from->member_id);
 }
 
@@ -65,7 +65,7 @@ uint32_t known_member_protocol(void *data, uint64_t member_id) {
  * releases cannot open its data directory. */
 static uint32_t least_protocol_of(const struct node *node, uint64_t id) {
     const struct known_member *known = find(node, id);
-    const struct past_run *past = runs_past(node, id);
+    const struct past_incarnation *past = incarnations_past(node, id);
 
     if (known)
         return known->protocol;
@@ -88,9 +88,9 @@ uint32_t known_common_protocol(void *data) {
     struct node *node = data;
     uint64_t version = member_peers_version(node->member);
 
-    if (node->common_protocol_of != version) {
-        node->common_protocol = find_common_protocol(node);
-        node->common_protocol_of = version;
+    if (node->peers->common_protocol_of != version) {
+        node->peers->common_protocol = find_common_protocol(node);
+        node->peers->common_protocol_of = version;
     }
-    return node->common_protocol;
+    return node->peers->common_protocol;
 }

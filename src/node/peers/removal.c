@@ -5,7 +5,7 @@
  */
 #include <errno.h>
 
-#include "node/node_internal.h"
+#include "node/peers/peers.h"
 
 void removal_begin(const struct node *node) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_ADDING_AWAITED);
@@ -21,27 +21,31 @@ void removal_begin(const struct node *node) {
 
 /* Beside the cluster's id, which is in the same file. */
 static void run_note(struct job *job) {
-    struct node *node = container_of(job, struct node, removal.job);
+    struct node *node = container_of(job, struct peers, removal.job)->node;
 
-    node->removal.result = directory_set_removed(&node->directory, node->removal.index);
+    node->peers->removal.result =
+        directory_set_removed(&node->directory, node->peers->removal.index);
 }
 
 static void note_done(struct job *job) {
-    struct node *node = container_of(job, struct node, removal.job);
+    struct peers *peers = container_of(job, struct peers, removal.job);
+    struct node *node = peers->node;
 
-    node->removal.writing = false;
+    peers->removal.writing = false;
     /* Without space it is not remembered: who is started again is told once more. */
-    if (node->removal.result < 0 && node->removal.result != -ENOSPC &&
-        node->removal.result != -EDQUOT)
-        node_fatal(node, "Cannot record the removal of this node", node->removal.result);
+    if (peers->removal.result < 0 && peers->removal.result != -ENOSPC &&
+        peers->removal.result != -EDQUOT)
+        node_fatal(node, "Cannot record the removal of this node", peers->removal.result);
 }
 
 void removal_note(struct node *node) {
-    struct removal *removal = &node->removal;
+    struct removal *removal = &node->peers->removal;
     struct member_view view;
 
+    if (!member_is_removed(node->member))
+        return;
     member_get_view(node->member, &view);
-    if (!view.removed || removal->writing || removal->index == view.removed_index)
+    if (removal->writing || removal->index == view.removed_index)
         return;
     removal->index = view.removed_index;
     removal->writing = true;

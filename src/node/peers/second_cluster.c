@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "base/defect.h"
-#include "node/node_internal.h"
+#include "node/peers/peers.h"
 
 enum {
     BOOTSTRAP_INDEX = 1,
@@ -20,7 +20,7 @@ enum {
 };
 
 void second_cluster_suspect(struct node *node) {
-    node->second.new_until = node->host->now(node->host) + NEW_MS;
+    node->peers->second.new_until = node->host->now(node->host) + NEW_MS;
 }
 
 /*
@@ -30,7 +30,7 @@ void second_cluster_suspect(struct node *node) {
  */
 static bool replaces(const struct node *node, const struct identity *from,
                      const struct peer *expected) {
-    bool is_new = node->host->now(node->host) < node->second.new_until;
+    bool is_new = node->host->now(node->host) < node->peers->second.new_until;
     struct configuration members;
 
     if (from->cluster_id == 0 || from->cluster_id == node->identity.cluster_id ||
@@ -47,24 +47,25 @@ static bool replaces(const struct node *node, const struct identity *from,
 }
 
 static void run_record(struct job *job) {
-    struct node *node = container_of(job, struct node, second.job);
+    struct node *node = container_of(job, struct peers, second.job)->node;
 
-    node->second.result = directory_set_second_cluster(&node->directory, node->second.original_id);
+    node->peers->second.result =
+        directory_set_second_cluster(&node->directory, node->peers->second.original_id);
 }
 
 static void record_done(struct job *job) {
-    struct node *node = container_of(job, struct node, second.job);
-    int result = node->second.result;
+    struct node *node = container_of(job, struct peers, second.job)->node;
+    int result = node->peers->second.result;
 
     /* Without space the node stops all the same, and finds out again after its next start. */
     if (result < 0 && result != -ENOSPC && result != -EDQUOT)
         node_fatal(node, "Cannot mark the data directory as that of a second cluster", result);
-    node->second.recorded = true;
+    node->peers->second.recorded = true;
 }
 
 void node_misdialled(struct node *node, const struct identity *from, const struct peer *expected) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_SECOND_CLUSTER);
-    struct second_cluster *second = &node->second;
+    struct second_cluster *second = &node->peers->second;
     struct failure why;
 
     if (second->original_id != 0 || !replaces(node, from, expected) ||
@@ -79,8 +80,4 @@ void node_misdialled(struct node *node, const struct identity *from, const struc
                  from->name, from->peer_address, expected->member_id, why.message);
     second->job = (struct job){.run = run_record, .done = record_done};
     node->host->submit(node->host, LANE_LOG, &second->job);
-}
-
-bool node_is_second_cluster(const struct node *node) {
-    return node->second.recorded;
 }

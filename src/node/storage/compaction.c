@@ -8,12 +8,12 @@
 #include <string.h>
 
 #include "base/defect.h"
-#include "node/node_internal.h"
+#include "node/storage/storage.h"
 
 enum { RETRY_MS = 5 * 1000 };
 
 static void finish(struct node *node, int result) {
-    struct compaction *compaction = &node->compaction;
+    struct compaction *compaction = &node->storage->compaction;
     struct journal_event event = JOURNAL_EVENT(MESSAGE_LOG_NOT_CUT);
 
     compaction->under_way = false;
@@ -41,14 +41,14 @@ static void finish(struct node *node, int result) {
 /* ---- the last steps: old files are given up, and removed ---- */
 
 static void run_remove(struct job *job) {
-    struct node *node = container_of(job, struct node, compaction.job);
+    struct node *node = container_of(job, struct storage, compaction.job)->node;
 
-    node->compaction.result = log_store_remove_dropped(node->log);
+    node->storage->compaction.result = log_store_remove_dropped(node->log);
 }
 
 static void last_step_done(struct job *job) {
-    struct node *node = container_of(job, struct node, compaction.job);
-    int result = node->compaction.result;
+    struct node *node = container_of(job, struct storage, compaction.job)->node;
+    int result = node->storage->compaction.result;
 
     if (result < 0 && result != -ENOSPC)
         node_fatal(node, "Cannot compact the log", result);
@@ -57,15 +57,15 @@ static void last_step_done(struct job *job) {
 }
 
 static void run_drop(struct job *job) {
-    struct node *node = container_of(job, struct node, compaction.job);
-    struct compaction *compaction = &node->compaction;
+    struct node *node = container_of(job, struct storage, compaction.job)->node;
+    struct compaction *compaction = &node->storage->compaction;
 
     compaction->result = log_store_drop(node->log, compaction->keep_from, &compaction->first_index);
 }
 
 static void drop_done(struct job *job) {
-    struct node *node = container_of(job, struct node, compaction.job);
-    struct compaction *compaction = &node->compaction;
+    struct node *node = container_of(job, struct storage, compaction.job)->node;
+    struct compaction *compaction = &node->storage->compaction;
 
     if (compaction->result < 0) {
         last_step_done(job);
@@ -79,8 +79,8 @@ static void drop_done(struct job *job) {
 /* ---- the mark goes into the log ---- */
 
 static void run_mark(struct job *job) {
-    struct node *node = container_of(job, struct node, compaction.job);
-    struct compaction *compaction = &node->compaction;
+    struct node *node = container_of(job, struct storage, compaction.job)->node;
+    struct compaction *compaction = &node->storage->compaction;
 
     /* Without space it is kept in the log's buffer, and may be the only thing there that waits. */
     compaction->result = log_store_set_mark(node->log, &compaction->mark);
@@ -92,15 +92,15 @@ static void run_mark(struct job *job) {
  * it can go on from it. */
 static uint64_t still_wanted(struct node *node) {
     uint64_t bytes = state_get_room(node->state).bytes + node->limits.trailing_bytes;
-    uint64_t for_streams = streams_keep_from(node);
+    uint64_t for_streams = node->storage->streams_keep_from(node);
     uint64_t for_followers = member_log_wanted(node->member, space_for_log(node, bytes));
 
     return for_streams < for_followers ? for_streams : for_followers;
 }
 
 static void mark_done(struct job *job) {
-    struct node *node = container_of(job, struct node, compaction.job);
-    struct compaction *compaction = &node->compaction;
+    struct node *node = container_of(job, struct storage, compaction.job)->node;
+    struct compaction *compaction = &node->storage->compaction;
 
     if (compaction->result < 0 && compaction->result != -ENOSPC) {
         node_fatal(node, "Cannot write the compaction mark to the log", compaction->result);
@@ -122,16 +122,16 @@ static void mark_done(struct job *job) {
 /* ---- the first step: what the mark names is made durable in the state ---- */
 
 void compaction_resume(struct node *node) {
-    struct compaction *compaction = &node->compaction;
-    bool flushed =
-        node->merge.backlog.durable_index >= compaction->mark.index || DEFECT(CUT_BEFORE_FLUSH);
+    struct compaction *compaction = &node->storage->compaction;
+    bool flushed = node->storage->merge.backlog.durable_index >= compaction->mark.index ||
+                   DEFECT(CUT_BEFORE_FLUSH);
 
-    if (!compaction->awaits_merge ||
-        !(flushed || node->install.under_way || retry_is_needed(&node->merge.retry)))
+    if (!compaction->awaits_merge || !(flushed || node->storage->install.under_way ||
+                                       retry_is_needed(&node->storage->merge.retry)))
         return;
     compaction->awaits_merge = false;
-    if (!flushed || node->install.under_way) {
-        finish(node, node->install.under_way ? -EAGAIN : -ENOSPC);
+    if (!flushed || node->storage->install.under_way) {
+        finish(node, node->storage->install.under_way ? -EAGAIN : -ENOSPC);
         return;
     }
     compaction->job = (struct job){.run = run_mark, .done = mark_done};
@@ -139,17 +139,17 @@ void compaction_resume(struct node *node) {
 }
 
 void compaction_begin(struct node *node, uint64_t mark_index, uint64_t entries, uint64_t bytes) {
-    node->compaction.stats.index = mark_index;
-    node->compaction.entries = entries;
-    node->compaction.bytes = bytes;
+    node->storage->compaction.stats.index = mark_index;
+    node->storage->compaction.entries = entries;
+    node->storage->compaction.bytes = bytes;
 }
 
 void compaction_start(struct node *node) {
-    struct compaction *compaction = &node->compaction;
+    struct compaction *compaction = &node->storage->compaction;
 
     if (compaction->under_way)
         return;
-    if (node->install.under_way || node->stopping ||
+    if (node->storage->install.under_way || node->stopping ||
         !member_mark_applied(node->member, &compaction->mark)) {
         service_compacted(node->service, -EAGAIN);
         return;
@@ -171,18 +171,18 @@ void compaction_start(struct node *node) {
 void compaction_tick(struct node *node) {
     uint64_t now = node->host->now(node->host);
 
-    if (!retry_begin(&node->compaction.retry, now))
+    if (!retry_begin(&node->storage->compaction.retry, now))
         return;
-    retry_later(&node->compaction.retry, now + RETRY_MS); /* if none can begin now */
+    retry_later(&node->storage->compaction.retry, now + RETRY_MS); /* if none can begin now */
     compaction_start(node);
 }
 
 uint64_t compaction_deadline(const struct node *node) {
-    return retry_deadline(&node->compaction.retry);
+    return retry_deadline(&node->storage->compaction.retry);
 }
 
 void compaction_count(struct node *node, const struct log_entry *entries, size_t count) {
-    struct compaction *compaction = &node->compaction;
+    struct compaction *compaction = &node->storage->compaction;
 
     compaction->entries += count;
     for (size_t i = 0; i < count; i++)
@@ -190,9 +190,17 @@ void compaction_count(struct node *node, const struct log_entry *entries, size_t
 }
 
 void compaction_start_if_due(struct node *node) {
-    struct compaction *compaction = &node->compaction;
+    struct compaction *compaction = &node->storage->compaction;
 
     if (compaction->entries >= node->limits.snapshot_entries ||
         compaction->bytes >= space_for_log(node, node->limits.snapshot_bytes))
         compaction_start(node);
+}
+
+bool compaction_busy(const struct node *node) {
+    return node->storage->compaction.under_way;
+}
+
+void compaction_deinit(struct node *node) {
+    log_mark_deinit(&node->storage->compaction.mark);
 }

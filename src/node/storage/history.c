@@ -4,7 +4,7 @@
 
 #include "kv/compacted_deletes.h"
 #include "metrics/statistics.h"
-#include "node/node_internal.h"
+#include "node/storage/storage.h"
 #include "service/history/history.h"
 
 enum {
@@ -27,7 +27,7 @@ static int64_t now_of(const struct node *node) {
 
 /* A time that cannot be read counts as recent until the floor moves, which only delays expiry. */
 struct history_extent history_look(struct node *node) {
-    struct history_extent *extent = &node->history.on_lane;
+    struct history_extent *extent = &node->storage->history.on_lane;
 
     extent->state = kv_get_history(node->state);
     if (extent->oldest.revision <= extent->state.floor &&
@@ -37,15 +37,15 @@ struct history_extent history_look(struct node *node) {
 }
 
 static void set_extent(struct node *node, struct history_extent extent) {
-    node->history.extent = extent;
-    timeline_forget(&node->history.timeline, extent.state.floor);
+    node->storage->history.extent = extent;
+    timeline_forget(&node->storage->history.timeline, extent.state.floor);
     service_set_compacted_revision(node->service, extent.state.compacted_revision);
 }
 
 /* The host time by which the oldest retained change had been made. There must be one. */
 static int64_t oldest_at(const struct node *node) {
-    return MIN(node->history.timeline.marks[0].time,
-               wall_time_to_host(&node->wall_time, node->history.extent.oldest));
+    return MIN(node->storage->history.timeline.marks[0].time,
+               wall_time_to_host(&node->storage->wall_time, node->storage->history.extent.oldest));
 }
 
 static size_t count_ages(const Raftkv__V1__StoredHistory *stored) {
@@ -54,7 +54,7 @@ static size_t count_ages(const Raftkv__V1__StoredHistory *stored) {
 }
 
 int history_load(struct node *node) {
-    struct node_history *history = &node->history;
+    struct node_history *history = &node->storage->history;
     uint64_t marked = state_floor(node->state), term;
     size_t count;
     int r = kv_read_stored_history(node->state, &history->loaded.stored);
@@ -73,7 +73,7 @@ int history_load(struct node *node) {
 
 /* The stored ages serve for changes without a time. They omit the time since they were stored. */
 void history_start(struct node *node) {
-    struct node_history *history = &node->history;
+    struct node_history *history = &node->storage->history;
     const Raftkv__V1__StoredHistory *stored = history->loaded.stored;
     int64_t now = now_of(node);
 
@@ -95,7 +95,7 @@ void history_start(struct node *node) {
 
 void history_applied(struct node *node, const struct service_batch *batch,
                      struct history_extent extent) {
-    struct node_history *history = &node->history;
+    struct node_history *history = &node->storage->history;
     uint64_t changed = 0;
 
     for (size_t i = 0; i < batch->count; i++) {
@@ -124,7 +124,7 @@ static void proposal_done(struct proposal *proposal, const struct failure *failu
 static void propose(struct node *node, uint64_t floor) {
     Raftkv__V1__CompactCommand command = RAFTKV__V1__COMPACT_COMMAND__INIT;
     Raftkv__V1__HistoryAges ages = RAFTKV__V1__HISTORY_AGES__INIT;
-    struct node_history *history = &node->history;
+    struct node_history *history = &node->storage->history;
     size_t count = MIN(history->timeline.count, STORED_AGES);
     uint64_t revisions[STORED_AGES], milliseconds[STORED_AGES];
 
@@ -161,8 +161,8 @@ static uint64_t find_expired(struct state *state, struct node_history *history) 
 }
 
 static void run_plan(struct job *job) {
-    struct node *node = container_of(job, struct node, history.plan.job);
-    struct node_history *history = &node->history;
+    struct node *node = container_of(job, struct storage, history.plan.job)->node;
+    struct node_history *history = &node->storage->history;
     uint64_t expired = find_expired(node->state, history), floor = 0;
     int r = state_floor_for_bytes(node->state, history->plan.bytes, &floor);
 
@@ -177,7 +177,7 @@ static void run_plan(struct job *job) {
 }
 
 static void hold(struct node *node) {
-    struct node_history *history = &node->history;
+    struct node_history *history = &node->storage->history;
     bool removes = history->plan.floor > history->extent.state.floor;
 
     history->held.retention = history->plan.retention;
@@ -188,15 +188,15 @@ static void hold(struct node *node) {
 /* The first compaction is needed even if the tail keeps everything (service/history/agreement.c).
  */
 static bool plan_needs_command(const struct node *node) {
-    const struct node_history *history = &node->history;
+    const struct node_history *history = &node->storage->history;
 
     return history->plan.floor > history->extent.state.floor ||
            (history->plan.held && !service_has_common_history(node->service));
 }
 
 static void plan_done(struct job *job) {
-    struct node *node = container_of(job, struct node, history.plan.job);
-    struct node_history *history = &node->history;
+    struct node *node = container_of(job, struct storage, history.plan.job)->node;
+    struct node_history *history = &node->storage->history;
 
     history->planning = false;
     if (history->plan.held)
@@ -229,7 +229,7 @@ static uint64_t affordable_bytes(struct member_room room) {
 
 /* Returns false if it is not for this node to compact. */
 static bool find_retention(struct node *node, struct retention *ret) {
-    const struct node_history *history = &node->history;
+    const struct node_history *history = &node->storage->history;
     bool can_compact = service_members_speak(node->service, PROTOCOL_V5);
     struct member_room room = member_room(node->member);
     struct member_view view;
@@ -270,7 +270,7 @@ static uint64_t last_change(const struct node_history *history) {
 
 /* The host time of the next compaction by age; INT64_MAX: not before the next change. */
 static int64_t expiry_due_at(const struct node *node, const struct retention *retention) {
-    const struct node_history *history = &node->history;
+    const struct node_history *history = &node->storage->history;
     const struct retention *held = &history->held.retention;
     int64_t due = overdue_at(node, retention->age);
 
@@ -281,9 +281,10 @@ static int64_t expiry_due_at(const struct node *node, const struct retention *re
 }
 
 static void start_plan(struct node *node, const struct retention *retention, bool too_large) {
-    struct node_history *history = &node->history;
+    struct node_history *history = &node->storage->history;
     int64_t now = now_of(node), expired_at = now - (int64_t)retention->age;
-    bool inherits = wall_time_to_host(&node->wall_time, history->extent.oldest) <= expired_at;
+    bool inherits =
+        wall_time_to_host(&node->storage->wall_time, history->extent.oldest) <= expired_at;
 
     history->not_before = (uint64_t)now + PAUSE_MS;
     history->planning = true;
@@ -291,8 +292,8 @@ static void start_plan(struct node *node, const struct retention *retention, boo
     history->plan.retention = *retention;
     history->plan.last_change = last_change(history);
     history->plan.floor = timeline_revision_at(&history->timeline, expired_at);
-    history->plan.time = inherits ? wall_time_ended_by(&node->wall_time, expired_at) : 0;
-    history->plan.inherited = node->wall_time.inherited;
+    history->plan.time = inherits ? wall_time_ended_by(&node->storage->wall_time, expired_at) : 0;
+    history->plan.inherited = node->storage->wall_time.inherited;
     history->plan.bytes = retention->bytes - (too_large ? retention->bytes / STEP_FRACTION : 0);
     history->plan.summarizes =
         !retention->local && service_members_speak(node->service, PROTOCOL_V6);
@@ -300,7 +301,7 @@ static void start_plan(struct node *node, const struct retention *retention, boo
 }
 
 void history_advance(struct node *node) {
-    struct node_history *history = &node->history;
+    struct node_history *history = &node->storage->history;
     struct retention retention;
     int64_t now, due;
     bool too_large;
@@ -319,10 +320,22 @@ void history_advance(struct node *node) {
         history->deadline = (uint64_t)due;
 }
 
+uint64_t history_deadline(const struct node *node) {
+    return node->storage->history.deadline;
+}
+
+bool history_busy(const struct node *node) {
+    return node->storage->history.planning;
+}
+
+void history_deinit(struct node *node) {
+    kv_stored_history_free(&node->storage->history.loaded.stored);
+}
+
 /* ---- reporting ---- */
 
 void history_fill_status(const struct node *node, Raftkv__V1__MemberStatus *status) {
-    const struct node_history *history = &node->history;
+    const struct node_history *history = &node->storage->history;
 
     status->compacted_revision = history->extent.state.compacted_revision;
     status->history_bytes = history->extent.state.bytes;
@@ -331,7 +344,7 @@ void history_fill_status(const struct node *node, Raftkv__V1__MemberStatus *stat
 }
 
 void history_add_statistics(const struct node *node, struct statistics *statistics) {
-    const struct node_history *history = &node->history;
+    const struct node_history *history = &node->storage->history;
 
     statistics_add(statistics, STATISTIC_HISTORY_REVISION, NULL,
                    history->extent.state.compacted_revision);

@@ -75,5 +75,8 @@ void history_applied(struct node *node, const struct service_batch *batch,
                      struct history_extent extent);
 /* Starts a compaction if one is due, and sets the deadline. */
 void history_advance(struct node *node);
+uint64_t history_deadline(const struct node *node);
+bool history_busy(const struct node *node);
+void history_deinit(struct node *node);
 void history_fill_status(const struct node *node, Raftkv__V1__MemberStatus *status);
 void history_add_statistics(const struct node *node, struct statistics *statistics);

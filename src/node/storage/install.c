@@ -6,50 +6,53 @@
 #include <errno.h>
 #include <string.h>
 
-#include "node/node_internal.h"
+#include "node/peers/peers.h"
+#include "node/storage/storage.h"
 #include "store/fs/ballast.h"
 
 enum { RETRY_MS = 1000 };
 
 static void run_reset(struct job *job) {
-    struct node *node = container_of(job, struct node, install.job);
+    struct storage *storage = container_of(job, struct storage, install.job);
+    struct node *node = storage->node;
 
     ballast_use_more(true);
     /* After a failure for want of space it is in the log's buffer and must not be put again. */
-    if (!node->install.reset_put) {
-        node->install.result = log_store_reset(node->log, node->install.mark);
-        node->install.reset_put = node->install.result == 0 || node->install.result == -ENOSPC;
+    if (!storage->install.reset_put) {
+        storage->install.result = log_store_reset(node->log, storage->install.mark);
+        storage->install.reset_put =
+            storage->install.result == 0 || storage->install.result == -ENOSPC;
     }
-    if (node->install.reset_put)
-        node->install.result = log_store_flush(node->log);
+    if (storage->install.reset_put)
+        storage->install.result = log_store_flush(node->log);
     ballast_use_more(false);
 }
 
 static void wait_for_space(struct node *node) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_STATE_WAITS_FOR_SPACE);
 
-    node_event(&event, node, node->install.mark->index, NULL);
-    if (retry_later(&node->install.retry, node->host->now(node->host) + RETRY_MS))
+    node_event(&event, node, node->storage->install.mark->index, NULL);
+    if (retry_later(&node->storage->install.retry, node->host->now(node->host) + RETRY_MS))
         journal_with(LOG_ERR, event.fields, "The disk %s; waiting to install the state.",
                      space_explain(node));
     space_update(node);
 }
 
 static void run_discard(struct job *job) {
-    struct node *node = container_of(job, struct node, install.job);
+    struct storage *storage = container_of(job, struct storage, install.job);
 
-    node->install.stage = stage_discard(node->install.stage);
+    storage->install.stage = stage_discard(storage->install.stage);
 }
 
 static void discard_done(struct job *job) {
-    struct node *node = container_of(job, struct node, install.job);
+    struct storage *storage = container_of(job, struct storage, install.job);
 
-    node->install = (struct install){0};
+    storage->install = (struct install){0};
 }
 
 static void reset_done(struct job *job) {
-    struct node *node = container_of(job, struct node, install.job);
-    struct install *install = &node->install;
+    struct node *node = container_of(job, struct storage, install.job)->node;
+    struct install *install = &node->storage->install;
     struct journal_event event = JOURNAL_EVENT(MESSAGE_STATE_INSTALLED);
 
     if (install->result == -ENOSPC) {
@@ -75,100 +78,113 @@ static void reset_done(struct job *job) {
 }
 
 static void submit_reset(struct node *node) {
-    node->install.job = (struct job){.run = run_reset, .done = reset_done};
-    node->host->submit(node->host, LANE_LOG, &node->install.job);
+    node->storage->install.job = (struct job){.run = run_reset, .done = reset_done};
+    node->host->submit(node->host, LANE_LOG, &node->storage->install.job);
 }
 
 static void run_switch(struct job *job) {
-    struct node *node = container_of(job, struct node, install.job);
+    struct storage *storage = container_of(job, struct storage, install.job);
+    struct node *node = storage->node;
 
     ballast_use_more(true);
-    node->install.result = state_switch(node->state, node->install.stage, &node->install.failure);
+    storage->install.result =
+        state_switch(node->state, storage->install.stage, &storage->install.failure);
     ballast_use_more(false);
     /* It was just opened: whatever fails now is damage. */
-    if (node->install.result == 0 && kv_get_access(node->state, &node->install.access) != 0)
-        node->install.result = failure_set(&node->install.failure, ERROR_INTERNAL,
-                                           "The users and roles of the new state can't be read.");
-    if (node->install.result == 0 && history_load(node) != 0)
-        node->install.result = failure_set(&node->install.failure, ERROR_INTERNAL,
-                                           "Cannot read the history of the new state.");
+    if (storage->install.result == 0 && kv_get_access(node->state, &storage->install.access) != 0)
+        storage->install.result =
+            failure_set(&storage->install.failure, ERROR_INTERNAL,
+                        "The users and roles of the new state can't be read.");
+    if (storage->install.result == 0 && history_load(node) != 0)
+        storage->install.result = failure_set(&storage->install.failure, ERROR_INTERNAL,
+                                              "Cannot read the history of the new state.");
 }
 
 static void switch_done(struct job *job) {
-    struct node *node = container_of(job, struct node, install.job);
+    struct storage *storage = container_of(job, struct storage, install.job);
+    struct node *node = storage->node;
 
-    if (node->install.result == -ENOSPC) {
+    if (storage->install.result == -ENOSPC) {
         wait_for_space(node);
         return;
     }
-    if (node->install.result != 0) {
-        node->host->fatal(node->host, node->install.failure.message);
+    if (storage->install.result != 0) {
+        node->host->fatal(node->host, storage->install.failure.message);
         return;
     }
-    retry_end(&node->install.retry);
-    node->install.switched = true;
+    retry_end(&storage->install.retry);
+    storage->install.switched = true;
     space_update(node);
     submit_reset(node);
 }
 
 static void submit_switch(struct node *node) {
-    node->install.job = (struct job){.run = run_switch, .done = switch_done};
-    node->host->submit(node->host, LANE_STATE, &node->install.job);
+    node->storage->install.job = (struct job){.run = run_switch, .done = switch_done};
+    node->host->submit(node->host, LANE_STATE, &node->storage->install.job);
 }
 
 /* A node that was given the state as its first word from a cluster is its member before it has the
  * state. */
 static void run_identity(struct job *job) {
-    struct node *node = container_of(job, struct node, install.job);
+    struct node *node = container_of(job, struct storage, install.job)->node;
 
     ballast_use_more(true);
-    node->install.result = doors_write_cluster(node);
+    node->storage->install.result = admission_write_cluster(node);
     ballast_use_more(false);
 }
 
 static void identity_done(struct job *job) {
-    struct node *node = container_of(job, struct node, install.job);
+    struct storage *storage = container_of(job, struct storage, install.job);
+    struct node *node = storage->node;
 
-    if (node->install.result == -ENOSPC) {
+    if (storage->install.result == -ENOSPC) {
         wait_for_space(node);
         return;
     }
-    if (node->install.result < 0) {
-        node_fatal(node, "Cannot write the cluster id", node->install.result);
+    if (storage->install.result < 0) {
+        node_fatal(node, "Cannot write the cluster id", storage->install.result);
         return;
     }
-    retry_end(&node->install.retry);
-    node->install.identified = true;
+    retry_end(&storage->install.retry);
+    storage->install.identified = true;
     space_update(node);
     submit_switch(node);
 }
 
 static void submit_identity(struct node *node) {
-    node->install.job = (struct job){.run = run_identity, .done = identity_done};
-    node->host->submit(node->host, LANE_LOG, &node->install.job);
+    node->storage->install.job = (struct job){.run = run_identity, .done = identity_done};
+    node->host->submit(node->host, LANE_LOG, &node->storage->install.job);
 }
 
-void install_start(void *data, const struct log_mark *mark) {
-    struct node *node = data;
-
-    check(!node->install.under_way);
-    node->install = (struct install){.under_way = true, .mark = mark};
-    node->install.stage = staging_take(node, &node->install.number);
+void install_start(struct node *node, const struct log_mark *mark, struct stage *stage,
+                   uint64_t number) {
+    check(!node->storage->install.under_way);
+    node->storage->install =
+        (struct install){.under_way = true, .mark = mark, .stage = stage, .number = number};
     storage_overtake(node);
     submit_identity(node);
 }
 
 void install_advance(struct node *node) {
-    if (!retry_begin(&node->install.retry, node->host->now(node->host)))
+    if (!retry_begin(&node->storage->install.retry, node->host->now(node->host)))
         return;
-    if (node->install.switched)
+    if (node->storage->install.switched)
         submit_reset(node);
-    else if (node->install.identified)
+    else if (node->storage->install.identified)
         submit_switch(node);
     else
         submit_identity(node);
 }
 
 uint64_t install_deadline(const struct node *node) {
-    return retry_deadline(&node->install.retry);
+    return retry_deadline(&node->storage->install.retry);
+}
+
+bool install_busy(const struct node *node) {
+    return node->storage->install.under_way;
+}
+
+void install_deinit(struct node *node) {
+    stage_discard(node->storage->install.stage);
+    kv_access_unref(node->storage->install.access);
 }

@@ -9,7 +9,7 @@
 #include <malloc.h>
 #include <sys/param.h>
 
-#include "node/node_internal.h"
+#include "node/storage/storage.h"
 #include "store/fs/ballast.h"
 
 enum {
@@ -30,16 +30,16 @@ enum {
 bool merge_progress(const struct node *node, uint64_t *ret_done, uint64_t *ret_total) {
     uint64_t done = state_step_progress(node->state);
 
-    if (!node->merge.running)
+    if (!node->storage->merge.running)
         return false;
-    *ret_total = node->merge.expected;
+    *ret_total = node->storage->merge.expected;
     *ret_done = MIN(done, *ret_total);
     return true;
 }
 
 /* During a flush the next table may fill up. Each merge step allows half of the remaining room. */
 static uint64_t allowed_weight(const struct node *node) {
-    const struct merge *merge = &node->merge;
+    const struct merge *merge = &node->storage->merge;
     uint64_t limit = space_for_table(node), most = limit + limit / 2, room, done, total;
 
     /* Reads go on, and so does the compaction that lets the flush fit. */
@@ -53,11 +53,11 @@ static uint64_t allowed_weight(const struct node *node) {
 }
 
 bool merge_holds_applies(const struct node *node) {
-    return node->merge.backlog.weight > allowed_weight(node);
+    return node->storage->merge.backlog.weight > allowed_weight(node);
 }
 
 void merge_note_applied(struct node *node, const struct state_backlog *backlog) {
-    struct merge *merge = &node->merge;
+    struct merge *merge = &node->storage->merge;
 
     merge->last_applied_at = node->host->now(node->host);
     if (merge->backlog.weight == 0)
@@ -72,22 +72,23 @@ void merge_note_applied(struct node *node, const struct state_backlog *backlog) 
 
 static void submit(struct node *node, enum lane lane, void (*run)(struct job *job),
                    void (*done)(struct job *job)) {
-    node->merge.job = (struct job){.run = run, .done = done};
-    node->host->submit(node->host, lane, &node->merge.job);
+    node->storage->merge.job = (struct job){.run = run, .done = done};
+    node->host->submit(node->host, lane, &node->storage->merge.job);
 }
 
 static void run_finish(struct job *job) {
-    struct node *node = container_of(job, struct node, merge.job);
+    struct storage *storage = container_of(job, struct storage, merge.job);
+    struct node *node = storage->node;
 
-    node->merge.step.result = state_finish_step(node->state);
-    node->merge.step.backlog = state_get_backlog(node->state);
-    if (node->merge.step.look.wanted || node->merge.step.result == -ENOSPC)
-        node->merge.step.look = space_look(node);
+    storage->merge.step.result = state_finish_step(node->state);
+    storage->merge.step.backlog = state_get_backlog(node->state);
+    if (storage->merge.step.look.wanted || storage->merge.step.result == -ENOSPC)
+        storage->merge.step.look = space_look(node);
 }
 
 static void finish_done(struct job *job) {
-    struct node *node = container_of(job, struct node, merge.job);
-    struct merge *merge = &node->merge;
+    struct node *node = container_of(job, struct storage, merge.job)->node;
+    struct merge *merge = &node->storage->merge;
     int result = merge->step.result;
 
     if (result < 0 && result != -ENOSPC) {
@@ -110,34 +111,35 @@ static void finish_done(struct job *job) {
 }
 
 static void run_step(struct job *job) {
-    struct node *node = container_of(job, struct node, merge.job);
+    struct node *node = container_of(job, struct storage, merge.job)->node;
     uint64_t begun = node->host->microseconds(node->host);
 
     state_run_step(node->state);
-    node->merge.step.microseconds = node->host->microseconds(node->host) - begun;
-    if (node->merge.step.trims)
+    node->storage->merge.step.microseconds = node->host->microseconds(node->host) - begun;
+    if (node->storage->merge.step.trims)
         malloc_trim(0);
 }
 
 static void step_done(struct job *job) {
-    struct node *node = container_of(job, struct node, merge.job);
+    struct node *node = container_of(job, struct storage, merge.job)->node;
 
-    node->merge.step.look.wanted = space_wants_look(node);
+    node->storage->merge.step.look.wanted = space_wants_look(node);
     submit(node, LANE_STATE, run_finish, finish_done);
 }
 
 static void run_prepare(struct job *job) {
-    struct node *node = container_of(job, struct node, merge.job);
+    struct storage *storage = container_of(job, struct storage, merge.job);
+    struct node *node = storage->node;
 
-    if (node->merge.options.flush) /* after a failure, the ordinary step tries too */
+    if (storage->merge.options.flush) /* after a failure, the ordinary step tries too */
         (void)state_flush_without_expired(node->state);
-    state_prepare_step(node->state, &node->merge.options);
-    node->merge.step.backlog = state_get_backlog(node->state);
+    state_prepare_step(node->state, &storage->merge.options);
+    storage->merge.step.backlog = state_get_backlog(node->state);
 }
 
 static void prepare_done(struct job *job) {
-    struct node *node = container_of(job, struct node, merge.job);
-    struct merge *merge = &node->merge;
+    struct node *node = container_of(job, struct storage, merge.job)->node;
+    struct merge *merge = &node->storage->merge;
 
     merge->expected = merge->options.flush ? merge->backlog.weight + 1 : node->limits.table_bytes;
     merge->backlog = merge->step.backlog;
@@ -149,7 +151,8 @@ static void prepare_done(struct job *job) {
 /* ---- when ---- */
 
 static bool is_tight(const struct node *node) {
-    return node->space.alarm || node->space.free < space_reserved(node) + node->space.reserve / 4;
+    return node->storage->space.alarm ||
+           node->storage->space.free < space_reserved(node) + node->storage->space.reserve / 4;
 }
 
 static uint64_t quiet_at(const struct merge *merge) {
@@ -159,46 +162,48 @@ static uint64_t quiet_at(const struct merge *merge) {
 static enum merge_mode current_mode(const struct node *node, uint64_t now) {
     if (is_tight(node))
         return MERGE_TIGHT;
-    return now < MIN(node->merge.busy_until, quiet_at(&node->merge)) ? MERGE_BUSY : MERGE_QUIET;
+    return now < MIN(node->storage->merge.busy_until, quiet_at(&node->storage->merge))
+               ? MERGE_BUSY
+               : MERGE_QUIET;
 }
 
 /* Merges return what they take of the ballast; a quarter is left for the raft log meanwhile. */
 static uint64_t find_scratch(const struct node *node) {
-    if (node->space.free == UINT64_MAX)
+    if (node->storage->space.free == UINT64_MAX)
         return UINT64_MAX;
-    return node->space.free + ballast_available(node->directory.ballast) / 4 * 3;
+    return node->storage->space.free + ballast_available(node->directory.ballast) / 4 * 3;
 }
 
 static uint64_t flush_weight(const struct node *node) {
     uint64_t full = space_for_table(node);
 
-    return full - full * node->merge.early_percent / 100;
+    return full - full * node->storage->merge.early_percent / 100;
 }
 
 /* All members apply the same entries, and would all slow down for a flush at the same time. A pause
  * or a log compaction puts them in step again, so the next table is then cut much shorter. */
 static void stagger_next_flush(struct node *node) {
-    bool in_step = node->merge.backlog.weight < flush_weight(node);
+    bool in_step = node->storage->merge.backlog.weight < flush_weight(node);
 
-    node->merge.early_percent =
+    node->storage->merge.early_percent =
         (unsigned)(node->host->random(node->host) % (in_step ? EARLY_PERCENT_MAX : DRIFT_PERCENT));
 }
 
 static uint64_t flush_due_at(const struct node *node) {
-    const struct merge *merge = &node->merge;
+    const struct merge *merge = &node->storage->merge;
 
     if (retry_is_needed(&merge->retry))
         return retry_deadline(&merge->retry);
     if (merge->backlog.weight == 0)
         return UINT64_MAX;
-    if (merge->backlog.weight >= flush_weight(node) || node->compaction.awaits_merge ||
+    if (merge->backlog.weight >= flush_weight(node) || node->storage->compaction.awaits_merge ||
         state_wants_flush(node->state))
         return 0;
     return MIN(quiet_at(merge), merge->first_applied_at + (is_tight(node) ? TIGHT_AGE_MS : AGE_MS));
 }
 
 static uint64_t merge_due_at(const struct node *node, uint64_t now) {
-    const struct merge *merge = &node->merge;
+    const struct merge *merge = &node->storage->merge;
 
     if (state_wants_merge(node->state) || current_mode(node, now) > merge->checked_mode)
         return 0;
@@ -211,12 +216,12 @@ static uint64_t merge_due_at(const struct node *node, uint64_t now) {
 
 /* Tombstones must not use up the space that is needed to remove what they have deleted. */
 static bool merges_go_first(const struct node *node) {
-    return node->merge.steps_since_flush < node->merge.backlog.merge_steps ||
+    return node->storage->merge.steps_since_flush < node->storage->merge.backlog.merge_steps ||
            find_scratch(node) < SCRATCH_TABLES * node->limits.table_bytes;
 }
 
 static void start_step(struct node *node, bool flush, uint64_t now) {
-    struct merge *merge = &node->merge;
+    struct merge *merge = &node->storage->merge;
 
     if (flush)
         stagger_next_flush(node);
@@ -230,11 +235,11 @@ static void start_step(struct node *node, bool flush, uint64_t now) {
 }
 
 void merge_advance(struct node *node) {
-    struct merge *merge = &node->merge;
+    struct merge *merge = &node->storage->merge;
     uint64_t now = node->host->now(node->host), flush_at, merge_at;
 
-    merge->deadline = merge->running && node->apply_held ? now + THROTTLE_MS : UINT64_MAX;
-    if (merge->under_way || node->install.under_way)
+    merge->deadline = merge->running && node->storage->apply_held ? now + THROTTLE_MS : UINT64_MAX;
+    if (merge->under_way || node->storage->install.under_way)
         return;
     flush_at = flush_due_at(node);
     /* A stopping node merges only to keep up with its flushes. */
@@ -245,4 +250,12 @@ void merge_advance(struct node *node) {
         start_step(node, true, now);
     else
         merge->deadline = MIN(flush_at, merge_at);
+}
+
+uint64_t merge_deadline(const struct node *node) {
+    return node->storage->merge.deadline;
+}
+
+bool merge_busy(const struct node *node) {
+    return node->storage->merge.under_way;
 }

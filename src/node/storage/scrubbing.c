@@ -3,7 +3,8 @@
 #include <sys/param.h>
 
 #include "metrics/statistics.h"
-#include "node/node_internal.h"
+#include "node/peers/peers.h"
+#include "node/storage/storage.h"
 
 enum {
     BYTES_PER_SECOND = 8 * 1024 * 1024,
@@ -12,7 +13,7 @@ enum {
 };
 
 static void update_alarm(struct node *node) {
-    struct scrubbing *scrubbing = &node->scrubbing;
+    struct scrubbing *scrubbing = &node->storage->scrubbing;
     const struct scrub_status *status = &scrubbing->status;
     struct journal_event event = JOURNAL_EVENT(MESSAGE_FILE_DAMAGE_ENDED);
     bool was_raised = status->damaged_files > 0;
@@ -32,31 +33,32 @@ static void update_alarm(struct node *node) {
 }
 
 void scrubbing_start(struct node *node, size_t step_bytes) {
-    node->scrubbing.scrub = scrub_open(&node->directory);
-    node->scrubbing.step_bytes = step_bytes ?: STEP_BYTES_DEFAULT;
+    node->storage->scrubbing.scrub = scrub_open(&node->directory);
+    node->storage->scrubbing.step_bytes = step_bytes ?: STEP_BYTES_DEFAULT;
     update_alarm(node);
 }
 
 static void run_step(struct job *job) {
-    struct node *node = container_of(job, struct node, scrubbing.job);
-    struct scrubbing *scrubbing = &node->scrubbing;
+    struct node *node = container_of(job, struct storage, scrubbing.job)->node;
+    struct scrubbing *scrubbing = &node->storage->scrubbing;
 
     scrubbing->options.log_end = log_store_durable_end(node->log);
     scrubbing->options.suspect = state_take_damaged_file(node->state);
     scrub_step(scrubbing->scrub, &scrubbing->options);
-    scrubbing->lacks_runs = scrub_get_status(scrubbing->scrub).looks != scrubbing->status.looks &&
-                            runs_file_is_missing(node);
+    scrubbing->lacks_incarnations =
+        scrub_get_status(scrubbing->scrub).looks != scrubbing->status.looks &&
+        incarnations_file_is_missing(node);
 }
 
 static void step_done(struct job *job) {
-    struct node *node = container_of(job, struct node, scrubbing.job);
-    struct scrubbing *scrubbing = &node->scrubbing;
+    struct node *node = container_of(job, struct storage, scrubbing.job)->node;
+    struct scrubbing *scrubbing = &node->storage->scrubbing;
     uint64_t now = node->host->now(node->host), before = scrubbing->status.bytes, cost;
 
     scrubbing->under_way = false;
     update_alarm(node);
-    if (scrubbing->lacks_runs)
-        runs_write_again(node);
+    if (scrubbing->lacks_incarnations)
+        incarnations_save_again(node);
     if (scrubbing->options.looks)
         scrubbing->look_at = now + LOOK_MS + scrubbing->status.files;
     cost = MAX(scrubbing->status.bytes - before, STEP_BYTES_DEFAULT);
@@ -66,11 +68,12 @@ static void step_done(struct job *job) {
 }
 
 uint64_t scrubbing_deadline(const struct node *node) {
-    return node->scrubbing.under_way || node->stopping ? UINT64_MAX : node->scrubbing.step_at;
+    return node->storage->scrubbing.under_way || node->stopping ? UINT64_MAX
+                                                                : node->storage->scrubbing.step_at;
 }
 
 void scrubbing_tick(struct node *node) {
-    struct scrubbing *scrubbing = &node->scrubbing;
+    struct scrubbing *scrubbing = &node->storage->scrubbing;
     uint64_t now = node->host->now(node->host);
 
     if (now < scrubbing_deadline(node))
@@ -85,15 +88,16 @@ void scrubbing_tick(struct node *node) {
     node->host->submit(node->host, LANE_BACKGROUND, &scrubbing->job);
 }
 
-void scrubbing_note_fatal(struct node *node) {
-    uint64_t suspect = state_take_damaged_file(node->state);
+bool scrubbing_busy(const struct node *node) {
+    return node->storage->scrubbing.under_way;
+}
 
-    if (suspect != 0)
-        scrub_leave_suspect(&node->directory, suspect);
+void scrubbing_deinit(struct node *node) {
+    scrub_close(node->storage->scrubbing.scrub);
 }
 
 void scrubbing_add_statistics(const struct node *node, struct statistics *statistics) {
-    const struct scrub_status *status = &node->scrubbing.status;
+    const struct scrub_status *status = &node->storage->scrubbing.status;
 
     statistics_add(statistics, STATISTIC_SCRUB_PASSES, NULL, status->passes);
     statistics_add(statistics, STATISTIC_SCRUB_BYTES, NULL, status->bytes);

@@ -18,13 +18,13 @@ struct scrubbing {
     bool under_way;
     struct job job;
     struct scrub_options options;
-    bool lacks_runs; /* the job has found that file missing */
+    bool lacks_incarnations; /* the job has found that file missing */
 };
 
 /* Raises the alarm for what earlier runs have found. Needs the service. */
 void scrubbing_start(struct node *node, size_t step_bytes);
 void scrubbing_tick(struct node *node);
 uint64_t scrubbing_deadline(const struct node *node);
-/* Before the process ends because of the state: lets the next run raise the alarm. */
-void scrubbing_note_fatal(struct node *node);
+bool scrubbing_busy(const struct node *node);
+void scrubbing_deinit(struct node *node);
 void scrubbing_add_statistics(const struct node *node, struct statistics *statistics);

@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
-#include "node/node_internal.h"
+#include "node/storage/storage.h"
 
 enum {
     LIMIT_MIN_MS = 500,
@@ -14,14 +14,14 @@ enum {
     PROBE_AFTER_MS = 5000, /* since the disk was last seen to be slow */
 };
 
-void slow_disk_init(struct node *node, const struct node_options *options) {
-    node->slow_disk.limit = MAX(options->election_timeout, LIMIT_MIN_MS);
-    node->slow_disk.interval = options->heartbeat;
+void slow_disk_init(struct node *node, uint64_t election_timeout, uint64_t heartbeat) {
+    node->storage->slow_disk.limit = MAX(election_timeout, LIMIT_MIN_MS);
+    node->storage->slow_disk.interval = heartbeat;
 }
 
 /* Time in which the whole process did not run, as in a paused virtual machine, does not count. */
 static void measure_lanes(struct node *node, uint64_t now) {
-    struct slow_disk *disk = &node->slow_disk;
+    struct slow_disk *disk = &node->storage->slow_disk;
     uint64_t elapsed = MIN(now - disk->checked_at, 2 * disk->interval);
 
     for (enum lane lane = 0; lane < LANE_COUNT; lane++) {
@@ -34,8 +34,10 @@ static void measure_lanes(struct node *node, uint64_t now) {
 
 /* How long new entries have been unable to reach the log or the state. */
 static uint64_t write_stall(const struct node *node, uint64_t now) {
-    const uint64_t *ages = node->slow_disk.ages;
-    uint64_t held = node->apply_held ? MIN(ages[LANE_MERGE], now - node->merge.last_applied_at) : 0;
+    const uint64_t *ages = node->storage->slow_disk.ages;
+    uint64_t held = node->storage->apply_held
+                        ? MIN(ages[LANE_MERGE], now - node->storage->merge.last_applied_at)
+                        : 0;
 
     return MAX(ages[LANE_LOG], held);
 }
@@ -43,7 +45,7 @@ static uint64_t write_stall(const struct node *node, uint64_t now) {
 static void set_slow(struct node *node, bool slow, uint64_t longest_age) {
     struct journal_event event = JOURNAL_EVENT(slow ? MESSAGE_DISK_SLOW : MESSAGE_DISK_RECOVERED);
 
-    node->slow_disk.slow = slow;
+    node->storage->slow_disk.slow = slow;
     service_set_alarm(node->service, ALARM_DISK_SLOW, slow ? "the disk is slow or hangs" : NULL);
     node_event(&event, node, 0, NULL);
     if (slow)
@@ -55,7 +57,7 @@ static void set_slow(struct node *node, bool slow, uint64_t longest_age) {
 }
 
 static void note_stall(struct node *node, uint64_t stall, uint64_t now) {
-    struct slow_disk *disk = &node->slow_disk;
+    struct slow_disk *disk = &node->storage->slow_disk;
     uint64_t longest_age = 0;
 
     disk->stalled_at = now;
@@ -73,7 +75,7 @@ static void note_stall(struct node *node, uint64_t stall, uint64_t now) {
 
 /* An idle disk would seem to have recovered, so the alarm ends only after a write. */
 static void check_recovery(struct node *node, uint64_t now) {
-    struct slow_disk *disk = &node->slow_disk;
+    struct slow_disk *disk = &node->storage->slow_disk;
 
     if (disk->probed_at == 0 && now - disk->stalled_at >= PROBE_AFTER_MS && !node->stopping) {
         disk->probed_at = now;
@@ -84,7 +86,7 @@ static void check_recovery(struct node *node, uint64_t now) {
 }
 
 void slow_disk_check(struct node *node) {
-    struct slow_disk *disk = &node->slow_disk;
+    struct slow_disk *disk = &node->storage->slow_disk;
     uint64_t now = node->host->now(node->host), writes, reads, background, stall;
     /* A short stall should delay requests, not fail them. */
     uint64_t blocked = disk->limit + disk->limit / 2;
@@ -111,7 +113,7 @@ void slow_disk_check(struct node *node) {
 
 /* An idle node is not woken for this: heartbeats and elections bring the first check. */
 uint64_t slow_disk_deadline(const struct node *node) {
-    const struct slow_disk *disk = &node->slow_disk;
+    const struct slow_disk *disk = &node->storage->slow_disk;
     bool busy = disk->slow;
 
     for (enum lane lane = 0; lane < LANE_COUNT; lane++)

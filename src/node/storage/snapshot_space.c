@@ -5,7 +5,7 @@
  */
 #include <inttypes.h>
 
-#include "node/node_internal.h"
+#include "node/storage/storage.h"
 #include "store/fs/ballast.h"
 
 enum { MEBIBYTE = 1024 * 1024, DOUBT_MS = 10 * 60 * 1000 };
@@ -17,16 +17,17 @@ static void log_alarm(const struct node *node, uint64_t needed) {
     journal_with(LOG_WARNING, event.fields,
                  "If this node falls behind, it cannot catch up: a snapshot needs %" PRIu64
                  " MiB, but the disk of %s has only %" PRIu64 " MiB free.",
-                 needed / MEBIBYTE, node->directory.path, node->space.free / MEBIBYTE);
+                 needed / MEBIBYTE, node->directory.path, node->storage->space.free / MEBIBYTE);
 }
 
 void snapshot_space_check(struct node *node) {
     struct state_room room = state_get_room(node->state);
     uint64_t needed = room.bytes > room.reclaimable ? room.bytes - room.reclaimable : 0;
-    struct space *space = &node->space;
+    struct space *space = &node->storage->space;
     bool alarm;
 
-    if (node->staging.number != 0 || node->install.under_way) /* a snapshot is using the space */
+    /* An incoming state is using the space. */
+    if (node->storage->is_staging(node) || node->storage->install.under_way)
         return;
     /* A margin for growth. The alarm needs a larger one to end, so that it does not flap. */
     needed += needed / (space->snapshot_alarm ? 4 : 8);
@@ -44,17 +45,17 @@ void snapshot_space_check(struct node *node) {
 }
 
 void snapshot_space_exhausted(struct node *node) {
-    node->space.snapshot_doubted_until = node->host->now(node->host) + DOUBT_MS;
+    node->storage->space.snapshot_doubted_until = node->host->now(node->host) + DOUBT_MS;
 }
 
 /* The size on disk can be much smaller than announced, so a first attempt is always made. */
 bool snapshot_space_admits(struct node *node, uint64_t index, uint64_t bytes) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_STATE_NOT_STAGED);
-    uint64_t free = node->space.free;
+    uint64_t free = node->storage->space.free;
 
-    node->space.incoming_bytes = bytes;
-    if (node->host->now(node->host) >= node->space.snapshot_doubted_until || bytes <= free ||
-        bytes - free <= ballast_size(node->directory.ballast))
+    node->storage->space.incoming_bytes = bytes;
+    if (node->host->now(node->host) >= node->storage->space.snapshot_doubted_until ||
+        bytes <= free || bytes - free <= ballast_size(node->directory.ballast))
         return true;
     node_event(&event, node, index, NULL);
     journal_with(LOG_ERR, event.fields,

@@ -14,7 +14,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "node/node_internal.h"
+#include "node/storage/storage.h"
 #include "store/fs/ballast.h"
 
 enum {
@@ -32,13 +32,14 @@ enum {
 };
 
 static bool refuses_snapshots(const struct node *node) {
-    return node->host->now(node->host) < node->staging_not_before;
+    return node->host->now(node->host) < node->storage->staging_not_before;
 }
 
 static bool is_waiting(const struct node *node) {
-    return retry_is_needed(&node->write_retry) || retry_is_needed(&node->merge.retry) ||
-           retry_is_needed(&node->install.retry) || retry_is_needed(&node->compaction.retry) ||
-           refuses_snapshots(node);
+    return retry_is_needed(&node->storage->write_retry) ||
+           retry_is_needed(&node->storage->merge.retry) ||
+           retry_is_needed(&node->storage->install.retry) ||
+           retry_is_needed(&node->storage->compaction.retry) || refuses_snapshots(node);
 }
 
 /* The end of a lease cannot be refused. Before it frees anything, it writes two tombstones for each
@@ -48,13 +49,14 @@ static uint64_t bytes_to_end_lease(const struct node *node) {
 }
 
 uint64_t space_reserved(const struct node *node) {
-    return MAX(node->space.reserve, node->space.reserve / 2 + bytes_to_end_lease(node));
+    return MAX(node->storage->space.reserve,
+               node->storage->space.reserve / 2 + bytes_to_end_lease(node));
 }
 
 /* Bytes that the state may grow by. To end, an alarm needs an eighth more than the reserve, so that
  * it does not come and go with each file of the log. */
 static uint64_t find_room(const struct node *node) {
-    const struct space *space = &node->space;
+    const struct space *space = &node->storage->space;
     uint64_t kept = space_reserved(node) + (space->alarm ? space->reserve / 8 : 0);
 
     if (space->free == UINT64_MAX)
@@ -67,11 +69,11 @@ static uint64_t find_room(const struct node *node) {
 static uint64_t find_unusable_room(const struct node *node) {
     uint64_t room = find_room(node);
 
-    return refuses_snapshots(node) ? room - MIN(room, node->space.incoming_bytes) : room;
+    return refuses_snapshots(node) ? room - MIN(room, node->storage->space.incoming_bytes) : room;
 }
 
 static enum shortage find_cause(const struct node *node) {
-    if (node->space.lacks_inodes)
+    if (node->storage->space.lacks_inodes)
         return SHORTAGE_INODES;
     if (find_unusable_room(node) < LOG_MIN)
         return SHORTAGE_SPACE;
@@ -93,7 +95,7 @@ const char *space_explain(const struct node *node) {
 }
 
 static void say(const struct node *node) {
-    const struct space *space = &node->space;
+    const struct space *space = &node->storage->space;
     const char *const fields[] = {
         space->alarm ? MESSAGE_DISK_ALARM : MESSAGE_DISK_ALARM_ENDED,
         space->alarm ? "RAFTKV_ALARM=no-space" : "RAFTKV_ALARM=",
@@ -116,7 +118,7 @@ static void say(const struct node *node) {
 }
 
 static void set_shortage(struct node *node, enum shortage shortage) {
-    struct space *space = &node->space;
+    struct space *space = &node->storage->space;
     const char *before = shortages[space->shortage].alarm, *alarm = shortages[shortage].alarm;
 
     space->shortage = shortage;
@@ -144,7 +146,7 @@ void space_update(struct node *node) {
 }
 
 uint64_t space_for_log(const struct node *node, uint64_t limit) {
-    uint64_t share = node->space.free / 8;
+    uint64_t share = node->storage->space.free / 8;
 
     if (share < LOG_MIN)
         share = LOG_MIN;
@@ -156,11 +158,11 @@ static bool has_plenty(const struct space *space) {
 }
 
 uint64_t space_for_table(const struct node *node) {
-    uint64_t share = node->space.free / 128, limit = node->limits.table_bytes;
+    uint64_t share = node->storage->space.free / 128, limit = node->limits.table_bytes;
 
     /* Each flush rewrites the small values of hot keys, so fewer flushes are worth more memory. */
-    if (has_plenty(&node->space))
-        limit += MIN(2 * node->merge.backlog.copied, limit);
+    if (has_plenty(&node->storage->space))
+        limit += MIN(2 * node->storage->merge.backlog.copied, limit);
     if (share < TABLE_MIN)
         share = TABLE_MIN;
     return share < limit ? share : limit;
@@ -169,7 +171,7 @@ uint64_t space_for_table(const struct node *node) {
 /* ---- the ballast ---- */
 
 void space_set_ballast(struct node *node, uint64_t size) {
-    struct space *space = &node->space;
+    struct space *space = &node->storage->space;
 
     if (ballast_size(node->directory.ballast) > 0 && space->ballast.last == 0)
         space->ballast.last = size;
@@ -179,7 +181,8 @@ void space_set_ballast(struct node *node, uint64_t size) {
 
 /* Beyond the basic size: for the largest flush, and for a merge of all runs. */
 static uint64_t extra_ballast(const struct node *node) {
-    uint64_t tables = has_plenty(&node->space) ? TABLE_FACTOR * node->limits.table_bytes : 0;
+    uint64_t tables =
+        has_plenty(&node->storage->space) ? TABLE_FACTOR * node->limits.table_bytes : 0;
     uint64_t merge = MIN(state_get_room(node->state).key_bytes / 16, MERGE_BALLAST_MAX);
 
     return MAX(tables, bytes_to_end_lease(node) / MEBIBYTE * MEBIBYTE) +
@@ -191,7 +194,7 @@ static uint64_t extra_ballast(const struct node *node) {
  * otherwise go to the programs that have filled the disk.
  */
 static uint64_t find_ballast(const struct node *node) {
-    const struct space *space = &node->space;
+    const struct space *space = &node->storage->space;
     uint64_t size = ballast_size(node->directory.ballast);
     uint64_t left = space->alarm ? LOG_MIN : space->reserve + space->reserve / 4;
     uint64_t full = space->ballast.full > 0 ? space->ballast.full + extra_ballast(node) : 0;
@@ -204,7 +207,7 @@ static uint64_t find_ballast(const struct node *node) {
 
 /* Most writes that find no space take it from there themselves; what makes a file does not. */
 static void run_ballast(struct node *node) {
-    struct space *space = &node->space;
+    struct space *space = &node->storage->space;
 
     if (space->ballast.asked)
         (void)ballast_give_for(node->directory.log_path);
@@ -213,7 +216,7 @@ static void run_ballast(struct node *node) {
 }
 
 static void say_ballast(struct node *node) {
-    struct space *space = &node->space;
+    struct space *space = &node->storage->space;
     uint64_t size = ballast_size(node->directory.ballast);
     const char *path = node->directory.path;
 
@@ -257,13 +260,13 @@ struct space_look space_look(const struct node *node) {
 }
 
 bool space_wants_look(const struct node *node) {
-    const struct space *space = &node->space;
+    const struct space *space = &node->storage->space;
 
     return !has_plenty(space) || node->host->now(node->host) >= space->seen_at + PLENTY_LOOK_MS;
 }
 
 void space_seen(struct node *node, struct space_look look) {
-    struct space *space = &node->space;
+    struct space *space = &node->storage->space;
 
     if (!look.wanted)
         return;
@@ -279,15 +282,15 @@ void space_seen(struct node *node, struct space_look look) {
 }
 
 static void run_look(struct job *job) {
-    struct node *node = container_of(job, struct node, space.job);
+    struct node *node = container_of(job, struct storage, space.job)->node;
 
     run_ballast(node);
-    node->space.found = space_look(node);
+    node->storage->space.found = space_look(node);
 }
 
 static void look_done(struct job *job) {
-    struct node *node = container_of(job, struct node, space.job);
-    struct space *space = &node->space;
+    struct node *node = container_of(job, struct storage, space.job)->node;
+    struct space *space = &node->storage->space;
 
     space_seen(node, space->found);
     say_ballast(node);
@@ -297,28 +300,29 @@ static void look_done(struct job *job) {
 }
 
 void space_init(struct node *node) {
-    node->space = (struct space){
+    node->storage->space = (struct space){
         .free = UINT64_MAX, /* until it has been looked at */
     };
 }
 
 void space_tick(struct node *node) {
-    struct space *space = &node->space;
+    struct space *space = &node->storage->space;
 
     if (space->under_way || node->stopping || node->host->now(node->host) < space->look_at)
         return;
     space->under_way = true;
-    space->ballast.asked =
-        retry_is_needed(&node->write_retry) || retry_is_needed(&node->compaction.retry);
+    space->ballast.asked = retry_is_needed(&node->storage->write_retry) ||
+                           retry_is_needed(&node->storage->compaction.retry);
     space->ballast.wanted = find_ballast(node);
     space->job = (struct job){.run = run_look, .done = look_done};
     node->host->submit(node->host, LANE_BACKGROUND, &space->job);
 }
 
 uint64_t space_deadline(const struct node *node) {
-    return node->space.under_way || node->stopping ? UINT64_MAX : node->space.look_at;
+    return node->storage->space.under_way || node->stopping ? UINT64_MAX
+                                                            : node->storage->space.look_at;
 }
 
 bool space_busy(const struct node *node) {
-    return node->space.under_way;
+    return node->storage->space.under_way;
 }

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
-#include "node/node_internal.h"
+#include "node/storage/storage.h"
 
 enum { SECOND_MS = 1000, DISAGREEMENT_SEC = 60 };
 
@@ -19,13 +19,13 @@ void wall_time_start(struct node *node, uint64_t applied) {
     struct member_view view;
 
     member_get_view(node->member, &view);
-    node->wall_time.inherited = MAX(applied, view.last_index);
-    node->wall_time.offset = (int64_t)host->wall_clock(host) - (int64_t)host->now(host);
+    node->storage->wall_time.inherited = MAX(applied, view.last_index);
+    node->storage->wall_time.offset = (int64_t)host->wall_clock(host) - (int64_t)host->now(host);
 }
 
 void wall_time_stamp(void *data, struct proposal *proposal) {
     struct node *node = data;
-    struct wall_time *wall = &node->wall_time;
+    struct wall_time *wall = &node->storage->wall_time;
     uint64_t time = node->host->wall_clock(node->host) / SECOND_MS;
     struct member_view view;
 
@@ -44,17 +44,17 @@ static void check_agreement(struct node *node, uint64_t recorded) {
     uint64_t own = node->host->wall_clock(node->host) / SECOND_MS;
     bool disagrees = recorded > own + DISAGREEMENT_SEC;
 
-    if (disagrees && !node->wall_time.disagrees)
+    if (disagrees && !node->storage->wall_time.disagrees)
         journal_with(LOG_WARNING, event.fields,
                      "The time that the leader records for revisions is %" PRIu64
                      " s ahead of this machine's clock. Synchronize the clocks of all members.",
                      recorded - own);
-    node->wall_time.disagrees = disagrees;
+    node->storage->wall_time.disagrees = disagrees;
 }
 
 /* If this machine's clock is ahead of the leader's, it must not make the history look older. */
 void wall_time_applied(struct node *node, struct kv_moment moment) {
-    struct wall_time *wall = &node->wall_time;
+    struct wall_time *wall = &node->storage->wall_time;
 
     if (moment.revision <= wall->inherited)
         return;

@@ -12,12 +12,12 @@
 #include "base/version.h"
 #include "format/backup.h"
 #include "kv/backup.h"
-#include "node/node_internal.h"
+#include "node/transfer/transfer.h"
 
 static struct backup *find(struct node *node, uint64_t token) {
     for (size_t i = 0; i < BACKUP_PLACES; i++)
-        if (node->backups[i].token == token && !node->backups[i].ended)
-            return &node->backups[i];
+        if (node->transfers->backups[i].token == token && !node->transfers->backups[i].ended)
+            return &node->transfers->backups[i];
     return NULL;
 }
 
@@ -93,7 +93,7 @@ void backups_tick(struct node *node) {
     uint64_t now = node->host->now(node->host);
 
     for (size_t i = 0; i < BACKUP_PLACES; i++) {
-        struct backup *backup = &node->backups[i];
+        struct backup *backup = &node->transfers->backups[i];
         struct failure failure;
 
         if (now < deadline_of(backup))
@@ -115,8 +115,8 @@ uint64_t backups_deadline(const struct node *node) {
     uint64_t deadline = UINT64_MAX;
 
     for (size_t i = 0; i < BACKUP_PLACES; i++)
-        if (deadline_of(&node->backups[i]) < deadline)
-            deadline = deadline_of(&node->backups[i]);
+        if (deadline_of(&node->transfers->backups[i]) < deadline)
+            deadline = deadline_of(&node->transfers->backups[i]);
     return deadline;
 }
 
@@ -237,9 +237,9 @@ static int begin(struct node *node, uint64_t *ret_token, struct failure *failure
     uint64_t token;
 
     for (size_t i = 0; i < BACKUP_PLACES; i++)
-        if (node->backups[i].token == 0)
-            backup = &node->backups[i];
-        else if (!node->backups[i].ended)
+        if (node->transfers->backups[i].token == 0)
+            backup = &node->transfers->backups[i];
+        else if (!node->transfers->backups[i].ended)
             being_read++;
     if (!backup || being_read >= BACKUPS_MAX)
         return failure_set(failure, ERROR_BUSY,
@@ -292,14 +292,14 @@ int backups_read(void *data, uint64_t *token, uint64_t sequence, struct failure 
 
 bool backups_busy(const struct node *node) {
     for (size_t i = 0; i < BACKUP_PLACES; i++)
-        if (node->backups[i].job_under_way)
+        if (node->transfers->backups[i].job_under_way)
             return true;
     return false;
 }
 
 void backups_deinit(struct node *node) {
     for (size_t i = 0; i < BACKUP_PLACES; i++) {
-        struct backup *backup = &node->backups[i];
+        struct backup *backup = &node->transfers->backups[i];
 
         check(!backup->job_under_way);
         snapshot_close(backup->snapshot);

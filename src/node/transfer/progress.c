@@ -1,5 +1,5 @@
 /* progress: how far a state has come on its way, for whoever looks and for the journal. */
-#include "node/node_internal.h"
+#include "node/transfer/transfer.h"
 
 enum { SAY_MS = 5 * 1000 }; /* between two lines in the journal */
 

@@ -1,15 +1,16 @@
 /*
- * streams: the state on its way to followers that are behind the log. One snapshot of the state
- * each, read in steps on the state lane between applies; a window of chunks is under way and kept
- * until it has arrived, so that a broken link costs only what was in the window. When all is staged
- * over there, raft's InstallSnapshot says the rest.
+ * snapshot_streams: the state on its way to followers that are behind the log. One snapshot of the
+ * state each, read in steps on the state lane between applies; a window of chunks is under way and
+ * kept until it has arrived, so that a broken link costs only what was in the window. When all is
+ * staged over there, raft's InstallSnapshot says the rest.
  */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/defect.h"
-#include "node/node_internal.h"
+#include "node/peers/peers.h"
+#include "node/transfer/transfer.h"
 
 enum {
     LINK_BACKLOG_MAX = 1024 * 1024,
@@ -60,8 +61,9 @@ static void say_failed(const struct stream *stream) {
 
 static struct stream *find(struct node *node, uint64_t to) {
     for (size_t i = 0; i < STREAMS_MAX; i++)
-        if (node->streams[i].phase != STREAM_UNUSED && node->streams[i].to == to)
-            return &node->streams[i];
+        if (node->transfers->streams[i].phase != STREAM_UNUSED &&
+            node->transfers->streams[i].to == to)
+            return &node->transfers->streams[i];
     return NULL;
 }
 
@@ -128,7 +130,7 @@ static void next_done(struct job *job) {
         return;
     }
     if (stream->result == -ENODATA)
-        node->streams_not_before = node->host->now(node->host) + DAMAGED_RETRY_MS;
+        node->transfers->streams_not_before = node->host->now(node->host) + DAMAGED_RETRY_MS;
     if (stream->result != 0 || stream->abandoned) {
         if (stream->result != 0)
             say_failed(stream);
@@ -240,7 +242,7 @@ static void advance(struct stream *stream) {
 
 void streams_advance(struct node *node) {
     for (size_t i = 0; i < STREAMS_MAX; i++)
-        advance(&node->streams[i]);
+        advance(&node->transfers->streams[i]);
 }
 
 /* ---- what comes back ---- */
@@ -322,11 +324,11 @@ void streams_want(void *data, uint64_t id) {
     uint64_t now = node->host->now(node->host), number;
     struct stream *stream = NULL;
 
-    if (node->stopping || now < node->streams_not_before || find(node, id))
+    if (node->stopping || now < node->transfers->streams_not_before || find(node, id))
         return;
     for (size_t i = 0; i < STREAMS_MAX && !stream; i++)
-        if (node->streams[i].phase == STREAM_UNUSED)
-            stream = &node->streams[i];
+        if (node->transfers->streams[i].phase == STREAM_UNUSED)
+            stream = &node->transfers->streams[i];
     if (!stream)
         return; /* later: raft says it again */
     do
@@ -354,7 +356,7 @@ uint64_t streams_keep_from(const struct node *node) {
     uint64_t keep_from = UINT64_MAX;
 
     for (size_t i = 0; i < STREAMS_MAX; i++) {
-        const struct stream *stream = &node->streams[i];
+        const struct stream *stream = &node->transfers->streams[i];
         uint64_t index = stream->phase == STREAM_OPENING ? 1 : stream->mark.index;
 
         if (DEFECT(CUT_UNDER_STREAM))
@@ -368,21 +370,22 @@ uint64_t streams_keep_from(const struct node *node) {
 
 uint64_t streams_deadline(const struct node *node) {
     for (size_t i = 0; i < STREAMS_MAX; i++)
-        if (node->streams[i].phase == STREAM_SENDING || node->streams[i].phase == STREAM_STAGED)
+        if (node->transfers->streams[i].phase == STREAM_SENDING ||
+            node->transfers->streams[i].phase == STREAM_STAGED)
             return node->host->now(node->host) + POLL_MS;
     return UINT64_MAX;
 }
 
 bool streams_busy(const struct node *node) {
     for (size_t i = 0; i < STREAMS_MAX; i++)
-        if (node->streams[i].job_under_way)
+        if (node->transfers->streams[i].job_under_way)
             return true;
     return false;
 }
 
 void streams_deinit(struct node *node) {
     for (size_t i = 0; i < STREAMS_MAX; i++) {
-        struct stream *stream = &node->streams[i];
+        struct stream *stream = &node->transfers->streams[i];
 
         check(!stream->job_under_way);
         snapshot_close(stream->snapshot);

@@ -7,7 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/node_internal.h"
+#include "node/storage/storage.h"
+#include "node/transfer/transfer.h"
 #include "store/fs/ballast.h"
 
 enum { FULL_DISK_MS = 5 * 1000, SILENCE_MS = 120 * 1000, POLL_MS = 500 };
@@ -30,25 +31,26 @@ static void send_ack(struct node *node, uint64_t to, uint64_t number, uint64_t n
 }
 
 static void acknowledge(struct node *node) {
-    struct staging *staging = &node->staging;
+    struct staging *staging = &node->transfers->staging;
 
     send_ack(node, staging->from, staging->number, staging->staged + 1, staging->complete, false);
 }
 
 /* The leader gives up the stream, whose successor may be smaller, and is ignored for a while. */
 static void postpone(struct node *node, uint64_t leader, uint64_t number) {
-    node->staging_not_before = node->host->now(node->host) + FULL_DISK_MS;
+    node->storage->staging_not_before = node->host->now(node->host) + FULL_DISK_MS;
     send_ack(node, leader, number, 1, false, true);
 }
 
 /* ---- the end ---- */
 
 static void run_discard(struct job *job) {
-    struct node *node = container_of(job, struct node, staging.job);
+    struct transfers *transfers = container_of(job, struct transfers, staging.job);
+    struct node *node = transfers->node;
 
-    node->staging.stage = stage_discard(node->staging.stage);
+    transfers->staging.stage = stage_discard(transfers->staging.stage);
     /* At once, before others take what it has given back. */
-    (void)ballast_build(node->directory.ballast, node->staging.ballast);
+    (void)ballast_build(node->directory.ballast, transfers->staging.ballast);
 }
 
 static void forget(struct staging *staging) {
@@ -59,13 +61,13 @@ static void forget(struct staging *staging) {
 }
 
 static void discard_done(struct job *job) {
-    struct node *node = container_of(job, struct node, staging.job);
+    struct transfers *transfers = container_of(job, struct transfers, staging.job);
 
-    forget(&node->staging);
+    forget(&transfers->staging);
 }
 
 static void discard(struct node *node) {
-    struct staging *staging = &node->staging;
+    struct staging *staging = &node->transfers->staging;
 
     if (staging->complete)
         member_staged(node->member, NULL);
@@ -78,13 +80,13 @@ static void discard(struct node *node) {
     node->host->submit(node->host, LANE_BACKGROUND, &staging->job);
 }
 
-struct stage *staging_take(struct node *node, uint64_t *ret_number) {
-    struct stage *stage = TAKE(node->staging.stage);
+void staging_install(void *data, const struct log_mark *mark) {
+    struct node *node = data;
+    struct staging *staging = &node->transfers->staging;
 
-    *ret_number = node->staging.number;
-    check(stage && node->staging.complete && !node->staging.job_under_way);
-    forget(&node->staging);
-    return stage;
+    check(staging->stage && staging->complete && !staging->job_under_way);
+    install_start(node, mark, TAKE(staging->stage), staging->number);
+    forget(staging);
 }
 
 /* ---- one chunk after the other ---- */
@@ -124,17 +126,18 @@ static void put_chunk(const struct node *node, struct staging *staging) {
 /* The state of a member whose disk is full may have become small meanwhile, so that it finds room.
  */
 static void run_put(struct job *job) {
-    struct node *node = container_of(job, struct node, staging.job);
+    struct transfers *transfers = container_of(job, struct transfers, staging.job);
+    struct node *node = transfers->node;
 
-    if (!node->staging.stage)
-        node->staging.ballast = ballast_size(node->directory.ballast);
+    if (!transfers->staging.stage)
+        transfers->staging.ballast = ballast_size(node->directory.ballast);
     ballast_use_more(true);
-    put_chunk(node, &node->staging);
+    put_chunk(node, &transfers->staging);
     ballast_use_more(false);
 }
 
 static void take_complete(struct node *node) {
-    struct staging *staging = &node->staging;
+    struct staging *staging = &node->transfers->staging;
     const struct snapshot_header *header = &staging->header;
     struct log_mark mark = {
         .index = header->index,
@@ -149,7 +152,7 @@ static void take_complete(struct node *node) {
 }
 
 static void put_failed(struct node *node) {
-    struct staging *staging = &node->staging;
+    struct staging *staging = &node->transfers->staging;
     struct journal_event event = JOURNAL_EVENT(MESSAGE_STATE_NOT_STAGED);
 
     node_event(&event, node, staging->header.index, NULL);
@@ -168,8 +171,8 @@ static void put_failed(struct node *node) {
 }
 
 static void put_done(struct job *job) {
-    struct node *node = container_of(job, struct node, staging.job);
-    struct staging *staging = &node->staging;
+    struct node *node = container_of(job, struct transfers, staging.job)->node;
+    struct staging *staging = &node->transfers->staging;
     struct part *part = &staging->queue[(staging->staged + 1) % STREAM_WINDOW];
 
     staging->job_under_way = false;
@@ -193,7 +196,7 @@ static void put_done(struct job *job) {
 }
 
 static void put_next(struct node *node) {
-    struct staging *staging = &node->staging;
+    struct staging *staging = &node->transfers->staging;
 
     if (staging->job_under_way || staging->staged == staging->received)
         return;
@@ -203,7 +206,7 @@ static void put_next(struct node *node) {
 }
 
 void staging_advance(struct node *node) {
-    struct staging *staging = &node->staging;
+    struct staging *staging = &node->transfers->staging;
     uint64_t now = node->host->now(node->host);
 
     if (staging->number == 0 || staging->abandoned)
@@ -231,7 +234,7 @@ static void note_name(struct staging *staging) {
 }
 
 static void begin(struct node *node, uint64_t from, const Raftkv__V1__SnapshotPart *part) {
-    struct staging *staging = &node->staging;
+    struct staging *staging = &node->transfers->staging;
     struct journal_event event = JOURNAL_EVENT(MESSAGE_STATE_RECEIVING);
 
     *staging = (struct staging){
@@ -285,19 +288,19 @@ static void take_chunk(struct part *place, Raftkv__V1__SnapshotPart *part) {
 }
 
 void staging_receive(struct node *node, uint64_t from, Raftkv__V1__SnapshotPart *part) {
-    struct staging *staging = &node->staging;
+    struct staging *staging = &node->transfers->staging;
     struct part *place = &staging->queue[part->sequence % STREAM_WINDOW];
 
     if (part->stream == 0 || node->stopping)
         return;
-    if (node->install.under_way) {
+    if (node->storage->install.under_way) {
         /* It may wait for space. Others come later. */
-        if (part->stream == node->install.number)
+        if (part->stream == node->storage->install.number)
             send_ack(node, from, part->stream, part->sequence, true, false);
         return;
     }
     if (part->stream != staging->number) {
-        if (node->host->now(node->host) < node->staging_not_before)
+        if (node->host->now(node->host) < node->storage->staging_not_before)
             return;
         if (!may_begin(node, from, part)) {
             send_ack(node, from, part->stream, 1, false, true);
@@ -330,16 +333,21 @@ void staging_receive(struct node *node, uint64_t from, Raftkv__V1__SnapshotPart 
 
 /* ---- for the others ---- */
 
+bool staging_is_active(const struct node *node) {
+    return node->transfers->staging.number != 0;
+}
+
 uint64_t staging_deadline(const struct node *node) {
-    return node->staging.number != 0 ? node->host->now(node->host) + POLL_MS : UINT64_MAX;
+    return node->transfers->staging.number != 0 ? node->host->now(node->host) + POLL_MS
+                                                : UINT64_MAX;
 }
 
 bool staging_busy(const struct node *node) {
-    return node->staging.job_under_way;
+    return node->transfers->staging.job_under_way;
 }
 
 void staging_deinit(struct node *node) {
-    check(!node->staging.job_under_way);
-    stage_discard(node->staging.stage);
-    forget(&node->staging);
+    check(!node->transfers->staging.job_under_way);
+    stage_discard(node->transfers->staging.stage);
+    forget(&node->transfers->staging);
 }

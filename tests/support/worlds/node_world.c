@@ -575,7 +575,7 @@ bool world_shut_down(unsigned number) {
     if (!world_run(has_stopped, 10000))
         return false;
     drain(node); /* as the daemon waits for the lanes */
-    assert_true(!node_is_busy(node->node) || node_waits(node->node));
+    assert_true(!node_is_busy(node->node) || storage_waits(node->node));
     for (unsigned i = 1; i <= WORLD_NODES; i++)
         if (i != number)
             world_break_link(i, number);

@@ -14,7 +14,7 @@
 
 #include <cmocka.h>
 
-#include "node/node_internal.h"
+#include "node/parts.h"
 #include "proto/unpack.h"
 #include "service/service.h"
 #include "tests/support/fake_host.h"

@@ -7,13 +7,14 @@
 
 #include "base/version.h"
 #include "format/backup.h"
-#include "node/node_internal.h"
+#include "node/parts.h"
 #include "tests/support/fake_host.h"
 
 enum { KEYS = 40, VALUE = 20000 };
 
 struct world {
     struct node node;
+    struct transfers transfers;
     struct fake_host host;
     uint64_t now, random;
     char *directory;
@@ -92,6 +93,7 @@ static int setup(void **state) {
     fake_host_init(&world.host, &world.now, NULL, LANE_BIT(LANE_STATE));
     world.host.base.random = host_random;
     world.node.host = &world.host.base;
+    world.node.transfers = &world.transfers;
     world.node.identity.cluster_id = 77;
     world.directory = make_directory();
     world.node.state = open_state(world.directory, 0);

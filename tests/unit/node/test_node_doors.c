@@ -56,13 +56,13 @@ static struct identity moved;
 static unsigned moves_begun;
 
 static void announce_at(const char *address, enum error_code expected) {
-    bool was_moving = world_node(1)->answers.moving;
+    bool was_moving = world_node(1)->peers->replies.moving;
     struct announce_reply reply;
 
     strcpy(moved.peer_address, address);
     node_announced(world_node(1), &moved, &reply);
     assert_int_equal(reply.said.code, expected);
-    moves_begun += !was_moving && world_node(1)->answers.moving;
+    moves_begun += !was_moving && world_node(1)->peers->replies.moving;
     world_pass(1000);
 }
 

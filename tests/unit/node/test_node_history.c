@@ -22,7 +22,7 @@ static uint64_t put(size_t size) {
 static void start(unsigned nodes) {
     world_start(nodes);
     for (unsigned i = 1; i <= nodes; i++)
-        world_node(i)->history.max_age = MINUTE;
+        world_node(i)->storage->history.max_age = MINUTE;
     world_pass(1000);
 }
 
@@ -67,7 +67,7 @@ static void restart(unsigned node, bool killed) {
     else
         assert_true(world_shut_down(node));
     world_boot(node);
-    world_node(node)->history.max_age = MINUTE;
+    world_node(node)->storage->history.max_age = MINUTE;
 }
 
 static void the_history_expires_despite_frequent_restarts(void **state) {
@@ -147,7 +147,7 @@ static void the_newest_changes_outlast_their_age(void **state) {
 
     (void)state;
     start(1);
-    world_node(1)->history.min_changes = 20;
+    world_node(1)->storage->history.min_changes = 20;
     for (unsigned i = 0; i < 30; i++) {
         revisions[i] = put(1000);
         if (i != 9 && i != 24 && i != 29)
@@ -160,7 +160,7 @@ static void the_newest_changes_outlast_their_age(void **state) {
     world_pass(3 * MINUTE);
     assert_int_equal(world_applied(1), revisions[29] + 1);
     assert_int_equal(world_disks[1].growths, growths);
-    world_node(1)->history.max_bytes = 5000;
+    world_node(1)->storage->history.max_bytes = 5000;
     world_pass(2000);
     assert_in_range(floor_of(1), revisions[24], revisions[28]);
 }
@@ -186,7 +186,7 @@ static void a_restarted_node_continues_with_the_stored_ages(void **state) {
 static void the_history_stays_within_its_size(void **state) {
     (void)state;
     start(NODES);
-    world_node(1)->history.max_bytes = 50000;
+    world_node(1)->storage->history.max_bytes = 50000;
     for (unsigned i = 0; i < 100; i++)
         put(1000);
     world_pass(1000);
@@ -214,7 +214,7 @@ static void a_full_disk_keeps_a_history_that_is_too_small_to_matter(void **state
     put(100);
     world_fill_disk(1, "/nothing/", 0);
     world_pass(10000);
-    assert_true(world_node(1)->space.alarm);
+    assert_true(world_node(1)->storage->space.alarm);
     assert_int_equal(floor_of(1), 0);
     world_pass(MINUTE);
     assert_true(floor_of(1) > 0);
@@ -241,7 +241,7 @@ static void failed_writes_leave_the_history_alone_while_space_is_free(void **sta
         }
         world_pass(8000);
         for (unsigned node = 1; node <= NODES; node++) {
-            assert_true(world_node(node)->space.alarm);
+            assert_true(world_node(node)->storage->space.alarm);
             assert_non_null(strstr(space_explain(world_node(node)), causes[i].cause));
             world_empty_disk(node);
         }
@@ -253,9 +253,9 @@ static void failed_writes_leave_the_history_alone_while_space_is_free(void **sta
 static void set_protocol_of_peers(unsigned number, uint32_t protocol) {
     struct node *node = world_node(number);
 
-    for (size_t i = 0; i < node->known_count; i++)
-        node->known[i].protocol = protocol;
-    node->common_protocol_of = 0;
+    for (size_t i = 0; i < node->peers->known_count; i++)
+        node->peers->known[i].protocol = protocol;
+    node->peers->common_protocol_of = 0;
 }
 
 static enum error_code write_and_read_at(uint64_t revision) {
@@ -291,7 +291,7 @@ static void members_that_trimmed_alone_agree_before_a_transaction_reads_the_past
     recent = put(10);
     last = put(10);
     world_pass(5000);
-    world_node(3)->history.max_bytes = 1000;
+    world_node(3)->storage->history.max_bytes = 1000;
     world_pass(5000);
     assert_int_equal(state_get_backlog(world_node(3)->state).weight, 0);
     assert_int_equal(world_applied(1), last);
@@ -317,13 +317,13 @@ static void a_quiet_cluster_reads_the_past_in_transactions_while_a_member_is_dow
     (void)state;
     start(NODES);
     for (unsigned i = 1; i <= NODES; i++)
-        world_node(i)->history.min_changes = 20;
+        world_node(i)->storage->history.min_changes = 20;
     put(10);
     world_pass(2 * MINUTE);
     revision = put(10);
     for (unsigned i = 1; i <= NODES; i++) {
         restart(i, false);
-        world_node(i)->history.min_changes = 20;
+        world_node(i)->storage->history.min_changes = 20;
         assert_true(world_run(world_agrees, 30000));
     }
     world_isolate(3, true);

@@ -86,14 +86,14 @@ static void writes_wait_and_memory_is_bounded_while_the_disk_takes_no_pages(void
         assert_true(backlog().weight <
                     space_for_table(world_node(1)) * 3 / 2 + UINT64_C(2) * VALUE_SIZE);
     } while (world_run(is_answered, 2000));
-    assert_true(world_node(1)->apply_held);
+    assert_true(world_node(1)->storage->apply_held);
     world.nodes[1].host.lanes[LANE_MERGE].held = false;
     assert_true(world_run(is_answered, 2000));
     assert_int_equal(world_answer(), ERROR_OK);
 }
 
 static bool takes_a_step(void) {
-    return world_node(1)->merge.under_way;
+    return world_node(1)->storage->merge.under_way;
 }
 
 static void an_idle_node_takes_no_steps(void **state) {

@@ -33,7 +33,7 @@ static bool was_installed(void) {
 
 static bool no_alarm(void) {
     for (unsigned i = 1; i <= WORLD_NODES; i++)
-        if (world.nodes[i].node && world.nodes[i].node->space.alarm)
+        if (world.nodes[i].node && world.nodes[i].node->storage->space.alarm)
             return false;
     return true;
 }

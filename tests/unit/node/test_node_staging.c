@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "base/crc32c.h"
-#include "node/node_internal.h"
+#include "node/parts.h"
 #include "store/fs/ballast.h"
 #include "tests/support/fake_host.h"
 
@@ -49,21 +49,26 @@ static int setup(void **state) {
     fake_host_init(&fake, &now, NULL, LANE_BIT(LANE_BACKGROUND));
     fake.base.send = send_message;
     node->host = &fake.base;
+    node->storage = xcalloc(1, sizeof *node->storage);
+    node->transfers = xcalloc(1, sizeof *node->transfers);
+    node->transfers->node = node;
     node->directory.state_path = directory;
     node->directory.ballast = ballast_open(directory); /* there is none */
-    node->staging.number = STREAM;
-    node->staging.from = LEADER;
-    node->staging.header.index = INDEX;
-    node->staging.header.term = 1;
+    node->transfers->staging.number = STREAM;
+    node->transfers->staging.from = LEADER;
+    node->transfers->staging.header.index = INDEX;
+    node->transfers->staging.header.term = 1;
     acknowledged = 0;
     return 0;
 }
 
 static int teardown(void **state) {
     (void)state;
-    node->staging.job_under_way = false;
+    node->transfers->staging.job_under_way = false;
     staging_deinit(node);
     ballast_close(node->directory.ballast);
+    free(node->transfers);
+    free(node->storage);
     free(node);
     assert_int_equal(rmdir(directory), 0);
     return 0;
@@ -111,29 +116,29 @@ static void a_state_of_one_chunk_is_staged(void **state) {
     (void)state;
     receive(1, true, true);
     run_job();
-    assert_int_equal(node->staging.result, 0);
+    assert_int_equal(node->transfers->staging.result, 0);
 }
 
 static void a_message_that_is_said_to_be_the_last_one_too_early_is_refused(void **state) {
     (void)state;
     receive(1, false, true);
     run_job();
-    assert_int_equal(node->staging.result, -EBADMSG);
-    assert_true(node->staging.failure.message[0]);
+    assert_int_equal(node->transfers->staging.result, -EBADMSG);
+    assert_true(node->transfers->staging.failure.message[0]);
 }
 
 static void a_last_chunk_that_is_not_said_to_be_one_is_refused(void **state) {
     (void)state;
     receive(1, true, false);
     run_job();
-    assert_int_equal(node->staging.result, -EBADMSG);
+    assert_int_equal(node->transfers->staging.result, -EBADMSG);
 }
 
 static void nothing_is_taken_behind_the_last_message(void **state) {
     (void)state;
     receive(1, true, true);
     receive(2, true, true);
-    assert_int_equal(node->staging.received, 1);
+    assert_int_equal(node->transfers->staging.received, 1);
     assert_int_equal(acknowledged, 1);
     run_job();
 }

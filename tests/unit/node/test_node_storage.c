@@ -6,7 +6,7 @@
 #include <db.h>
 #include <errno.h>
 
-#include "node/node_internal.h"
+#include "node/parts.h"
 #include "store/fs/hooks.h"
 #include "store/state/state_internal.h"
 #include "tests/support/fake_host.h"
@@ -33,6 +33,7 @@ static void entries_that_come_with_a_vote_are_written_when_there_is_space(void *
     struct test_log *test = *state;
     struct node *node = xcalloc(1, sizeof *node);
     const uint64_t now = 0;
+    static struct peers peers;
     struct fake_host host;
     struct log_entry entry = {.term = 7, .type = ENTRY_COMMAND, .size = 10};
 
@@ -42,12 +43,15 @@ static void entries_that_come_with_a_vote_are_written_when_there_is_space(void *
     assert_int_equal(test_try_append(test, 101, 300, 1, 200), -ENOSPC);
 
     entry.data = test_data(401, 7, entry.size);
+    node->peers = &peers;
+    node->storage = xcalloc(1, sizeof *node->storage);
+    node->storage->node = node;
     storage_init(node);
     fake_host_init(&host, &now, NULL, NO_LANES);
     node->host = &host.base;
     node->log = test->log;
     node->state = xcalloc(1, sizeof *node->state); /* that takes nothing of the disk */
-    node->write = (struct member_write){
+    node->storage->write = (struct member_write){
         .set_vote = true,
         .term = 7,
         .vote = 8,
@@ -55,11 +59,11 @@ static void entries_that_come_with_a_vote_are_written_when_there_is_space(void *
         .entries = &entry,
         .count = 1,
     };
-    node->persist_job.run(&node->persist_job);
-    assert_int_equal(node->write_result, -ENOSPC);
+    node->storage->persist_job.run(&node->storage->persist_job);
+    assert_int_equal(node->storage->write_result, -ENOSPC);
     full = false;
-    node->persist_job.run(&node->persist_job);
-    assert_int_equal(node->write_result, 0);
+    node->storage->persist_job.run(&node->storage->persist_job);
+    assert_int_equal(node->storage->write_result, 0);
 
     test_log_open(test);
     assert_int_equal(test->recovery.term, 7);
@@ -69,6 +73,7 @@ static void entries_that_come_with_a_vote_are_written_when_there_is_space(void *
     test_expect(test, 401, 401, 7, 10);
     free(without_const(entry.data));
     free(node->state);
+    free(node->storage);
     free(node);
 }
 

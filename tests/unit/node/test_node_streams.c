@@ -79,7 +79,7 @@ static int start_three(void **state) {
 }
 
 static const struct staging *staging(void) {
-    return &world_node(3)->staging;
+    return &world_node(3)->transfers->staging;
 }
 
 static bool some_is_staged(void) {
@@ -91,7 +91,7 @@ static bool all_is_staged(void) {
 }
 
 static bool is_installing(void) {
-    return world_node(3)->install.under_way;
+    return world_node(3)->storage->install.under_way;
 }
 
 static bool is_given_up(void) {
@@ -99,7 +99,7 @@ static bool is_given_up(void) {
 }
 
 static bool no_stream_is_open(void) {
-    return world_node(1)->streams[0].phase == STREAM_UNUSED;
+    return world_node(1)->transfers->streams[0].phase == STREAM_UNUSED;
 }
 
 static bool was_installed(void) {
@@ -366,7 +366,7 @@ static void a_follower_that_is_removed_meanwhile_ends_the_stream(void **state) {
     hold_half();
     assert_int_equal(world_remove(1, 3), ERROR_OK);
     world_pass(5000);
-    assert_int_equal(world_node(1)->streams[0].phase, STREAM_UNUSED);
+    assert_int_equal(world_node(1)->transfers->streams[0].phase, STREAM_UNUSED);
     assert_true(streams_keep_from(world_node(1)) == UINT64_MAX);
     go_on();
     world_pass(5000);

@@ -1,0 +1,55 @@
+/*
+ * core: the state that all parts of a node share, and their journal messages. It schedules nothing,
+ * and knows the parts only by pointers. It may not use another folder of src/node.
+ */
+#pragma once
+
+#include "base/check.h"
+#include "base/journal.h"
+#include "base/memory.h"
+#include "kv/kv.h"
+#include "raft/configuration.h"
+#include "raft/effects.h"
+#include "service/service.h"
+#include "store/fs/directory.h"
+#include "store/log/log.h"
+#include "store/state/state.h"
+
+struct node {
+    struct host *host;
+    struct identity identity;
+    struct directory directory;
+    struct log_store *log;
+    struct state *state;
+    struct member *member;
+    struct service *service;
+    struct service_node service_node;
+    struct member_effects effects;
+    bool changed; /* the service has yet to be notified */
+    struct {
+        uint64_t snapshot_entries, snapshot_bytes, trailing_entries, trailing_bytes;
+        uint64_t table_bytes;
+        size_t chunk_bytes, state_file_bytes;
+    } limits;
+
+    struct peers *peers;
+    struct storage *storage;
+    struct transfers *transfers;
+
+    /* stop.c */
+    bool stopping, stop_delayed;
+    uint64_t stop_deadline;
+    uint64_t farewell_until; /* host time; 0: no farewell has been sent */
+    void (*stopped)(void *data);
+    void *stopped_data;
+    struct change transfer; /* of leadership */
+    bool transfer_under_way;
+};
+
+/* Adds journal fields: the term, the cluster, an index (0: none) and a member's name (or NULL). */
+void node_event(struct journal_event *event, const struct node *node, uint64_t index,
+                const char *about);
+/* Ends the process. `error` is a negative errno. */
+void node_fatal(struct node *node, const char *what, int error);
+/* The same for an error of the state. Records a damaged file for the next incarnation's alarm. */
+void node_state_fatal(struct node *node, const char *what, int error);

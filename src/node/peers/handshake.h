@@ -1,0 +1,24 @@
+/* The part of node.h that the links to other nodes call while they connect. */
+#pragma once
+
+#include "base/error.h"
+#include "base/host.h"
+#include "base/journal.h"
+
+struct node;
+
+/* Whether to accept a link whose hello claims this identity: 0, or a positive code with the failure
+ * to send back. `expected` is the member id that the dialler wants to reach (0: any). */
+int node_admit(struct node *node, const struct identity *from, uint64_t expected,
+               struct failure *failure);
+/* Precedes node_admit() if the dialler expects another member at this node's address. The expected
+ * name and address are empty if the dialler did not send them. */
+void node_misdialled(struct node *node, const struct identity *from, const struct peer *expected);
+/* Replies to a node that announces its identity and addresses. The leader updates the addresses of
+ * a member, and treats the announcement of any other node as a request to join. */
+void node_announced(struct node *node, const struct identity *from, struct announce_reply *ret);
+/* Checks the welcome of a node that was dialled as member `expected`, like node_admit(). */
+int node_check_welcome(struct node *node, const struct identity *from, uint64_t expected,
+                       struct failure *failure);
+/* Adds the journal fields for a link: the term, and the member's id and name (empty if unknown). */
+void node_describe_peer(const struct node *node, uint64_t member_id, struct journal_event *event);

@@ -1,0 +1,189 @@
+/*
+ * peers: the identities of other nodes, and this node's place among them: admission, joining, new
+ * addresses, removal, and copied data directories. It never touches the log or the state's files.
+ * Within src/node it may use core. Times are host times.
+ */
+#pragma once
+
+#include "base/attempts.h"
+#include "node/core/core.h"
+#include "node/peers/handshake.h"
+
+enum {
+    KNOWN_MEMBERS_MAX = 256,
+    COPIES_KNOWN = 4, /* the most recently detected copies of one member's data directory */
+};
+
+/* What a node sent in its latest hello. */
+struct known_member {
+    uint64_t id;
+    uint64_t incarnation;
+    uint64_t nonce; /* the random number of that incarnation; 0: unknown */
+    uint64_t cluster_id;
+    uint32_t protocol;        /* the newest that it supports */
+    uint64_t used;            /* when the hello arrived */
+    uint64_t last_forward_id; /* of the requests that this incarnation has forwarded; 0: none */
+    bool forwards_forgotten;  /* last_forward_id may have been evicted from the full table */
+    char peer_address[ADDRESS_MAX + 1];
+    bool ended;                    /* that incarnation is gone, even if its links are up */
+    uint64_t copies[COPIES_KNOWN]; /* nonces of incarnations on copies; 0: none */
+    unsigned copy_count;
+};
+
+/* A member's latest incarnation, as recorded before this node started. */
+struct past_incarnation {
+    uint64_t id, incarnation, nonce;
+    uint32_t protocol; /* 0: not recorded */
+};
+
+struct incarnations {
+    struct past_incarnation past[MEMBERS_MAX];
+    size_t count;
+    char *text; /* the content of the file, as last read or written */
+    bool writing;
+    struct job job;
+    int result;
+};
+
+struct announcement {
+    char join[JOIN_ADDRESSES_MAX][ADDRESS_MAX + 1]; /* Join= */
+    unsigned join_count;
+    bool misplaced;           /* the newest configuration has other addresses for this node */
+    uint64_t begun, patience; /* start time; ms without a leader before the first announcement */
+    bool under_way, followed; /* followed: the last reply was a redirection, which is followed */
+    uint64_t next_at;
+    unsigned unreached;                   /* consecutive attempts without a reply */
+    unsigned turn;                        /* selects the next address */
+    char leader_address[ADDRESS_MAX + 1]; /* if not empty, the next address instead */
+    char said[512];                       /* the text that was logged last */
+};
+
+/* The failed attempts to change a member's address. */
+struct failed_move {
+    uint64_t id; /* 0: unused */
+    char peer_address[ADDRESS_MAX + 1];
+    struct failure failure; /* of the last attempt */
+    struct attempts attempts;
+    uint64_t silent_until; /* further failures are not logged */
+};
+
+struct announce_replies {
+    struct change move; /* of another member, or of this one */
+    bool moving;
+    struct failed_move failed[MEMBERS_MAX];
+
+    /* The removed member that announced itself last, and the barrier that confirms this term. */
+    uint64_t member_id, incarnation, term;
+    bool confirming;
+    struct proposal barrier;
+    uint64_t confirmed_until;
+};
+
+struct removal {
+    bool writing;
+    struct job job;
+    uint64_t index; /* of the configuration that removed this node */
+    int result;
+};
+
+struct copies {
+    bool abstains;  /* from elections */
+    bool undecided; /* this node may be a copy, and takes no part in the cluster yet */
+    bool asking;
+    uint64_t ask_at;
+    bool found, noted; /* this node is a copy; that is recorded on disk */
+    struct job job;
+    int result;
+
+    /* The check whether a member's last known incarnation is alive when a later one connects. */
+    bool examining;
+    uint64_t examine_at;
+    uint64_t examined_id, examined_nonce;
+};
+
+struct second_cluster {
+    uint64_t new_until;   /* 0 unless this incarnation created the cluster */
+    uint64_t original_id; /* of the other cluster; 0: none was found */
+    bool recorded;        /* the attempt to write that to the disk has ended */
+    struct job job;
+    int result;
+};
+
+struct peers {
+    struct node *node;
+    enum join_policy allow_join;
+    bool cluster_unwritten; /* the cluster id waits for disk space; belongs to the log lane */
+    uint64_t version;       /* the member_peers_version() last passed to the host */
+
+    struct known_member known[KNOWN_MEMBERS_MAX];
+    size_t known_count;
+    uint32_t common_protocol;
+    uint64_t common_protocol_of; /* the member_peers_version() for which it is valid; 0: none */
+
+    struct incarnations incarnations;
+    struct announcement announcement;
+    struct announce_replies replies;
+    struct removal removal;
+    struct copies copies;
+    struct second_cluster second;
+};
+
+/* admission.c */
+/* The checks for every identity that another node claims. Returns 0 or a positive code. */
+int admission_check_identity(struct node *node, const struct identity *from,
+                             struct failure *failure);
+/* Joins the cluster of the member `from`. */
+void admission_adopt_cluster(struct node *node, uint64_t from);
+/* On the log lane, before any data of the cluster: writes its id, if that is still pending. */
+int admission_write_cluster(struct node *node);
+
+/* known_members.c. For a node that has sent no hello, the getters return NULL or 0. */
+struct known_member *known_find(struct node *node, uint64_t id);
+uint64_t known_cluster_of(const struct node *node, uint64_t member_id);
+uint32_t known_member_protocol(void *data, uint64_t member_id);
+/* The newest protocol that all members support; 0 if that of any member is unknown. */
+uint32_t known_common_protocol(void *data);
+/* Records a hello. If the table is full, it replaces the oldest. */
+void known_remember(struct node *node, const struct identity *from);
+
+/* incarnations.c */
+void incarnations_load(struct node *node);
+/* Returns NULL if the file had no entry for the member. */
+const struct past_incarnation *incarnations_past(const struct node *node, uint64_t id);
+/* Updates the file after a hello or a change of membership. */
+void incarnations_save(struct node *node);
+/* On the background lane. */
+bool incarnations_file_is_missing(const struct node *node);
+void incarnations_save_again(struct node *node);
+void incarnations_deinit(struct node *node);
+
+/* announce.c */
+void announce_init(struct node *node, const char *join, uint64_t election_timeout);
+/* `peers` is the newest configuration. */
+void announce_update_peers(struct node *node, const struct configuration *peers);
+void announce_tick(struct node *node);
+uint64_t announce_deadline(const struct node *node);
+
+/* announce_replies.c: as serving leader, updates a member's address unless a move is in flight. */
+void announce_replies_move(struct node *node, const struct identity *mover);
+
+/* removal.c */
+void removal_begin(const struct node *node);
+/* Records this node's removal on disk, once it is known. */
+void removal_note(struct node *node);
+
+/* copies.c */
+/* Call it before anything is sent to other nodes. */
+void copies_begin(struct node *node);
+/* The configuration may have changed. */
+void copies_update(struct node *node);
+void copies_tick(struct node *node);
+uint64_t copies_deadline(const struct node *node);
+/* Returns 0 if the identity is the member's last known incarnation or its valid successor,
+ * ERROR_BUSY if that is not known yet, and otherwise ERROR_ALREADY_EXISTS. */
+int copies_check(struct node *node, const struct identity *from, struct failure *failure);
+/* Stops this node because it runs on a copy. `why` is a sentence for the journal. */
+void copies_found(struct node *node, const char *why);
+
+/* second_cluster.c: Bootstrap= has just created this node's cluster. */
+void second_cluster_suspect(struct node *node);

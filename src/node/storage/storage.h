@@ -1,0 +1,278 @@
+/*
+ * storage: schedules the work on a node's log and state: writes, applies, merges, compactions and
+ * the switch to a received state; it also watches the disk. It sends nothing to other nodes. Within
+ * src/node it may use core and peers. Times are host times.
+ */
+#pragma once
+
+#include "base/histogram.h"
+#include "node/core/core.h"
+#include "node/core/retry.h"
+#include "node/storage/history.h"
+#include "node/storage/scrubbing.h"
+#include "node/storage/wall_time.h"
+#include "service/watch/watcher.h"
+#include "store/state/maintenance.h"
+#include "store/state/stage.h"
+
+/* A measurement of the free space, taken on a lane. */
+struct space_look {
+    bool wanted; /* false: it was skipped */
+    int result;
+    uint64_t free;
+    bool lacks_inodes;
+};
+
+/* Why the alarm no-space is raised. */
+enum shortage {
+    SHORTAGE_NONE,
+    SHORTAGE_LOW,   /* less than the reserve is free, and nothing has failed yet */
+    SHORTAGE_SPACE, /* this and the following: a write has failed, and waits */
+    SHORTAGE_INODES,
+    SHORTAGE_QUOTA,
+    SHORTAGE_UNKNOWN,
+};
+
+struct space {
+    bool under_way, failed;
+    struct job job;
+    uint64_t look_at, seen_at; /* of the next and the last measurement */
+    uint64_t reserve;          /* with fewer free bytes, the data may not grow */
+    struct space_look found;
+    uint64_t free; /* bytes, less those that the state has yet to write */
+    bool lacks_inodes;
+    enum shortage shortage;
+    bool alarm, snapshot_alarm;
+    uint64_t incoming_bytes;         /* the announced size of the last incoming state */
+    uint64_t snapshot_doubted_until; /* an incoming state has filled the disk */
+    struct {
+        uint64_t full, wanted; /* its target size, and what the next job grows it to */
+        uint64_t last;         /* its size at the last check */
+        bool used, asked;      /* its use has been logged; a write waits for space */
+        int result;
+    } ballast;
+};
+
+/* Durations are in ms. */
+struct slow_disk {
+    uint64_t limit;    /* a longer wait is a stall */
+    uint64_t interval; /* between checks */
+    uint64_t checked_at;
+    uint64_t ages[LANE_COUNT]; /* of the jobs that were running then */
+    bool slow;                 /* the alarm is raised */
+    uint64_t stalled_at;       /* the last check that found a stall */
+    uint64_t worst, worst_at;  /* the longest recent stall */
+    uint64_t probed_at;        /* 0: not since the last stall */
+};
+
+struct merge {
+    struct state_backlog backlog;               /* as of the last job that changed it */
+    uint64_t first_applied_at, last_applied_at; /* of the active table */
+    uint64_t busy_until;                        /* tables fill up quickly */
+    uint64_t deadline;                          /* for the next merge_advance() */
+    struct retry retry;                         /* of a flush */
+    uint64_t scratch_retry_at;                  /* of a merge; 0: none lacks space */
+    enum merge_mode checked_mode;               /* of the last merge step */
+    unsigned steps_since_flush;
+    unsigned early_percent; /* the active table is flushed when it lacks this much of being full */
+    uint64_t microseconds;  /* of all steps */
+    bool has_grown;         /* the heap, since it was last trimmed */
+
+    bool under_way, running; /* a step has started; it has been prepared */
+    struct state_step_options options;
+    uint64_t start_weight; /* of the active table when the step was prepared */
+    uint64_t expected;     /* about how many bytes the step writes */
+    struct job job;
+    struct {
+        bool trims;
+        uint64_t microseconds;
+        int result;
+        struct state_backlog backlog;
+        struct space_look look;
+    } step;
+};
+
+/* The compaction of the log. */
+struct compaction {
+    bool under_way;
+    bool awaits_merge; /* until the state is flushed up to the mark */
+    struct job job;
+    struct log_mark mark;
+    uint64_t keep_from, first_index;
+    uint64_t begun;
+    struct retry retry;
+    int result;
+    uint64_t entries, bytes; /* applied since the last one began */
+    uint64_t covered_bytes;  /* applied between the last completed one and this one */
+    struct {
+        uint64_t count, index, duration_ms, bytes;
+    } stats;
+};
+
+/* The switch to a staged state. */
+struct install {
+    bool under_way;
+    bool identified; /* the cluster id is written */
+    bool switched;   /* the state is in place; the log has yet to be reset */
+    bool reset_put;  /* the reset is in the log's buffer */
+    struct job job;
+    struct stage *stage;
+    uint64_t number; /* of the stream that brought it */
+    const struct log_mark *mark;
+    int result;
+    struct failure failure;
+    struct kv_access *access; /* of the new state */
+    struct retry retry;
+};
+
+struct measure {
+    bool under_way;
+    struct job job;
+    /* A scrape does not wait for a slow lane, so it reads a copy that no job writes. */
+    struct {
+        struct log_store_stats log;
+        struct state_stats state;
+    } next, last;
+    bool has_last;
+    struct histogram write_latency; /* us, of a write to the log */
+};
+
+struct storage {
+    struct node *node;
+    struct job persist_job, apply_job;
+
+    struct member_write write;
+    int write_result;
+    struct space_look write_look;
+    uint64_t write_microseconds;
+    bool write_put;       /* the write is in the log's buffer; only the flush is left */
+    bool write_overtaken; /* its entries precede a state that is being installed */
+    struct retry write_retry;
+
+    /* A batch of entries is applied in parts, one for each job. */
+    uint64_t apply_first;
+    const struct log_entry *apply_entries;
+    size_t apply_count, apply_done, apply_part; /* in the batch; applied; in this part */
+    uint64_t apply_weight_max;                  /* of a part, see state_weight() */
+    struct state_backlog apply_backlog;         /* after this part */
+    struct history_extent apply_history;        /* after this part */
+    struct space_look apply_look;
+    struct kv_changes apply_changes; /* of this part, for watches */
+    bool apply_wants_changes;
+    uint64_t apply_pin; /* for kv_pin_events() */
+    int apply_result;
+    bool apply_held; /* while a merge is behind */
+    /* Used in turn: the next batch may start while the results of the last are delivered. */
+    struct apply_results {
+        struct kv_result *items;
+        size_t capacity;
+    } apply_results[2];
+    unsigned apply_turn;
+
+    struct merge merge;
+    struct compaction compaction;
+    struct install install;
+    struct space space;
+    struct slow_disk slow_disk;
+    struct scrubbing scrubbing;
+    struct measure measure;
+    struct node_history history;
+    struct wall_time wall_time;
+
+    /* What storage needs to know of transfers. */
+    uint64_t staging_not_before; /* an incoming state did not fit on the disk */
+    bool (*is_staging)(const struct node *node);
+    uint64_t (*streams_keep_from)(const struct node *node);
+};
+
+/* storage.c. The functions with `data` implement struct member_effects. */
+void storage_init(struct node *node);
+void storage_persist(void *data, const struct member_write *write);
+void storage_apply(void *data, uint64_t first_index, const struct log_entry *entries, size_t count);
+void storage_load(void *data, uint64_t first_index, size_t count, size_t max_bytes,
+                  uint64_t cookie);
+void storage_tick(struct node *node);
+uint64_t storage_deadline(const struct node *node);
+/* Whether a write, an apply, an install or a compaction waits for space or for a merge. */
+bool storage_waits(const struct node *node);
+/* Schedules the retry of a flush that found no space, and logs when that begins and ends. */
+void storage_note_flush(struct node *node, int result);
+/* Continues applying if the merge has caught up. */
+void storage_resume_apply(struct node *node);
+/* The log is being reset: drops the entries of a waiting write that are not in its buffer. */
+void storage_overtake(struct node *node);
+void storage_deinit(struct node *node);
+
+/* merge.c */
+/* Whether applying must wait for the merge. */
+bool merge_holds_applies(const struct node *node);
+void merge_note_applied(struct node *node, const struct state_backlog *backlog);
+void merge_advance(struct node *node);
+uint64_t merge_deadline(const struct node *node);
+bool merge_busy(const struct node *node);
+/* The bytes that the current step has written, and their estimated total. False: there is none. */
+bool merge_progress(const struct node *node, uint64_t *ret_done, uint64_t *ret_total);
+
+/* compaction.c */
+/* After a start or an install: the index of the log's mark, and how much was applied after it. */
+void compaction_begin(struct node *node, uint64_t mark_index, uint64_t entries, uint64_t bytes);
+/* Counts applied entries. Call compaction_start_if_due() once the member knows of them. */
+void compaction_count(struct node *node, const struct log_entry *entries, size_t count);
+void compaction_start_if_due(struct node *node);
+void compaction_start(struct node *node);
+/* Continues a compaction if the flush that it waits for has ended. */
+void compaction_resume(struct node *node);
+void compaction_tick(struct node *node);
+uint64_t compaction_deadline(const struct node *node);
+bool compaction_busy(const struct node *node);
+void compaction_deinit(struct node *node);
+
+/* install.c */
+/* Takes over the complete stage that the stream `number` has brought. */
+void install_start(struct node *node, const struct log_mark *mark, struct stage *stage,
+                   uint64_t number);
+void install_advance(struct node *node);
+uint64_t install_deadline(const struct node *node);
+bool install_busy(const struct node *node);
+void install_deinit(struct node *node);
+
+/* space.c */
+void space_init(struct node *node);
+/* Updates the alarm and the member's capacity after a wait for space has begun or ended. */
+void space_update(struct node *node);
+/* Why a write has failed with ENOSPC, to follow "The disk": for example "is full". */
+const char *space_explain(const struct node *node);
+/* Whether the next write should measure the free space. */
+bool space_wants_look(const struct node *node);
+/* Measures on any lane. space_seen() takes the result on the loop thread. */
+struct space_look space_look(const struct node *node);
+void space_seen(struct node *node, struct space_look look);
+/* The free bytes that puts may not use: ReserveBytes=, or more with large leases. */
+uint64_t space_reserved(const struct node *node);
+void space_set_ballast(struct node *node, uint64_t size);
+/* Reduces a limit on the size of the log if the disk is nearly full. */
+uint64_t space_for_log(const struct node *node, uint64_t limit);
+/* The weight of a full table of the state: no more than there is space to merge. */
+uint64_t space_for_table(const struct node *node);
+void space_tick(struct node *node);
+uint64_t space_deadline(const struct node *node);
+bool space_busy(const struct node *node);
+
+/* snapshot_space.c */
+/* Raises or clears the alarm that a second copy of the state would not fit. */
+void snapshot_space_check(struct node *node);
+/* An incoming state has filled the disk. */
+void snapshot_space_exhausted(struct node *node);
+/* Whether to try receiving a state of about this size. Logs a refusal. */
+bool snapshot_space_admits(struct node *node, uint64_t index, uint64_t bytes);
+
+/* slow_disk.c */
+void slow_disk_init(struct node *node, uint64_t election_timeout, uint64_t heartbeat);
+/* In each turn of the loop, before the member is flushed. */
+void slow_disk_check(struct node *node);
+uint64_t slow_disk_deadline(const struct node *node);
+
+/* measure.c. The functions with `data` implement struct service_node. */
+void measure_start(void *data);
+void measure_add(void *data, struct statistics *statistics);
+bool measure_busy(const struct node *node);

@@ -1,0 +1,142 @@
+/*
+ * transfer: copies of the whole state over the network: sent to followers, received from the
+ * leader, and read by clients as backups. It never changes the current state or the log. Within
+ * src/node it may use core, peers and storage. Times are host times.
+ */
+#pragma once
+
+#include "node/core/core.h"
+#include "store/state/snapshot.h"
+#include "store/state/stage.h"
+
+enum {
+    STREAMS_MAX = 2,
+    STREAM_WINDOW = 16, /* chunks that each side buffers */
+    /* Bytes that the sender and the receiver buffer. One chunk may exceed the limit. */
+    STREAM_BYTES_MAX = 4 * 1024 * 1024,
+    STAGING_BYTES_MAX = 8 * 1024 * 1024,
+    BACKUP_PLACES = 2 * BACKUPS_MAX, /* backups that are closing do not count toward the limit */
+};
+
+/* A buffered chunk. */
+struct part {
+    struct buffer chunk;
+    uint64_t sequence;
+    bool last;
+};
+
+struct progress {
+    uint64_t bytes, total; /* acknowledged so far; estimated */
+    uint64_t begun, said;  /* said: when it was last logged */
+};
+
+enum stream_phase {
+    STREAM_UNUSED,
+    STREAM_OPENING, /* the state lane opens the snapshot */
+    STREAM_SENDING, /* chunks are made, sent and acknowledged */
+    STREAM_STAGED,  /* all have arrived; InstallSnapshot is repeated until it succeeds */
+    STREAM_CLOSING, /* the state lane closes the snapshot */
+};
+
+/* A state that is being sent to one follower. */
+struct stream {
+    struct node *node;
+    enum stream_phase phase;
+    uint64_t number; /* random, never 0 */
+    uint64_t to;
+    bool with_history;
+    struct snapshot *snapshot;
+    struct log_mark mark;
+    struct job job;
+    bool job_under_way, abandoned;
+    int result;
+    struct part window[STREAM_WINDOW]; /* at sequence % STREAM_WINDOW */
+    uint64_t made, sent, arrived;      /* the highest sequence number of each kind */
+    bool all_made;
+    size_t window_bytes;
+    struct progress progress;
+    uint64_t last_heard, last_sent;
+    uint64_t resend_after; /* ms without an acknowledgement */
+    uint64_t asked;        /* the last check that the follower still has the staged state */
+};
+
+/* A state that is being received from the leader. */
+struct staging {
+    uint64_t number; /* of the stream; 0: none */
+    uint64_t from;
+    char from_name[MEMBER_NAME_MAX + 1]; /* from the configuration in the stream */
+    struct stage *stage;
+    struct snapshot_header header;
+    uint64_t ballast; /* its size before staging began */
+    struct part queue[STREAM_WINDOW];
+    uint64_t received, staged; /* the highest sequence number of each kind */
+    bool all_received;
+    struct job job;
+    bool job_under_way, complete, abandoned;
+    int result;
+    struct failure failure;
+    struct progress progress;
+    uint64_t last_heard;
+};
+
+/* A state that a client is reading. */
+struct backup {
+    struct node *node;
+    uint64_t token; /* 0: unused */
+    uint64_t cluster_id, index;
+    struct snapshot *snapshot; /* NULL once the last chunk was made */
+    struct job job;
+    bool job_under_way, ended;
+    int result;
+    struct buffer header, chunk; /* the latest chunk */
+    uint64_t sequence;           /* of that chunk */
+    bool last;
+    bool known;               /* a client has received the token */
+    uint64_t begun, advanced; /* advanced: when the latest chunk was requested */
+    uint64_t taken, total;    /* bytes in chunks so far; estimated */
+};
+
+struct transfers {
+    struct node *node;
+    struct stream streams[STREAMS_MAX];
+    uint64_t streams_not_before; /* the history could not be read */
+    struct staging staging;
+    struct backup backups[BACKUP_PLACES];
+};
+
+/* snapshot_streams.c */
+void streams_want(void *data, uint64_t id); /* member_effects.snapshot_wanted */
+void streams_receive_ack(struct node *node, uint64_t from, const Raftkv__V1__SnapshotAck *ack);
+/* The first index that the log must keep for the open streams; UINT64_MAX: none. */
+uint64_t streams_keep_from(const struct node *node);
+void streams_advance(struct node *node);
+uint64_t streams_deadline(const struct node *node);
+bool streams_busy(const struct node *node);
+void streams_deinit(struct node *node);
+
+/* staging.c */
+/* Takes the chunk out of the message if it is the next one. */
+void staging_receive(struct node *node, uint64_t from, Raftkv__V1__SnapshotPart *part);
+void staging_install(void *data, const struct log_mark *mark); /* member_effects.install */
+bool staging_is_active(const struct node *node);
+void staging_advance(struct node *node);
+uint64_t staging_deadline(const struct node *node);
+bool staging_busy(const struct node *node);
+void staging_deinit(struct node *node);
+
+/* backups.c. The functions with `data` implement struct service_node. */
+int backups_read(void *data, uint64_t *token, uint64_t sequence, struct failure *failure);
+int backups_end(void *data, uint64_t token, struct failure *failure);
+void backups_tick(struct node *node);
+uint64_t backups_deadline(const struct node *node);
+bool backups_busy(const struct node *node);
+void backups_deinit(struct node *node);
+
+/* progress.c. `other` is the name of the member on the other side. */
+struct progress progress_begin(const struct node *node, uint64_t total);
+/* The caller frees the message. */
+Raftkv__V1__SnapshotProgress *progress_describe(const struct node *node,
+                                                const struct progress *progress, const char *other);
+/* Logs the progress, at most every few seconds. */
+void progress_say(const struct node *node, struct progress *progress, const char *what,
+                  uint64_t index, const char *other);
