@@ -7,36 +7,26 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
 #include <uv.h>
 
-#include "base/address.h"
 #include "base/check.h"
 #include "base/journal.h"
 #include "base/memory.h"
-#include "daemon/ports/bus_loop.h"
-#include "daemon/ports/certificates.h"
-#include "daemon/ports/etcd_port.h"
 #include "daemon/exit_status.h"
 #include "daemon/host/host_uv.h"
-#include "daemon/ports/metrics_port.h"
+#include "daemon/ports/ports.h"
 #include "daemon/systemd/notify.h"
 #include "store/fs/owner.h"
 #include "daemon/host/process.h"
 #include "daemon/reload.h"
 #include "daemon/systemd/start_timeout.h"
 #include "node/node.h"
-#include "api/native/client_door.h"
-#include "peer/links.h"
 #include "service/cluster/readiness.h"
 #include "service/monitor/probes.h"
 #include "service/service.h"
 #include "store/fs/sync.h"
-
-/* Descriptors kept for peers, files, the bus and the loop. */
-enum { DESCRIPTORS_KEPT = 512 };
 
 /* Each begins only when the one before has ended; advance() moves on. */
 enum phase {
@@ -58,11 +48,7 @@ struct daemon {
     uv_check_t check;
     uv_signal_t terminate, interrupt, hang_up;
     struct node *node;
-    struct links *links;         /* NULL: not open, or closed */
-    struct client_door *clients; /* NULL: not open, or closed */
-    struct etcd_port etcd;
-    struct metrics_port metrics;
-    struct bus_loop bus;
+    struct ports ports;
     enum phase phase;
     bool told_to_stop; /* by a signal */
     int status;
@@ -121,22 +107,8 @@ static void begin_stop(struct daemon *daemon, uint64_t timeout) {
     notify_stopping(&daemon->notify, timeout);
     /* The ends of watches go out before the last word on their connections. */
     node_stop(daemon->node, timeout, node_stopped, daemon);
-    if (daemon->clients)
-        client_door_drain(daemon->clients);
-    etcd_port_drain(&daemon->etcd);
-    node_delay_stop(daemon->node, etcd_port_is_responding(&daemon->etcd));
-}
-
-static void clients_closed(void *data) {
-    struct daemon *daemon = data;
-
-    daemon->clients = NULL;
-}
-
-static void links_closed(void *data) {
-    struct daemon *daemon = data;
-
-    daemon->links = NULL;
+    ports_drain(&daemon->ports);
+    node_delay_stop(daemon->node, etcd_port_is_responding(&daemon->ports.etcd));
 }
 
 /* The node hears no more of time or of others; what it asks of the lanes they still finish. */
@@ -144,13 +116,7 @@ static void close_doors(struct daemon *daemon) {
     daemon->phase = PHASE_CLOSING;
     host_uv_set_node(&daemon->host, NULL);
     host_uv_set_links(&daemon->host, NULL);
-    bus_loop_close(&daemon->bus);
-    etcd_port_close(&daemon->etcd);
-    metrics_port_close(&daemon->metrics);
-    if (daemon->clients)
-        client_door_close(daemon->clients, clients_closed, daemon);
-    if (daemon->links)
-        links_close(daemon->links, links_closed, daemon);
+    ports_close(&daemon->ports);
 }
 
 static void close_rest(struct daemon *daemon) {
@@ -173,8 +139,8 @@ static void close_rest(struct daemon *daemon) {
 static void advance(struct daemon *daemon) {
     if (daemon->phase == PHASE_DRAINED)
         close_doors(daemon);
-    if (daemon->phase == PHASE_CLOSING && !daemon->clients && !daemon->links &&
-        !daemon->etcd.http && !daemon->metrics.http && lanes_idle(&daemon->host.lanes))
+    if (daemon->phase == PHASE_CLOSING && ports_are_closed(&daemon->ports) &&
+        lanes_idle(&daemon->host.lanes))
         close_rest(daemon);
 }
 
@@ -221,7 +187,7 @@ static void end_of_turn(struct daemon *daemon) {
     stop_if_removed(daemon);
     stop_if_wrong_directory(daemon);
     if (daemon->phase == PHASE_DRAINING)
-        node_delay_stop(daemon->node, etcd_port_is_responding(&daemon->etcd));
+        node_delay_stop(daemon->node, etcd_port_is_responding(&daemon->ports.etcd));
     if (daemon->phase <= PHASE_DRAINING)
         node_flush(daemon->node);
     advance(daemon);
@@ -232,7 +198,7 @@ static void turn_prepare(uv_prepare_t *handle) {
     struct daemon *daemon = handle->data;
 
     end_of_turn(daemon);
-    bus_loop_prepare(&daemon->bus);
+    bus_loop_prepare(&daemon->ports.bus);
 }
 
 /* After it has waited: sockets and lanes have had their say. */
@@ -266,7 +232,7 @@ static void describe(void *data, char *text, size_t size) {
 static void status_changed(void *data) {
     struct daemon *daemon = data;
 
-    bus_loop_status_changed(&daemon->bus);
+    bus_loop_status_changed(&daemon->ports.bus);
     if (daemon->phase == PHASE_RUNNING)
         notify_status_changed(&daemon->notify);
 }
@@ -275,16 +241,10 @@ static uint64_t job_age(void *data, enum lane lane) {
     return lanes_job_age(data, lane) / 1000000;
 }
 
-/* A door that is not open has nothing to tell. */
 static void add_statistics(void *data, struct statistics *statistics) {
     struct daemon *daemon = data;
 
-    if (daemon->clients)
-        client_door_add_statistics(daemon->clients, statistics);
-    if (daemon->links)
-        links_add_statistics(daemon->links, statistics);
-    bus_loop_add_statistics(&daemon->bus, statistics);
-    etcd_port_add_statistics(&daemon->etcd, statistics);
+    ports_add_statistics(&daemon->ports, statistics);
     certificates_add_statistics(&daemon->certificates, statistics);
     process_add_statistics(statistics);
     statistics_add(statistics, STATISTIC_PROCESS_START, NULL, (uint64_t)daemon->started);
@@ -292,108 +252,7 @@ static void add_statistics(void *data, struct statistics *statistics) {
                    lanes_longest(&daemon->host.lanes) / 1000000);
 }
 
-/* ---- what the links ask the node ---- */
-
-static const struct identity *peer_identity(void *data) {
-    struct daemon *daemon = data;
-
-    return node_identity(daemon->node);
-}
-
-static int peer_admit(void *data, const struct identity *from, uint64_t expected,
-                      struct failure *failure) {
-    struct daemon *daemon = data;
-
-    return node_admit(daemon->node, from, expected, failure);
-}
-
-static void peer_misdialled(void *data, const struct identity *from, const struct peer *expected) {
-    struct daemon *daemon = data;
-
-    node_misdialled(daemon->node, from, expected);
-}
-
-static void peer_announced(void *data, const struct identity *from, struct announce_reply *ret) {
-    struct daemon *daemon = data;
-
-    node_announced(daemon->node, from, ret);
-}
-
-static int peer_check_welcome(void *data, const struct identity *from, uint64_t expected,
-                              struct failure *failure) {
-    struct daemon *daemon = data;
-
-    return node_check_welcome(daemon->node, from, expected, failure);
-}
-
-static int peer_receive(void *data, uint64_t from, const uint8_t *message, size_t size,
-                        const char **ret_reason) {
-    struct daemon *daemon = data;
-
-    return node_receive(daemon->node, from, message, size, ret_reason);
-}
-
-static void peer_describe(void *data, uint64_t member_id, struct journal_event *event) {
-    struct daemon *daemon = data;
-
-    node_describe_peer(daemon->node, member_id, event);
-}
-
 /* ---- starting ---- */
-
-/* Takes as many descriptors as the hard limit allows. Returns how many client connections they are
- * enough for on each port, at least 1. */
-static unsigned raise_descriptor_limit(const struct options *options) {
-    uint64_t max_connections = options->max_connections, ports = options->listen_etcd[0] ? 2 : 1;
-    uint64_t kept = DESCRIPTORS_KEPT + (options->listen_metrics[0] ? METRICS_CONNECTIONS_MAX : 0);
-    uint64_t wanted = ports * max_connections + kept, left;
-    struct rlimit limit;
-
-    check(getrlimit(RLIMIT_NOFILE, &limit) == 0);
-    if (limit.rlim_cur < limit.rlim_max &&
-        setrlimit(RLIMIT_NOFILE, &(struct rlimit){limit.rlim_max, limit.rlim_max}) < 0)
-        journal(LOG_WARNING, "Cannot raise the limit of open files: %s", strerror(errno));
-    check(getrlimit(RLIMIT_NOFILE, &limit) == 0);
-    if (limit.rlim_cur >= wanted)
-        return (unsigned)max_connections;
-    left = limit.rlim_cur > kept + ports ? (limit.rlim_cur - kept) / ports : 1;
-    journal(LOG_WARNING,
-            "The limit of open files is %" PRIu64 ", below the %" PRIu64
-            " that MaxConnections=%" PRIu64 " needs; client connections are limited to %" PRIu64,
-            (uint64_t)limit.rlim_cur, wanted, max_connections, left);
-    return (unsigned)left;
-}
-
-/* By where the sockets are, as a name may stand for loopback: Debian has 127.0.1.1 for the name of
- * the machine itself. */
-static void warn_of_listener(const char *key, const char *listen, const char *advertise_key,
-                             const char *advertised, bool only_local, const char *plain) {
-    if (!only_local && plain)
-        journal(LOG_WARNING,
-                "%s=%s is not loopback, and %s: anyone who can reach this port can read and write "
-                "everything",
-                key, listen, plain);
-    else if (only_local && !address_is_loopback(advertised))
-        journal(LOG_WARNING,
-                "%s=%s is a loopback address, which other machines cannot reach, but the node "
-                "advertises %s (%s=). Unless the port is forwarded, set %s= to this machine's "
-                "address or to 0.0.0.0",
-                key, listen, advertised, advertise_key, key);
-}
-
-static void warn_of_listeners(const struct daemon *daemon) {
-    const struct options *options = daemon->options;
-    const char *plain = !daemon->certificates.credentials ? "there is no TLS"
-                        : options->allow_plain            ? "AllowPlain=yes is set"
-                                                          : NULL;
-
-    warn_of_listener("ListenClients", options->listen_clients, "AdvertiseClients",
-                     options->advertise_clients, client_door_only_local(daemon->clients), plain);
-    warn_of_listener("ListenPeers", options->listen_peers, "AdvertisePeers",
-                     options->advertise_peers, links_only_local(daemon->links), plain);
-    if (plain && !(client_door_only_local(daemon->clients) && links_only_local(daemon->links)))
-        service_set_unprotected(node_service(daemon->node));
-}
 
 /* Says why the node does not start. Returns -1. */
 static int refuse(int r, const struct failure *failure) {
@@ -467,71 +326,11 @@ static int open_node(struct daemon *daemon) {
     return 0;
 }
 
-static int open_links(struct daemon *daemon) {
-    const struct links_options links_options = {
-        .loop = &daemon->loop,
-        .listen = daemon->options->listen_peers,
-        .handler =
-            {
-                .data = daemon,
-                .identity = peer_identity,
-                .admit = peer_admit,
-                .misdialled = peer_misdialled,
-                .announced = peer_announced,
-                .check_welcome = peer_check_welcome,
-                .receive = peer_receive,
-                .describe = peer_describe,
-            },
-        .rules = certificates_rules(&daemon->certificates, daemon->options),
-    };
+static int open_ports(struct daemon *daemon, unsigned max_connections) {
     struct failure failure;
-    int r = links_open(&daemon->links, &links_options, &failure);
+    int r = ports_open(&daemon->ports, daemon->node, max_connections, &failure);
 
-    if (r != 0)
-        return refuse(r, &failure);
-    host_uv_set_links(&daemon->host, daemon->links);
-    return 0;
-}
-
-static int open_clients(struct daemon *daemon, unsigned max_connections) {
-    const struct client_door_options door_options = {
-        .loop = &daemon->loop,
-        .service = node_service(daemon->node),
-        .listen = daemon->options->listen_clients,
-        .max_connections = max_connections,
-        .max_in_flight = (unsigned)daemon->options->max_in_flight,
-        .rules = certificates_rules(&daemon->certificates, daemon->options),
-        .plain_passwords = daemon->options->plain_passwords,
-    };
-    struct failure failure;
-    int r = client_door_open(&daemon->clients, &door_options, &failure);
-
-    return r != 0 ? refuse(r, &failure) : 0;
-}
-
-static int open_etcd(struct daemon *daemon, unsigned max_connections) {
-    const struct etcd_port_options port_options = {
-        .loop = &daemon->loop,
-        .service = node_service(daemon->node),
-        .options = daemon->options,
-        .max_connections = max_connections,
-        .rules = certificates_etcd_rules(&daemon->certificates, daemon->options),
-    };
-    struct failure failure;
-    int r = etcd_port_open(&daemon->etcd, &port_options, &failure);
-
-    return r != 0 ? refuse(r, &failure) : 0;
-}
-
-static int open_metrics(struct daemon *daemon) {
-    struct metrics_port *port = &daemon->metrics;
-    struct failure failure;
-    int r;
-
-    port->service = node_service(daemon->node);
-    if (daemon->etcd.http)
-        metrics_port_add_pages(port, daemon->etcd.http);
-    r = metrics_port_open(port, &daemon->loop, daemon->options->listen_metrics, &failure);
+    host_uv_set_links(&daemon->host, daemon->ports.links); /* also to stop after a failure */
     return r != 0 ? refuse(r, &failure) : 0;
 }
 
@@ -546,7 +345,7 @@ static int open_bus(struct daemon *daemon) {
 
     if (!daemon->start->bus)
         return 0;
-    r = bus_loop_open(&daemon->bus, &daemon->loop, &bus_options, &failure);
+    r = bus_loop_open(&daemon->ports.bus, &daemon->loop, &bus_options, &failure);
     if (r == 0)
         return 0;
     if (daemon->start->bus_required)
@@ -556,19 +355,6 @@ static int open_bus(struct daemon *daemon) {
 }
 
 /* ---- reloading ---- */
-
-static void reload_ports(struct daemon *daemon, struct certificates *newer) {
-    const struct options *options = daemon->options;
-    struct secure_rules rules = certificates_rules(newer, options);
-    struct secure_rules etcd_rules = certificates_etcd_rules(newer, options);
-    unsigned max_connections = raise_descriptor_limit(options);
-
-    client_door_set_limits(daemon->clients, max_connections, (unsigned)options->max_in_flight);
-    client_door_set_rules(daemon->clients, &rules);
-    links_set_rules(daemon->links, &rules);
-    etcd_port_reload(&daemon->etcd, options, max_connections, &etcd_rules);
-    certificates_replace(&daemon->certificates, newer);
-}
 
 static void told_to_reload(uv_signal_t *handle, int number) {
     struct daemon *daemon = handle->data;
@@ -586,7 +372,8 @@ static void told_to_reload(uv_signal_t *handle, int number) {
         node_set_limits(daemon->node, &limits);
         service_set_slow_threshold(node_service(daemon->node), options->slow_request);
         service_set_verify_interval(node_service(daemon->node), options->verify_interval);
-        reload_ports(daemon, &newer);
+        ports_reload(&daemon->ports, &newer);
+        certificates_replace(&daemon->certificates, &newer);
     }
     notify_reloaded(&daemon->notify);
 }
@@ -598,6 +385,8 @@ static void init_handles(struct daemon *daemon) {
     host_uv_init(&daemon->host, &daemon->loop, fatal);
     notify_init(&daemon->notify, &daemon->loop, &daemon->host.lanes, describe, daemon);
     certificates_init(&daemon->certificates, &daemon->loop);
+    daemon->ports = (struct ports){
+        .loop = &daemon->loop, .options = daemon->options, .certificates = &daemon->certificates};
     check(uv_prepare_init(&daemon->loop, &daemon->prepare) == 0);
     check(uv_check_init(&daemon->loop, &daemon->check) == 0);
     check(uv_signal_init(&daemon->loop, &daemon->terminate) == 0);
@@ -626,7 +415,7 @@ static void say_ready(const struct options *options, struct service *service) {
  * ports open when the node can answer. */
 static void start(struct daemon *daemon) {
     const struct options *options = daemon->options;
-    unsigned max_connections = raise_descriptor_limit(options);
+    unsigned max_connections = ports_raise_descriptor_limit(options);
     bool listening;
 
     signal(SIGHUP, SIG_IGN);
@@ -636,8 +425,7 @@ static void start(struct daemon *daemon) {
         daemon->phase = PHASE_DRAINED;
         return;
     }
-    listening = open_links(daemon) == 0 && open_clients(daemon, max_connections) == 0 &&
-                open_etcd(daemon, max_connections) == 0 && open_metrics(daemon) == 0;
+    listening = open_ports(daemon, max_connections) == 0;
     check(uv_signal_start(&daemon->terminate, told_to_stop, SIGTERM) == 0);
     check(uv_signal_start(&daemon->interrupt, told_to_stop, SIGINT) == 0);
     if (!listening || open_bus(daemon) < 0) {
@@ -646,7 +434,7 @@ static void start(struct daemon *daemon) {
         return;
     }
     check(uv_signal_start(&daemon->hang_up, told_to_reload, SIGHUP) == 0);
-    warn_of_listeners(daemon);
+    ports_warn_of_listeners(&daemon->ports);
     say_ready(options, node_service(daemon->node));
     notify_ready(&daemon->notify);
 }

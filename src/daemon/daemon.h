@@ -1,5 +1,8 @@
-/* daemon: a whole raftkvd: what is opened in which order, how it stops, and what ties the parts
- * together. */
+/*
+ * daemon: the executable raftkvd. It starts, reloads and stops one node, using its subfolders
+ * config, host, systemd and ports. It decides nothing about requests, raft or storage. May use all
+ * folders but client and library.
+ */
 #pragma once
 
 #include <stdbool.h>

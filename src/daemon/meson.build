@@ -27,6 +27,7 @@ lib_whole = static_library(
     'ports/certificates.c',
     'ports/etcd_port.c',
     'ports/metrics_port.c',
+    'ports/ports.c',
     'ports/probes.c',
     'reload.c',
     'systemd/notify.c',

@@ -1,9 +1,6 @@
 /*
- * daemon: the executable raftkvd. It reads the configuration, is the host of a node on libuv and
- * its lanes, opens the doors, and tells systemd and the journal how things are. It decides nothing
- * about requests, raft or storage. May use all rooms.
- *
  * options: the configuration of a node: /etc/raftkv/NAME.conf and the drop-ins in NAME.conf.d/.
+ * This folder only parses and validates, and uses no other folder of src/daemon.
  */
 #pragma once
 

@@ -1,0 +1,206 @@
+#include "daemon/ports/ports.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+#include <sys/resource.h>
+
+#include "api/native/client_door.h"
+#include "base/address.h"
+#include "base/check.h"
+#include "peer/links.h"
+
+enum { DESCRIPTORS_KEPT = 512 }; /* for peers, files, the bus and the loop */
+
+/* ---- the handler of the links; `data` is the node ---- */
+
+static const struct identity *peer_identity(void *data) {
+    return node_identity(data);
+}
+
+static int peer_admit(void *data, const struct identity *from, uint64_t expected,
+                      struct failure *failure) {
+    return node_admit(data, from, expected, failure);
+}
+
+static void peer_misdialled(void *data, const struct identity *from, const struct peer *expected) {
+    node_misdialled(data, from, expected);
+}
+
+static void peer_announced(void *data, const struct identity *from, struct announce_reply *ret) {
+    node_announced(data, from, ret);
+}
+
+static int peer_check_welcome(void *data, const struct identity *from, uint64_t expected,
+                              struct failure *failure) {
+    return node_check_welcome(data, from, expected, failure);
+}
+
+static int peer_receive(void *data, uint64_t from, const uint8_t *message, size_t size,
+                        const char **ret_reason) {
+    return node_receive(data, from, message, size, ret_reason);
+}
+
+static void peer_describe(void *data, uint64_t member_id, struct journal_event *event) {
+    node_describe_peer(data, member_id, event);
+}
+
+/* ---- opening ---- */
+
+unsigned ports_raise_descriptor_limit(const struct options *options) {
+    uint64_t max_connections = options->max_connections, ports = options->listen_etcd[0] ? 2 : 1;
+    uint64_t kept = DESCRIPTORS_KEPT + (options->listen_metrics[0] ? METRICS_CONNECTIONS_MAX : 0);
+    uint64_t wanted = ports * max_connections + kept, left;
+    struct rlimit limit;
+
+    check(getrlimit(RLIMIT_NOFILE, &limit) == 0);
+    if (limit.rlim_cur < limit.rlim_max &&
+        setrlimit(RLIMIT_NOFILE, &(struct rlimit){limit.rlim_max, limit.rlim_max}) < 0)
+        journal(LOG_WARNING, "Cannot raise the limit of open files: %s", strerror(errno));
+    check(getrlimit(RLIMIT_NOFILE, &limit) == 0);
+    if (limit.rlim_cur >= wanted)
+        return (unsigned)max_connections;
+    left = limit.rlim_cur > kept + ports ? (limit.rlim_cur - kept) / ports : 1;
+    journal(LOG_WARNING,
+            "The limit of open files is %" PRIu64 ", below the %" PRIu64
+            " that MaxConnections=%" PRIu64 " needs; client connections are limited to %" PRIu64,
+            (uint64_t)limit.rlim_cur, wanted, max_connections, left);
+    return (unsigned)left;
+}
+
+int ports_open(struct ports *ports, struct node *node, unsigned max_connections,
+               struct failure *failure) {
+    const struct options *options = ports->options;
+    const struct links_options links = {
+        .loop = ports->loop,
+        .listen = options->listen_peers,
+        .handler =
+            {
+                .data = node,
+                .identity = peer_identity,
+                .admit = peer_admit,
+                .misdialled = peer_misdialled,
+                .announced = peer_announced,
+                .check_welcome = peer_check_welcome,
+                .receive = peer_receive,
+                .describe = peer_describe,
+            },
+        .rules = certificates_rules(ports->certificates, options),
+    };
+    const struct client_door_options clients = {
+        .loop = ports->loop,
+        .service = node_service(node),
+        .listen = options->listen_clients,
+        .max_connections = max_connections,
+        .max_in_flight = (unsigned)options->max_in_flight,
+        .rules = links.rules,
+        .plain_passwords = options->plain_passwords,
+    };
+    const struct etcd_port_options etcd = {
+        .loop = ports->loop,
+        .service = node_service(node),
+        .options = options,
+        .max_connections = max_connections,
+        .rules = certificates_etcd_rules(ports->certificates, options),
+    };
+    int r = links_open(&ports->links, &links, failure);
+
+    ports->service = ports->metrics.service = node_service(node);
+    if (r == 0)
+        r = client_door_open(&ports->clients, &clients, failure);
+    if (r == 0)
+        r = etcd_port_open(&ports->etcd, &etcd, failure);
+    if (r != 0)
+        return r;
+    if (ports->etcd.http)
+        metrics_port_add_pages(&ports->metrics, ports->etcd.http);
+    return metrics_port_open(&ports->metrics, ports->loop, options->listen_metrics, failure);
+}
+
+/* By where the sockets are, as a name may stand for loopback: Debian has 127.0.1.1 for the name of
+ * the machine itself. */
+static void warn_of_listener(const char *key, const char *listen, const char *advertise_key,
+                             const char *advertised, bool only_local, const char *plain) {
+    if (!only_local && plain)
+        journal(LOG_WARNING,
+                "%s=%s is not loopback, and %s: anyone who can reach this port can read and write "
+                "everything",
+                key, listen, plain);
+    else if (only_local && !address_is_loopback(advertised))
+        journal(LOG_WARNING,
+                "%s=%s is a loopback address, which other machines cannot reach, but the node "
+                "advertises %s (%s=). Unless the port is forwarded, set %s= to this machine's "
+                "address or to 0.0.0.0",
+                key, listen, advertised, advertise_key, key);
+}
+
+void ports_warn_of_listeners(const struct ports *ports) {
+    const struct options *options = ports->options;
+    const char *plain = !ports->certificates->credentials ? "there is no TLS"
+                        : options->allow_plain            ? "AllowPlain=yes is set"
+                                                          : NULL;
+
+    warn_of_listener("ListenClients", options->listen_clients, "AdvertiseClients",
+                     options->advertise_clients, client_door_only_local(ports->clients), plain);
+    warn_of_listener("ListenPeers", options->listen_peers, "AdvertisePeers",
+                     options->advertise_peers, links_only_local(ports->links), plain);
+    if (plain && !(client_door_only_local(ports->clients) && links_only_local(ports->links)))
+        service_set_unprotected(ports->service);
+}
+
+/* ---- while they are open ---- */
+
+void ports_reload(struct ports *ports, const struct certificates *newer) {
+    const struct options *options = ports->options;
+    struct secure_rules rules = certificates_rules(newer, options);
+    struct secure_rules etcd_rules = certificates_etcd_rules(newer, options);
+    unsigned max_connections = ports_raise_descriptor_limit(options);
+
+    client_door_set_limits(ports->clients, max_connections, (unsigned)options->max_in_flight);
+    client_door_set_rules(ports->clients, &rules);
+    links_set_rules(ports->links, &rules);
+    etcd_port_reload(&ports->etcd, options, max_connections, &etcd_rules);
+}
+
+void ports_add_statistics(struct ports *ports, struct statistics *statistics) {
+    if (ports->clients)
+        client_door_add_statistics(ports->clients, statistics);
+    if (ports->links)
+        links_add_statistics(ports->links, statistics);
+    bus_loop_add_statistics(&ports->bus, statistics);
+    etcd_port_add_statistics(&ports->etcd, statistics);
+}
+
+/* ---- closing ---- */
+
+void ports_drain(struct ports *ports) {
+    if (ports->clients)
+        client_door_drain(ports->clients);
+    etcd_port_drain(&ports->etcd);
+}
+
+static void clients_closed(void *data) {
+    struct ports *ports = data;
+
+    ports->clients = NULL;
+}
+
+static void links_closed(void *data) {
+    struct ports *ports = data;
+
+    ports->links = NULL;
+}
+
+void ports_close(struct ports *ports) {
+    bus_loop_close(&ports->bus);
+    etcd_port_close(&ports->etcd);
+    metrics_port_close(&ports->metrics);
+    if (ports->clients)
+        client_door_close(ports->clients, clients_closed, ports);
+    if (ports->links)
+        links_close(ports->links, links_closed, ports);
+}
+
+bool ports_are_closed(const struct ports *ports) {
+    return !ports->clients && !ports->links && !ports->etcd.http && !ports->metrics.http;
+}

@@ -1,0 +1,40 @@
+/*
+ * ports: opens, reloads and closes the ports for peers, clients, etcd and metrics, and connects to
+ * the bus. The protocols are in src/peer and src/api. Within src/daemon it may use config.
+ */
+#pragma once
+
+#include "daemon/ports/bus_loop.h"
+#include "daemon/ports/etcd_port.h"
+#include "daemon/ports/metrics_port.h"
+#include "node/node.h"
+
+/* Set the first three fields, and zero the rest. */
+struct ports {
+    uv_loop_t *loop;
+    const struct options *options;
+    const struct certificates *certificates;
+    struct service *service;
+    struct links *links;         /* NULL: not open, or closed */
+    struct client_door *clients; /* NULL: not open, or closed */
+    struct etcd_port etcd;
+    struct metrics_port metrics;
+    struct bus_loop bus; /* opened by the caller */
+};
+
+/* Raises the limit of open files to the hard limit. Returns how many client connections that allows
+ * on each port: at least 1, and at most MaxConnections=. */
+unsigned ports_raise_descriptor_limit(const struct options *options);
+/* Returns 0, or an error with a failure. Some ports may be open even then. */
+int ports_open(struct ports *ports, struct node *node, unsigned max_connections,
+               struct failure *failure);
+/* Logs a warning if the client or peer port is unprotected or unreachable. */
+void ports_warn_of_listeners(const struct ports *ports);
+/* Applies the reloaded options and certificates. Call it before the old ones are freed. */
+void ports_reload(struct ports *ports, const struct certificates *newer);
+void ports_add_statistics(struct ports *ports, struct statistics *statistics);
+/* Starts draining the connections of clients. */
+void ports_drain(struct ports *ports);
+/* Closing takes further turns of the loop; see ports_are_closed(). */
+void ports_close(struct ports *ports);
+bool ports_are_closed(const struct ports *ports);
