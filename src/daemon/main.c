@@ -57,6 +57,25 @@ static int check_configuration(const struct arguments *arguments, const char *fi
     return EXIT_SUCCESS;
 }
 
+static int run_tool(const struct options *options, const struct arguments *arguments) {
+    static int (*const tools[])(const struct tool_options *options) = {
+        [WORK_VERIFY] = tools_verify,
+        [WORK_RESTORE] = tools_restore,
+        [WORK_RECOVER] = tools_recover,
+        [WORK_SALVAGE] = tools_salvage,
+    };
+
+    return tools[arguments->work](&(struct tool_options){
+        .name = options->name,
+        .data_directory = options->data_directory,
+        .advertise_peers = options->advertise_peers,
+        .advertise_clients = options->advertise_clients,
+        .backup = arguments->backup,
+        .yes = arguments->yes,
+        .min_revision = arguments->min_revision,
+    });
+}
+
 int main(int argc, char **argv) {
     static struct options options;
     struct arguments arguments;
@@ -79,7 +98,7 @@ int main(int argc, char **argv) {
         return EX_CONFIG;
     }
     if (arguments.work != WORK_RUN)
-        return tools_run(&options, &arguments);
+        return run_tool(&options, &arguments);
     log_sink_install(options.name);
     return daemon_run(&(struct daemon_start){
         .options = &options,

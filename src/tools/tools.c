@@ -26,6 +26,16 @@ static int refuse(int r, const struct failure *failure) {
     return EXIT_FAILURE;
 }
 
+/* Switches to the owner of the data directory, or prints why that failed. */
+static bool become_owner(const struct tool_options *options) {
+    struct failure failure = {0};
+    int r = owner_become(options->data_directory, &failure);
+
+    if (r != 0)
+        refuse(r, &failure);
+    return r == 0;
+}
+
 /* ---- progress, for a person who waits ---- */
 
 enum { PROGRESS_MS = 200 };
@@ -86,7 +96,7 @@ static uint64_t random_id(void) {
 }
 
 /* This node as a member of a new cluster. */
-static struct identity new_identity(const struct options *options) {
+static struct identity new_identity(const struct tool_options *options) {
     struct identity identity = {.cluster_id = random_id(), .member_id = random_id()};
 
     strcpy(identity.name, options->name);
@@ -95,17 +105,17 @@ static struct identity new_identity(const struct options *options) {
     return identity;
 }
 
-static struct revision_options revision_options_now(const struct arguments *arguments) {
+static struct revision_options revision_options_now(const struct tool_options *options) {
     struct timespec now;
 
     clock_gettime(CLOCK_REALTIME, &now);
     return (struct revision_options){
         .now_us = (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000,
-        .minimum = arguments->min_revision,
+        .minimum = options->min_revision,
     };
 }
 
-static void report_start(const struct revision_choice *start, const struct arguments *arguments) {
+static void report_start(const struct revision_choice *start, const struct tool_options *options) {
     static const char *const reasons[] = {
         [REVISION_CLOCK_OUT_OF_RANGE] = "the system clock is not within the years 2025 to 2095",
         [REVISION_CLOCK_BEFORE_BACKUP] = "the system clock is earlier than the time of the backup",
@@ -113,14 +123,14 @@ static void report_start(const struct revision_choice *start, const struct argum
     };
 
     printf("New revisions continue after %" PRIu64 ".\n", start->revision);
-    if (start->doubt != REVISION_NO_DOUBT && arguments->min_revision == 0)
+    if (start->doubt != REVISION_NO_DOUBT && options->min_revision == 0)
         fprintf(stderr,
                 "raftkvd: warning: %s. Revisions and fencing tokens may overlap with those of "
                 "another restore or recovery of this cluster. See --min-revision= in raftkvd(8).\n",
                 reasons[start->doubt]);
 }
 
-static void say_what_next(const struct options *options, const struct identity *identity) {
+static void say_what_next(const struct tool_options *options, const struct identity *identity) {
     printf("%s is the only member of the new cluster %016" PRIx64 ".\n"
            "Start it, then add the others, each with an empty data directory:\n"
            "  raftkvctl --endpoints=%s add-voter NAME ADDRESS\n",
@@ -129,10 +139,13 @@ static void say_what_next(const struct options *options, const struct identity *
 
 /* ---- --verify ---- */
 
-static int verify(const struct options *options) {
+int tools_verify(const struct tool_options *options) {
     struct progress progress = progress_begin();
-    int r = offline_verify(options->data_directory, options->name, say, progress_show, &progress);
+    int r;
 
+    if (!become_owner(options))
+        return EXIT_FAILURE;
+    r = offline_verify(options->data_directory, options->name, say, progress_show, &progress);
     progress_end(&progress);
     if (r != 0)
         return EXIT_FAILURE;
@@ -142,8 +155,8 @@ static int verify(const struct options *options) {
 
 /* ---- --restore= ---- */
 
-static int restore(const struct options *options, const struct arguments *arguments, int backup) {
-    const struct revision_options revision = revision_options_now(arguments);
+static int restore(const struct tool_options *options, int backup) {
+    const struct revision_options revision = revision_options_now(options);
     struct identity identity = new_identity(options);
     struct restored restored;
     struct progress progress = progress_begin();
@@ -153,7 +166,7 @@ static int restore(const struct options *options, const struct arguments *argume
 
     progress_end(&progress);
     if (r != 0) {
-        fprintf(stderr, "raftkvd: %s can't be restored to %s.\n", arguments->backup,
+        fprintf(stderr, "raftkvd: %s can't be restored to %s.\n", options->backup,
                 options->data_directory);
         return refuse(r, &failure);
     }
@@ -162,9 +175,20 @@ static int restore(const struct options *options, const struct arguments *argume
            restored.backup.records, restored.backup.bytes, restored.backup.header.snapshot.index,
            restored.backup.header.cluster_id);
     backup_summary_deinit(&restored.backup);
-    report_start(&restored.start, arguments);
+    report_start(&restored.start, options);
     say_what_next(options, &identity);
     return EXIT_SUCCESS;
+}
+
+/* The file is opened first, because the owner of the directory may not be allowed to read it. */
+int tools_restore(const struct tool_options *options) {
+    _cleanup_close_ int backup = open(options->backup, O_RDONLY | O_CLOEXEC);
+
+    if (backup < 0) {
+        fprintf(stderr, "raftkvd: Can't open %s: %s.\n", options->backup, strerror(errno));
+        return EXIT_FAILURE;
+    }
+    return become_owner(options) ? restore(options, backup) : EXIT_FAILURE;
 }
 
 /* ---- --recover ---- */
@@ -195,8 +219,7 @@ static bool is_confirmed(void) {
     return fgets(answer, sizeof answer, stdin) && strcmp(answer, "yes\n") == 0;
 }
 
-static int recover_opened(const struct options *options, struct offline *offline,
-                          const struct arguments *arguments) {
+static int recover_opened(const struct tool_options *options, struct offline *offline) {
     struct revision_options revision;
     struct revision_choice start;
     struct identity identity = new_identity(options);
@@ -204,37 +227,40 @@ static int recover_opened(const struct options *options, struct offline *offline
     int r;
 
     say_what_recovery_does(offline);
-    if (!arguments->yes && !isatty(STDIN_FILENO)) {
+    if (!options->yes && !isatty(STDIN_FILENO)) {
         fputs("raftkvd: Nothing was changed: --recover requires --yes when standard input is not a "
               "terminal.\n",
               stderr);
         return EXIT_FAILURE;
     }
-    if (!arguments->yes && !is_confirmed()) {
+    if (!options->yes && !is_confirmed()) {
         fputs("raftkvd: Nothing was changed.\n", stderr);
         return EXIT_FAILURE;
     }
-    revision = revision_options_now(arguments);
+    revision = revision_options_now(options);
     r = offline_recover(offline, &identity, &revision, &start, &failure);
     if (r != 0)
         return refuse(r, &failure);
-    report_start(&start, arguments);
+    report_start(&start, options);
     say_what_next(options, &identity);
     return EXIT_SUCCESS;
 }
 
-static int recover(const struct options *options, const struct arguments *arguments) {
+int tools_recover(const struct tool_options *options) {
     struct offline offline;
     struct progress progress = progress_begin();
-    int r = offline_open(&offline, options->data_directory, options->name, say, progress_show,
-                         &progress);
+    int r;
 
+    if (!become_owner(options))
+        return EXIT_FAILURE;
+    r = offline_open(&offline, options->data_directory, options->name, say, progress_show,
+                     &progress);
     progress_end(&progress);
     if (r != 0) {
         fputs("raftkvd: Nothing was changed.\n", stderr);
         return EXIT_FAILURE;
     }
-    r = recover_opened(options, &offline, arguments);
+    r = recover_opened(options, &offline);
     offline_close(&offline);
     return r;
 }
@@ -284,7 +310,8 @@ static void report_salvaged(const struct salvaged *salvaged, const char *file) {
 }
 
 /* The file is created by the caller, since the owner of the directory may not be allowed to. */
-static int salvage(const struct options *options, const char *file) {
+int tools_salvage(const struct tool_options *options) {
+    const char *file = options->backup;
     struct progress progress = progress_begin();
     struct failure failure = {0};
     _cleanup_close_ int backup = create_backup(file, options->data_directory, &failure);
@@ -317,34 +344,4 @@ static int salvage(const struct options *options, const char *file) {
     if (unlink(file) < 0)
         fprintf(stderr, "raftkvd: %s is not a valid backup; remove it.\n", file);
     return refuse(r, &failure);
-}
-
-/* ---- which one ---- */
-
-int tools_run(const struct options *options, const struct arguments *arguments) {
-    _cleanup_close_ int backup = -1;
-    struct failure failure = {0};
-    int r;
-
-    if (arguments->work == WORK_SALVAGE)
-        return salvage(options, arguments->backup);
-    /* Opened by who was asked: the owner of the directory may not be allowed to. */
-    if (arguments->work == WORK_RESTORE) {
-        backup = open(arguments->backup, O_RDONLY | O_CLOEXEC);
-        if (backup < 0) {
-            fprintf(stderr, "raftkvd: Can't open %s: %s.\n", arguments->backup, strerror(errno));
-            return EXIT_FAILURE;
-        }
-    }
-    r = owner_become(options->data_directory, &failure);
-    if (r != 0)
-        return refuse(r, &failure);
-    switch (arguments->work) {
-    case WORK_VERIFY:
-        return verify(options);
-    case WORK_RESTORE:
-        return restore(options, arguments, backup);
-    default:
-        return recover(options, arguments);
-    }
 }

@@ -1,9 +1,21 @@
-/* tools: what raftkvd does with the data directory of a stopped node instead of running it:
- * --verify, --restore=, --recover. The work itself is that of the room offline. */
+/*
+ * tools: raftkvd --verify, --restore=, --recover and --salvage=. It opens files, asks for
+ * confirmation and prints; src/offline does the work. May use base, store and offline.
+ */
 #pragma once
 
-#include "daemon/arguments.h"
-#include "daemon/config/options.h"
+#include <stdbool.h>
+#include <stdint.h>
 
-/* Says on stdout what it did, and on stderr what is wrong. Returns the exit status. */
-int tools_run(const struct options *options, const struct arguments *arguments);
+struct tool_options {
+    const char *name, *data_directory, *advertise_peers, *advertise_clients;
+    const char *backup;    /* the file to restore from, or to salvage to */
+    bool yes;              /* recover without asking */
+    uint64_t min_revision; /* for a restore or a recovery; 0: not given */
+};
+
+/* Each prints results on stdout and errors on stderr, and returns the exit status. */
+int tools_verify(const struct tool_options *options);
+int tools_restore(const struct tool_options *options);
+int tools_recover(const struct tool_options *options);
+int tools_salvage(const struct tool_options *options);
