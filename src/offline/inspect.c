@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "offline/differs.h"
+#include "offline/members.h"
 #include "raft/configuration.h"
 #include "upgrade/upgrade.h"
 

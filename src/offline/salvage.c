@@ -11,7 +11,7 @@
 #include "format/snapshot_write.h"
 #include "kv/backup.h"
 #include "kv/salvage.h"
-#include "offline/differs.h"
+#include "offline/members.h"
 #include "store/fs/sync.h"
 #include "store/state/snapshot.h"
 

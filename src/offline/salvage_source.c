@@ -6,7 +6,7 @@
 
 #include "kv/kv.h"
 #include "kv/salvage.h"
-#include "raft/configuration.h"
+#include "offline/members.h"
 #include "store/fs/files.h"
 #include "store/log/log_salvage.h"
 #include "upgrade/upgrade.h"
@@ -124,17 +124,11 @@ static void report_revisions(const struct salvage_source *source, const struct l
 }
 
 static void report_members(const struct state *state, const struct salvage_report *report) {
-    struct configuration configuration;
-    const uint8_t *data;
-    const char *reason;
-    uint64_t index;
-    size_t size;
+    size_t count = offline_configuration(state).count;
 
-    state_configuration(state, &index, &data, &size);
-    if (data && configuration_decode(data, size, &configuration, &reason) == 0 &&
-        configuration.count > 1)
+    if (count > 1)
         salvage_note(report, "The cluster had %zu members. Another one may have later revisions.",
-                     configuration.count);
+                     count);
 }
 
 int salvage_source_open(struct salvage_source *source, const struct directory *directory,

@@ -1,14 +1,10 @@
-#include "offline/differs.h"
-
-#include <string.h>
+#include "offline/members.h"
 
 #include "base/cleanup.h"
 #include "kv/members.h"
-#include "raft/configuration.h"
 #include "store/log/log_salvage.h"
 
-/* For a directory that has lost its identity. Returns 0 if the state does not have the name. */
-static uint64_t id_by_name(const struct state *state, const char *name) {
+struct configuration offline_configuration(const struct state *state) {
     struct configuration configuration;
     const uint8_t *data;
     const char *reason;
@@ -17,11 +13,16 @@ static uint64_t id_by_name(const struct state *state, const char *name) {
 
     state_configuration(state, &index, &data, &size);
     if (!data || configuration_decode(data, size, &configuration, &reason) != 0)
-        return 0;
-    for (size_t i = 0; i < configuration.count; i++)
-        if (strcmp(configuration.servers[i].name, name) == 0)
-            return configuration.servers[i].id;
-    return 0;
+        return (struct configuration){0};
+    return configuration;
+}
+
+/* For a directory that has lost its identity. Returns 0 if the state does not have the name. */
+static uint64_t id_by_name(const struct state *state, const char *name) {
+    const struct configuration configuration = offline_configuration(state);
+    const struct server *server = configuration_find_name(&configuration, name);
+
+    return server ? server->id : 0;
 }
 
 bool offline_data_differs(const struct directory *directory, struct state *state,
