@@ -42,6 +42,16 @@ enum {
 /* Returns NULL for a body that this version does not know. */
 const struct request_kind *request_kind(Raftkv__V1__Request__BodyCase body);
 
+/* The body, whatever its kind, or NULL. The pointers to all kinds of body share one union. */
+static inline ProtobufCMessage *request_body(const Raftkv__V1__Request *request) {
+    return (ProtobufCMessage *)request->put;
+}
+
+/* Replaces the body with another of the same kind. */
+static inline void request_set_body(Raftkv__V1__Request *request, void *body) {
+    request->put = body;
+}
+
 /* Whether neither branch of the transaction has a put or a delete. */
 bool transaction_only_reads(const Raftkv__V1__TransactionRequest *transaction);
 /* REQUEST_WRITES, except for a transaction that only reads. */

@@ -153,7 +153,7 @@ struct request_option request_newest_option(const Raftkv__V1__Request *request) 
     /* The fields that all requests share come before the bodies, which are one union. */
     for (; !(field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF); field++)
         visit_field(&request->base, field, &newest);
-    visit_message((const ProtobufCMessage *)request->put, &newest);
+    visit_message(request_body(request), &newest);
     return newest.name ? newest : (struct request_option){0};
 }
 

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "dbus_mapping/fields.h"
+#include "proto/requests.h"
 
 typedef Raftkv__V1__Request Request;
 
@@ -63,9 +64,8 @@ static const struct plain_method *plain_method_of(const Request *request) {
     for (size_t i = 0; i < sizeof plain_methods / sizeof plain_methods[0]; i++) {
         const struct plain_method *method = &plain_methods[i];
 
-        /* The pointers to all bodies share a union. */
         if (method->body == request->body_case &&
-            (!method->flag || is_true(&request->put->base, method->flag)))
+            (!method->flag || is_true(request_body(request), method->flag)))
             return method;
     }
     check(!"each request of a command has a method");
@@ -117,7 +117,7 @@ static int new_plain_call(sd_bus *bus, const char *destination, const Request *r
                                            method->name);
 
     for (const char *const *field = method->arguments; r >= 0 && *field; field++)
-        r = dictionary_append_argument(*m, &request->put->base, *field);
+        r = dictionary_append_argument(*m, request_body(request), *field);
     return r;
 }
 

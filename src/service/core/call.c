@@ -15,9 +15,9 @@ const struct phase phase_routing = {.name = "routing", .nothing_begun = true};
 /* protobuf-c looks at each of the forty bodies that a request may have. So the one that it has is
  * freed by itself, where the rest is only numbers. NULL: it is not. */
 static ProtobufCMessage *only_body(const Raftkv__V1__Request *request) {
-    bool has_body = request->body_case != RAFTKV__V1__REQUEST__BODY__NOT_SET && request->put;
+    bool has_body = request->body_case != RAFTKV__V1__REQUEST__BODY__NOT_SET;
 
-    return has_body && request->base.n_unknown_fields == 0 ? &request->put->base : NULL;
+    return has_body && request->base.n_unknown_fields == 0 ? request_body(request) : NULL;
 }
 
 static void free_request(Raftkv__V1__Request *request) {

@@ -88,8 +88,7 @@ int validate_request(const struct request_handler *handler, const Raftkv__V1__Re
                      struct failure *failure) {
     int r;
 
-    /* All bodies are messages, in one union. */
-    if (!handler || !request->put)
+    if (!handler || !request_body(request))
         return failure_set(
             failure, ERROR_UNSUPPORTED,
             "The request has no body that raftkv %s supports; exactly one must be set.",

@@ -2,6 +2,7 @@
 
 #include "base/limits.h"
 #include "proto/encode.h"
+#include "proto/requests.h"
 
 void *etcd_message_new(struct arena *arena, const ProtobufCMessageDescriptor *type) {
     ProtobufCMessage *message = arena_take(arena, type->sizeof_message);
@@ -20,7 +21,7 @@ void *etcd_pointers(struct arena *arena, size_t count) {
 Raftkv__V1__Request *etcd_copy_request(const Raftkv__V1__Request *request) {
     Raftkv__V1__Request *copy = xmemdup(request, sizeof *request);
 
-    copy->put = message_copy(&request->put->base);
+    request_set_body(copy, message_copy(request_body(request)));
     return copy;
 }
 
