@@ -1,4 +1,4 @@
-/* The fields of messages, by their descriptors, and what they are on D-Bus. */
+/* Access to the fields of protobuf messages through their descriptors, and their D-Bus types. */
 #pragma once
 
 #include <protobuf-c/protobuf-c.h>
@@ -7,52 +7,81 @@
 
 enum { ENUM_WORD_MAX = 32, EXTRA_ENTRY_MAX = 32, ITEM_EXTRAS = 2 };
 
-#define ITEM_TYPES "ayayttt" /* of a KeyValue */
+#define NAMES(...) ((const char *const[]){__VA_ARGS__, NULL})
+#define FOREACH_NAME(name, names) for (const char *const *name = (names); name && *name; name++)
 
-/* Of a WatchResponse, in the order in which the signal Changed has them; ends with NULL. */
+/* The fields of a WatchResponse that are arguments of the signal Changed. */
 extern const char *const changes_arguments[];
-
-/* Fields of a Request that say which write of a session it is; ends with NULL. */
+/* The fields of a Request that identify a write within a session. */
 extern const char *const session_options[];
 
-/* Messages with a shorter form. */
-bool message_is_item(const ProtobufCMessageDescriptor *type);
-bool message_is_choice(const ProtobufCMessageDescriptor *type);
+/* The fields that Await returns, for each kind of result. Ends with a NULL list. */
+extern const struct awaited_result {
+    unsigned body;
+    const char *const *fields;
+} awaited_results[];
 
-/* The field of that name; NULL: there is none, or it is not among those that are allowed (NULL: all
- * are). */
+/* The form of a message that is a D-Bus struct. It can never grow: clients read it by its type. */
+struct tuple {
+    const ProtobufCMessageDescriptor *message;
+    const char *members, *type; /* the signature without and with parentheses */
+    const char *const *fields;
+};
+
+/* Returns NULL if the message has another form. */
+const struct tuple *tuple_of(const ProtobufCMessageDescriptor *type);
+/* Whether all its fields are alternative messages. */
+bool message_is_choice(const ProtobufCMessageDescriptor *type);
+/* Allocates an empty message. */
+ProtobufCMessage *message_new(const ProtobufCMessageDescriptor *type);
+/* The body of a request or response, which must be of this kind. */
+ProtobufCMessage *message_body(const ProtobufCMessage *message, unsigned body);
+
+bool names_contain(const char *const *names, const char *name);
+/* Returns NULL if there is no such field, or if `allowed` is given and does not list it. */
 const ProtobufCFieldDescriptor *field_find(const ProtobufCMessageDescriptor *type, const char *name,
                                            const char *const *allowed);
+/* Finds "name" or "parent.name", which must exist. The parent is NULL in the first case. */
+const ProtobufCFieldDescriptor *field_at_path(const ProtobufCMessageDescriptor *type,
+                                              const char *path,
+                                              const ProtobufCFieldDescriptor **ret_parent);
+
 /*
- * The form of a KeyValue can't grow, as clients read it by its type. So the lease of the field
- * "item" is the entry "item_lease" (t), and those of the field "items", one of each, "items_leases"
- * (at). Where none has a lease there is no such entry. "value_size" works in the same way.
+ * The lease and the value size of a KeyValue are not part of its tuple. The lease of the field
+ * "item" follows it as the entry "item_lease" (t), and those of "items" as "items_leases" (at). The
+ * entry is omitted if all are 0. "value_size" works in the same way.
  */
 void extra_entry_name(const ProtobufCFieldDescriptor *field, unsigned extra,
                       char ret[static EXTRA_ENTRY_MAX]);
-/* That number in a KeyValue; `extra` is below ITEM_EXTRAS. */
+/* The lease or value size in a KeyValue; `extra` is below ITEM_EXTRAS. */
 uint64_t *item_extra(const ProtobufCMessage *item, unsigned extra);
-/* The field to which the entry belongs; NULL: it is no such entry. */
+/* The field that an extra entry belongs to, or NULL if the name is not that of an extra entry. */
 const ProtobufCFieldDescriptor *field_find_by_extra_entry(const ProtobufCMessageDescriptor *type,
                                                           const char *name, unsigned *ret_extra);
-/* Whether a value of that D-Bus type can stand in the field. */
+
+/* Whether the field accepts a value of this D-Bus type. */
 bool field_takes(const ProtobufCFieldDescriptor *field, const char *type);
-/* The D-Bus type of one of the field's values, as it is appended. */
+/* The D-Bus type with which a single value of the field is appended. */
 const char *field_type(const ProtobufCFieldDescriptor *field);
-/* Bytes in memory of one of its values. */
+/* The size of a single value in memory. */
 size_t field_size(const ProtobufCFieldDescriptor *field);
+bool field_is_item(const ProtobufCFieldDescriptor *field);
 bool field_is_repeated(const ProtobufCFieldDescriptor *field);
 bool field_is_one_of(const ProtobufCFieldDescriptor *field);
+/* Whether it is a tuple that may be absent, and is therefore an array of at most one. */
+bool field_is_optional_tuple(const ProtobufCFieldDescriptor *field);
 
-/* Where the field is in the message: its value, or the array of its values; and how many there are,
- * or for one of several fields which of them is set. */
+/* Pointers into the message: to the field's value or array, to the length of that array, and to the
+ * number of the field that is set in a oneof. */
 void *field_value(const ProtobufCFieldDescriptor *field, const ProtobufCMessage *message);
 size_t *field_count(const ProtobufCFieldDescriptor *field, const ProtobufCMessage *message);
 int *field_case(const ProtobufCFieldDescriptor *field, const ProtobufCMessage *message);
 
-/* The name of a value as a word: RELATION_NOT_EQUAL of the enum Relation is "not-equal". */
+/* The word for a value: RELATION_NOT_EQUAL of the enum Relation is "not-equal". */
 void enum_word(const ProtobufCEnumDescriptor *type, unsigned index, char ret[static ENUM_WORD_MAX]);
+/* Whether values and words that this version does not know are taken as the value 0. */
+bool enum_has_fallback(const ProtobufCEnumDescriptor *type);
 
-/* For messages to people, malloc'd: "previous (b), key (s or ay)"; "get, put". */
+/* Lists for error messages, such as "previous (b), key (s or ay)". The caller frees them. */
 char *fields_describe(const ProtobufCMessageDescriptor *type, const char *const *allowed);
 char *words_describe(const ProtobufCEnumDescriptor *type);

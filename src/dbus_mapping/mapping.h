@@ -1,13 +1,12 @@
 /*
- * dictionary: requests and answers of the schema (proto/raftkv.proto) as values of D-Bus, both
- * ways: the node reads what raftkvctl appends, and the reverse. It never talks to a bus, and does
- * not know what a field means. May use base, proto and sd-bus.
+ * dbus_mapping: the table of D-Bus methods, and the conversion of requests and responses
+ * (proto/raftkv.proto) to D-Bus values and back, for both the node and raftkvctl. It never talks to
+ * a bus. May use base, proto and sd-bus.
  *
- * A message is an a{sv} of its fields by their names. Bytes are "ay", and where they are read "s",
- * too; a word of an enumeration is a string such as "not-equal". Two kinds have a shorter form: a
- * KeyValue is (ayayttt), and one operation of several, with nothing else, is (sa{sv}): which one,
- * and its fields. The lease of a KeyValue is an entry of its own, behind the one that has it: see
- * lease_entry_name().
+ * A message is an a{sv} keyed by field names. Bytes are "ay", and "s" is accepted for them. An enum
+ * value is a string such as "not-equal". The messages listed in fields.c are tuples instead, such
+ * as (ayayttt) for a KeyValue. A message that only selects one of several others is (sa{sv}): the
+ * name of the selected field, and its fields.
  */
 #pragma once
 
@@ -18,6 +17,8 @@
 
 /* Ends the message of an error if the request may still take effect. */
 #define BUS_OUTCOME_UNKNOWN " The outcome is unknown: the write may or may not take effect."
+/* The members of the tuple for a SnapshotProgress. */
+#define BUS_PROGRESS_TYPES "stttut"
 
 /* The polkit action that a caller other than root needs (dbus/org.raftkv1.policy). */
 enum bus_permission {
@@ -27,50 +28,75 @@ enum bus_permission {
     BUS_PERMISSION_NONE,
 };
 
-/* A method whose last argument is an a{sv} of options, including session_options if the request can
- * be part of a session. Its one result is an a{sv}, except for Watch. */
-struct dictionary_method {
+/* A method of the object /org/raftkv1. Each list of names ends with NULL, or is NULL if unused. */
+struct mapped_method {
     const char *interface, *name;
-    /* Fields of the request's body: arguments of their own, in this order, and options. A field of
-     * bytes that is an argument is a variant, as it may be "s" or "ay". Both end with NULL. */
-    const char *const *arguments, *const *options;
-    Raftkv__V1__Request__BodyCase body; /* the response has the same number */
+    Raftkv__V1__Request__BodyCase body;
     enum bus_permission permission;
+    /* The fields of the request's body that are arguments, in their order. */
+    const char *const *arguments;
+    /* The fields that the last argument, an a{sv}, may set, besides those of a session. A method
+     * with this list takes bytes as variants ("s" or "ay"), and returns the response as an a{sv}.
+     */
+    const char *const *options;
+    /* Callers cannot pass their timeout, so a slow method needs more than the default (0). */
+    uint32_t timeout_ms;
+
+    /* For methods without options, whose signatures are fixed: */
+    bool text;        /* bytes are strings */
+    const char *flag; /* a boolean field of the request that the method sets */
+    /* The fields of the response's body that are results. "item.value" is the field "value" of
+     * "item", and gives the result "value". */
+    const char *const *results;
+
+    /* For irregular methods, what replaces the defaults: */
+    const char *const *result_names;
+    const char *result_signature;
+    int (*append)(sd_bus_message *reply, const struct mapped_method *method,
+                  const Raftkv__V1__Response *response, struct failure *failure);
+    int (*read)(sd_bus_message *reply, Raftkv__V1__Response *response);
 };
 
-/* All of them; ends with a NULL name. */
-extern const struct dictionary_method dictionary_methods[];
-const struct dictionary_method *dictionary_method_find(const char *name);
-/* The first method that makes this request, or NULL. */
-const struct dictionary_method *dictionary_method_for(Raftkv__V1__Request__BodyCase body);
-/* The D-Bus signature of the arguments. The caller frees it. */
-char *dictionary_method_signature(const struct dictionary_method *method);
+/* In the order of introspection. Ends with a NULL name. */
+extern const struct mapped_method mapped_methods[];
+/* These three return NULL if there is no such method. The last never returns a text method. */
+const struct mapped_method *mapped_method_find(const char *name);
+const struct mapped_method *mapped_method_with_options(Raftkv__V1__Request__BodyCase body);
+const struct mapped_method *mapped_method_without_options(const Raftkv__V1__Request *request);
+
+/* What a vtable needs. The caller frees each. The names are those of the arguments and then of the
+ * results, each followed by NUL, and end with an empty one. */
+char *mapping_argument_signature(const struct mapped_method *method);
+char *mapping_result_signature(const struct mapped_method *method);
+char *mapping_names(const struct mapped_method *method);
 
 /*
- * For the node: reads the arguments of the method and sets the request's body, malloc'd as unpack()
- * does it, also when it fails. Negative errno: a string that is none. ERROR_INVALID_ARGUMENT: an
- * option that there is not, or that has the wrong type; the failure names what is allowed.
+ * The functions below return a negative errno on failure. Those that read allocate as unpack()
+ * does, and the caller frees the message even if they fail.
  */
-int dictionary_read_request(sd_bus_message *message, const struct dictionary_method *method,
-                            Raftkv__V1__Request *request, struct failure *failure);
-/* Appends the body of the response: every field but messages that are not there. Negative errno. */
-int dictionary_append_response(sd_bus_message *message, const Raftkv__V1__Response *response);
 
-/* For clients: appends the arguments; options that are 0, false or empty are left out. Negative
- * errno. */
-int dictionary_append_request(sd_bus_message *message, const struct dictionary_method *method,
-                              const Raftkv__V1__Request *request);
-/* For methods without options: appends one field of a body as an argument. Negative errno. */
-int dictionary_append_argument(sd_bus_message *message, const ProtobufCMessage *body,
-                               const char *field);
-/* Reads the answer and sets the response's body, malloc'd, also when it fails. What newer nodes add
- * is passed over. Negative errno. */
-int dictionary_read_response(sd_bus_message *message, const struct dictionary_method *method,
-                             Raftkv__V1__Response *response);
+/* For the node. Returns ERROR_INVALID_ARGUMENT for an unknown option or one of the wrong type; the
+ * failure lists what is allowed. */
+int mapping_read_request(sd_bus_message *message, const struct mapped_method *method,
+                         Raftkv__V1__Request *request, struct failure *failure);
+/* Returns 0, or ERROR_INVALID_ARGUMENT if a text method would have to return binary data. */
+int mapping_append_response(sd_bus_message *message, const struct mapped_method *method,
+                            const Raftkv__V1__Response *response, struct failure *failure);
+/* Appends one field, or one enum value, as a method without options would. For properties. */
+int mapping_append_field(sd_bus_message *message, const ProtobufCMessage *from, const char *name);
+int mapping_append_enum(sd_bus_message *message, const ProtobufCEnumDescriptor *type, int value);
 
-/* The arguments of the signal Changed of a watch, both ways: aa{sv}, t, b. Negative errno. */
-int dictionary_append_changes(sd_bus_message *signal, const Raftkv__V1__WatchResponse *changes);
-int dictionary_read_changes(sd_bus_message *signal, Raftkv__V1__WatchResponse *ret);
+/* For clients. Options that are 0, false or empty are omitted. */
+int mapping_append_request(sd_bus_message *message, const struct mapped_method *method,
+                           const Raftkv__V1__Request *request);
+/* Skips results that newer nodes have added. */
+int mapping_read_response(sd_bus_message *message, const struct mapped_method *method,
+                          Raftkv__V1__Response *response);
 
-/* Reads a string into a malloc'd copy. Returns 0 or a negative errno. */
-int dictionary_read_text(sd_bus_message *message, char **ret);
+/* The reply to Await: the results of an operation, as an a{sv}. */
+int mapping_append_awaited(sd_bus_message *message, const Raftkv__V1__Response *result);
+int mapping_read_awaited(sd_bus_message *message, Raftkv__V1__Response *result);
+
+/* The arguments of a watch's signal Changed: aa{sv}, t, b. */
+int mapping_append_changes(sd_bus_message *signal, const Raftkv__V1__WatchResponse *changes);
+int mapping_read_changes(sd_bus_message *signal, Raftkv__V1__WatchResponse *ret);

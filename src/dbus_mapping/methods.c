@@ -1,108 +1,232 @@
+/* The table of methods, and the signatures that follow from it. */
 #include <string.h>
 
+#include "base/limits.h"
 #include "base/memory.h"
-#include "dbus_mapping/mapping.h"
 #include "dbus_mapping/fields.h"
+#include "dbus_mapping/irregular.h"
+#include "dbus_mapping/mapping.h"
+#include "proto/requests.h"
 
-#define NAMES(...) ((const char *const[]){__VA_ARGS__, NULL})
-#define NONE ((const char *const[]){NULL})
 #define KV "org.raftkv1.KV"
 #define ACCESS "org.raftkv1.Access"
 #define NODE "org.raftkv1.Node"
 #define CLUSTER "org.raftkv1.Cluster"
 
-const struct dictionary_method dictionary_methods[] = {
-    {KV, "PutWithOptions", NAMES("key", "value"),
-     NAMES("only_if", "previous", "lease", "ignore_value", "ignore_lease"),
-     RAFTKV__V1__REQUEST__BODY_PUT, BUS_PERMISSION_WRITE},
-    {KV, "GetWithOptions", NAMES("key"),
-     NAMES("stale", "min_revision", "revision", "allow_missing"), RAFTKV__V1__REQUEST__BODY_GET,
-     BUS_PERMISSION_READ},
-    {KV, "DeleteWithOptions", NAMES("key"), NAMES("only_if", "previous"),
-     RAFTKV__V1__REQUEST__BODY_DELETE, BUS_PERMISSION_WRITE},
-    {KV, "DeleteRange", NAMES("range"), NAMES("previous"), RAFTKV__V1__REQUEST__BODY_DELETE,
-     BUS_PERMISSION_WRITE},
-    {KV, "ListWithOptions", NONE,
-     NAMES("prefix", "from", "to", "reverse", "limit", "max_bytes", "keys_only", "count_only",
-           "continuation", "stale", "min_revision", "revision", "sort", "min_create_revision",
-           "max_create_revision", "min_modify_revision", "max_modify_revision", "with_total",
-           "with_sizes"),
-     RAFTKV__V1__REQUEST__BODY_LIST, BUS_PERMISSION_READ},
-    {KV, "Transact", NAMES("compares", "operations"), NAMES("otherwise", "always_respond", "stale"),
-     RAFTKV__V1__REQUEST__BODY_TRANSACTION, BUS_PERMISSION_WRITE},
-    {KV, "Watch", NONE,
-     NAMES("keys", "ranges", "from_revision", "keys_only", "previous", "without_puts",
-           "without_deletes"),
-     RAFTKV__V1__REQUEST__BODY_WATCH, BUS_PERMISSION_READ},
-    {KV, "GetHistory", NAMES("key"), NAMES("revision", "limit", "keys_only", "stale"),
-     RAFTKV__V1__REQUEST__BODY_HISTORY, BUS_PERMISSION_READ},
-    {KV, "Compact", NAMES("revision"), NONE, RAFTKV__V1__REQUEST__BODY_COMPACT,
-     BUS_PERMISSION_MANAGE},
-    {KV, "GrantLease", NAMES("ttl_ms"), NAMES("lease"), RAFTKV__V1__REQUEST__BODY_GRANT_LEASE,
-     BUS_PERMISSION_WRITE},
-    {KV, "RenewLeases", NAMES("leases"), NAMES("with_ttl"), RAFTKV__V1__REQUEST__BODY_RENEW_LEASES,
-     BUS_PERMISSION_WRITE},
-    {KV, "RevokeLease", NAMES("lease"), NONE, RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE,
-     BUS_PERMISSION_WRITE},
-    {KV, "ListLeases", NONE, NAMES("lease", "from", "limit", "keys_from"),
-     RAFTKV__V1__REQUEST__BODY_LEASES, BUS_PERMISSION_READ},
-    {CLUSTER, "Verify", NONE, NONE, RAFTKV__V1__REQUEST__BODY_VERIFY, BUS_PERMISSION_MANAGE},
-    {KV, "GetUsage", NONE, NAMES("prefix", "depth", "separator", "limit", "stale"),
-     RAFTKV__V1__REQUEST__BODY_USAGE, BUS_PERMISSION_READ},
-    {ACCESS, "SetRole", NAMES("role"), NONE, RAFTKV__V1__REQUEST__BODY_SET_ROLE,
-     BUS_PERMISSION_MANAGE},
-    {ACCESS, "RemoveRole", NAMES("name"), NONE, RAFTKV__V1__REQUEST__BODY_REMOVE_ROLE,
-     BUS_PERMISSION_MANAGE},
-    {ACCESS, "SetUser", NAMES("user"),
-     NAMES("password", "remove_password", "only_password", "only_new"),
-     RAFTKV__V1__REQUEST__BODY_SET_USER, BUS_PERMISSION_MANAGE},
-    {ACCESS, "RemoveUser", NAMES("name"), NONE, RAFTKV__V1__REQUEST__BODY_REMOVE_USER,
-     BUS_PERMISSION_MANAGE},
-    {ACCESS, "EditAccess", NAMES("edit"), NAMES("user", "role", "permission", "administer"),
-     RAFTKV__V1__REQUEST__BODY_EDIT_ACCESS, BUS_PERMISSION_MANAGE},
-    {ACCESS, "GetAccess", NONE, NONE, RAFTKV__V1__REQUEST__BODY_ACCESS, BUS_PERMISSION_MANAGE},
-    {ACCESS, "WhoAmI", NONE, NONE, RAFTKV__V1__REQUEST__BODY_WHO_AM_I, BUS_PERMISSION_NONE},
-    {NODE, "GetMetrics", NONE, NONE, RAFTKV__V1__REQUEST__BODY_METRICS, BUS_PERMISSION_NONE},
-    {NODE, "ListClients", NONE, NAMES("limit"), RAFTKV__V1__REQUEST__BODY_CLIENTS,
-     BUS_PERMISSION_MANAGE},
-    {NODE, "RecordBackup", NAMES("taken", "revision", "size"), NONE,
-     RAFTKV__V1__REQUEST__BODY_RECORD_BACKUP, BUS_PERMISSION_READ},
+#define BODY(name) RAFTKV__V1__REQUEST__BODY_##name
+#define MANAGE BUS_PERMISSION_MANAGE
+#define WRITE BUS_PERMISSION_WRITE
+#define READ BUS_PERMISSION_READ
+#define ANYONE BUS_PERMISSION_NONE
+
+#define ARGUMENTS(...) .arguments = NAMES(__VA_ARGS__)
+#define OPTIONS(...) .options = NAMES(__VA_ARGS__)
+#define EMPTY_OPTIONS OPTIONS(NULL)
+#define RESULTS(...) .results = NAMES(__VA_ARGS__)
+#define RETURNS(signature, ...) .result_signature = (signature), .result_names = NAMES(__VA_ARGS__)
+#define SLOW .timeout_ms = REQUEST_TIMEOUT_MAX_MS
+
+/* What several methods have in common. */
+#define PUT_KEY ARGUMENTS("key", "value"), RESULTS("revision", "created")
+#define DELETE_KEY ARGUMENTS("key"), RESULTS("revision", "existed")
+#define GET_TEXT \
+    ARGUMENTS("key"), RESULTS("item.value", "revision"), .text = true, .append = append_text_value
+#define GET_BYTES                                                                           \
+    ARGUMENTS("key"), RESULTS("item.value", "item.create_revision", "item.modify_revision", \
+                              "item.version", "revision")
+#define LIST_TEXT                                                                                  \
+    ARGUMENTS("prefix", "from", "limit"), RETURNS("a(ss)st", "items", "continuation", "revision"), \
+        .text = true, .append = append_text_list
+#define LIST_BYTES                                                     \
+    ARGUMENTS("prefix", "from", "limit", "max_bytes", "continuation"), \
+        RESULTS("items", "continuation", "revision"),                  \
+        .result_names = NAMES("items", "next_continuation", "revision")
+#define ADD_MEMBER                                                     \
+    ARGUMENTS("name", "peer_address", "expected_configuration_index"), \
+        RESULTS("configuration_index")
+#define CHANGE_MEMBER \
+    ARGUMENTS("name", "expected_configuration_index"), RESULTS("configuration_index")
+#define CONFIGURATION_RESULTS RESULTS("members", "configuration_index", "cluster_id")
+
+/* A new method should have options, so that it can be extended without changing its signature. */
+const struct mapped_method mapped_methods[] = {
+    {KV, "Put", BODY(PUT), WRITE, PUT_KEY, .text = true},
+    {KV, "PutBytes", BODY(PUT), WRITE, PUT_KEY},
+    {KV, "Get", BODY(GET), READ, GET_TEXT},
+    {KV, "GetBytes", BODY(GET), READ, GET_BYTES},
+    {KV, "GetStale", BODY(GET), READ, GET_TEXT, .flag = "stale"},
+    {KV, "GetStaleBytes", BODY(GET), READ, GET_BYTES, .flag = "stale"},
+    {KV, "Delete", BODY(DELETE), WRITE, DELETE_KEY, .text = true},
+    {KV, "DeleteBytes", BODY(DELETE), WRITE, DELETE_KEY},
+    {KV, "List", BODY(LIST), READ, LIST_TEXT},
+    {KV, "ListBytes", BODY(LIST), READ, LIST_BYTES},
+    {KV, "ListStale", BODY(LIST), READ, LIST_TEXT, .flag = "stale"},
+    {KV, "ListStaleBytes", BODY(LIST), READ, LIST_BYTES, .flag = "stale"},
+    {KV, "Watch", BODY(WATCH), READ,
+     OPTIONS("keys", "ranges", "from_revision", "keys_only", "previous", "without_puts",
+             "without_deletes"),
+     RETURNS("o", "watch")},
+    {KV, "PutWithOptions", BODY(PUT), WRITE, ARGUMENTS("key", "value"),
+     OPTIONS("only_if", "previous", "lease", "ignore_value", "ignore_lease")},
+    {KV, "GetWithOptions", BODY(GET), READ, ARGUMENTS("key"),
+     OPTIONS("stale", "min_revision", "revision", "allow_missing")},
+    {KV, "DeleteWithOptions", BODY(DELETE), WRITE, ARGUMENTS("key"),
+     OPTIONS("only_if", "previous")},
+    {KV, "DeleteRange", BODY(DELETE), WRITE, ARGUMENTS("range"), OPTIONS("previous")},
+    {KV, "ListWithOptions", BODY(LIST), READ,
+     OPTIONS("prefix", "from", "to", "reverse", "limit", "max_bytes", "keys_only", "count_only",
+             "continuation", "stale", "min_revision", "revision", "sort", "min_create_revision",
+             "max_create_revision", "min_modify_revision", "max_modify_revision", "with_total",
+             "with_sizes")},
+    {KV, "Transact", BODY(TRANSACTION), WRITE, ARGUMENTS("compares", "operations"),
+     OPTIONS("otherwise", "always_respond", "stale")},
+    {KV, "GetHistory", BODY(HISTORY), READ, ARGUMENTS("key"),
+     OPTIONS("revision", "limit", "keys_only", "stale")},
+    {KV, "Compact", BODY(COMPACT), MANAGE, ARGUMENTS("revision"), EMPTY_OPTIONS},
+    {KV, "GrantLease", BODY(GRANT_LEASE), WRITE, ARGUMENTS("ttl_ms"), OPTIONS("lease")},
+    {KV, "RenewLeases", BODY(RENEW_LEASES), WRITE, ARGUMENTS("leases"), OPTIONS("with_ttl")},
+    {KV, "RevokeLease", BODY(REVOKE_LEASE), WRITE, ARGUMENTS("lease"), EMPTY_OPTIONS},
+    {KV, "ListLeases", BODY(LEASES), READ, OPTIONS("lease", "from", "limit", "keys_from")},
+    {KV, "GetUsage", BODY(USAGE), READ, OPTIONS("prefix", "depth", "separator", "limit", "stale"),
+     SLOW},
+
+    {CLUSTER, "AddVoter", BODY(ADD_VOTER), MANAGE, ADD_MEMBER, SLOW},
+    {CLUSTER, "AddNonvoter", BODY(ADD_NONVOTER), MANAGE, ADD_MEMBER},
+    {CLUSTER, "RemoveServer", BODY(REMOVE_SERVER), MANAGE, CHANGE_MEMBER},
+    {CLUSTER, "ForceRemoveServer", BODY(REMOVE_SERVER), MANAGE, CHANGE_MEMBER, .flag = "force",
+     SLOW},
+    {CLUSTER, "DemoteVoter", BODY(DEMOTE_VOTER), MANAGE, CHANGE_MEMBER},
+    {CLUSTER, "ForceDemoteVoter", BODY(DEMOTE_VOTER), MANAGE, CHANGE_MEMBER, .flag = "force", SLOW},
+    {CLUSTER, "GetPending", BODY(PENDING), ANYONE, RESULTS("nodes")},
+    {CLUSTER, "Accept", BODY(ACCEPT), MANAGE, CHANGE_MEMBER, SLOW},
+    {CLUSTER, "AcceptNonvoter", BODY(ACCEPT), MANAGE, CHANGE_MEMBER, .flag = "nonvoter"},
+    {CLUSTER, "Reject", BODY(REJECT), MANAGE, ARGUMENTS("name")},
+    {CLUSTER, "TransferLeadership", BODY(TRANSFER_LEADERSHIP), MANAGE, ARGUMENTS("name"),
+     RESULTS("leader")},
+    {CLUSTER, "GetConfiguration", BODY(MEMBERS), READ, CONFIGURATION_RESULTS},
+    {CLUSTER, "GetConfigurationStale", BODY(MEMBERS), ANYONE, CONFIGURATION_RESULTS,
+     .flag = "stale"},
+    {CLUSTER, "Verify", BODY(VERIFY), MANAGE, EMPTY_OPTIONS, SLOW},
+
+    {ACCESS, "SetRole", BODY(SET_ROLE), MANAGE, ARGUMENTS("role"), EMPTY_OPTIONS},
+    {ACCESS, "RemoveRole", BODY(REMOVE_ROLE), MANAGE, ARGUMENTS("name"), EMPTY_OPTIONS},
+    {ACCESS, "SetUser", BODY(SET_USER), MANAGE, ARGUMENTS("user"),
+     OPTIONS("password", "remove_password", "only_password", "only_new")},
+    {ACCESS, "RemoveUser", BODY(REMOVE_USER), MANAGE, ARGUMENTS("name"), EMPTY_OPTIONS},
+    {ACCESS, "EditAccess", BODY(EDIT_ACCESS), MANAGE, ARGUMENTS("edit"),
+     OPTIONS("user", "role", "permission", "administer")},
+    {ACCESS, "GetAccess", BODY(ACCESS), MANAGE, EMPTY_OPTIONS},
+    {ACCESS, "WhoAmI", BODY(WHO_AM_I), ANYONE, EMPTY_OPTIONS},
+
+    {NODE, "GetMetrics", BODY(METRICS), ANYONE, EMPTY_OPTIONS, SLOW},
+    {NODE, "ListClients", BODY(CLIENTS), MANAGE, OPTIONS("limit"), SLOW},
+    {NODE, "RecordBackup", BODY(RECORD_BACKUP), READ, ARGUMENTS("taken", "revision", "size"),
+     EMPTY_OPTIONS, SLOW},
+    {NODE, "GetStatus", BODY(STATUS), ANYONE, RESULTS("members"), .flag = "cluster",
+     .append = append_statuses},
+    {NODE, "GetHealth", BODY(STATUS), ANYONE,
+     RESULTS("health.state", "health.tolerated_failures", "health.problems"), .flag = "cluster"},
+    {NODE, "Snapshot", BODY(SNAPSHOT), MANAGE, RESULTS("index", "milliseconds")},
+    {NODE, "ReadBackup", BODY(BACKUP), READ, ARGUMENTS("token", "sequence"),
+     RESULTS("token", "header", "chunk", "last")},
+    {NODE, "EndBackup", BODY(BACKUP), READ, ARGUMENTS("token"), .flag = "end"},
+    {NODE, "Stats", BODY(STATS), ANYONE, RETURNS("a{sv}", "statistics"),
+     .append = append_statistics, .read = read_statistics},
+    {NODE, "Barrier", BODY(BARRIER), MANAGE, RESULTS("index")},
+    {NODE, "VerifyLeader", BODY(VERIFY_LEADER), MANAGE, RESULTS("leader", "term")},
     {.name = NULL},
 };
 
-const struct dictionary_method *dictionary_method_find(const char *name) {
-    const struct dictionary_method *method = dictionary_methods;
+const struct mapped_method *mapped_method_find(const char *name) {
+    const struct mapped_method *method = mapped_methods;
 
     while (method->name && strcmp(method->name, name) != 0)
         method++;
     return method->name ? method : NULL;
 }
 
-const struct dictionary_method *dictionary_method_for(Raftkv__V1__Request__BodyCase body) {
-    const struct dictionary_method *method = dictionary_methods;
+const struct mapped_method *mapped_method_with_options(Raftkv__V1__Request__BodyCase body) {
+    const struct mapped_method *method = mapped_methods;
 
-    while (method->name && method->body != body)
+    while (method->name && (method->body != body || !method->options))
         method++;
     return method->name ? method : NULL;
 }
 
-char *dictionary_method_signature(const struct dictionary_method *method) {
-    const ProtobufCMessageDescriptor *body =
-        protobuf_c_message_descriptor_get_field(&raftkv__v1__request__descriptor, method->body)
-            ->descriptor;
+static bool has_flag(const ProtobufCMessage *body, const char *flag) {
+    return flag &&
+           *(protobuf_c_boolean *)field_value(field_find(body->descriptor, flag, NULL), body);
+}
+
+/* The first method whose flag the request has, or else the first one for its body. */
+const struct mapped_method *mapped_method_without_options(const Raftkv__V1__Request *request) {
+    const struct mapped_method *first = NULL;
+
+    for (const struct mapped_method *method = mapped_methods; method->name; method++) {
+        if (method->body != request->body_case || method->options || method->text)
+            continue;
+        if (has_flag(request_body(request), method->flag))
+            return method;
+        if (!first)
+            first = method;
+    }
+    return first;
+}
+
+/* ---- signatures ---- */
+
+static char *signature_of(const struct mapped_method *method,
+                          const ProtobufCMessageDescriptor *type, unsigned body,
+                          const char *const *paths) {
+    const ProtobufCFieldDescriptor *parent;
     struct buffer signature = BUFFER_NULL;
 
-    for (const char *const *name = method->arguments; *name; name++) {
-        const ProtobufCFieldDescriptor *field = field_find(body, *name, NULL);
+    type = protobuf_c_message_descriptor_get_field(type, body)->descriptor;
+    FOREACH_NAME(path, paths) {
+        const ProtobufCFieldDescriptor *field = field_at_path(type, *path, &parent);
+        const char *value = field_type(field);
 
-        if (field->type == PROTOBUF_C_TYPE_BYTES) {
-            buffer_append(&signature, "v", 1);
-            continue;
-        }
+        if (field->type == PROTOBUF_C_TYPE_BYTES && (method->options || method->text))
+            value = method->options ? "v" : "s";
         if (field_is_repeated(field))
             buffer_append(&signature, "a", 1);
-        buffer_append(&signature, field_type(field), strlen(field_type(field)));
+        buffer_append(&signature, value, strlen(value));
     }
-    buffer_append(&signature, "a{sv}", sizeof "a{sv}");
+    if (method->options)
+        buffer_append(&signature, "a{sv}", strlen("a{sv}"));
+    buffer_append(&signature, "", 1);
     return (char *)signature.data;
+}
+
+char *mapping_argument_signature(const struct mapped_method *method) {
+    return signature_of(method, &raftkv__v1__request__descriptor, method->body, method->arguments);
+}
+
+char *mapping_result_signature(const struct mapped_method *method) {
+    if (method->result_signature)
+        return xstrdup(method->result_signature);
+    return signature_of(method, &raftkv__v1__response__descriptor,
+                        request_kind(method->body)->answer, method->results);
+}
+
+static void add_names(struct buffer *names, const char *const *paths) {
+    FOREACH_NAME(path, paths) {
+        const char *dot = strchr(*path, '.'), *name = dot ? dot + 1 : *path;
+
+        buffer_append(names, name, strlen(name) + 1);
+    }
+}
+
+char *mapping_names(const struct mapped_method *method) {
+    struct buffer names = BUFFER_NULL;
+
+    add_names(&names, method->arguments);
+    if (method->options)
+        add_names(&names, NAMES("options"));
+    if (method->result_names)
+        add_names(&names, method->result_names);
+    else
+        add_names(&names, method->options ? NAMES("results") : method->results);
+    buffer_append(&names, "", 1);
+    return (char *)names.data;
 }

@@ -11,23 +11,26 @@
 /* Each level of a reply takes five containers, and the bus disconnects a sender above 64. */
 enum { TRANSACTION_LEVELS_MAX = 10 };
 
-/* What the entries of a dictionary are read into. */
+/* The message that receives the entries of a dictionary. */
 struct target {
     ProtobufCMessage *message;
-    const char *const *allowed; /* fields; NULL: all */
-    uint64_t seen;              /* fields */
-    struct target *next;        /* another one, for names that this one does not have; NULL: none */
+    const char *const *allowed; /* names of fields, or NULL for all */
+    uint64_t seen;              /* one bit for each field */
+    struct target *next;        /* receives the names that this one lacks; may be NULL */
 };
 
 struct reader {
     sd_bus_message *message;
-    /* Where what is wrong is told. NULL: what is not known comes from a newer node, and is passed
-     * over. */
+    /* Set for requests. Without it, unknown entries are skipped: a newer node may have sent them.
+     */
     struct failure *failure;
-    size_t *parts;    /* of a request: the messages in all its arrays, which may be nested */
+    size_t *parts;    /* counts the messages in all arrays of a request, including nested ones */
     unsigned nesting; /* of transactions */
+    bool limited;     /* arrays have at most LIST_ITEMS_MAX elements */
 };
 
+static int read_field(const struct reader *reader, const ProtobufCFieldDescriptor *field,
+                      ProtobufCMessage *message);
 static int read_dictionary(const struct reader *reader, const char *where, ProtobufCMessage *ret);
 
 /* ---- single values ---- */
@@ -74,34 +77,45 @@ static int read_word(const struct reader *reader, const ProtobufCFieldDescriptor
         *ret = type->values[i].value;
         return 0;
     }
+    if (enum_has_fallback(type))
+        return 0;
     known = words_describe(type);
     return failure_set(reader->failure, ERROR_INVALID_ARGUMENT,
                        "Unknown %s \"%.50s\". Valid values: %s.", field->name, text, known);
 }
 
-static int read_item(sd_bus_message *message, Raftkv__V1__KeyValue *item) {
-    int r = sd_bus_message_enter_container(message, SD_BUS_TYPE_STRUCT, ITEM_TYPES);
+/* Reads the fields one after the other. See field_at_path(). */
+static int read_fields(const struct reader *reader, const char *const *paths,
+                       ProtobufCMessage *ret) {
+    FOREACH_NAME(path, paths) {
+        const ProtobufCFieldDescriptor *parent;
+        const ProtobufCFieldDescriptor *field = field_at_path(ret->descriptor, *path, &parent);
+        ProtobufCMessage **owner = parent ? field_value(parent, ret) : &ret;
+        int r;
 
-    if (r >= 0)
-        r = read_bytes(message, &item->key);
-    if (r >= 0)
-        r = read_bytes(message, &item->value);
-    if (r >= 0)
-        r = sd_bus_message_read(message, "ttt", &item->create_revision, &item->modify_revision,
-                                &item->version);
-    if (r >= 0)
-        r = sd_bus_message_exit_container(message);
-    return r < 0 ? r : 0;
+        if (parent && !*owner)
+            *owner = message_new(parent->descriptor);
+        r = read_field(reader, field, *owner);
+        if (r != 0)
+            return r;
+    }
+    return 0;
 }
 
-static ProtobufCMessage *message_new(const ProtobufCMessageDescriptor *type) {
-    ProtobufCMessage *message = xmalloc(type->sizeof_message);
-
-    protobuf_c_message_init(type, message);
-    return message;
+/* Leaves the current container. Returns 0 on success, since positive results are error codes. */
+static int leave(const struct reader *reader) {
+    return sd_bus_message_exit_container(reader->message) < 0 ? -EBADMSG : 0;
 }
 
-/* Which one, and its fields. */
+static int read_tuple(const struct reader *reader, const struct tuple *tuple,
+                      ProtobufCMessage *ret) {
+    int r = sd_bus_message_enter_container(reader->message, SD_BUS_TYPE_STRUCT, tuple->members);
+
+    if (r >= 0)
+        r = read_fields(reader, tuple->fields, ret);
+    return r != 0 ? r : leave(reader);
+}
+
 static int read_choice(const struct reader *reader, const char *where, ProtobufCMessage *ret) {
     struct reader inner = *reader;
     const ProtobufCFieldDescriptor *field;
@@ -131,20 +145,22 @@ static int read_choice(const struct reader *reader, const char *where, ProtobufC
     *field_case(field, ret) = (int)field->id;
     *(ProtobufCMessage **)field_value(field, ret) = chosen;
     r = read_dictionary(&inner, field->name, chosen);
-    return r != 0 ? r : sd_bus_message_exit_container(reader->message) < 0 ? -EBADMSG : 0;
+    return r != 0 ? r : leave(reader);
 }
 
 static int read_message(const struct reader *reader, const ProtobufCFieldDescriptor *field,
                         ProtobufCMessage **ret) {
+    const struct tuple *tuple = tuple_of(field->descriptor);
+
     *ret = message_new(field->descriptor);
-    if (message_is_item(field->descriptor))
-        return read_item(reader->message, (Raftkv__V1__KeyValue *)*ret);
+    if (tuple)
+        return read_tuple(reader, tuple, *ret);
     if (message_is_choice(field->descriptor))
         return read_choice(reader, field->name, *ret);
     return read_dictionary(reader, field->name, *ret);
 }
 
-int dictionary_read_text(sd_bus_message *message, char **ret) {
+static int read_text(sd_bus_message *message, char **ret) {
     const char *text;
     int r = sd_bus_message_read_basic(message, SD_BUS_TYPE_STRING, &text);
 
@@ -166,7 +182,7 @@ static int read_value(const struct reader *reader, const ProtobufCFieldDescripto
     case PROTOBUF_C_TYPE_ENUM:
         return read_word(reader, field, ret);
     case PROTOBUF_C_TYPE_STRING:
-        return dictionary_read_text(reader->message, ret);
+        return read_text(reader->message, ret);
     default:
         r = sd_bus_message_read_basic(reader->message, *field_type(field), ret);
         return r < 0 ? r : 0;
@@ -179,7 +195,7 @@ static int read_array(const struct reader *reader, const ProtobufCFieldDescripto
                       ProtobufCMessage *message) {
     size_t *count = field_count(field, message), size = field_size(field), capacity = 0;
     uint8_t **values = field_value(field, message);
-    /* No request has more, and empty ones take more room here than on the bus. */
+    /* No valid request has more, and an empty element takes more memory here than on the bus. */
     size_t most =
         field->type == PROTOBUF_C_TYPE_UINT64 ? LEASES_RENEWED_MAX : OPERATIONS_OF_TRANSACTION_MAX;
     const char *contents;
@@ -199,6 +215,8 @@ static int read_array(const struct reader *reader, const ProtobufCFieldDescripto
                 reader->failure, ERROR_INVALID_ARGUMENT,
                 "Too many comparisons and operations on all levels; the limit is %d.",
                 TRANSACTION_PARTS_MAX);
+        if (reader->limited && *count == LIST_ITEMS_MAX)
+            return -EMSGSIZE;
         if (*count == capacity) {
             capacity = capacity > 0 ? 2 * capacity : 8;
             *values = xrealloc(*values, capacity * size);
@@ -208,11 +226,24 @@ static int read_array(const struct reader *reader, const ProtobufCFieldDescripto
         if (r != 0)
             return r;
     }
-    return r < 0 ? r : sd_bus_message_exit_container(reader->message) < 0 ? -EBADMSG : 0;
+    return r < 0 ? r : leave(reader);
+}
+
+static int read_optional_tuple(const struct reader *reader, const ProtobufCFieldDescriptor *field,
+                               ProtobufCMessage *message) {
+    int r = sd_bus_message_enter_container(reader->message, SD_BUS_TYPE_ARRAY, field_type(field));
+
+    if (r >= 0)
+        r = sd_bus_message_at_end(reader->message, false)
+                ? 0
+                : read_message(reader, field, field_value(field, message));
+    return r != 0 ? r : leave(reader);
 }
 
 static int read_field(const struct reader *reader, const ProtobufCFieldDescriptor *field,
                       ProtobufCMessage *message) {
+    if (field_is_optional_tuple(field))
+        return read_optional_tuple(reader, field, message);
     if (field_is_repeated(field))
         return read_array(reader, field, message);
     if (field_is_one_of(field))
@@ -234,7 +265,7 @@ static int refuse_name(const struct reader *reader, const char *where, const cha
                        *known || *others ? known : "none", *known && *others ? ", " : "", others);
 }
 
-/* Whether a variant with this type can be read into the field now. */
+/* Checks the type of an entry, and that neither it nor an alternative was given before. */
 static int check_entry(const struct reader *reader, const char *where,
                        const ProtobufCFieldDescriptor *field, const char *type,
                        struct target *target) {
@@ -260,8 +291,7 @@ static int check_entry(const struct reader *reader, const char *where,
     return 0;
 }
 
-/* Leases or value sizes of the items that the field has already; what does not fit them is passed
- * over. */
+/* Reads leases or value sizes into the items that were read before. Skips what does not match. */
 static int read_extra(sd_bus_message *message, unsigned extra,
                       const ProtobufCFieldDescriptor *field, const char *type,
                       const ProtobufCMessage *from) {
@@ -286,8 +316,8 @@ static int read_extra(sd_bus_message *message, unsigned extra,
     return sd_bus_message_exit_container(message);
 }
 
-static int pass_over(sd_bus_message *message, const char *name, const char *type,
-                     const struct target *target) {
+static int skip_entry(sd_bus_message *message, const char *name, const char *type,
+                      const struct target *target) {
     unsigned extra = 0;
     const ProtobufCFieldDescriptor *items =
         field_find_by_extra_entry(target->message->descriptor, name, &extra);
@@ -314,18 +344,18 @@ static int read_entry(const struct reader *reader, const char *where, struct tar
     if (!field && reader->failure)
         return refuse_name(reader, where, name, first);
     if (!field)
-        return pass_over(message, name, type, first);
+        return skip_entry(message, name, type, first);
     r = check_entry(reader, where, field, type, target);
     if (r != 0)
-        return reader->failure ? r : pass_over(message, name, type, first);
+        return reader->failure ? r : skip_entry(message, name, type, first);
     r = sd_bus_message_enter_container(message, SD_BUS_TYPE_VARIANT, type);
     if (r < 0)
         return r;
     r = read_field(reader, field, target->message);
-    return r != 0 ? r : sd_bus_message_exit_container(message) < 0 ? -EBADMSG : 0;
+    return r != 0 ? r : leave(reader);
 }
 
-/* `where`: what the entries belong to, for messages about them. */
+/* `where` names the dictionary in error messages. */
 static int read_entries(const struct reader *reader, const char *where, struct target *target) {
     sd_bus_message *message = reader->message;
     int r = sd_bus_message_enter_container(message, SD_BUS_TYPE_ARRAY, "{sv}");
@@ -340,7 +370,7 @@ static int read_entries(const struct reader *reader, const char *where, struct t
         if (r < 0)
             return r;
     }
-    return r < 0 ? r : sd_bus_message_exit_container(message) < 0 ? -EBADMSG : 0;
+    return r < 0 ? r : leave(reader);
 }
 
 static int read_dictionary(const struct reader *reader, const char *where, ProtobufCMessage *ret) {
@@ -367,32 +397,35 @@ static int read_argument(const struct reader *reader, const ProtobufCFieldDescri
     r = sd_bus_message_enter_container(reader->message, SD_BUS_TYPE_VARIANT, type);
     if (r >= 0)
         r = read_field(reader, field, body);
-    return r != 0 ? r : sd_bus_message_exit_container(reader->message) < 0 ? -EBADMSG : 0;
+    return r != 0 ? r : leave(reader);
 }
 
-/* Gives a request or response an empty body of the method's kind. The bodies of all kinds are
- * pointers at one place. */
-static ProtobufCMessage *set_body(ProtobufCMessage *message,
-                                  const struct dictionary_method *method) {
+/* Gives a request or response an empty body of this kind. */
+static ProtobufCMessage *set_body(ProtobufCMessage *message, unsigned kind) {
     const ProtobufCFieldDescriptor *field =
-        protobuf_c_message_descriptor_get_field(message->descriptor, method->body);
+        protobuf_c_message_descriptor_get_field(message->descriptor, kind);
     ProtobufCMessage *body = message_new(field->descriptor);
 
-    *field_case(field, message) = method->body;
+    *field_case(field, message) = (int)kind;
     *(ProtobufCMessage **)field_value(field, message) = body;
     return body;
 }
 
-int dictionary_read_request(sd_bus_message *message, const struct dictionary_method *method,
-                            Raftkv__V1__Request *request, struct failure *failure) {
+int mapping_read_request(sd_bus_message *message, const struct mapped_method *method,
+                         Raftkv__V1__Request *request, struct failure *failure) {
     const struct reader reader = {.message = message, .failure = failure, .parts = &(size_t){0}};
-    ProtobufCMessage *body = set_body(&request->base, method);
+    ProtobufCMessage *body = set_body(&request->base, method->body);
     struct target session = {.message = &request->base, .allowed = session_options};
     struct target options = {.message = body, .allowed = method->options};
 
+    if (method->flag)
+        *(protobuf_c_boolean *)field_value(field_find(body->descriptor, method->flag, NULL), body) =
+            true;
+    if (!method->options)
+        return read_fields(&reader, method->arguments, body);
     if (request_kind(method->body)->flags & REQUEST_SESSION)
         options.next = &session;
-    for (const char *const *name = method->arguments; *name; name++) {
+    FOREACH_NAME(name, method->arguments) {
         int r =
             read_argument(&reader, field_find(body->descriptor, *name, NULL), method->name, body);
 
@@ -402,19 +435,40 @@ int dictionary_read_request(sd_bus_message *message, const struct dictionary_met
     return read_entries(&reader, method->name, &options);
 }
 
-int dictionary_read_response(sd_bus_message *message, const struct dictionary_method *method,
-                             Raftkv__V1__Response *response) {
-    const struct reader reader = {.message = message};
-    int r = read_dictionary(&reader, method->name, set_body(&response->base, method));
+int mapping_read_response(sd_bus_message *message, const struct mapped_method *method,
+                          Raftkv__V1__Response *response) {
+    const struct reader reader = {.message = message, .limited = !method->options};
+    ProtobufCMessage *body = set_body(&response->base, request_kind(method->body)->answer);
+    int r;
 
+    if (method->read)
+        return method->read(message, response);
+    r = method->options ? read_dictionary(&reader, method->name, body)
+                        : read_fields(&reader, method->results, body);
     return r > 0 ? -EBADMSG : r;
 }
 
-int dictionary_read_changes(sd_bus_message *signal, Raftkv__V1__WatchResponse *ret) {
-    const struct reader reader = {.message = signal};
-    int r = 0;
+/* Only the names of the entries show which kind of result it is, so each kind is tried. */
+int mapping_read_awaited(sd_bus_message *message, Raftkv__V1__Response *result) {
+    const struct reader reader = {.message = message};
 
-    for (const char *const *name = changes_arguments; r == 0 && *name; name++)
-        r = read_field(&reader, field_find(ret->base.descriptor, *name, NULL), &ret->base);
+    for (const struct awaited_result *kind = awaited_results; kind->fields; kind++) {
+        struct target target = {.message = set_body(&result->base, kind->body),
+                                .allowed = kind->fields};
+        int r = sd_bus_message_rewind(message, true);
+
+        if (r >= 0)
+            r = read_entries(&reader, "Await", &target);
+        if (r != 0 || target.seen)
+            return r > 0 ? -EBADMSG : r;
+        protobuf_c_message_free_unpacked(target.message, NULL);
+        result->body_case = RAFTKV__V1__RESPONSE__BODY__NOT_SET;
+    }
+    return -EBADMSG;
+}
+
+int mapping_read_changes(sd_bus_message *signal, Raftkv__V1__WatchResponse *ret) {
+    int r = read_fields(&(struct reader){.message = signal}, changes_arguments, &ret->base);
+
     return r > 0 ? -EBADMSG : r;
 }

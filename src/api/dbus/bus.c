@@ -7,11 +7,10 @@
 #include "api/dbus/core/authorize.h"
 #include "api/dbus/core/call.h"
 #include "api/dbus/core/connection.h"
-#include "api/dbus/interfaces/dictionary_methods.h"
+#include "api/dbus/interfaces/interfaces.h"
 #include "api/dbus/flush.h"
 #include "api/dbus/interfaces/log_control.h"
 #include "api/dbus/core/objects.h"
-#include "api/dbus/interfaces/watch_objects.h"
 #include "base/memory.h"
 #include "metrics/statistics.h"
 
@@ -119,28 +118,14 @@ static int connect_to(sd_bus **ret, const char *address) {
 }
 
 static int export_objects(struct bus *bus) {
-    static const struct {
-        const char *interface;
-        const sd_bus_vtable *vtable;
-    } interfaces[] = {
-        {KV_INTERFACE, kv_vtable},
-        {CLUSTER_INTERFACE, cluster_vtable},
-    };
-
+    static const struct object_kind *const kinds[OBJECT_KINDS] = {&node_object, &member_objects,
+                                                                  &operation_objects};
     int r = sd_bus_add_filter(bus->connection, NULL, on_message, bus);
 
-    if (r < 0)
-        return r;
-    for (size_t i = 0; i < sizeof interfaces / sizeof interfaces[0]; i++) {
-        r = sd_bus_add_object_vtable(bus->connection, NULL, OBJECT_PATH, interfaces[i].interface,
-                                     interfaces[i].vtable, bus);
-
-        if (r < 0)
-            return r;
-    }
-    r = dictionary_methods_export(bus);
     if (r >= 0)
-        r = objects_export(bus);
+        r = mapped_methods_export(bus);
+    if (r >= 0)
+        r = objects_export(bus, kinds);
     if (r >= 0)
         r = log_control_export(bus);
     if (r >= 0)
@@ -272,7 +257,7 @@ struct bus *bus_close(struct bus *bus) {
         sd_bus_close(bus->connection);
         sd_bus_unref(bus->connection);
     }
-    dictionary_methods_free(bus);
+    mapped_methods_free(bus);
     objects_deinit(&bus->objects);
     free(bus->option);
     free(bus->name);

@@ -228,7 +228,7 @@ static int call_once(struct transport *base, Raftkv__V1__Request *request,
     if (is_operation(request) &&
         request->operation->action == RAFTKV__V1__OPERATION_ACTION__OPERATION_ACTION_CANCEL)
         return show_operation(base, request, ret, failure);
-    r = bus_read_reply(reply, request, t->node, ret);
+    r = bus_read_reply(reply, request, t->without_options, t->node, ret);
     if (r < 0) {
         failure_set(failure, ERROR_UNAVAILABLE, "%s sent an invalid reply: %s.", t->destination,
                     strerror(-r));

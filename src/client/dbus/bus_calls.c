@@ -6,71 +6,11 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "dbus_mapping/fields.h"
-#include "proto/requests.h"
 
 typedef Raftkv__V1__Request Request;
 
 #define BODY(name) RAFTKV__V1__REQUEST__BODY_##name
-#define KV "org.raftkv1.KV"
-#define NODE "org.raftkv1.Node"
-#define CLUSTER "org.raftkv1.Cluster"
 #define OPERATION "org.raftkv1.Operation"
-#define INDEX "expected_configuration_index"
-#define PAGE "prefix", "from", "limit", "max_bytes", "continuation"
-
-/* The methods without options. The first row that matches a request is used. New requests belong in
- * src/dbus_mapping/methods.c instead. */
-static const struct plain_method {
-    Raftkv__V1__Request__BodyCase body;
-    const char *flag; /* a boolean field that must be true, or NULL */
-    const char *interface, *name;
-    const char *arguments[6]; /* fields; ends with NULL */
-} plain_methods[] = {
-    {BODY(PUT), NULL, KV, "PutBytes", {"key", "value"}},
-    {BODY(GET), "stale", KV, "GetStaleBytes", {"key"}},
-    {BODY(GET), NULL, KV, "GetBytes", {"key"}},
-    {BODY(DELETE), NULL, KV, "DeleteBytes", {"key"}},
-    {BODY(LIST), "stale", KV, "ListStaleBytes", {PAGE}},
-    {BODY(LIST), NULL, KV, "ListBytes", {PAGE}},
-    {BODY(STATUS), NULL, NODE, "GetStatus", {NULL}},
-    {BODY(SNAPSHOT), NULL, NODE, "Snapshot", {NULL}},
-    {BODY(BACKUP), "end", NODE, "EndBackup", {"token"}},
-    {BODY(BACKUP), NULL, NODE, "ReadBackup", {"token", "sequence"}},
-    {BODY(STATS), NULL, NODE, "Stats", {NULL}},
-    {BODY(BARRIER), NULL, NODE, "Barrier", {NULL}},
-    {BODY(VERIFY_LEADER), NULL, NODE, "VerifyLeader", {NULL}},
-    {BODY(MEMBERS), "stale", CLUSTER, "GetConfigurationStale", {NULL}},
-    {BODY(MEMBERS), NULL, CLUSTER, "GetConfiguration", {NULL}},
-    {BODY(ADD_VOTER), NULL, CLUSTER, "AddVoter", {"name", "peer_address", INDEX}},
-    {BODY(ADD_NONVOTER), NULL, CLUSTER, "AddNonvoter", {"name", "peer_address", INDEX}},
-    {BODY(PENDING), NULL, CLUSTER, "GetPending", {NULL}},
-    {BODY(ACCEPT), "nonvoter", CLUSTER, "AcceptNonvoter", {"name", INDEX}},
-    {BODY(ACCEPT), NULL, CLUSTER, "Accept", {"name", INDEX}},
-    {BODY(REJECT), NULL, CLUSTER, "Reject", {"name"}},
-    {BODY(REMOVE_SERVER), "force", CLUSTER, "ForceRemoveServer", {"name", INDEX}},
-    {BODY(REMOVE_SERVER), NULL, CLUSTER, "RemoveServer", {"name", INDEX}},
-    {BODY(DEMOTE_VOTER), "force", CLUSTER, "ForceDemoteVoter", {"name", INDEX}},
-    {BODY(DEMOTE_VOTER), NULL, CLUSTER, "DemoteVoter", {"name", INDEX}},
-    {BODY(TRANSFER_LEADERSHIP), NULL, CLUSTER, "TransferLeadership", {"name"}},
-    {BODY(OPERATIONS), NULL, "org.freedesktop.DBus.ObjectManager", "GetManagedObjects", {NULL}},
-};
-
-static bool is_true(const ProtobufCMessage *body, const char *flag) {
-    return *(protobuf_c_boolean *)field_value(field_find(body->descriptor, flag, NULL), body);
-}
-
-static const struct plain_method *plain_method_of(const Request *request) {
-    for (size_t i = 0; i < sizeof plain_methods / sizeof plain_methods[0]; i++) {
-        const struct plain_method *method = &plain_methods[i];
-
-        if (method->body == request->body_case &&
-            (!method->flag || is_true(request_body(request), method->flag)))
-            return method;
-    }
-    check(!"each request of a command has a method");
-    return NULL;
-}
 
 bool bus_needs_no_options(const Request *request) {
     const Raftkv__V1__ListRequest *list = request->list;
@@ -87,38 +27,36 @@ bool bus_needs_no_options(const Request *request) {
 }
 
 /* Writes without options take the methods without them, which every node has. */
-const struct dictionary_method *bus_dictionary_method_of(const Request *request) {
+static const struct mapped_method *method_with_options(const Request *request) {
     const Raftkv__V1__PutRequest *put = request->put;
     const Raftkv__V1__DeleteRequest *delete = request->delete_;
 
     if (request->body_case == BODY(PUT) && !put->only_if && !put->previous && put->lease == 0)
         return NULL;
     if (request->body_case == BODY(DELETE) && delete->range)
-        return dictionary_method_find("DeleteRange");
+        return mapped_method_find("DeleteRange");
     if (request->body_case == BODY(DELETE) && !delete->only_if && !delete->previous)
         return NULL;
-    return dictionary_method_for(request->body_case);
+    return mapped_method_with_options(request->body_case);
 }
 
-/* The caller of these three frees *m even if they fail. */
+const struct mapped_method *bus_method_of(const Request *request, bool without_options) {
+    const struct mapped_method *method =
+        without_options && bus_needs_no_options(request) ? NULL : method_with_options(request);
 
-static int new_dictionary_call(sd_bus *bus, const char *destination, const Request *request,
-                               const struct dictionary_method *method, sd_bus_message **m) {
-    int r = sd_bus_message_new_method_call(bus, m, destination, BUS_PATH, method->interface,
-                                           method->name);
-
-    return r < 0 ? r : dictionary_append_request(*m, method, request);
+    return method ? method : mapped_method_without_options(request);
 }
 
-static int new_plain_call(sd_bus *bus, const char *destination, const Request *request,
-                          sd_bus_message **m) {
-    const struct plain_method *method = plain_method_of(request);
-    int r = sd_bus_message_new_method_call(bus, m, destination, BUS_PATH, method->interface,
-                                           method->name);
+/* The caller of these two frees *m even if they fail. */
 
-    for (const char *const *field = method->arguments; r >= 0 && *field; field++)
-        r = dictionary_append_argument(*m, request_body(request), *field);
-    return r;
+static int new_mapped_call(sd_bus *bus, const char *destination, const Request *request,
+                           const struct mapped_method *method, sd_bus_message **m) {
+    int r;
+
+    check(method);
+    r = sd_bus_message_new_method_call(bus, m, destination, BUS_PATH, method->interface,
+                                       method->name);
+    return r < 0 ? r : mapping_append_request(*m, method, request);
 }
 
 static int new_operation_call(sd_bus *bus, const char *destination,
@@ -137,17 +75,17 @@ static int new_operation_call(sd_bus *bus, const char *destination,
 
 int bus_call_new(sd_bus *bus, const char *destination, const Request *request, bool without_options,
                  sd_bus_message **ret, struct failure *failure) {
-    const struct dictionary_method *dictionary =
-        without_options && bus_needs_no_options(request) ? NULL : bus_dictionary_method_of(request);
     sd_bus_message *m = NULL;
     int r;
 
-    if (dictionary)
-        r = new_dictionary_call(bus, destination, request, dictionary, &m);
-    else if (request->body_case == BODY(OPERATION))
+    if (request->body_case == BODY(OPERATION))
         r = new_operation_call(bus, destination, request->operation, &m);
+    else if (request->body_case == BODY(OPERATIONS))
+        r = sd_bus_message_new_method_call(bus, &m, destination, BUS_PATH,
+                                           "org.freedesktop.DBus.ObjectManager",
+                                           "GetManagedObjects");
     else
-        r = new_plain_call(bus, destination, request, &m);
+        r = new_mapped_call(bus, destination, request, bus_method_of(request, without_options), &m);
     /* Where polkit decides, a person may be asked to authenticate. */
     if (r >= 0)
         r = sd_bus_message_set_allow_interactive_authorization(m, true);

@@ -85,7 +85,7 @@ static int on_changes(struct bus_follow *f, sd_bus_message *signal) {
     int r;
 
     raftkv__v1__watch_response__init(changes);
-    r = dictionary_read_changes(signal, changes);
+    r = mapping_read_changes(signal, changes);
     if (r < 0 || !changes_fit(changes))
         r = failure_set(f->failure, ERROR_UNAVAILABLE, "%s sent an invalid signal.",
                         f->destination);

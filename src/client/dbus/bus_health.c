@@ -1,9 +1,6 @@
 /* GetHealth, called together with GetStatus: each of them waits for members that are silent. */
-#include <string.h>
-
 #include "base/memory.h"
 #include "client/dbus/bus_messages.h"
-#include "proto/health.h"
 
 static int keep_reply(sd_bus_message *reply, void *data, sd_bus_error *error) {
     struct bus_health *call = data;
@@ -23,25 +20,14 @@ void bus_health_ask(struct bus_health *call, sd_bus *bus, const char *destinatio
 }
 
 static Raftkv__V1__Health *read_health(sd_bus_message *reply) {
-    Raftkv__V1__Health *health;
-    const char *name, *problem;
-    uint32_t tolerated;
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+    Raftkv__V1__Health *health = NULL;
 
-    if (!sd_bus_message_has_signature(reply, "suas") ||
-        sd_bus_message_read(reply, "su", &name, &tolerated) < 0 ||
-        sd_bus_message_enter_container(reply, SD_BUS_TYPE_ARRAY, "s") < 0)
+    if (sd_bus_message_is_method_error(reply, NULL))
         return NULL;
-    health = xmalloc(sizeof *health);
-    raftkv__v1__health__init(health);
-    health->tolerated_failures = tolerated;
-    for (unsigned i = 0; i < raftkv__v1__health_state__descriptor.n_values; i++) {
-        Raftkv__V1__HealthState state = raftkv__v1__health_state__descriptor.values[i].value;
-
-        if (strcmp(name, health_state_name(state)) == 0)
-            health->state = state;
-    }
-    while (sd_bus_message_read_basic(reply, SD_BUS_TYPE_STRING, &problem) > 0)
-        health_add_problem(health, "%s", problem);
+    if (mapping_read_response(reply, mapped_method_find("GetHealth"), &response) == 0)
+        health = TAKE(response.status->health);
+    raftkv__v1__status_response__free_unpacked(response.status, NULL);
     return health;
 }
 

@@ -34,12 +34,13 @@ int bus_call_new(sd_bus *bus, const char *destination, const Raftkv__V1__Request
 /* Whether it is a get or list that a method without options answers as well, but for leases. */
 bool bus_needs_no_options(const Raftkv__V1__Request *request);
 
-/* The method with options that the request takes; NULL: another one takes all of it. */
-const struct dictionary_method *bus_dictionary_method_of(const Raftkv__V1__Request *request);
+/* The method that bus_call_new() calls, or NULL for the requests about operations. */
+const struct mapped_method *bus_method_of(const Raftkv__V1__Request *request, bool without_options);
 
-/* Makes the response out of the reply to this request's call. */
-int bus_read_reply(sd_bus_message *reply, const Raftkv__V1__Request *request, const char *node,
-                   Raftkv__V1__Response **ret);
+/* Converts the reply to a call that bus_call_new() made with the same request and
+ * `without_options`. `node` is the name of the called node. Returns 0 or a negative errno. */
+int bus_read_reply(sd_bus_message *reply, const Raftkv__V1__Request *request, bool without_options,
+                   const char *node, Raftkv__V1__Response **ret);
 
 /* operations: the path of an object, and the bodies of responses out of what is said of one (all of
  * it, or when it was awaited its result alone), or of all. */
@@ -54,9 +55,6 @@ int bus_call_with_progress(sd_bus *bus, sd_bus_message *m, const Raftkv__V1__Req
                            const struct transport *transport, uint64_t timeout_us,
                            sd_bus_error *error, sd_bus_message **ret);
 
-/* bus_awaited.c: the reply of Await, into what the operation's caller was answered. */
-int bus_read_awaited(sd_bus_message *m, Raftkv__V1__Response *result);
-
 /* bus_health.c: a call of GetHealth that is in flight while another method is called. */
 struct bus_health {
     sd_bus_slot *slot;
@@ -67,13 +65,6 @@ void bus_health_ask(struct bus_health *call, sd_bus *bus, const char *destinatio
 /* Returns NULL if the call has failed, as it does with an older node. The caller frees it. */
 Raftkv__V1__Health *bus_health_await(struct bus_health *call, sd_bus *bus);
 void bus_health_deinit(struct bus_health *call);
-
-/* bus_members.c: the replies of GetStatus (of which `node` was asked), GetConfiguration, GetPending
- * and Reject, into the response. */
-int bus_read_status(sd_bus_message *m, Raftkv__V1__Response *response, const char *node);
-int bus_read_members(sd_bus_message *m, Raftkv__V1__Response *response);
-int bus_read_pending(sd_bus_message *m, Raftkv__V1__Response *response);
-int bus_read_rejected(Raftkv__V1__Response *response);
 
 /* Makes a response that holds this error. The message tells whether its outcome is unknown. */
 Raftkv__V1__Response *bus_error_response(enum error_code code, const char *message);

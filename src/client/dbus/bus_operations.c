@@ -133,7 +133,7 @@ int bus_read_operation(sd_bus_message *m, const Raftkv__V1__OperationRequest *re
         return read_properties(m, body->operation);
     body->result = xmalloc(sizeof *body->result);
     raftkv__v1__response__init(body->result);
-    return bus_read_awaited(m, body->result);
+    return mapping_read_awaited(m, body->result);
 }
 
 static int by_token(const void *a, const void *b) {

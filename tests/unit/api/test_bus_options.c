@@ -307,8 +307,7 @@ static bool has_name(const char *const *names, const char *name) {
 }
 
 /* The fields of the body that the method leaves to others of its kind lose their values. */
-static void keep_only_those_of(const struct dictionary_method *method,
-                               Raftkv__V1__Request *request) {
+static void keep_only_those_of(const struct mapped_method *method, Raftkv__V1__Request *request) {
     Raftkv__V1__DeleteRequest *delete = request->delete_;
 
     if (method->body != RAFTKV__V1__REQUEST__BODY_DELETE)
@@ -325,7 +324,10 @@ static void keep_only_those_of(const struct dictionary_method *method,
 static void all_that_tcp_asks_can_be_asked(void **state) {
     struct fixture *f = *state;
 
-    for (const struct dictionary_method *m = dictionary_methods; m->name; m++) {
+    for (const struct mapped_method *m = mapped_methods; m->name; m++) {
+        if (!m->options)
+            continue;
+
         _cleanup_message_ sd_bus_message *message = new_call(f->client, m->interface, m->name);
         Raftkv__V1__Request *request =
             (Raftkv__V1__Request *)filled(&raftkv__v1__request__descriptor, m->body);
@@ -338,11 +340,11 @@ static void all_that_tcp_asks_can_be_asked(void **state) {
             request->number = 3;
             request->answered = 2;
         }
-        assert_true(dictionary_append_request(message, m, request) >= 0);
+        assert_true(mapping_append_request(message, m, request) >= 0);
         assert_true(sd_bus_message_seal(message, 1, 0) >= 0);
         assert_true(sd_bus_message_rewind(message, true) >= 0);
         raftkv__v1__request__init(read);
-        assert_int_equal(dictionary_read_request(message, m, read, &failure), 0);
+        assert_int_equal(mapping_read_request(message, m, read, &failure), 0);
         assert_equal_messages(&read->base, &request->base);
         raftkv__v1__request__free_unpacked(read, NULL);
         raftkv__v1__request__free_unpacked(request, NULL);
@@ -352,28 +354,66 @@ static void all_that_tcp_asks_can_be_asked(void **state) {
 static void all_that_tcp_answers_is_answered(void **state) {
     struct fixture *f = *state;
 
-    for (const struct dictionary_method *m = dictionary_methods; m->name; m++) {
+    for (const struct mapped_method *m = mapped_methods; m->name; m++) {
         _cleanup_message_ sd_bus_message *message = new_call(f->client, m->interface, m->name),
                                          *reply = NULL;
         Raftkv__V1__Request *request;
         Raftkv__V1__Response *response, *read;
 
-        if (m->body == RAFTKV__V1__REQUEST__BODY_WATCH)
-            continue; /* it answers an object */
+        if (!m->options || m->body == RAFTKV__V1__REQUEST__BODY_WATCH)
+            continue; /* Watch returns an object */
         request = (Raftkv__V1__Request *)filled(&raftkv__v1__request__descriptor, m->body);
         response = (Raftkv__V1__Response *)filled(&raftkv__v1__response__descriptor, m->body);
         read = xmalloc(sizeof *read);
         keep_only_those_of(m, request);
         fake.response = response;
-        assert_true(dictionary_append_request(message, m, request) >= 0);
+        assert_true(mapping_append_request(message, m, request) >= 0);
         reply = call_message(f, f->client, message);
         assert_success(reply);
         raftkv__v1__response__init(read);
-        assert_int_equal(dictionary_read_response(reply, m, read), 0);
+        assert_int_equal(mapping_read_response(reply, m, read), 0);
         assert_equal_messages(&read->base, &response->base);
         raftkv__v1__request__free_unpacked(request, NULL);
         raftkv__v1__response__free_unpacked(response, NULL);
         raftkv__v1__response__free_unpacked(read, NULL);
+    }
+}
+
+static Raftkv__V1__Response *call_with_filled_request(struct fixture *f,
+                                                      const struct mapped_method *m,
+                                                      Raftkv__V1__Response *response) {
+    _cleanup_message_ sd_bus_message *message = new_call(f->client, m->interface, m->name),
+                                     *reply = NULL;
+    Raftkv__V1__Request *request =
+        (Raftkv__V1__Request *)filled(&raftkv__v1__request__descriptor, m->body);
+    Raftkv__V1__Response *read = xmalloc(sizeof *read);
+
+    fake.response = response;
+    assert_true(mapping_append_request(message, m, request) >= 0);
+    reply = call_message(f, f->client, message);
+    assert_success(reply);
+    raftkv__v1__response__init(read);
+    assert_true(mapping_read_response(reply, m, read) >= 0);
+    assert_true(sd_bus_message_at_end(reply, true) > 0);
+    raftkv__v1__request__free_unpacked(request, NULL);
+    return read;
+}
+
+/* A fixed signature omits fields, so the first call only finds out which ones it has. */
+static void a_client_reads_all_results_of_a_method_without_options(void **state) {
+    for (const struct mapped_method *m = mapped_methods; m->name; m++) {
+        Raftkv__V1__Response *all, *first, *second;
+
+        if (m->options || m->text)
+            continue;
+        all = (Raftkv__V1__Response *)filled(&raftkv__v1__response__descriptor,
+                                             request_kind(m->body)->answer);
+        first = call_with_filled_request(*state, m, all);
+        second = call_with_filled_request(*state, m, first);
+        assert_equal_messages(&first->base, &second->base);
+        raftkv__v1__response__free_unpacked(all, NULL);
+        raftkv__v1__response__free_unpacked(first, NULL);
+        raftkv__v1__response__free_unpacked(second, NULL);
     }
 }
 
@@ -391,6 +431,7 @@ int main(void) {
         TEST(a_long_transaction_is_refused_before_it_takes_memory),
         TEST(all_that_tcp_asks_can_be_asked),
         TEST(all_that_tcp_answers_is_answered),
+        TEST(a_client_reads_all_results_of_a_method_without_options),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "api/dbus/core/connection.h"
+#include "api/dbus/interfaces/interfaces.h"
 #include "base/journal.h"
 #include "base/memory.h"
 #include "dbus_mapping/mapping.h"
@@ -358,17 +358,16 @@ static void try_methods(struct fixture *f, sd_bus *nobody, const char *path, con
     }
 }
 
-static void try_dictionary_methods(struct fixture *f, sd_bus *client) {
-    for (const struct dictionary_method *m = dictionary_methods; m->name; m++) {
-        char *signature = dictionary_method_signature(m);
+static void try_mapped_methods(struct fixture *f, sd_bus *client) {
+    for (const struct mapped_method *m = mapped_methods; m->name; m++) {
+        char *signature = mapping_argument_signature(m);
         const sd_bus_vtable vtable[] = {
             SD_BUS_VTABLE_START(0),
             SD_BUS_METHOD(m->name, signature, "a{sv}", NULL, 0),
             SD_BUS_VTABLE_END,
         };
 
-        if (m->body != RAFTKV__V1__REQUEST__BODY_WATCH) /* which kv_vtable has */
-            try_methods(f, client, OBJECT, m->interface, vtable);
+        try_methods(f, client, OBJECT, m->interface, vtable);
         free(signature);
     }
 }
@@ -415,9 +414,7 @@ static void each_method_takes_the_permission_that_is_documented(void **state) {
     fake.response = &busy;
     found.count = 0;
     polkit_start(f);
-    try_methods(f, nobody, OBJECT, KV, kv_vtable);
-    try_methods(f, nobody, OBJECT, CLUSTER, cluster_vtable);
-    try_dictionary_methods(f, nobody);
+    try_mapped_methods(f, nobody);
     try_methods(f, nobody, OBJECT, node_object.interface, node_object.vtable);
     try_methods(f, nobody, OBJECT "/operation/7", operation_objects.interface,
                 operation_objects.vtable);

@@ -158,7 +158,7 @@ static void changes_are_signals_to_the_caller_alone(void **state) {
     changes.revision = 43;
     changes.more = true;
     tell(fake.last->id, &changes, NULL);
-    assert_int_equal(dictionary_read_changes(next_signal(f, &heard, "Changed"), &read), 0);
+    assert_int_equal(mapping_read_changes(next_signal(f, &heard, "Changed"), &read), 0);
     assert_string_equal(sd_bus_message_get_path(heard.last), path);
     assert_int_equal(read.revision, 43);
     assert_true(read.more);

@@ -2,14 +2,13 @@
 
 #include <stdbool.h>
 
-#include "dbus_mapping/mapping.h"
 #include "proto/requests.h"
 #include "proto/transactions.h"
 
 #define READ_KEYS "org.raftkv1.read-keys"
 #define WRITE_KEYS "org.raftkv1.write-keys"
 
-/* With "less" and "greater" a few comparisons find out any value. */
+/* A few comparisons with "less" and "greater" can reveal any value. */
 static bool compares_a_value(const Raftkv__V1__Compare *compare) {
     return compare && compare->target_case == RAFTKV__V1__COMPARE__TARGET_VALUE;
 }
@@ -46,16 +45,16 @@ static struct actions actions_of_transaction(const Raftkv__V1__TransactionReques
     return reads && !writes ? (struct actions){{READ_KEYS}} : actions_of_write(reads);
 }
 
-static struct actions actions_of_method(const struct dictionary_method *method, bool in_session) {
-    if (method && method->permission == BUS_PERMISSION_WRITE)
+static struct actions actions_of_method(enum bus_permission permission, bool in_session) {
+    if (permission == BUS_PERMISSION_WRITE)
         return actions_of_write(in_session);
-    if (method && method->permission == BUS_PERMISSION_READ)
+    if (permission == BUS_PERMISSION_READ)
         return (struct actions){{READ_KEYS}};
     return (struct actions){{"org.raftkv1.manage-cluster"}};
 }
 
-struct actions actions_of(const Raftkv__V1__Request *request) {
-    /* What a write of a session was answered is given to whoever sends its number again. */
+struct actions actions_of(const Raftkv__V1__Request *request, enum bus_permission permission) {
+    /* Repeating the number of a write in a session returns the earlier response. */
     bool in_session = request->session > 0;
 
     switch (request->body_case) {
@@ -67,10 +66,7 @@ struct actions actions_of(const Raftkv__V1__Request *request) {
                                 compares_a_value(request->delete_->only_if));
     case RAFTKV__V1__REQUEST__BODY_TRANSACTION:
         return actions_of_transaction(request->transaction, in_session);
-    case RAFTKV__V1__REQUEST__BODY_BACKUP:
-    case RAFTKV__V1__REQUEST__BODY_MEMBERS:
-        return (struct actions){{READ_KEYS}};
     default:
-        return actions_of_method(dictionary_method_for(request->body_case), in_session);
+        return actions_of_method(permission, in_session);
     }
 }

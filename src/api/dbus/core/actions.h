@@ -1,13 +1,11 @@
-/* What polkit calls the permissions that a request takes: dbus/org.raftkv1.policy,
- * dbus/permissions. */
+/* The polkit actions that a call needs. See dbus/org.raftkv1.policy and dbus/permissions. */
 #pragma once
 
-#include "proto/unpack.h"
+#include "dbus_mapping/mapping.h"
 
 struct actions {
-    const char *names[3]; /* one or two, and NULL */
+    const char *names[3]; /* one or two, then NULL */
 };
 
-/* To write takes another permission than to read, and a write that tells what it found takes both.
- */
-struct actions actions_of(const Raftkv__V1__Request *request);
+/* Takes the permission of the method. A write that reveals data also needs the action for reads. */
+struct actions actions_of(const Raftkv__V1__Request *request, enum bus_permission permission);

@@ -27,7 +27,7 @@ static void deny(struct method_call *call, const char *format, ...) {
 
 /* What polkit has to permit next. */
 static const char *action_of(const struct method_call *call) {
-    return actions_of(call->request).names[call->permitted];
+    return actions_of(call->request, call->permission).names[call->permitted];
 }
 
 /* The first call of the sender that is neither begun nor answered. */
@@ -57,7 +57,7 @@ static void on_polkit(void *data, enum polkit_answer answer) {
     switch (answer) {
     case POLKIT_YES:
         call->dialog = false;
-        if (!actions_of(call->request).names[++call->permitted])
+        if (!actions_of(call->request, call->permission).names[++call->permitted])
             call->decided(call, NULL);
         break;
     case POLKIT_NO:

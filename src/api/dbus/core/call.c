@@ -117,7 +117,10 @@ static int results_answer(struct method_call *call, const Raftkv__V1__Response *
     r = sd_bus_message_new_method_return(call->message, &answer);
     if (r < 0)
         return r;
-    r = call->method->write ? call->method->write(answer, response, failure) : 0;
+    if (call->method->mapped)
+        r = mapping_append_response(answer, call->method->mapped, response, failure);
+    else
+        r = call->method->write ? call->method->write(answer, response, failure) : 0;
     if (r != 0)
         return r;
     *ret = TAKE(answer);
@@ -224,9 +227,9 @@ static void on_response(void *data, const Raftkv__V1__Response *response) {
 /* 0, or ERROR_INVALID_ARGUMENT with the failure. */
 static int read_arguments(sd_bus_message *message, const struct method *method,
                           Raftkv__V1__Request *request, struct failure *failure) {
-    const struct dictionary_method *dictionary = dictionary_method_find(method->member);
-    int r = dictionary ? dictionary_read_request(message, dictionary, request, failure)
-                       : method->read(message, request);
+    int r = method->mapped ? mapping_read_request(message, method->mapped, request, failure)
+            : method->read ? method->read(message, request)
+                           : 0;
 
     if (r < 0)
         return failure_set(
@@ -234,7 +237,7 @@ static int read_arguments(sd_bus_message *message, const struct method *method,
             "Invalid arguments for %s: strings must be UTF-8 without NUL or noncharacters. For "
             "binary data, use the methods whose names end in Bytes.",
             method->member);
-    return dictionary ? r : 0;
+    return method->mapped ? r : 0;
 }
 
 static void act(struct method_call *call) {
@@ -360,6 +363,8 @@ int method_call_arrived(struct bus *bus, sd_bus_message *message, const struct m
                                  .message = sd_bus_message_ref(message),
                                  .method = method,
                                  .kind = method->kind,
+                                 .permission = method->mapped ? method->mapped->permission
+                                                              : BUS_PERMISSION_MANAGE,
                                  .writes = request_writes(request),
                                  .decided = decided,
                                  .bytes = protobuf_c_message_get_packed_size(&request->base)};

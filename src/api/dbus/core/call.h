@@ -10,15 +10,17 @@
 
 #include "api/dbus/core/connection.h"
 #include "api/dbus/core/sender.h"
-#include "proto/unpack.h"
+#include "dbus_mapping/mapping.h"
 
 /* One method of an interface: how its arguments become a Request, and a Response its results. */
 struct method {
     const char *member;
     enum method_kind kind;
     uint32_t timeout_ms; /* of the Request; 0: the default */
-    /* Reads the arguments into the request and sets its body: malloc'd, as unpack() does. Negative
-     * errno. NULL: it is a method of src/dbus_mapping. */
+    /* Its row in src/dbus_mapping/methods.c, which replaces read() and write(). May be NULL. */
+    const struct mapped_method *mapped;
+    /* Reads the arguments into a new body of the request, allocated as unpack() does. Returns a
+     * negative errno on failure. NULL if the method needs no body. */
     int (*read)(sd_bus_message *message, Raftkv__V1__Request *request);
     Raftkv__V1__Response__BodyCase body; /* that the Response must have */
     /* Appends the results. Negative errno, or a positive code with the failure to answer with.

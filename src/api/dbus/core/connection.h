@@ -1,16 +1,16 @@
-/* The bus room's own: what its files share. */
+/*
+ * core: admits, authorizes and answers D-Bus calls, and keeps the state of each sender. It does not
+ * know which interfaces are served. May use base, proto, service, dbus_mapping and sd-bus.
+ */
 #pragma once
 
 #include <systemd/sd-bus.h>
 
 #include "base/limits.h"
-#include "api/dbus/bus.h"
 #include "api/dbus/core/objects.h"
 #include "api/dbus/core/sender.h"
 #include "api/dbus/core/shares.h"
-
-#define KV_INTERFACE "org.raftkv1.KV"
-#define CLUSTER_INTERFACE "org.raftkv1.Cluster"
+#include "service/service.h"
 
 struct bus {
     sd_bus *connection;
@@ -28,10 +28,5 @@ struct bus {
     uint64_t calls_ever, watches_ever;
     uint64_t received, sent; /* bytes of their arguments and results, as the service has them */
     struct objects objects;
-    struct exported_method *exported; /* a list; see dictionary_methods.h */
+    struct exported_method *exported; /* a list; see mapped_methods_export() */
 };
-
-/* What is served; the user data of each is the struct bus. */
-extern const sd_bus_vtable kv_vtable[];
-extern const sd_bus_vtable cluster_vtable[];
-extern const sd_bus_vtable watch_vtable[];

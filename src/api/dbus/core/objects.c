@@ -12,9 +12,6 @@
 #define CHANGES_INTERVAL_US 100000 /* between the announcements of one object */
 #define LOOK_INTERVAL_US 1000000   /* nobody tells when a link comes or goes */
 
-static const struct object_kind *const kinds[OBJECT_KINDS] = {&node_object, &member_objects,
-                                                              &operation_objects};
-
 static uint64_t now_us(void) {
     struct timespec now;
 
@@ -110,7 +107,7 @@ static int export_kind(struct objects_told *told) {
     return sd_bus_add_node_enumerator(bus->connection, NULL, kind->parent, enumerate, told);
 }
 
-int objects_export(struct bus *bus) {
+int objects_export(struct bus *bus, const struct object_kind *const kinds[static OBJECT_KINDS]) {
     int r = sd_bus_add_object_manager(bus->connection, NULL, OBJECT_PATH);
 
     for (size_t i = 0; r >= 0 && i < OBJECT_KINDS; i++) {

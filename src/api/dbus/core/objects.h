@@ -33,8 +33,6 @@ struct object_kind {
     size_t (*compare)(const void *old, const void *new, const char *ret[static OBJECT_CHANGES_MAX]);
 };
 
-extern const struct object_kind node_object, member_objects, operation_objects;
-
 /* What was told of the objects of one kind, and when (CLOCK_MONOTONIC, us). */
 struct objects_told {
     struct bus *bus;
@@ -49,8 +47,8 @@ struct objects {
     uint64_t look_at; /* when there may be something to tell again */
 };
 
-/* Serves them all, and an ObjectManager for them; negative errno. */
-int objects_export(struct bus *bus);
+/* Serves the objects of these kinds, and an ObjectManager. Returns a negative errno on failure. */
+int objects_export(struct bus *bus, const struct object_kind *const kinds[static OBJECT_KINDS]);
 void objects_deinit(struct objects *objects);
 /* The object of that path, to `ret` of the kind's size. False: there is none. */
 bool object_find(const struct bus *bus, const struct object_kind *kind, const char *path,

@@ -12,7 +12,7 @@
 #include "api/dbus/core/shares.h"
 #include "api/dbus/core/unread.h"
 #include "api/dbus/core/watches.h"
-#include "proto/unpack.h"
+#include "dbus_mapping/mapping.h"
 #include "service/core/clients.h"
 
 struct bus;
@@ -34,6 +34,7 @@ struct method_call {
     sd_bus_message *message;
     const struct method *method;
     enum method_kind kind;
+    enum bus_permission permission; /* of the method; the request may need more */
     bool writes;
     Raftkv__V1__Request *request; /* until it is handed to the service */
     struct call *handle;          /* of the service, from then on */

@@ -71,7 +71,7 @@ static void send_changes(struct bus_watches *watches, struct bus_watch *watch,
     size_t packed = raftkv__v1__watch_response__get_packed_size(changes);
     size_t size = MESSAGE_SIZE + packed + changes->n_events * EVENT_SIZE;
 
-    if (signal && dictionary_append_changes(signal, changes) >= 0)
+    if (signal && mapping_append_changes(signal, changes) >= 0)
         send(watches, signal, size);
     watches->sent += packed;
     watch->revision = changes->revision;

@@ -51,12 +51,6 @@ static int set_target(sd_bus_message *message, const char *value, sd_bus_message
         "LogTarget is %s and cannot be changed while the node is running.", journal_target());
 }
 
-static int read_set(sd_bus_message *message, Raftkv__V1__Request *request) {
-    (void)message;
-    (void)request;
-    return 0;
-}
-
 static int act_set(struct method_call *call, sd_bus_message **ret) {
     const char *interface, *property, *value = NULL;
     sd_bus_message *message = call->message;
@@ -82,7 +76,7 @@ static int act_set(struct method_call *call, sd_bus_message **ret) {
 }
 
 static const struct method set_methods[] = {
-    {.member = "Set", .read = read_set, .act = act_set},
+    {.member = "Set", .act = act_set},
     {.member = NULL},
 };
 

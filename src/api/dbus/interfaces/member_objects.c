@@ -3,9 +3,7 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "api/dbus/core/call.h"
-#include "api/dbus/core/objects.h"
-#include "dbus_mapping/words.h"
+#include "api/dbus/interfaces/interfaces.h"
 
 #define MEMBERS_PATH OBJECT_PATH "/member"
 
@@ -33,7 +31,7 @@ static int append_property(sd_bus_message *reply, const char *property,
     if (strcmp(property, "ID") == 0)
         return results_append(reply, "t", member->id);
     if (strcmp(property, "Role") == 0)
-        return results_append(reply, "s", role_word(member->role));
+        return mapping_append_enum(reply, &raftkv__v1__role__descriptor, (int)member->role);
     if (strcmp(property, "PeerAddress") == 0)
         return results_append(reply, "s", member->peer_address);
     if (strcmp(property, "ClientAddress") == 0)

@@ -5,8 +5,7 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "api/dbus/core/call.h"
-#include "api/dbus/core/objects.h"
+#include "api/dbus/interfaces/interfaces.h"
 #include "dbus_mapping/text.h"
 
 #define OPERATIONS_PATH OBJECT_PATH "/operation"
@@ -76,31 +75,11 @@ static int read_cancel(sd_bus_message *message, Raftkv__V1__Request *request) {
     return read_request(message, request, RAFTKV__V1__OPERATION_ACTION__OPERATION_ACTION_CANCEL);
 }
 
-/* The results of the operation's own method, by their names. */
-static int append_results(sd_bus_message *reply, const Raftkv__V1__Response *result) {
-    switch (result->body_case) {
-    case RAFTKV__V1__RESPONSE__BODY_CONFIGURATION:
-        return results_append(reply, "a{sv}", 1, "configuration_index", "t",
-                              result->configuration->configuration_index);
-    case RAFTKV__V1__RESPONSE__BODY_TRANSFER_LEADERSHIP: {
-        _cleanup_free_ char *leader = text_clean(result->transfer_leadership->leader);
-
-        return results_append(reply, "a{sv}", 1, "leader", "s", leader);
-    }
-    case RAFTKV__V1__RESPONSE__BODY_SNAPSHOT:
-        return results_append(reply, "a{sv}", 2, "index", "t", result->snapshot->index,
-                              "milliseconds", "t", result->snapshot->milliseconds);
-    case RAFTKV__V1__RESPONSE__BODY_BACKUP:
-        return results_append(reply, "a{sv}", 1, "last", "b", (int)result->backup->last);
-    default:
-        return -EBADMSG;
-    }
-}
-
 /* What the operation came to is the result of awaiting it. */
 static int write_await(sd_bus_message *reply, const Raftkv__V1__Response *response,
                        struct failure *failure) {
     const Raftkv__V1__Response *result = response->operation->result;
+    int r;
 
     if (!result)
         return -EBADMSG;
@@ -109,7 +88,8 @@ static int write_await(sd_bus_message *reply, const Raftkv__V1__Response *respon
         failure->outcome_unknown = result->error->outcome_unknown;
         return failure->code;
     }
-    return append_results(reply, result);
+    r = mapping_append_awaited(reply, result);
+    return r < 0 ? r : 0;
 }
 
 static const struct method methods[] = {

@@ -1,15 +1,14 @@
-#include "api/dbus/interfaces/watch_objects.h"
-
+/* One object for each watch, /org/raftkv1/watch/N: dbus/org.raftkv1.Watch.xml. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/memory.h"
-#include "api/dbus/core/connection.h"
 #include "api/dbus/core/errors.h"
+#include "api/dbus/interfaces/interfaces.h"
 
-/* The number of the watch with this path; 0: it is none. */
+/* Returns 0 if this is not the path of a watch. */
 static uint64_t number_of(const char *path) {
     const char *name = path + strlen(WATCHES_PATH "/");
 
@@ -33,7 +32,7 @@ int watch_objects_add(struct method_call *call, sd_bus_message **ret) {
 
 /* ---- the objects ---- */
 
-/* NULL: it is another connection's, or has ended. */
+/* Returns NULL if the watch belongs to another connection, or has ended. */
 static struct bus_watch *own_watch(const struct method_call *call) {
     return bus_watches_find(&call->sender->watches,
                             number_of(sd_bus_message_get_path(call->message)));
@@ -88,16 +87,9 @@ static int act_progress(struct method_call *call, sd_bus_message **ret) {
     return 0;
 }
 
-/* There are no arguments. */
-static int read_nothing(sd_bus_message *message, Raftkv__V1__Request *request) {
-    (void)message;
-    (void)request;
-    return 0;
-}
-
 static const struct method methods[] = {
-    {.member = "Start", .kind = METHOD_LOOK, .read = read_nothing, .act = act_start},
-    {.member = "Stop", .kind = METHOD_LOOK, .read = read_nothing, .act = act_stop},
+    {.member = "Start", .kind = METHOD_LOOK, .act = act_start},
+    {.member = "Stop", .kind = METHOD_LOOK, .act = act_stop},
     {.member = "RequestProgress", .kind = METHOD_LOOK, .read = read_progress, .act = act_progress},
     {.member = NULL},
 };

@@ -1,0 +1,21 @@
+/*
+ * interfaces: the objects, methods and properties that a node serves, as documented in dbus/. It
+ * leaves admission, authorization and the sending of replies to core. May use core, service and
+ * dbus_mapping.
+ */
+#pragma once
+
+#include "api/dbus/core/call.h"
+
+extern const struct object_kind node_object, member_objects, operation_objects;
+extern const sd_bus_vtable watch_vtable[];
+
+/* Serves the methods in src/dbus_mapping/methods.c. Returns 0 or a negative errno. */
+int mapped_methods_export(struct bus *bus);
+/* Call this only after the connection is freed: sd-bus does not copy vtables. */
+void mapped_methods_free(struct bus *bus);
+
+/* Serves the objects of watches. Returns a negative errno on failure. */
+int watch_objects_export(struct bus *bus);
+/* Executes KV.Watch, which returns the path of a new object. */
+int watch_objects_add(struct method_call *call, sd_bus_message **ret);
