@@ -1,4 +1,4 @@
-/* From messages to D-Bus. */
+/* Converts protobuf messages to D-Bus values. */
 #include <errno.h>
 #include <stdio.h>
 

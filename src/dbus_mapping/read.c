@@ -1,4 +1,4 @@
-/* From D-Bus into messages. */
+/* Converts D-Bus values to protobuf messages. */
 #include <errno.h>
 #include <string.h>
 

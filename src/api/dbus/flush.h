@@ -1,9 +1,9 @@
-/* flush: what still waits to be sent on a bus connection that is about to be closed. */
+/* Sends the queued output of a bus connection that is about to be closed. */
 #pragma once
 
 #include <stdint.h>
 #include <systemd/sd-bus.h>
 
-/* Sends it for at most so long: other than with sd_bus_flush(), a bus that does not read keeps
- * nobody from ending. What comes in meanwhile is dropped. */
+/* Unlike sd_bus_flush(), this has a timeout, so a bus that does not read cannot block the shutdown.
+ * Incoming messages are dropped. */
 void bus_flush(sd_bus *connection, uint64_t timeout_ms);

@@ -1,7 +1,7 @@
 /*
  * dbus: the transport over D-Bus, which turns requests into method calls and replies into
- * responses. It knows nothing of commands or output formats. May use transport, src/dbus_mapping and
- * sd-bus.
+ * responses. It knows nothing of commands or output formats. May use transport, src/dbus_mapping
+ * and sd-bus.
  */
 #pragma once
 
@@ -9,8 +9,8 @@
 #include "client/transport/transport.h"
 
 /*
- * As D-Bus calls to org.raftkv1.<node> on "system", "session" or a D-Bus address. Connects at the
- * first call.
+ * Creates a transport that calls org.raftkv1.<node> on "system", "session" or a D-Bus address. It
+ * connects at the first call.
  */
 struct transport *transport_bus_new(const char *address, const char *node, uint64_t deadline);
 

@@ -1,4 +1,4 @@
-/* Watches over D-Bus: an object of the node whose signals come to this connection
+/* Watches over D-Bus: the node creates an object, and sends its signals to this connection
  * (dbus/org.raftkv1.Watch.xml). */
 #include <string.h>
 #include <sys/param.h>
@@ -14,8 +14,8 @@
 #define WATCH_INTERFACE "org.raftkv1.Watch"
 
 enum {
-    FIRST_TURN_MS = 2000, /* doubled when the node was not fast enough */
-    DELAY_MS = 200,       /* between two tries */
+    FIRST_TURN_MS = 2000, /* doubled after each attempt */
+    DELAY_MS = 200,       /* between attempts */
     /* After a quarter of the timeout without a signal, within these bounds, the node is pinged. */
     SILENCE_MIN_MS = 250,
     SILENCE_MAX_MS = 5000,
@@ -28,14 +28,14 @@ struct bus_follow {
     char *destination;
     struct position position;
     uint64_t give_up; /* when the watch fails, unless the node answers */
-    uint64_t turn_ms; /* what it has for its first answer */
-    bool slow;        /* it did not answer in time */
+    uint64_t turn_ms; /* the timeout for each call that starts the watch */
+    bool slow;        /* the node did not answer in time */
 
-    /* Of one try. */
+    /* The state of one attempt. */
     sd_bus *bus;
     char *path;
-    char *owner; /* the node's connection: others can send signals that look the same */
-    int result;  /* not 0: it is over */
+    char *owner; /* the node's unique name; other clients could forge its signals */
+    int result;  /* nonzero once the attempt has ended */
 };
 
 static void end_try(struct bus_follow *f) {
@@ -140,7 +140,7 @@ static int on_owner_gone(sd_bus_message *message, void *userdata, sd_bus_error *
 
 /* ---- calls ---- */
 
-/* Sends the call and waits for its reply. Returns 0, or why there is none. */
+/* Sends the call and waits for its reply. On an error, it sets the failure. */
 static int ask(struct bus_follow *f, sd_bus_message *call, uint64_t timeout_ms,
                sd_bus_message **ret) {
     _cleanup_(sd_bus_error_free) sd_bus_error error = SD_BUS_ERROR_NULL;
@@ -166,7 +166,6 @@ static int call_watch(struct bus_follow *f, const char *interface, const char *m
     return r < 0 ? r : ask(f, call, timeout_ms, ret);
 }
 
-/* Makes the object of the watch. */
 static int make_watch(struct bus_follow *f) {
     _cleanup_message_ sd_bus_message *call = NULL, *reply = NULL;
     Raftkv__V1__Request request;
@@ -192,7 +191,7 @@ static int make_watch(struct bus_follow *f) {
     return 0;
 }
 
-/* The signals that come before their time wait in the connection. */
+/* Signals that arrive before run() stay queued in the connection. */
 static int listen_to_watch(struct bus_follow *f) {
     _cleanup_free_ char *gone =
         xasprintf("type='signal',sender='org.freedesktop.DBus',member='NameOwnerChanged',"
@@ -207,7 +206,7 @@ static int listen_to_watch(struct bus_follow *f) {
     return r < 0 ? r : 0;
 }
 
-/* The answer says from where on changes are seen, as the first one over TCP. */
+/* The reply has the watch's starting revision, like the first response over TCP. */
 static int start_watch(struct bus_follow *f) {
     _cleanup_message_ sd_bus_message *reply = NULL;
     Raftkv__V1__WatchResponse first;
@@ -219,7 +218,7 @@ static int start_watch(struct bus_follow *f) {
     return r == 0 ? take_changes(f, &first) : r;
 }
 
-/* Returns when it is over. */
+/* Handles signals until the attempt ends. */
 static int run(struct bus_follow *f) {
     uint64_t silence_ms = MIN(MAX(f->follow->timeout_ms / 4, SILENCE_MIN_MS), SILENCE_MAX_MS);
 
@@ -260,7 +259,7 @@ static int try(struct bus_follow *f) {
     return r;
 }
 
-/* Whether the node may do better after such a failure. */
+/* Whether another attempt may succeed after this failure. */
 static bool may_go_on(const struct bus_follow *f, int r) {
     return r != ENDED && r != ERROR_COMPACTED && (f->position.next > 0 || f->slow) &&
            transport_left(f->give_up) > DELAY_MS;

@@ -6,12 +6,12 @@
 #include "base/limits.h"
 
 enum {
-    ASK_SIZE = 64 * 1024,        /* unread bytes that are worth a question */
-    REFUSALS_SIZE = 1024 * 1024, /* of a user who has too much unread */
-    SMALL_SIZE = 32 * 1024,      /* that a connection may have, whatever others of its user have */
-    BACKLOG_ASK_SIZE = 1024 * 1024,  /* sent bytes that are worth a question about all of them */
-    BACKLOG_SIZE = 96 * 1024 * 1024, /* of the 127 MiB that dbus-daemon takes */
-    PAUSE_FIRST_US = 10 * 1000,      /* between two questions, twice as long each time */
+    ASK_SIZE = 64 * 1024,        /* unread bytes that trigger a query */
+    REFUSALS_SIZE = 1024 * 1024, /* allowed for refusals, above a user's limit */
+    SMALL_SIZE = 32 * 1024,      /* allowed for each connection, regardless of its user's total */
+    BACKLOG_ASK_SIZE = 1024 * 1024,  /* sent bytes that trigger a query of the backlog */
+    BACKLOG_SIZE = 96 * 1024 * 1024, /* of the 127 MiB that dbus-daemon allows */
+    PAUSE_FIRST_US = 10 * 1000,      /* between queries; doubles each time */
     PAUSE_MAX_US = 1000 * 1000,
 };
 
@@ -46,7 +46,7 @@ bool unread_is_little(const struct unread *unread) {
     return unread->bytes < ASK_SIZE;
 }
 
-/* Small amounts of many connections add up, and would fill a share for good if nobody asked. */
+/* Small amounts on many connections add up, and would fill a share permanently without a query. */
 static bool is_worth_asking(const struct unread *unread) {
     return unread->bytes >= ASK_SIZE ||
            (unread->bytes > 0 && (unread->share->taken.of[TAKEN_UNREAD] > BUS_USER_UNREAD_MAX / 2 ||
@@ -60,7 +60,7 @@ static void set_bytes(struct unread *unread, size_t bytes) {
     unread->bytes = bytes;
 }
 
-/* A number of bytes that the bus has of a connection. 0 where it does not tell. */
+/* Reads a counter from the reply to GetConnectionStats. Returns 0 if it is missing. */
 static size_t read_bytes(sd_bus_message *reply, const char *wanted) {
     const char *name;
     uint32_t bytes;
@@ -87,7 +87,7 @@ static int on_answer(sd_bus_message *reply, void *userdata, sd_bus_error *error)
     unread->question = sd_bus_slot_unref(unread->question);
     if (waiting < asked_about)
         unread->pause = PAUSE_FIRST_US;
-    /* Others send to the caller, too: what waits need not be ours. */
+    /* The queue may also hold messages from other senders. */
     set_bytes(unread, unread->later + (waiting < asked_about ? waiting : asked_about));
     unread->later = 0;
     if (is_worth_asking(unread)) {
@@ -101,7 +101,7 @@ static int on_answer(sd_bus_message *reply, void *userdata, sd_bus_error *error)
     return 1;
 }
 
-/* It fails only when the connection is gone, which bus_process() tells. */
+/* This fails only if the connection is lost, which bus_process() reports. */
 static void ask_about(sd_bus *connection, const char *name, sd_bus_slot **ret,
                       sd_bus_message_handler_t answered, void *data) {
     (void)sd_bus_call_method_async(connection, ret, "org.freedesktop.DBus", "/org/freedesktop/DBus",
@@ -140,14 +140,14 @@ void unread_deinit(struct unread *unread) {
     unread->question = sd_bus_slot_unref(unread->question);
 }
 
-/* ---- what nobody reads ---- */
+/* ---- the backlog ---- */
 
 static int on_backlog(sd_bus_message *reply, void *userdata, sd_bus_error *error) {
     struct backlog *backlog = userdata;
 
     (void)error;
     backlog->question = sd_bus_slot_unref(backlog->question);
-    /* No reply in time: the bus does not read any more. */
+    /* A timeout means that the bus has stopped reading. */
     backlog->is_full = read_bytes(reply, "IncomingBytes") >= BACKLOG_SIZE ||
                        sd_bus_message_is_method_error(reply, SD_BUS_ERROR_NO_REPLY) > 0;
     return 1;

@@ -1,17 +1,17 @@
 /*
- * What was sent to a caller and may not have been read yet.
+ * Counts the bytes that were sent to a caller and may still be unread.
  *
- * dbus-daemon keeps the messages that a connection does not read, and stops to read from who sent
- * them when they come to 127 MiB: then the node would be cut off from everybody. So answers are
- * counted, and held back here when the caller's user has too many of them:
+ * dbus-daemon queues the messages that a connection does not read, and stops reading from their
+ * sender at 127 MiB, which would cut the node off from all callers. So replies are counted, and
+ * held back when the caller's user has too many unread ones:
  *
- * 1. Each answer adds its size, a little more than it has, to what the caller may not have read.
- * 2. When that is more than a few answers the bus is asked how much of it waits
- *    (org.freedesktop.DBus.Debug.Stats.GetConnectionStats). The question is behind the answers, so
- *    what it tells is about all of them.
- * 3. While something waits the bus is asked again, ever more rarely, up to once a second.
+ * 1. Each reply adds an upper bound of its size to the caller's count.
+ * 2. Above a threshold, the node queries how much is still queued for the caller
+ *    (org.freedesktop.DBus.Debug.Stats.GetConnectionStats). The query is sent after the replies, so
+ *    its result covers all of them.
+ * 3. While data remains queued, the query is repeated at growing intervals of up to a second.
  *
- * dbus-broker has no such question, and needs none: it cuts off who does not read, not who writes.
+ * dbus-broker neither has nor needs this query: it disconnects the slow reader instead.
  */
 #pragma once
 
@@ -27,42 +27,41 @@ struct unread {
     struct shares *shares;
     struct share *share; /* of the caller's user */
     const char *name;    /* of the caller */
-    size_t bytes;        /* that it may not have read */
-    size_t later;        /* of them those that were sent after the question under way */
+    size_t bytes;        /* possibly unread */
+    size_t later;        /* the part that was sent after the pending query */
     sd_bus_slot *question;
-    uint64_t ask_at; /* CLOCK_MONOTONIC, us; UINT64_MAX: not */
-    uint64_t pause;  /* until the next question, us */
+    uint64_t ask_at; /* CLOCK_MONOTONIC, us; UINT64_MAX if none is scheduled */
+    uint64_t pause;  /* between queries, us */
 };
 
 void unread_init(struct unread *unread, sd_bus *connection, struct shares *shares,
                  struct share *share, const char *name);
-/* Whether an answer of that size can be sent now. */
+/* Whether a reply of this size can be sent now. */
 bool unread_has_capacity(const struct unread *unread, size_t size);
-/* Whether there is room for the refusal of a call: those who ignore many get no more. */
+/* Whether a refusal can be sent. A caller that leaves too many unread gets no more. */
 bool unread_can_refuse(const struct unread *unread);
-/* An answer of that size, at most, was sent. */
+/* Counts a sent reply of at most this size. */
 void unread_add(struct unread *unread, size_t size);
-/* Whether so little is left that the caller can be forgotten. */
+/* Whether so little is unread that the caller's record can be dropped. */
 bool unread_is_little(const struct unread *unread);
-/* The user is known now. */
+/* Moves the count to another share, once the caller's user is known. */
 void unread_move(struct unread *unread, struct share *share);
-/* Asks the bus when it is time. */
+/* Sends the next query if it is due. */
 void unread_tick(struct unread *unread, uint64_t now);
-/* The caller has left, or is forgotten. */
 void unread_deinit(struct unread *unread);
 
 /*
- * What was sent and is not read by anybody on the bus: by callers, those who listen to signals, and
- * those who monitor all messages. It can't be held back for all of them, so when the bus is about
- * to stop reading the node needs a new connection: what was sent stays with the old one.
+ * Tracks the node's messages that any client of the bus has not read: callers, subscribers to
+ * signals, and monitors. Not all of these can be held back, so the node must reconnect before the
+ * bus stops reading from it. The queued messages stay charged to the old connection.
  */
 struct backlog {
     sd_bus *connection;
-    size_t sent; /* bytes, since the bus was asked last */
+    size_t sent; /* bytes since the last query */
     sd_bus_slot *question;
-    bool is_full; /* this connection is of no use any more */
+    bool is_full; /* the node must reconnect */
 };
 
-/* A message of that size was sent. */
+/* Counts a sent message of this size. */
 void backlog_add(struct backlog *backlog, size_t size);
 void backlog_deinit(struct backlog *backlog);

@@ -10,8 +10,8 @@
 #define _cleanup_message_ _cleanup_(sd_bus_message_unrefp)
 
 enum {
-    MESSAGE_SIZE = 1024, /* of a signal without changes, and of an answer, at most */
-    EVENT_SIZE = 256,    /* that D-Bus takes for an event more than protobuf, at most */
+    MESSAGE_SIZE = 1024, /* upper bound for a reply, or a signal without changes */
+    EVENT_SIZE = 256,    /* upper bound for what D-Bus adds to the size of an event */
 };
 
 /* Added to the number of a watch, it is the ID of its progress request. */
@@ -20,9 +20,9 @@ enum {
 struct bus_watch {
     uint64_t number;              /* also the id of its request */
     Raftkv__V1__Request *request; /* until it is started */
-    sd_bus_message *start;        /* the call that has no answer yet */
-    sd_bus_message *progress;     /* the same for RequestProgress */
-    uint64_t revision;            /* up to which everything was sent */
+    sd_bus_message *start;        /* the pending call of Start */
+    sd_bus_message *progress;     /* the pending call of RequestProgress */
+    uint64_t revision;            /* up to which all changes were sent */
     size_t bytes;                 /* of the request */
     bool no_leader;               /* as last signalled */
     LIST_ENTRY(bus_watch) entry;
@@ -43,8 +43,7 @@ static void watch_free(struct bus_watches *watches, struct bus_watch *watch) {
     free(watch);
 }
 
-/* ---- what the connection is told; it fails only when the bus is gone, which bus_process() tells
- */
+/* ---- sending; bus_process() reports a lost connection ---- */
 
 static void send(struct bus_watches *watches, sd_bus_message *message, size_t size) {
     (void)sd_bus_send(watches->unread->connection, message, NULL);
@@ -52,7 +51,7 @@ static void send(struct bus_watches *watches, sd_bus_message *message, size_t si
     backlog_add(watches->backlog, size);
 }
 
-/* A signal of the watch to the connection alone. NULL: the bus is gone. */
+/* Creates a signal addressed only to this connection. Returns NULL if the bus is gone. */
 static sd_bus_message *signal_new(const struct bus_watches *watches, const struct bus_watch *watch,
                                   const char *member) {
     _cleanup_free_ char *path = xasprintf(WATCHES_PATH "/%" PRIu64, watch->number);
@@ -127,9 +126,9 @@ static void send_end(struct bus_watches *watches, struct bus_watch *watch,
         send(watches, message, MESSAGE_SIZE);
 }
 
-/* ---- what the service tells ---- */
+/* ---- responses from the service ---- */
 
-/* An answer to a watch, or to the request that ends one: nobody waits for that. */
+/* Responses to unwatch() match no watch, and are ignored. */
 static void on_response(void *data, const Raftkv__V1__Response *response) {
     struct bus_watches *watches = data;
     struct bus_watch *watch = bus_watches_find(watches, response->id & ~PROGRESS_ID);
@@ -234,7 +233,6 @@ int bus_watch_request_progress(struct bus_watches *watches, struct bus_watch *wa
     return 0;
 }
 
-/* Has the service forget it. */
 static void unwatch(struct bus_watches *watches, const struct bus_watch *watch) {
     Raftkv__V1__Request *request = xmalloc(sizeof *request);
 
@@ -251,7 +249,7 @@ uint64_t bus_watch_stop(struct bus_watches *watches, struct bus_watch *watch) {
 
     if (!watch->request)
         unwatch(watches, watch);
-    /* The service may have told that it has ended. */
+    /* on_response() may have freed it meanwhile. */
     watch = bus_watches_find(watches, number);
     if (watch)
         watch_free(watches, watch);

@@ -1,13 +1,11 @@
 /*
- * What one connection watches: each watch is an object of its own below /org/raftkv1/watch.
+ * The watches of one connection. Each is an object below /org/raftkv1/watch.
  *
- * 1. The method Watch makes the object. Nothing is watched yet, so that the caller can listen to
- * the object's signals before there are any.
- * 2. Start begins the watch, and is answered with the revision from which on changes are seen.
- * 3. Changes are signals to the caller alone. While it has not read what was sent before, the
- * service keeps back what follows.
- * 4. The watch ends with Stop, with the caller's connection, or with the signal Ended, which says
- * why.
+ * 1. The method Watch creates the object. It is idle, so that the caller can subscribe first.
+ * 2. Start starts the watch, and returns the revision after which changes are reported.
+ * 3. Changes are signals to the caller only. The service holds them back while the caller has too
+ *    much unread data.
+ * 4. The watch ends with Stop, with the caller's connection, or with the signal Ended.
  */
 #pragma once
 
@@ -32,33 +30,33 @@ struct bus_watches {
     struct service_client *client;
     uint64_t sent;         /* bytes of changes */
     struct asker asker;    /* known before the first watch is started */
-    struct unread *unread; /* of the connection, whose bus, name and share are there */
+    struct unread *unread; /* also has the connection's bus, name and share */
     struct backlog *backlog;
-    struct watcher *watcher; /* of the service; NULL: none was started */
-    bool waits;              /* the service was told that the connection takes no more */
+    struct watcher *watcher; /* NULL until the first watch is started */
+    bool waits;              /* the service is holding back changes */
 };
 
 void bus_watches_init(struct bus_watches *watches, struct service *service, struct unread *unread,
                       struct backlog *backlog);
-/* Takes over a request to watch; the number is in the path of its object, and no other watch has
- * it. ERROR_BUSY with the failure: its user has too many. */
+/* Takes over a watch request. The number is unique, and part of the object's path. Returns
+ * ERROR_BUSY if the user has too many watches. */
 int bus_watches_add(struct bus_watches *watches, uint64_t number, Raftkv__V1__Request *request,
                     struct failure *failure);
-/* NULL: there is none of this number. */
+/* Returns NULL if there is no such watch. */
 struct bus_watch *bus_watches_find(const struct bus_watches *watches, uint64_t number);
-/* Begins it; the call gets its answer when the service has given the first one. ERROR_BUSY with the
- * failure: it was begun before. */
+/* Starts the watch. The call is answered after the service's first response. Returns
+ * ERROR_INVALID_ARGUMENT if it was already started. */
 int bus_watch_start(struct bus_watches *watches, struct bus_watch *watch, sd_bus_message *call,
                     struct failure *failure);
 /* Takes over the request on success. The call is answered after the progress mark. */
 int bus_watch_request_progress(struct bus_watches *watches, struct bus_watch *watch,
                                Raftkv__V1__Request **request, sd_bus_message *call,
                                struct failure *failure);
-/* Ends and frees it. Returns the revision up to which everything was sent; 0: nothing was. */
+/* Ends and frees the watch. Returns the revision up to which all changes were sent, or 0. */
 uint64_t bus_watch_stop(struct bus_watches *watches, struct bus_watch *watch);
-/* Goes on where the connection has read enough. */
+/* Resumes the watches if the connection has read enough. */
 void bus_watches_go_on(struct bus_watches *watches);
-/* Tells the connection that all have ended, as this node leaves the bus. */
+/* Reports the end of all started watches, before the node leaves the bus. */
 void bus_watches_end(struct bus_watches *watches);
-/* The connection has left the bus, or everything was told that is to be told. */
+/* Frees the watches without sending anything. */
 void bus_watches_deinit(struct bus_watches *watches);
