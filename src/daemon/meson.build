@@ -1,4 +1,4 @@
-# What the unit tests of this folder link too.
+# The parts that need no node. Unit tests and fuzzers link these alone.
 lib_daemon = static_library(
   'daemon',
   [

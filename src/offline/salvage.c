@@ -61,7 +61,7 @@ static int end_chunk(struct salvage *salvage, bool last) {
     return r < 0 ? ERROR_INVALID_ARGUMENT : write_output(salvage);
 }
 
-static int make_room(struct salvage *salvage) {
+static int end_chunk_if_full(struct salvage *salvage) {
     return snapshot_chunk_is_full(&salvage->chunks, SNAPSHOT_CHUNK_BYTES)
                ? end_chunk(salvage, false)
                : 0;
@@ -190,7 +190,7 @@ static int write_shared(struct salvage *salvage) {
                         "%d s unless an administrator renews them.",
                         salvage->shared.recreated_leases, SALVAGED_LEASE_TTL_MS / 1000);
     for (size_t i = 0; r == 0 && i < records->count; i++) {
-        r = make_room(salvage);
+        r = end_chunk_if_full(salvage);
         snapshot_write_shared(&salvage->chunks, &records->items[i], &salvage->chunk);
     }
     return r;
@@ -217,7 +217,7 @@ static int take_key(void *data, struct bytes key, const struct state_record *rec
     salvage->doubtful_keys += certainty == RECORD_DOUBTFUL;
     if (certainty != RECORD_CURRENT)
         return 0;
-    r = make_room(salvage);
+    r = end_chunk_if_full(salvage);
     kv_salvage_add_key(&salvage->shared, key, record);
     snapshot_write_record(&salvage->chunks,
                           &(struct snapshot_record){key.data, key.size, *record, 0},

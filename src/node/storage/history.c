@@ -14,9 +14,9 @@ enum {
     STORED_AGES = 32,
     FULL_DISK_AGE_MS = 2000,
     /* A full minority refuses no writes, so it must not cost the others all their history. */
-    MINORITY_ROOM_MIN = 24 * 1024 * 1024,
-    ROOM_MARGIN = 16 * 1024 * 1024, /* of the disk, that the history leaves for writes in flight */
-    BYTES_MIN = 256 * 1024,         /* not worth removing for space */
+    MINORITY_SPACE_MIN = 24 * 1024 * 1024,
+    SPACE_MARGIN = 16 * 1024 * 1024, /* of the disk, that the history leaves for writes in flight */
+    BYTES_MIN = 256 * 1024,          /* not worth removing for space */
 };
 
 static int64_t now_of(const struct node *node) {
@@ -220,29 +220,29 @@ static int64_t overdue_at(const struct node *node, uint64_t age) {
 }
 
 /* The history takes at most two thirds of the space that it shares with future writes. */
-static uint64_t affordable_bytes(struct member_room room) {
-    uint64_t least = MAX(room.least, MINORITY_ROOM_MIN);
-    uint64_t bytes = MIN(MIN(room.majority, least), UINT64_MAX / 4);
+static uint64_t affordable_bytes(struct member_room space) {
+    uint64_t least = MAX(space.least, MINORITY_SPACE_MIN);
+    uint64_t bytes = MIN(MIN(space.majority, least), UINT64_MAX / 4);
 
-    return bytes > ROOM_MARGIN ? 2 * (bytes - ROOM_MARGIN) : BYTES_MIN;
+    return bytes > SPACE_MARGIN ? 2 * (bytes - SPACE_MARGIN) : BYTES_MIN;
 }
 
 /* Returns false if it is not for this node to compact. */
 static bool find_retention(struct node *node, struct retention *ret) {
     const struct node_history *history = &node->storage->history;
     bool can_compact = service_members_speak(node->service, PROTOCOL_V5);
-    struct member_room room = member_room(node->member);
+    struct member_room space = member_room(node->member);
     struct member_view view;
 
     member_get_view(node->member, &view);
     *ret = (struct retention){
         .age = history->max_age,
-        .bytes = MIN(history->max_bytes, affordable_bytes(room)),
+        .bytes = MIN(history->max_bytes, affordable_bytes(space)),
         .tail = {history->min_changes, UINT64_MAX},
     };
     /* The changes of new keys take space too, but only old versions count as bytes. What is too
      * small to matter stays, unless it has expired anyway. */
-    if (room.majority <= ROOM_MARGIN &&
+    if (space.majority <= SPACE_MARGIN &&
         (history->min_changes > 0 || now_of(node) < overdue_at(node, ret->age))) {
         ret->age = MIN(ret->age, FULL_DISK_AGE_MS);
         ret->tail = (struct kv_tail){UINT64_MAX, BYTES_MIN};

@@ -40,16 +40,16 @@ bool merge_progress(const struct node *node, uint64_t *ret_done, uint64_t *ret_t
 /* During a flush the next table may fill up. Each merge step allows half of the remaining room. */
 static uint64_t allowed_weight(const struct node *node) {
     const struct merge *merge = &node->storage->merge;
-    uint64_t limit = space_for_table(node), most = limit + limit / 2, room, done, total;
+    uint64_t limit = space_for_table(node), most = limit + limit / 2, allowance, done, total;
 
     /* Reads go on, and so does the compaction that lets the flush fit. */
     if (retry_is_needed(&merge->retry))
         return STUCK_TABLES * node->limits.table_bytes;
     if (!merge_progress(node, &done, &total) || merge->start_weight >= most)
         return most;
-    room = merge->options.flush ? MIN(limit, most - merge->start_weight)
-                                : (most - merge->start_weight) / 2;
-    return merge->start_weight + room / 2 + room / 2 * done / total;
+    allowance = merge->options.flush ? MIN(limit, most - merge->start_weight)
+                                     : (most - merge->start_weight) / 2;
+    return merge->start_weight + allowance / 2 + allowance / 2 * done / total;
 }
 
 bool merge_holds_applies(const struct node *node) {

@@ -21,8 +21,8 @@ static void log_alarm(const struct node *node, uint64_t needed) {
 }
 
 void snapshot_space_check(struct node *node) {
-    struct state_room room = state_get_room(node->state);
-    uint64_t needed = room.bytes > room.reclaimable ? room.bytes - room.reclaimable : 0;
+    struct state_room usage = state_get_room(node->state);
+    uint64_t needed = usage.bytes > usage.reclaimable ? usage.bytes - usage.reclaimable : 0;
     struct space *space = &node->storage->space;
     bool alarm;
 
