@@ -1,6 +1,7 @@
 """The releases whose programs, data and interfaces must keep working."""
 
 import subprocess
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -13,6 +14,7 @@ OLDEST, LAST_0_1, *_, LATEST = RELEASES
 EXIT_STATUS_NO_HISTORY = 77
 
 
+@cache
 def build_release(commit, what="programs"):
     """The directory with the programs or packages of a release. Skips the test in a shallow clone."""
     command = [REPOSITORY / "scripts/build-release", commit, what]

@@ -10,7 +10,7 @@ from contextlib import closing, contextmanager
 
 import pytest
 
-from lib.cluster import RAFTKV_BENCH, RAFTKVCTL, RAFTKVD, environment, run
+from lib.cluster import RAFTKV_BENCH, RAFTKVCTL, RAFTKVD, environment, free_port, run
 from lib.fake_node import FakeNode
 from lib.protocol import raftkv
 from lib.waiting import LIMIT, wait_until
@@ -23,8 +23,12 @@ def ctl(cluster):
     def call(*words, program=RAFTKVCTL, **options):
         return run(program, *words, variables=variables, **options)
 
-    wait_until("transactions are supported", lambda: call("put", "k", "v", "--previous").returncode == 0)
+    cluster.put(cluster.nodes[0], b"k", b"v")
     return call
+
+
+def without_a_node(*words):
+    return run(RAFTKVCTL, *words, variables={"RAFTKV_ENDPOINTS": f"127.0.0.1:{free_port()}"})
 
 
 # Options
@@ -48,8 +52,8 @@ def ctl(cluster):
         ("--endpoints=alice:secret@localhost list", "without a user"),
     ],
 )
-def test_an_option_that_would_be_misread_is_refused(ctl, line, message):
-    result = ctl(*shlex.split(line))
+def test_an_option_that_would_be_misread_is_refused(line, message):
+    result = without_a_node(*shlex.split(line))
     assert result.returncode == 2 and message in result.stderr and "secret" not in result.stderr
 
 
@@ -97,8 +101,8 @@ def test_a_harmless_option_gets_at_most_a_warning(ctl, line, warning):
         ("unheard-of", "raftkvctl help"),
     ],
 )
-def test_a_command_of_etcdctl_gets_a_pointer_to_ours(ctl, line, ours):
-    result = ctl(*line.split())
+def test_a_command_of_etcdctl_gets_a_pointer_to_ours(line, ours):
+    result = without_a_node(*line.split())
     assert result.returncode == 2 and ours in result.stderr and "secret" not in result.stderr
 
 

@@ -21,8 +21,6 @@ def ctl(cluster, request):
     over_the_bus = [f"--bus={cluster.bus.address}", f"--node={node.name}"]
     where = over_the_bus if request.param == "bus" else [f"--endpoints={node.client_address}"]
     ask = lambda *words, **options: run(RAFTKVCTL, *where, *words, **options)  # noqa: E731
-    # Until each member has met the others, conditions are Unavailable.
-    wait_until("conditions are understood", lambda: ask("put", "met", "yes", "--previous").returncode == 0)
     yield ask
     done(ask("delete", "--prefix=txn/"))
 

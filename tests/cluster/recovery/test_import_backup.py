@@ -7,7 +7,6 @@ import pytest
 from lib.backup_file import make_backup
 from lib.cluster import RAFTKVCTL, run
 from lib.protocol import command, raftkv, snapshot
-from lib.waiting import wait_until
 
 
 @pytest.fixture
@@ -16,7 +15,7 @@ def ctl(cluster):
         variables = {"RAFTKV_ENDPOINTS": cluster.nodes[0].client_address, **dict(variables)}
         return run(RAFTKVCTL, *words, variables=variables, **options)
 
-    wait_until("transactions are supported", lambda: call("put", "k", "v", "--previous").returncode == 0)
+    cluster.put(cluster.nodes[0], b"k", b"v")
     return call
 
 
