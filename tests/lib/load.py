@@ -35,7 +35,7 @@ def overwrite(cluster, writes, keys, value_size, limit):
     seed = 0
     while (done := leader.status().applied_index - first) < writes and time.monotonic() < end:
         seed += 1
-        seconds = 20 if writes - done > 500000 else 5
+        seconds = 20 if writes - done > 500000 else 5 if writes - done > 50000 else 1
         words = ["put", f"--keys={keys}", f"--value-size={value_size}", "--clients=256"]
         result = _bench(
             cluster, *words, f"--seconds={seconds}", "--warmup=0", f"--seed={seed}",

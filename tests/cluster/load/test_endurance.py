@@ -22,6 +22,8 @@ from lib.writers import Writers, assert_nothing_is_lost
 
 MIB = 1 << 20
 STREAM_MEMORY_MAX = 32 * MIB  # whatever the state's size, and however much of what is written meanwhile has to wait
+# Twice the bound on memory. A sanitized run cannot check that bound, and is repeated without sanitizers.
+STATE_MIB = 24 if SANITIZED else 64
 VALUE_SIZE = 256
 LOG_OVERHEAD = 128  # bytes an entry of the log takes at most beyond its value, with these keys
 # How long the longest test may write before it says how far it has come.
@@ -248,7 +250,7 @@ def write_mebibytes(cluster, values):
 
 @in_both_forms
 def test_a_large_state_is_streamed_in_little_memory(make_cluster, long):
-    values = 2048 if long else 64
+    values = 2048 if long else STATE_MIB
     cluster = make_cluster(settings=LARGE)
     write_mebibytes(cluster, values)
     replacement = Replacement(cluster, long)
@@ -261,7 +263,7 @@ def test_a_large_state_is_streamed_in_little_memory(make_cluster, long):
 @pytest.mark.parametrize("door", ["tcp", "bus"])
 def test_a_backup_of_a_large_state_takes_little_memory(make_cluster, long, door):
     """While keys behind the large values are overwritten, which are kept aside for it."""
-    values, keys = 1024 if long else 64, 10000 if long else 1000
+    values, keys = 1024 if long else STATE_MIB, 10000 if long else 1000
     cluster = make_cluster(1, settings=LARGE)
     (node,) = cluster.nodes
     fill(cluster, keys, VALUE_SIZE)
@@ -350,19 +352,18 @@ def test_overwrites_with_frequent_compactions_leave_little_on_the_disk(make_clus
         "frequent compactions", cluster, long, 200000 if long else 20000, keys=1000
     )
     assert max(end, peak) < 160 * MIB
+    assert long or end < disk_use_max(1000, VALUE_SIZE, trailing_entries=1000)
     # A compaction may take long on a busy machine, and a node that lagged behind was sent the state.
     assert any(node.status().snapshot_count for node in cluster.nodes)
 
 
-@in_both_forms
-def test_millions_of_overwrites_leave_no_more_than_the_data_and_the_trailing_log(
-    make_cluster, long
-):
-    writes, keys = (10000000, 10000) if long else (20000, 1000)
-    trailing_entries = 10240 if long else 1000
-    cluster = make_cluster(settings=[*(PATIENT if long else FREQUENT), SHORT_HISTORY])
-    end, _ = overwrite_and_record("many overwrites", cluster, long, writes, keys)
-    assert end < disk_use_max(keys, VALUE_SIZE, trailing_entries)
+@pytest.mark.long
+def test_millions_of_overwrites_leave_no_more_than_the_data_and_the_trailing_log(make_cluster):
+    """The short form of the previous test checks the same bound."""
+    writes, keys = 10000000, 10000
+    cluster = make_cluster(settings=[*PATIENT, SHORT_HISTORY])
+    end, _ = overwrite_and_record("many overwrites", cluster, True, writes, keys)
+    assert end < disk_use_max(keys, VALUE_SIZE, trailing_entries=10240)
 
 
 @in_both_forms
