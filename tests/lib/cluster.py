@@ -287,13 +287,15 @@ class Cluster:
 
     def start(self, size=3):
         first = self.make_node(bootstrap=True)
-        first.start()
+        others = [self.make_node() for _ in range(size - 1)]
+        for node in first, *others:
+            node.launch()
+        first.wait_until_it_answers()
         self.outsiders.remove(first)
         self.nodes.append(first)
         self.leader()
-        for _ in range(size - 1):
-            node = self.make_node()
-            node.start()
+        for node in others:
+            node.wait_until_it_answers()
             self.add(node)
         self.wait_until_all_have_met()
         self.wait_until_all_are_equal()

@@ -1,7 +1,6 @@
 """Waiting for conditions, with a bound. Nothing here, and no test, waits for a fixed time."""
 
 import os
-import subprocess
 import time
 from pathlib import Path
 
@@ -11,9 +10,7 @@ BUILD = Path(os.environ.get("RAFTKV_BUILD", "build-test")).resolve()
 def _is_sanitized():
     """Whether the programs under test carry AddressSanitizer, which makes them slower."""
     daemon = BUILD / "src/daemon/raftkvd"
-    if not daemon.exists():
-        return False
-    return "libasan" in subprocess.run(["ldd", daemon], capture_output=True, text=True).stdout
+    return daemon.exists() and b"__asan_init" in daemon.read_bytes()
 
 
 SANITIZED = _is_sanitized()
@@ -38,12 +35,12 @@ class GaveUp(AssertionError):
     pass
 
 
-def wait_until(what, condition, limit=LIMIT, interval=0.02):
+def wait_until(what, condition, limit=LIMIT, interval=None):
     """Returns the first true value of condition(). A node that can't be reached or that refuses an
-    answer counts as "not yet"."""
+    answer counts as "not yet". Without an interval, the pauses grow with the wait, from 10 to 100 ms."""
     from lib.client import Refused
 
-    end = time.monotonic() + limit
+    began = time.monotonic()
     reason = "the condition stayed false"
     while True:
         try:
@@ -52,6 +49,7 @@ def wait_until(what, condition, limit=LIMIT, interval=0.02):
                 return value
         except (OSError, EOFError, Refused) as error:
             reason = repr(error)
-        if time.monotonic() >= end:
+        waited = time.monotonic() - began
+        if waited >= limit:
             raise GaveUp(f"waited {limit} s in vain until {what}: {reason}")
-        time.sleep(interval)
+        time.sleep(interval or min(max(waited / 10, 0.01), 0.1))

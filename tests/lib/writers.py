@@ -69,6 +69,7 @@ class Writers:
             except Refused as error:
                 with self.lock:
                     self.answered_with.append(error)
+                self.stopping.wait(0.01)  # a refusal is immediate, so the thread would spin
                 if error.code == "UNAVAILABLE":
                     connection.next()
                 if is_retriable(error):

@@ -151,7 +151,7 @@ def test_handshakes_that_hang_keep_nobody_out(node):
             too_many()
             hanging.append(socket.create_connection(("127.0.0.1", node.client_port)))
         client.put(b"key", b"value")
-        wait_until("the oldest of them have to go", too_many)
+        wait_until("the oldest of them have to go", too_many, interval=0.02)
         assert client.get(b"key") == b"value"
         assert b"nodeA" in hello(node.peer_port, node.configuration.parent / node.name, node.name)
     assert node.status().name == node.name
