@@ -1,4 +1,4 @@
-"""Authorities, and the certificates of nodes and users that they sign, made by openssl."""
+"""CAs, and the certificates of nodes and users that they sign, created with openssl."""
 
 import ssl
 import subprocess
@@ -28,7 +28,7 @@ class Authority:
         _make(self.certificate, self.key, name, days, issuer, extensions, options=options)
 
     def revoke(self, certificate, *options):
-        """Adds a certificate to the CRL, and returns the path of that."""
+        """Adds a certificate to the CRL, and returns the CRL's path."""
         database, configuration, crl = (self.key.with_suffix(end) for end in (".index", ".cnf", ".crl"))
         database.touch()
         configuration.write_text(f"[ca]\ndefault_ca=ca\ndatabase={database}\ndefault_md=sha256\n")
@@ -49,7 +49,7 @@ class Authority:
         return directory
 
     def user(self, directory, name="alice", **options):
-        """What a client needs for ssl, with a certificate of its own."""
+        """An SSL context with a new client certificate."""
         return client_context(self.sign(directory / name, name, "clientAuth", **options))
 
 

@@ -1,4 +1,4 @@
-"""Programs that take one lock in turn and write to one file, while the nodes between them fail."""
+"""Programs that take one lock in turn and write to one file, while nodes fail."""
 
 import os
 import subprocess
@@ -17,7 +17,7 @@ from lib.waiting import LIMIT, wait_until
 
 TTL = 4  # seconds
 
-# As long as "ended" is not there, a program takes the lock again and again.
+# Takes the lock repeatedly, until the file "ended" exists.
 PROGRAM = """
 while [ ! -e ended ]; do
     raftkvctl lock turns --ttl=$TTL -- sh turn $1
@@ -25,8 +25,8 @@ while [ ! -e ended ]; do
 done
 """
 
-# What it does with the lock: it writes the file anew, with one more line. The lock of "alive" shows whether
-# the command of another holder still runs. While "stay" is there it goes on. It does not listen to SIGTERM.
+# Runs under the lock, and rewrites the file with one more line. The flock on "alive" detects a command of
+# another holder that still runs. Repeats while the file "stay" exists, and ignores SIGTERM.
 TURN = """
 trap '' TERM
 exec 8>> alive
@@ -68,11 +68,11 @@ class Holder(NamedTuple):
 
 
 class Contenders:
-    """`count` programs, each of which reaches the nodes in a way of its own; as a context."""
+    """A context manager for `count` programs, each with its own proxies to the nodes."""
 
     def __init__(self, cluster: Cluster, count: int, directory: Path) -> None:
         self.directory = directory
-        self.expected: set[int] = set()  # tokens of those who began while the one before was suspended
+        self.expected: set[int] = set()  # tokens of holders that started while another was suspended
         (directory / "program").write_text(PROGRAM)
         (directory / "turn").write_text(TURN)
         for name in ("result", "stored", "overlaps", "rejected", "statuses"):
@@ -111,10 +111,10 @@ class Contenders:
         wanted = self.turns() + turns
         wait_until("the lock goes from hand to hand", lambda: self.turns() >= wanted)
 
-    # What happens to who has the lock
+    # Failures of the holder
 
     def staying(self) -> Holder:
-        """Lets the next one keep the lock."""
+        """Lets the next holder keep the lock."""
         (self.directory / "stay").touch()
         (self.directory / "holder").unlink(missing_ok=True)
         wait_until("somebody has the lock", (self.directory / "holder").exists)
@@ -143,10 +143,10 @@ class Contenders:
         if holder.command_state() == "T":
             return holder
         holder.signal(*everyone, number=SIGCONT)
-        return self.suspended()  # that one had just lost the lock
+        return self.suspended()  # that holder had just lost the lock
 
     def suspend_holder(self) -> None:
-        """Its command goes on before those who would kill it."""
+        """Resumes the holder's command before the processes that would kill it."""
         holder = self.suspended()
         self.wait_for_next(holder)
         holder.signal(holder.command, number=SIGCONT)
@@ -158,14 +158,14 @@ class Contenders:
     # The end
 
     def end(self) -> dict[str, Any]:
-        """Ends them, and compares what they wrote with what is in the file."""
+        """Stops the programs, and compares the writes that they recorded with the file."""
         (self.directory / "ended").touch()
         for process in self.processes:
             process.wait(LIMIT)
         written, stored = Counter(self.tokens("result")), Counter(self.tokens("stored"))
         assert self.tokens("result") == sorted(written.elements()), "an older holder wrote after a newer one"
         for token in written | stored:
-            # Who is killed may have written what it could not say any more.
+            # A killed command may not have recorded its last write.
             assert 0 <= written[token] - stored[token] <= 1, f"{token}: {written[token]}, {stored[token]}"
         assert set(self.tokens("overlaps")) <= self.expected, "a command began before the last one was dead"
         statuses = Counter((self.directory / "statuses").read_text().split())
@@ -195,7 +195,7 @@ class Network:
             cluster.nodes.append(node)
 
     def cut_off(self, node: Node) -> None:
-        """Nothing comes to it any more, and nothing from it."""
+        """Blocks its peer traffic in both directions."""
         self.passes[node.name].clear()
         self.proxies[node.name].passes.clear()
 

@@ -11,7 +11,7 @@ from lib.waiting import LIMIT, wait_until
 
 
 class Program:
-    """A program that runs, as a context; what it prints is in a file."""
+    """A context manager for a running program, with its output in a file."""
 
     def __init__(self, directory: Path, name: str, *words: Any, **variables: str) -> None:
         self.output = directory / name
@@ -54,7 +54,7 @@ def ctl(cluster: Cluster, *words: Any) -> Any:
 
 
 def queue(cluster: Cluster, folder: str) -> list[str]:
-    """The values below a folder, in the order in which their keys were made."""
+    """The values below a folder, in the order in which their keys were created."""
     with cluster.running()[0].client() as client:
         items = client.list(folder.encode()).items
     return [item.value.decode() for item in sorted(items, key=lambda item: item.create_revision)]

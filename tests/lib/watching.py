@@ -16,8 +16,8 @@ class Ended(Refused):
 
 
 class Watch:
-    """One watch on a connection of its own: to this port, or one that there is. `revision`: everything up
-    to it has come."""
+    """One watch, on a new connection to a port or on an existing client. All events up to `revision` have
+    been received."""
 
     def __init__(
         self,
@@ -38,7 +38,7 @@ class Watch:
         self.client.close()
 
     def receive(self) -> Any:
-        """The next answer, whose events are added to those that have come; or Ended."""
+        """Returns the next response and appends its events to `events`, or raises Ended."""
         response = self.client.receive()
         if response.HasField("error"):
             raise Ended(response.error)
@@ -48,7 +48,7 @@ class Watch:
         return response.watch
 
     def until(self, revision: int) -> list[Any]:
-        """All events that have come, once everything up to that revision has."""
+        """Waits until the watch reaches this revision, and returns all events so far."""
         while self.revision < revision:
             self.receive()
         return self.events

@@ -44,8 +44,8 @@ def test_the_unit_runs_on_one_host_at_a_time(cluster: Cluster, hosts: list[Host]
 
 
 def test_programs_find_their_peers(cluster: Cluster, hosts: list[Host]) -> None:
-    """A Python program that needs nothing of raftkv but the schema. Where it is so slow that it loses
-    its lease, it begins again."""
+    """A Python program that needs nothing of raftkv but the schema. If it is so slow that it loses
+    its lease, it starts again."""
     unit = ["--unit=peers", "--collect", "--property=Restart=always", "--property=KillSignal=SIGKILL"]
 
     def start(number: int) -> None:

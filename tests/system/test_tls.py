@@ -18,7 +18,7 @@ ALL_MAY_READ = """polkit.addRule(function(action) {
 
 
 def follow(block, host, hosts, second="db2"):
-    """The test carries what ssh would."""
+    """Passes data between the hosts in place of ssh."""
     for _, command, _ in commands(block):
         command = command.replace("db2", second)
         if SIGN in command:
@@ -80,7 +80,7 @@ def test_users_do_what_their_roles_allow_and_the_journal_names_them(machines):
     logged(machines, "PermissionDenied", "RAFTKV_USER=shop", "RAFTKV_REQUEST=put")
     assert not any("a-secret-value" in host.journal() for host in machines)
 
-    # The same user over D-Bus: polkit decides first, then his roles.
+    # The same user over D-Bus: polkit decides first, then the user's roles.
     first.run("useradd", "--uid=4711", "shop")
     first.run(*ctl("user", "set", "shop", "app", "--account=4711"))
     get = ["raftkvctl", "--bus=system", "--node=db1", "get"]
@@ -108,7 +108,7 @@ def test_who_does_not_belong_is_refused_with_the_cause(machines, tmp_path):
 
 
 def end_certificate(host, files, directory):
-    """Has the authority sign another one for the key among these files, which ended yesterday."""
+    """Has the CA sign a certificate for the key in these files that expired yesterday."""
     authority = "/etc/raftkv/authority"
     for place, name in [(authority, "ca.crt"), (authority, "ca.key"), (files, "tls.key")]:
         (directory / name).write_text(host.run("cat", f"{place}/{name}"))

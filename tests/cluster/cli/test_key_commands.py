@@ -16,7 +16,7 @@ from lib.waiting import wait_until
 
 @pytest.fixture(params=["tcp", "bus"])
 def ctl(cluster, request):
-    """raftkvctl, asking a node in either way."""
+    """Runs raftkvctl over TCP or D-Bus."""
     node = cluster.nodes[1]
     over_the_bus = [f"--bus={cluster.bus.address}", f"--node={node.name}"]
     where = over_the_bus if request.param == "bus" else [f"--endpoints={node.client_address}"]
@@ -35,7 +35,7 @@ def parsed(result):
 
 
 def listed(*items):
-    """As import takes it."""
+    """In the format that import reads."""
     return json.dumps({"items": items}, indent=1)
 
 
@@ -251,7 +251,7 @@ def test_a_file_with_a_mistake_is_refused_before_anything_is_written(ctl, tmp_pa
 
 
 def test_an_import_leaves_out_what_belongs_to_a_lease(ctl):
-    """A lock that was held while the list was made would never be free again."""
+    """Otherwise a lock that was held during the export would never be released."""
     lease = done(ctl("lease", "grant", "1h")).strip()
     for key, options in (("a", []), ("b", [f"--lease={lease}"]), ("c", [])):
         done(ctl("put", f"owned/{key}", key, *options))
@@ -288,7 +288,7 @@ def test_an_import_that_ended_too_early_goes_on_where_it_was(ctl):
 def test_a_lease_is_granted_shown_renewed_and_ended(ctl, cluster):
     where = {"RAFTKV_ENDPOINTS": cluster.nodes[0].client_address}
     shell = lambda script: run("bash", "-c", script, variables=where)  # noqa: E731
-    lease = done(ctl("lease", "grant", "1h")).strip()  # longer than all this takes
+    lease = done(ctl("lease", "grant", "1h")).strip()  # longer than the test takes
     done(ctl("put", "leased/a", "1", f"--lease={lease}"))
     done(shell(f"echo put leased/b 2 --lease={lease} | {RAFTKVCTL} txn"))
     assert parsed(ctl("get", "leased/b", "--min-revision=1", "-o", "json"))["lease"] == int(lease)

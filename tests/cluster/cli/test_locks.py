@@ -75,9 +75,9 @@ def test_the_command_of_a_lost_holder_is_dead_before_the_next_one_starts(
 
 
 def test_one_silent_endpoint_costs_no_lock(cluster: Cluster, proxies: list[Proxy], directory: Path) -> None:
-    """The connection that it used hangs, and that node takes no other one."""
+    """The holder's connection hangs, and so do new connections to that node."""
     first, *others = (proxy.address for proxy in proxies)
-    # It is renewed after a third of its time. The silent endpoint costs a sixth, and a sixth is left then.
+    # The lease is renewed after a third of its TTL. The silent endpoint costs a sixth, which leaves a sixth.
     words = [f"--endpoints={first},{others[0]}", "lock", "silent", "--ttl=9", "--", "cat", "fifo"]
     subprocess.run(["mkfifo", directory / "fifo"], check=True)
     with Program(directory, "holder", RAFTKVCTL, *words) as holder:
@@ -85,7 +85,7 @@ def test_one_silent_endpoint_costs_no_lock(cluster: Cluster, proxies: list[Proxy
         proxies[0].passes.clear()
         before = proxies[1].connections
         wait_until("it is renewed elsewhere", lambda: proxies[1].connections > before)
-        end = time.monotonic() + 9  # more than the lease had
+        end = time.monotonic() + 9  # the lease's TTL
         wait_until("its time is over", lambda: time.monotonic() > end)
         (directory / "fifo").write_text("done\n")
         assert holder.wait() == 0 and holder.said() == "done\n"

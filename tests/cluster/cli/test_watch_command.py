@@ -16,7 +16,7 @@ from lib.waiting import LIMIT, wait_until
 
 
 class Watching:
-    """A watch that runs, as a context; what it prints is in files, and its environment has the endpoints."""
+    """A context manager for a running watch. Its output is in files; its environment has the endpoints."""
 
     def __init__(self, directory, endpoints, *words):
         self.output, self.errors = directory / "watch.output", directory / "watch.errors"
@@ -31,7 +31,7 @@ class Watching:
         return self
 
     def lines(self, count):
-        """Waits for so many lines."""
+        """Waits for `count` lines."""
         wait_until(f"there are {count} lines", lambda: self.output.read_text().count("\n") >= count)
         return self.output.read_text().splitlines()
 
@@ -164,7 +164,7 @@ HANG = object()
 
 
 class Scripted(FakeNode):
-    """Answers each watch with the next list. Behind that it closes the connection, or is silent for HANG."""
+    """Answers each watch with the next list of responses, then closes the connection, or hangs at HANG."""
 
     def __init__(self, *lists):
         self.lists = list(lists)

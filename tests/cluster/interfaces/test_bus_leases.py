@@ -6,7 +6,7 @@ from lib.bus import BusError
 
 
 def results(bus, node, method, *arguments):
-    """What a method with a dictionary of results answers, by name."""
+    """The dictionary of results that a method returns."""
     (answer,) = bus.call(node, f"KV.{method}", *arguments)
     return {name: value["data"] for name, value in answer.items()}
 

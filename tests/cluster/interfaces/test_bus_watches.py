@@ -9,7 +9,7 @@ from lib.waiting import LIMIT, wait_until
 
 
 class Watching:
-    """A watch at this node that runs, as a context. What it prints is in a file."""
+    """A context manager for a running watch on this node, with its output in a file."""
 
     def __init__(self, directory, cluster, node, *words):
         self.output = directory / "output"

@@ -22,7 +22,7 @@ MakeFake = Callable[[str], FakeNode]
 
 
 def use(endpoints: str, *words: str, wrapper: tuple[str, ...] = ()) -> list[str]:
-    """Runs the program to its end, which has to go well. Returns its lines."""
+    """Runs the program, which must succeed, and returns the lines of its output."""
     result = run(*wrapper, USER, endpoints, *words)
     assert result.returncode == 0, result.stdout + result.stderr
     return result.stdout.splitlines()
@@ -125,7 +125,7 @@ def test_requests_go_to_the_leader_when_that_is_wanted(cluster: Cluster) -> None
 
 
 class Watching:
-    """A program that prints what happens until it is ended."""
+    """A program that prints events until it is killed."""
 
     def __init__(self, *words: str, program: Path = USER, variables: dict[str, str] | None = None) -> None:
         self.process = subprocess.Popen(
@@ -146,7 +146,7 @@ class Watching:
         return line.strip()
 
     def events(self, count: int) -> list[str]:
-        """The next ones, without the lines that only say how far it has come."""
+        """The next events, without progress lines."""
         events: list[str] = []
         while len(events) < count:
             line = self.line()

@@ -1,4 +1,4 @@
-"""What is asked first of a replicated store, where the tests of writes, reads and watches do not show it."""
+"""Basic guarantees: forwarding, reading one's own writes, and the order of writes and events."""
 
 from concurrent.futures import ThreadPoolExecutor
 
@@ -26,7 +26,7 @@ def test_a_client_reads_its_own_writes(cluster: Cluster) -> None:
 
 
 def test_concurrent_writes_and_reads(cluster: Cluster) -> None:
-    """Each client counts on; what the others read never goes back."""
+    """Each client increments a counter, and no reader sees a counter decrease."""
 
     def count_and_read(node: Node) -> None:
         seen: dict[bytes, int] = {}
@@ -66,7 +66,7 @@ def test_a_client_waits_for_a_watch_until_its_timeout_and_misses_nothing(cluster
         watch.client.socket.settimeout(0.05)
         with pytest.raises(TimeoutError):
             while True:
-                watch.receive()  # it may say how far it has come
+                watch.receive()  # it may report progress
         assert not watch.events
         watch.client.socket.settimeout(limit)
         with cluster.nodes[0].client() as client:

@@ -1,4 +1,4 @@
-"""Leases end when nobody renews them, and only then; writes of sessions take effect once."""
+"""Leases expire only if they are not renewed; writes of sessions take effect once."""
 
 import threading
 import time
@@ -80,15 +80,15 @@ class Owner:
         self.renewals += 1
 
     def go_on(self) -> None:
-        """Waits for a renewal that begins after now."""
+        """Waits for a renewal that starts after this call."""
         before = self.renewals
         wait_until("the lease is renewed", lambda: self.ended or self.renewals > before + 1)
-        # On a machine that has much else to do the owner itself can be late.
+        # On a busy machine, the owner itself can be late.
         assert not self.ended or self.longest_gap * 1000 >= TTL_MS, "it was renewed in time"
 
 
 def put_with_a_short_lease(client: Client, *keys: bytes) -> int:
-    """At once, with a lease that is as short as this machine can do it in. Returns the lease."""
+    """Puts the keys in one transaction, with the shortest lease that lasts long enough, and returns it."""
     ttl_ms = 1000
     while True:
         lease = grant(client, ttl_ms)
@@ -161,14 +161,14 @@ def test_a_renewed_lease_outlives_its_leaders(make_cluster: Callable[..., Cluste
                     return error.code == "NOT_FOUND"
             return False
 
-        # The pause lasts until the next leader has ended a lease like this one that nobody renews.
+        # The pause lasts until the next leader has expired a similar lease that is not renewed.
         witness = wait_until("another leader grants a lease", granted)
         wait_until("the lease that nobody renews has ended", ended)
         paused.resume()
         owner.go_on()
         with paused.client() as client:
             values = [item.value for item in client.list(b"owned").items]
-        owner.go_on()  # an owner that was late knows by now
+        owner.go_on()  # an owner that was late has noticed the expiry by now
         assert values == [b"value"] or owner.ended
 
 
@@ -222,7 +222,7 @@ def test_a_write_of_a_session_takes_effect_once_whoever_leads(make_cluster: Call
         again = answer_to(client, put_in_session(client, session, 1, **write))
         assert again == first
 
-    # A write whose leader falls silent goes to the next one.
+    # If the leader stops responding, the write goes to the next leader.
     leader, (follower, other) = cluster.leader(), cluster.followers()
     with follower.client() as client:
         leader.pause()

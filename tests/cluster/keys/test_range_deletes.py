@@ -1,4 +1,4 @@
-"""Deletes of ranges with many keys: one moment for all who read, and nobody has to wait for them."""
+"""Large range deletes are atomic for readers, and do not block other requests."""
 
 import random
 import time
@@ -16,7 +16,7 @@ from lib.waiting import PATIENT, wait_until
 from lib.watching import Watch
 
 TOGETHER = 128  # keys put by one transaction
-LONG = 600000  # ms, for what has thousands of others before it
+LONG = 600000  # ms, for a request that is queued behind thousands of others
 
 
 def fill(node: Node, prefix: bytes, count: int) -> None:
@@ -73,7 +73,7 @@ def test_others_write_while_a_hundred_thousand_keys_are_deleted(cluster: Cluster
     with follower.client() as client, leader.client() as reader, waits_of_others(leader) as puts:
         begun = time.monotonic()
         client.send("delete", range=below(b"many/"), timeout_ms=LONG)
-        # It has happened as soon as one key is gone, and nothing is left then.
+        # As soon as one key is gone, all must be gone.
         wait_until("the keys are gone", lambda: count_keys(reader, b"many/") < 100000)
         assert count_keys(reader, b"many/") == 0
         answer = client.receive().delete
@@ -82,7 +82,7 @@ def test_others_write_while_a_hundred_thousand_keys_are_deleted(cluster: Cluster
         assert count_keys(client, b"many/") == 0
     seconds = [end - start for start, end in puts if begun <= start and end <= ended]
     print(f"{len(seconds)} puts in {ended - begun:.3f} s, the longest took {max(seconds, default=0):.3f} s")
-    # Behind one long transaction there would be one or two of them.
+    # If the delete blocked other writes, only one or two puts would finish.
     assert len(seconds) > 10
 
 
@@ -192,7 +192,7 @@ def test_a_delete_that_takes_longer_than_its_time_has_happened(cluster: Cluster)
             try:
                 answer = client.delete(b"", range=below(b"short/"), timeout_ms=60)
             except Refused as refused:
-                # Unless it is unknown, nothing has happened: a slow machine had no time to begin.
+                # A known outcome means that the delete timed out before it started.
                 return refused.outcome_unknown
             assert answer.deleted == 50000 or answer.at_least
             return True

@@ -31,7 +31,7 @@ def test_reads_through_every_node_write_nothing_and_burden_no_leader(cluster):
 
 @pytest.mark.parametrize("role", ["leader", "follower"])
 def test_a_node_that_was_paused_answers_no_read_with_an_old_value(make_cluster, role):
-    """The read arrives while the node still believes what it knew before."""
+    """The read arrives before the resumed node learns that it is behind."""
     cluster = make_cluster()
     paused = cluster.leader() if role == "leader" else cluster.followers()[1]
     other = next(node for node in cluster.followers() if node is not paused)

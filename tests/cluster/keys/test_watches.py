@@ -52,7 +52,7 @@ def test_what_a_watch_leaves_out_and_adds(cluster: Cluster) -> None:
         before = [event.previous.value if event.HasField("previous") else None for event in previous.events]
         assert before == [None, b"1", b"2", None]
         assert previous.events[2].previous.modify_revision == put[1]
-        # It hears no more of the last put than that it has come so far.
+        # For the last put, this watch gets only a progress report.
         assert described(deletes.until(deleted)) == [(deleted, b"options/a", None)]
 
 
@@ -131,7 +131,7 @@ def test_ten_thousand_watches_on_one_connection_cost_little_and_one_more_is_refu
         for key in keys:
             client.send("watch", keys=[key])
         answers: dict[int, Any] = {}
-        while len(answers) < len(keys):  # a watch may say meanwhile that it has come further
+        while len(answers) < len(keys):  # a watch may report progress meanwhile
             answer = client.receive()
             answers.setdefault(answer.id, answer)
         refused = answers.pop(len(keys)).error

@@ -11,7 +11,7 @@ EXIT_STATUS_COPY = 4
 
 @pytest.fixture
 def images(make_cluster, make_node, directory):
-    """A cluster that goes on, and for each of its nodes one on a copy of its disk, at another address."""
+    """A running cluster, and a clone of each node: a copy of its data, at another address."""
     cluster = make_cluster()
     copies = []
     for node in cluster.nodes:

@@ -1,4 +1,4 @@
-"""Names of hosts, on a machine whose network, /etc/hosts and name servers are the test's own."""
+"""Host names, on a machine whose network, /etc/hosts and name servers are the test's own."""
 
 import os
 import subprocess
@@ -18,7 +18,7 @@ HOSTS = """127.0.0.1 localhost
 ::1 localhost ip6-localhost ip6-loopback
 """
 
-# One address, an IPv6 one, besides those of loopback; and a name server that says nothing.
+# The only address besides loopback is IPv6, and the name server never responds.
 MACHINE = r"""
 import fcntl, socket, struct, subprocess, sys
 directory = sys.argv[1]
@@ -39,7 +39,7 @@ sys.stdin.read()
 class Machine:
     def __init__(self, directory):
         (directory / "hosts").write_text(HOSTS)
-        # The resolver gives up after longer than any test waits.
+        # The resolver's timeout is longer than any test waits.
         servers = "nameserver 127.0.0.9\n" * 3
         (directory / "resolv.conf").write_text(f"{servers}options timeout:30 attempts:5\n")
         self.process = subprocess.Popen(

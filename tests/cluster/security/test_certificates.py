@@ -14,7 +14,7 @@ KEY = "-----BEGIN PRIVATE KEY-----"
 
 
 def certificate(*words, status=0, **options):
-    """Runs it, and returns what it printed. No output ever has a key in it."""
+    """Runs raftkvctl certificate and returns its output, which must never contain a private key."""
     result = run(RAFTKVCTL, "certificate", *words, **options)
     assert result.returncode == status, result.stderr
     assert KEY not in result.stdout + result.stderr
@@ -28,7 +28,7 @@ def openssl(*words):
 
 
 def verify(directory, *options):
-    """Whether the certificate there leads to the authorities there, for this use."""
+    """Whether the directory's certificate is valid for this purpose under the directory's CAs."""
     where = ["-CAfile", directory / "ca.crt", "-untrusted", directory / "tls.crt"]
     return run("openssl", "verify", *where, *options, directory / "tls.crt").returncode == 0
 
@@ -69,7 +69,7 @@ def test_three_commands_make_what_mutual_tls_needs(tmp_path, umask):
     assert public_key(node) != public_key(user)
 
     modes = {str(path.relative_to(tmp_path)): path.stat().st_mode & 0o777 for path in tmp_path.glob("**/*")}
-    assert modes.pop("nodeA/tls.key") in (0o600, 0o640)  # the group may read it where there is a group raftkv
+    assert modes.pop("nodeA/tls.key") in (0o600, 0o640)  # group-readable if the group raftkv exists
     assert modes == {
         "authority": 0o700, "authority/ca.crt": 0o644, "authority/ca.key": 0o600,
         "authority/issued.crt": 0o644,
@@ -105,7 +105,7 @@ def test_a_key_can_stay_where_it_was_made(tmp_path, authority):
 
 
 def test_another_authority_can_sign_the_requests(tmp_path):
-    """A root that signs an authority, which signs the node, as companies have it."""
+    """A root CA signs an intermediate CA, which signs the node's certificate."""
     root, between, signed = (tmp_path / name for name in ("root.crt", "between.crt", "signed.crt"))
     make = ["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-batch"]
     openssl(*make, "-subj", "/CN=root", "-keyout", tmp_path / "root.key", "-out", root)
@@ -166,7 +166,7 @@ def test_what_is_wrong_is_said(tmp_path, words, status, said):
 
 
 def moved(command, place):
-    """The command with the files of nodes and of the authority below another directory than /etc/raftkv."""
+    """The command, with the files of the nodes and the CA in another directory than /etc/raftkv."""
     node = re.search(r"\b(?:node|renew) (node\w)", command)
 
     def options(match):

@@ -1,4 +1,4 @@
-"""TLS on both ports: who gets in, who does not and why, certificates that change, clusters that move."""
+"""TLS on both ports: accepted and refused connections, new certificates, and enabling TLS in a cluster."""
 
 import resource
 import socket
@@ -24,20 +24,20 @@ USER = BUILD / "tests/lib/programs/library-user"
 
 @pytest.fixture
 def node(secured):
-    """A leader that is alone."""
+    """A cluster's only node."""
     secured.start(1)
     return secured.cluster.nodes[0]
 
 
 def swallow(port, data):
-    """Sends it, and reads to the end."""
+    """Sends the data, and reads until the connection closes."""
     with socket.create_connection(("127.0.0.1", port)) as connection:
         connection.sendall(data)
         while connection.recv(1000):
             pass
 
 
-# Who gets in
+# Accepted and refused connections
 
 
 def test_who_is_refused_hears_why(node, secured, authority, directory):
@@ -96,7 +96,7 @@ def test_who_is_refused_hears_why(node, secured, authority, directory):
 
 
 def hello(port, files, name):
-    """What a node says to another one that calls itself so, and has these files."""
+    """The node's response to a peer with this name and these TLS files."""
     identity = peer.Identity(
         cluster_id=0, member_id=9, incarnation=1, name=name,
         peer_address="127.0.0.1:1", client_address="127.0.0.1:1", protocol_min=1, protocol_max=2,
@@ -138,7 +138,7 @@ def test_the_name_in_the_certificate_is_that_of_the_user(node, secured, authorit
 
 
 def test_handshakes_that_hang_keep_nobody_out(node):
-    """At the port for nodes, which waits for fewer of them."""
+    """Uses the peer port, which allows fewer unfinished handshakes."""
     hanging = []
 
     def too_many():
@@ -257,7 +257,7 @@ def test_a_cluster_takes_over_new_certificates_without_losing_a_connection(secur
     says(node, f"{files}/tls.key: The file contains no valid private key in PEM format. The node keeps")
     assert serial_number(node) == before
     for each in cluster.nodes:
-        authority.sign(secured.files(each), each.name, days=3650)  # by that measure the CA expires soon
+        authority.sign(secured.files(each), each.name, days=3650)  # far longer than the CA lasts
         each.send_signal(SIGHUP)
         says(each, "Replace it and reload the node.")
     assert serial_number(node) != before
@@ -301,7 +301,7 @@ def test_the_authority_is_replaced_under_load(secured, authority, directory):
 
     (old_user / "ca.crt").write_bytes(new.certificate.read_bytes())
     assert "does not trust the CA" in ask(cluster.nodes[0], old_user, "status").stderr
-    # Links that are made anew need the new certificates.
+    # New links need the new certificates.
     cluster.nodes[1].stop()
     cluster.nodes[1].start()
     cluster.wait_until_all_have_met()

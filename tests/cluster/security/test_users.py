@@ -1,4 +1,4 @@
-"""Users, roles and passwords: real nodes, and raftkvctl as its manual says."""
+"""Users, roles and passwords: real nodes, and raftkvctl as its manual describes it."""
 
 import os
 from pathlib import Path
@@ -19,7 +19,7 @@ TOKEN = "raftkv-token-" + "7" * 64
 
 
 class Person:
-    """Who types what the manual shows, and the password whenever raftkvctl asks for it."""
+    """Types the manual's commands, and the password at each prompt."""
 
     def __init__(self, node: Node, directory: Path) -> None:
         self.node, self.directory = node, directory
@@ -139,7 +139,7 @@ def test_a_program_logs_in_with_a_token_until_there_is_a_new_one(make_cluster: A
     assert run(RAFTKVCTL, endpoints, "get", "key").returncode == 23
     assert "users.deploy.requests" in run(*login, "stats").stdout
 
-    # A watch logs in again where it goes on.
+    # A watch logs in again on the node where it resumes.
     with Terminal(*login, "watch", "--from-revision=1", "key") as watch:
         run(*login, "put", "key", "first", check=True)
         wait_until("the watch has begun", lambda: "first" in watch.read())

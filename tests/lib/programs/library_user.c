@@ -1,6 +1,6 @@
 /*
  * A program that uses libraftkv as its users do, for test_library.py: library-user ENDPOINTS
- * COMMAND [ARGUMENT...]. What it finds out it prints, a line each; what must hold it checks itself.
+ * COMMAND [ARGUMENT...]. It prints one line for each result, and checks invariants itself.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -30,7 +30,7 @@ static void print_failure(const struct raftkv_failure *failure) {
            failure->outcome_unknown ? " unknown" : "", failure->message);
 }
 
-/* Serves the descriptor as an event loop does, until it is done. */
+/* Serves the descriptor as an event loop does, until *done is set. */
 static void serve_until(const int *done) {
     struct pollfd entry = {.fd = raftkv_client_descriptor(client), .events = POLLIN};
 
@@ -286,7 +286,7 @@ static void run_threads(char **words) {
     puts("ok");
 }
 
-/* ---- what goes on ---- */
+/* ---- watches and mirrors ---- */
 
 static void on_changes(void *data, const struct raftkv_answer *answer) {
     const struct raftkv_event *event;
@@ -334,7 +334,7 @@ static void on_copied(void *data, const struct raftkv_item *before,
     copy->changes++;
 }
 
-/* Prints the copy as it is when it has the key that ends with "/end". */
+/* Prints the copy once it has the key that ends with "/end". */
 static void run_mirror(char **words) {
     struct copy copy = {0};
     struct raftkv_bytes end = raftkv_text(words[1]);
@@ -372,7 +372,7 @@ static void on_counted(void *data, const struct raftkv_answer *answer) {
     load->done = ++load->answered == load->wanted;
 }
 
-/* Puts a key so many times, as writes of a session, and prints how often that took effect. */
+/* Puts a key repeatedly in a session, and prints how many of the puts took effect. */
 static void run_count(char **words) {
     struct raftkv_session *session = raftkv_session_new(client, 10000, on_session, NULL);
     struct load load = {.wanted = atoi(words[1])};
@@ -549,7 +549,7 @@ static void run_encoded(char **words) {
     serve_until(&done);
 }
 
-/* For valgrind, which takes long to begin. */
+/* For valgrind, which is slow to start. */
 static void run_everything(char **words) {
     char *many[] = {"300", NULL}, *count[] = {"counted", "100", NULL};
 
