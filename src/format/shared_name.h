@@ -12,18 +12,18 @@ enum shared_kind {
     SHARED_COUNT = 'C',   /* with the id 0: how many leases there are (8) */
     SHARED_DELETE = 'D',  /* with the revision of a delete of a range as the id: StoredDelete */
     SHARED_HISTORY = 'H', /* with the id 0: StoredHistory */
-    SHARED_KEY = 'K',     /* and a key that ends with the lease: bytes of it and its value (8) */
+    SHARED_KEY = 'K',     /* and an attached key: the size of the key and its value (8) */
     SHARED_LEASE = 'L',   /* StoredLease */
     SHARED_MEMBERS = 'M', /* with the id 0: StoredMembers */
     SHARED_OPEN = 'O',    /* with the id 0, while roles exist but are not enforced: 1 (8) */
-    SHARED_PUT = 'P',     /* the same id, and a key that was put in the range since: nothing */
+    SHARED_PUT = 'P',     /* a range delete's revision, and a key put in its range since: empty */
     SHARED_ROLE = 'R',    /* with the id 0, and its name: AccessRole */
-    SHARED_USER = 'U',    /* the same: StoredUser */
+    SHARED_USER = 'U',    /* with the id 0, and its name: StoredUser */
     SHARED_TIME = 'W',    /* with the id 0: the time of revisions (kv/times.c) */
 };
 
-/* Makes a name in the buffer, which holds it then. */
+/* Builds a name. The result points into `memory`. */
 struct bytes shared_name(enum shared_kind kind, uint64_t lease, struct bytes rest,
                          struct buffer *memory);
 uint64_t shared_lease_of(struct bytes name);
-struct bytes shared_key_of(struct bytes name); /* of a record SHARED_KEY */
+struct bytes shared_key_of(struct bytes name); /* of a SHARED_KEY or SHARED_PUT */

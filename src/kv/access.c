@@ -11,12 +11,12 @@
 struct kv_role {
     Raftkv__V1__AccessRole *stored;
     struct kv_span *spans; /* of its permissions */
-    uint8_t **memory;      /* what those had to have made */
+    uint8_t **memory;      /* the ends that range_end() allocated for them */
 };
 
 struct kv_access {
     atomic_uint references;
-    uint64_t version; /* the revision that changed it last */
+    uint64_t version; /* the last revision that changed it */
     size_t bytes;     /* of the messages, encoded */
     bool disabled;
     struct kv_role **roles;
@@ -26,7 +26,7 @@ struct kv_access {
     size_t user_count;
 };
 
-/* ---- making and freeing it ---- */
+/* ---- creating and freeing ---- */
 
 struct kv_access *access_new(uint64_t version) {
     struct kv_access *access = xcalloc(1, sizeof *access);
@@ -44,7 +44,7 @@ uint64_t kv_access_version(const struct kv_access *access) {
     return access ? access->version : 0;
 }
 
-/* Makes room for one more pointer where the number is a power of two. */
+/* Doubles the array when it is full, which is when `count` is a power of two. */
 static void *grow(void *pointers, size_t count) {
     return (count & (count - 1)) == 0 ? xrealloc(pointers, (count ? 2 * count : 1) * sizeof(void *))
                                       : pointers;
@@ -58,8 +58,8 @@ void access_add_role(struct kv_access *access, Raftkv__V1__AccessRole *stored) {
     role->memory = xcalloc(stored->n_permissions, sizeof *role->memory);
     for (size_t i = 0; i < stored->n_permissions; i++) {
         Raftkv__V1__KeyRange all = RAFTKV__V1__KEY_RANGE__INIT;
-        const Raftkv__V1__KeyRange *said = stored->permissions[i]->range;
-        struct kv_range range = kv_range_of(said ? said : &all);
+        const Raftkv__V1__KeyRange *given = stored->permissions[i]->range;
+        struct kv_range range = kv_range_of(given ? given : &all);
 
         role->spans[i].first = range_first(&range);
         role->spans[i].end = range_end(&range, &role->memory[i]);
@@ -169,10 +169,9 @@ struct kv_access *kv_access_unref(struct kv_access *access) {
     return NULL;
 }
 
-/* ---- what must hold ---- */
+/* ---- invariants ---- */
 
-/* Certificates are not counted on: whether they are in use is known to the nodes, not to the
- * state. */
+/* Certificates do not count, because the state does not know whether the nodes accept them. */
 static bool can_enter(const struct kv_user *user) {
     return user->stored->password || account_of(user) > 0;
 }
@@ -197,7 +196,7 @@ int access_check(const struct kv_access *access) {
     return kv_access_is_open(access) || has_administrator(access) ? 0 : ERROR_COMPARE_FAILED;
 }
 
-/* ---- looking things up ---- */
+/* ---- lookups ---- */
 
 bool kv_access_is_open(const struct kv_access *access) {
     return !access || access->role_count == 0 || access->disabled;
@@ -271,13 +270,13 @@ bool kv_exceeds_user_count(const struct kv_access *access, const char *name) {
     return access && access->user_count >= USERS_MAX && !kv_find_user(access, name);
 }
 
-/* ---- what a user may do ---- */
+/* ---- permissions ---- */
 
 static bool ends_before(struct bytes a, struct bytes b) {
     return a.size > 0 && (b.size == 0 || bytes_compare(a, b) < 0);
 }
 
-/* Of the user's permissions that hold this key, how far the farthest goes. */
+/* Finds the highest end among the user's permissions that cover the key. False if none does. */
 static bool reach(const struct kv_user *user, enum kv_right right, struct bytes key,
                   struct bytes *ret_end) {
     bool found = false;
@@ -301,7 +300,7 @@ static bool reach(const struct kv_user *user, enum kv_right right, struct bytes 
     return found;
 }
 
-/* From a key that he may use on, as far as he may. */
+/* The end of the permitted keys that start at `key`, across adjacent permissions. */
 static struct bytes reach_on(const struct kv_user *user, enum kv_right right, struct bytes key) {
     struct bytes end = {0}, next;
 
@@ -312,7 +311,7 @@ static struct bytes reach_on(const struct kv_user *user, enum kv_right right, st
     return end;
 }
 
-/* The first key behind this one at which a permission begins. */
+/* The first key after `key` at which a permission starts. */
 static bool next_beginning(const struct kv_user *user, enum kv_right right, struct bytes key,
                            struct bytes *ret) {
     bool found = false;
@@ -367,7 +366,7 @@ bool kv_may_write(const struct kv_access *access, uint64_t id, struct bytes key)
            (user && (user->administers || reach(user, KV_WRITE, key, &end)));
 }
 
-/* ---- all of it ---- */
+/* ---- listing ---- */
 
 void kv_access_list(const struct kv_access *access, Raftkv__V1__AccessResponse *ret) {
     Raftkv__V1__AccessResponse list = RAFTKV__V1__ACCESS_RESPONSE__INIT;

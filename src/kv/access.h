@@ -1,7 +1,7 @@
 /*
- * Users, their roles, and what these allow, as the state has them at one revision. Made on the
- * state lane and never changed after that, so any thread may read it. It goes with its last
- * reference. NULL is what there is before the first user.
+ * Users, roles and their permissions at one revision. A kv_access is created on the state lane and
+ * is immutable, so any thread may read it. It is reference-counted. NULL means that there are no
+ * users or roles.
  */
 #pragma once
 
@@ -14,7 +14,7 @@
 struct state;
 struct kv_access;
 
-/* Takes NULL; returns what it was given. */
+/* Takes NULL; returns its argument. */
 struct kv_access *kv_access_ref(struct kv_access *access);
 /* Takes NULL; returns NULL. */
 struct kv_access *kv_access_unref(struct kv_access *access);
@@ -22,7 +22,7 @@ struct kv_access *kv_access_unref(struct kv_access *access);
 /* On the state lane. *ret is a new reference. */
 int kv_get_access(struct state *state, struct kv_access **ret);
 
-/* The revision that changed users or roles last; 0: none has. */
+/* The last revision that changed users or roles, or 0. */
 uint64_t kv_access_version(const struct kv_access *access);
 /* No role exists, or none is enforced, so everyone may do everything. */
 bool kv_access_is_open(const struct kv_access *access);
@@ -36,11 +36,11 @@ const Raftkv__V1__StoredUser *kv_user_at(const struct kv_access *access, size_t 
 struct kv_role;
 struct kv_user {
     Raftkv__V1__StoredUser *stored;
-    struct kv_role **roles; /* those of his that there are */
+    struct kv_role **roles; /* without roles that no longer exist */
     size_t role_count;
     bool administers;
 };
-/* NULL: there is none. */
+/* These return NULL if there is no match. */
 const struct kv_user *kv_find_user(const struct kv_access *access, const char *name);
 const Raftkv__V1__AccessRole *kv_find_role(const struct kv_access *access, const char *name);
 const struct kv_user *kv_find_account(const struct kv_access *access, uint32_t account);
@@ -53,24 +53,23 @@ bool kv_exceeds_user_count(const struct kv_access *access, const char *name);
 
 enum kv_right { KV_READ, KV_WRITE };
 
-/* The keys from `first` on, and before `end`; size 0: there is no end. */
+/* first <= key < end; an empty `end` is no bound. */
 struct kv_span {
     struct bytes first, end;
 };
 
 /*
- * Whether the user may do that with all keys of the range. False: *ret_allowed is a part of the
- * range with which he may, if there is one, which *ret_partly says; its bytes are those of the
- * range and the user.
+ * Whether the user has the right for all wanted keys. If only for some, sets *ret_partly, and
+ * *ret_allowed to the first permitted part, which points into `wanted` or the user's roles.
  */
 bool kv_user_may(const struct kv_user *user, enum kv_right right, const struct kv_span *wanted,
                  bool *ret_partly, struct kv_span *ret_allowed);
 
-/* Whether the user, as Command.user says it, may write the key. Who is gone may not, and without
- * roles everyone may. */
+/* Whether the user with this ID (Command.user) may write the key. A removed user may not. Without
+ * access control, the result is always true. */
 bool kv_may_write(const struct kv_access *access, uint64_t user, struct bytes key);
 
-/* All of it, for people; free with kv_access_list_deinit(). What the messages point to belongs to
- * the access. */
+/* Lists all users and roles, without passwords. The list points into `access`. Free it with
+ * kv_access_list_deinit(). */
 void kv_access_list(const struct kv_access *access, Raftkv__V1__AccessResponse *ret);
 void kv_access_list_deinit(Raftkv__V1__AccessResponse *list);

@@ -1,4 +1,4 @@
-/* Changes one part of a user or role. Private to kv. */
+/* Changes one part of a user or role. Private to src/kv. */
 #pragma once
 
 #include "kv/kv.h"

@@ -1,4 +1,4 @@
-/* Users and roles in shared records of the state: read into memory, and changed. */
+/* Loads and changes the shared records of users and roles. */
 #include "kv/access_write.h"
 
 #include <errno.h>
@@ -85,7 +85,7 @@ static void unref(void *access) {
     kv_access_unref(access);
 }
 
-/* Each change writes its revision into a record. */
+/* Each command that changes users or roles stores its revision in this record. */
 static int get_version(struct state *state, uint64_t *ret) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
     int r = shared_get_number(state, name_of(SHARED_ACCESS, "", &memory), ret);
@@ -95,7 +95,7 @@ static int get_version(struct state *state, uint64_t *ret) {
     return r == ERROR_NOT_FOUND ? 0 : r;
 }
 
-/* Reads what there is, unless it is what was there before. */
+/* Reloads users and roles, unless the cached version is still current. */
 static int refresh(struct state *state, struct state_memory *known) {
     struct kv_access *loaded;
     uint64_t version;
@@ -135,7 +135,7 @@ int access_check_unchanged(struct state *state, uint64_t version) {
 
 /* ---- writing ---- */
 
-/* What a command has that the door has not let in is refused in the same way by all members. */
+/* The service validates this too. A command that bypassed it fails alike on all members. */
 static bool fits(const char *name, size_t size) {
     return name && name[0] && strlen(name) <= USER_NAME_MAX && size <= ACCESS_RECORD_MAX;
 }
@@ -168,7 +168,7 @@ int access_put_disabled(struct state *state, bool disabled) {
     return r == ERROR_NOT_FOUND ? 0 : r;
 }
 
-/* What the user is after the command; `old`: what he was, or NULL. */
+/* The user's record after the command. `old` is NULL for a new user. */
 static Raftkv__V1__StoredUser changed_user(const struct writer *writer,
                                            const Raftkv__V1__SetUserCommand *command,
                                            const Raftkv__V1__StoredUser *old) {

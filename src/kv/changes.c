@@ -1,9 +1,9 @@
 /*
- * The encoding of changes. One has, as variable-length numbers where nothing else is said: flags (1
- * byte); revision; number, operation and time where they are not 0; the size of the key; the key;
- * and where the key was there before: how far back it was created, its version, and how far back it
- * was changed last; and the lease, if there is one. The change of a range ends with the size of its
- * end key, and that key.
+ * An encoded change starts with one byte of flags. Numbers are varints, and keys follow their size.
+ * - the revision; then the number, operation and time, each unless it is 0; then the key
+ * - if the key existed: revisions since its creation, its version, revisions since its last change
+ * - the lease, if there is one
+ * - for a range, its end key
  */
 #include "kv/changes.h"
 
@@ -16,9 +16,9 @@
 enum {
     DELETED = 1,
     EXISTED = 2,
-    NUMBERED = 4, /* it has a number */
+    NUMBERED = 4,
     OPERATION = 8,
-    LEASE = 16,    /* it has one */
+    LEASE = 16,
     REPLACES = 32, /* a deleted key, see struct kv_change */
     RANGE = 64,
     TIMED = 128,

@@ -39,11 +39,10 @@ static inline struct kv_change kv_change_of_delete(uint64_t revision, struct byt
     };
 }
 
-enum { CHANGE_OVERHEAD = 91 }; /* the most that an encoded change takes besides its keys */
+enum { CHANGE_OVERHEAD = 91 }; /* the maximum encoded size of a change without its keys */
 
 void changes_encode(const struct kv_change *change, struct buffer *ret);
-/* Takes the first change off; its keys point into the bytes. False: there is none, or it is
- * invalid. */
+/* Consumes the first change, whose keys point into the bytes. False if it is missing or invalid. */
 bool kv_next_change(struct bytes *changes, struct kv_change *ret);
 
 /* The parts of an event that are not in its change. */

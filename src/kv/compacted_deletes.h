@@ -1,16 +1,16 @@
 /*
  * compacted_deletes: a summary of the deletes that have left the history, as a bounded list of key
  * ranges. It may cover keys that were not deleted, but never omits one that was. The leader extends
- * it with each automatic compaction, and kv/gaps.h uses it. On the state lane.
+ * it with each automatic history compaction, and kv/gaps.h uses it. On the state lane.
  */
 #pragma once
 
 #include "kv/kv.h"
 
 /*
- * Returns the summary for a compaction to *floor, which must be above the present one. Lowers
- * *floor if that is too much work for one call. If the history cannot be read, the summary covers
- * no revision. Free it with kv_compacted_deletes_free().
+ * Returns the summary for a history compaction to *floor, which must be above the present one.
+ * Lowers *floor if that is too much work for one call. If the history cannot be read, the summary
+ * covers no revision. Free it with kv_compacted_deletes_free().
  */
 Raftkv__V1__CompactedDeletes *kv_summarize_deletes(struct state *state, uint64_t *floor);
 void kv_compacted_deletes_free(Raftkv__V1__CompactedDeletes **deletes);

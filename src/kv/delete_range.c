@@ -6,7 +6,7 @@
 #include "kv/keys.h"
 #include "kv/session.h"
 
-/* Ends the key at `revision` and takes it from its lease. */
+/* Deletes the key as of `revision`, and detaches it from its lease. */
 static int remove_key(struct state *state, struct lease_dropping *dropping, struct bytes key,
                       const struct state_record *record, uint64_t revision) {
     int r = record->lease
@@ -28,7 +28,7 @@ static struct state_scan scan_of(const Raftkv__V1__KeyRange *keys, bool with_val
     };
 }
 
-/* Records the keys that the delete has left as one change. */
+/* Records the remaining keys of the delete as one change. */
 static void record_rest(const struct writer *writer, Raftkv__V1__StoredDelete *stored) {
     _cleanup_free_ uint8_t *memory = NULL;
     struct state_scan rest = scan_of(stored->range, false, &memory);
@@ -47,11 +47,11 @@ static void record_rest(const struct writer *writer, Raftkv__V1__StoredDelete *s
 
 /* ---- steps ---- */
 
-/* What one entry does of a delete. */
+/* The part of a range delete that one entry performs. */
 struct step {
     const struct writer *writer;
     Raftkv__V1__StoredDelete *stored;
-    uint64_t keys, bytes; /* that it may still look at */
+    uint64_t keys, bytes; /* the remaining budget */
     bool keys_left;       /* from `at` on */
     bool at_later_put;    /* `at` was put after the delete, and stays */
     struct buffer at;
@@ -59,7 +59,7 @@ struct step {
     int result;
 };
 
-/* A key that was put later counts, too, as it takes time. */
+/* A key that was put after the delete also uses the budget, because skipping it takes time. */
 static bool take(void *data, const uint8_t *key, size_t key_size,
                  const struct state_record *record) {
     uint64_t bytes = key_size + record->value_size;
@@ -86,7 +86,7 @@ static bool take(void *data, const uint8_t *key, size_t key_size,
     return step->result == 0;
 }
 
-/* Goes on behind each key that stays. */
+/* Restarts the scan after each key that was put later. */
 static int remove_keys(struct step *step) {
     struct state *state = step->writer->state;
     bool with_values =
@@ -109,7 +109,7 @@ static int remove_keys(struct step *step) {
     return r;
 }
 
-/* Each entry removes one key at least. */
+/* Each entry handles at least one key. */
 static int take_step(const struct writer *writer, Raftkv__V1__StoredDelete *stored, uint32_t keys,
                      uint64_t bytes, bool *ret_keys_left) {
     struct step step = {
@@ -129,7 +129,7 @@ static int take_step(const struct writer *writer, Raftkv__V1__StoredDelete *stor
     return r;
 }
 
-/* Which one is next after this one, each in turn. */
+/* The revision of the next unfinished delete, round-robin; 0 if there is none. */
 static uint64_t next_after(const struct deletes *deletes, uint64_t revision) {
     for (size_t i = 0; i < deletes->count; i++)
         if (deletes->items[i]->revision > revision)
@@ -210,7 +210,7 @@ int delete_range_begin(const struct writer *writer, const Raftkv__V1__Command *c
     return r;
 }
 
-/* The session's client may not have got the answer yet. */
+/* Puts the final count into the session's stored answer, which the client may still request. */
 static int end(const struct writer *writer, struct deletes *deletes,
                Raftkv__V1__StoredDelete *stored) {
     struct kv_session_write write = {.session = stored->session, .number = stored->number};
@@ -231,7 +231,7 @@ int delete_range_continue(const struct writer *writer,
     if (r != 0)
         return r;
     stored = deletes_of_revision(deletes, command->revision);
-    if (!stored) { /* the entry of a former leader has ended it */
+    if (!stored) { /* an entry of a former leader has finished it */
         tell(deletes, command->revision, 0, false, result);
         return 0;
     }

@@ -1,20 +1,20 @@
 /*
- * delete_range: a delete of a range, however many keys it has, without one long transaction. The
- * entry that begins it removes the first keys and notes the rest (src/kv/deletes.h), which is gone
- * for all who read from then on; further entries remove it. Of the kv room only.
+ * delete_range: deletes a range of any size without one long transaction. The first entry removes
+ * some keys and stores a tombstone for the rest (src/kv/deletes.h), which hides them from readers.
+ * Later entries remove them in batches. Private to src/kv.
  */
 #pragma once
 
 #include "kv/kv.h"
 #include "kv/write.h"
 
-/* ERROR_BUSY: RANGE_DELETES_MAX of them have keys left. */
+/* ERROR_BUSY: RANGE_DELETES_MAX range deletes are unfinished. */
 int delete_range_begin(const struct writer *writer, const Raftkv__V1__Command *command,
                        struct kv_result *result);
 int delete_range_continue(const struct writer *writer,
                           const Raftkv__V1__ContinueDeleteCommand *command,
                           struct kv_result *result);
-/* If the result's revision has a delete with keys left, adds how far that has come. */
+/* If the result's revision has an unfinished range delete, adds its progress to the result. */
 int delete_range_find(struct state *state, struct kv_result *result);
 
 /* What a transaction may still remove immediately. */

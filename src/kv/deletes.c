@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "kv/shared.h"
 
-/* ---- what is in memory ---- */
+/* ---- the cached list ---- */
 
 static void free_stored(Raftkv__V1__StoredDelete *stored) {
     raftkv__v1__stored_delete__free_unpacked(stored, NULL);
@@ -127,7 +127,7 @@ void deletes_advance(Raftkv__V1__StoredDelete *stored, struct bytes from) {
     stored->range->from = (ProtobufCBinaryData){from.size, xmemdup(from.data, from.size)};
 }
 
-/* ---- the keys that were put later ---- */
+/* ---- markers of keys that were put later ---- */
 
 int deletes_note_put(struct state *state, const struct deletes *deletes, struct bytes key,
                      uint64_t old_revision) {
@@ -160,7 +160,7 @@ int deletes_note_removal(struct state *state, const struct deletes *deletes, str
     return r;
 }
 
-/* The key in a name, if that is one of those of this delete. */
+/* Extracts the key from a name. False if the name is not a marker of this delete. */
 static bool key_of(const Raftkv__V1__StoredDelete *stored, struct bytes name, struct buffer *ret) {
     struct bytes key;
 

@@ -1,11 +1,10 @@
 /*
- * deletes: deletes of ranges that have happened, but whose keys are not all removed yet. Of the kv
- * room only.
+ * deletes: range deletes that have taken effect, but have not yet removed all their keys. Private
+ * to src/kv.
  *
- * Keys of such a range whose modify revision is below the delete's are not there for anyone who
- * reads (src/kv/keys.h). The state has, in shared records, a StoredDelete for each one, and the
- * name of each key of its range that is there because it was put later: from a removed key a walk
- * leaps to the next of those.
+ * Readers do not see the keys of such a range whose modify revision is below the delete's
+ * (src/kv/keys.h). Shared records hold a StoredDelete for each delete, and a marker for each key
+ * that was put into its range later. A scan skips from a deleted key to the next marker.
  */
 #pragma once
 
@@ -16,35 +15,34 @@ struct deletes {
     Raftkv__V1__StoredDelete *items[RANGE_DELETES_MAX]; /* the oldest first */
 };
 
-/* Those of the state; reads them the first time. Valid until something is undone. */
+/* Returns the cached list, which is loaded on first use. Valid until a write is undone. */
 int deletes_get(struct state *state, struct deletes **ret);
 
-/* Which one has deleted the key, if its record has this modify revision; of those with a revision
- * below `before`. NULL: the key is there. */
+/* The delete that hides a key with this modify revision, among those with a revision below
+ * `before`. NULL if the key is visible. */
 Raftkv__V1__StoredDelete *deletes_find(const struct deletes *deletes, struct bytes key,
                                        uint64_t modify_revision, uint64_t before);
-/* NULL: it has ended. */
+/* NULL if that revision has no unfinished delete. */
 Raftkv__V1__StoredDelete *deletes_of_revision(const struct deletes *deletes, uint64_t revision);
 
-/* Takes over a new one. There must be room for it. */
+/* Takes ownership of `stored`. There must be fewer than RANGE_DELETES_MAX deletes. */
 int deletes_add(struct state *state, struct deletes *deletes, Raftkv__V1__StoredDelete *stored);
-/* Writes one that has changed. */
+/* Stores a delete again after it was modified. */
 int deletes_write(struct state *state, const Raftkv__V1__StoredDelete *stored);
 int deletes_end(struct state *state, struct deletes *deletes, Raftkv__V1__StoredDelete *stored);
-/* Moves its beginning up to this key. */
+/* Raises the start of the remaining range to this key. */
 void deletes_advance(Raftkv__V1__StoredDelete *stored, struct bytes from);
 
-/* A key is put; before that it had a record of this modify revision, or none (0). */
+/* Adds the markers for a put. `old_revision` is the key's previous modify revision, or 0. */
 int deletes_note_put(struct state *state, const struct deletes *deletes, struct bytes key,
                      uint64_t old_revision);
-/* A record of this modify revision is removed. */
+/* Removes the markers of a key with this modify revision, which is being deleted. */
 int deletes_note_removal(struct state *state, const struct deletes *deletes, struct bytes key,
                          uint64_t modify_revision);
-/* The delete has gone past a key that was put later. */
+/* Removes the marker of a key that the delete has passed. */
 int deletes_pass(struct state *state, const Raftkv__V1__StoredDelete *stored, struct bytes key);
 
-/* The next key of the range behind this one, or the last one before it, that is there as it was put
- * later. ERROR_NOT_FOUND: there is none. */
+/* The first marked key after `key`, or the last one before it. ERROR_NOT_FOUND if there is none. */
 int deletes_next_put(struct state *state, const Raftkv__V1__StoredDelete *stored, struct bytes key,
                      struct buffer *ret);
 int deletes_last_put(struct state *state, const Raftkv__V1__StoredDelete *stored, struct bytes key,

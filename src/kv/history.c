@@ -37,8 +37,8 @@ struct kv_history kv_get_history(const struct state *state) {
     };
 }
 
-/* The floor itself stays readable after an automatic compaction: in an idle cluster, it was the
- * current revision until that command, and a client may be in the middle of a list. */
+/* The floor itself stays readable after an automatic history compaction: in an idle cluster, it was
+ * the current revision until that command, and a client may be in the middle of a list. */
 int kv_check_revision(struct state *state, uint64_t revision, bool logged) {
     _cleanup_(kv_stored_history_free) Raftkv__V1__StoredHistory *stored = NULL;
     bool retained = revision >= MAX(state_floor(state), state_complete_from(state));

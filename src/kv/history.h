@@ -21,7 +21,7 @@ struct kv_history {
 };
 /* Does no I/O. */
 struct kv_history kv_get_history(const struct state *state);
-/* *ret is NULL before the first compaction command. Free it with kv_stored_history_free(). */
+/* *ret is NULL before the first CompactCommand. Free it with kv_stored_history_free(). */
 int kv_read_stored_history(struct state *state, Raftkv__V1__StoredHistory **ret);
 void kv_stored_history_free(Raftkv__V1__StoredHistory **stored);
 /* Whether any change after this revision, which must not be below the floor, is retained. */
@@ -37,7 +37,7 @@ struct kv_tail {
 /* Lowers a proposed floor until it leaves the tail, at most to the present floor. */
 int kv_keep_tail(struct state *state, struct kv_tail tail, uint64_t *floor);
 
-/* Raises the floor on this member only. Does nothing once a compaction command was applied. */
+/* Raises the floor on this member only. Does nothing once a CompactCommand was applied. */
 int kv_trim_history(struct state *state, uint64_t floor);
 /* In an open transaction: discards the history, for a new cluster that starts at this revision. */
 int kv_restart_history(struct state *state, uint64_t revision);

@@ -24,11 +24,11 @@ int keys_get_header(struct state *state, const void *key, size_t key_size,
 struct walk {
     struct state *state;
     const struct deletes *deletes;
-    uint64_t revision; /* of the deletes only those below count */
+    uint64_t revision; /* only deletes below this revision apply */
     state_visit visit;
     void *data;
 
-    /* It has come to a key that this one has deleted. */
+    /* The delete that hides `at`, the key at which the scan stopped. */
     const Raftkv__V1__StoredDelete *deleted_by;
     struct buffer at;
 };
@@ -48,7 +48,7 @@ static bool pass(void *data, const uint8_t *key, size_t key_size,
     return walk->visit(walk->data, key, key_size, record);
 }
 
-/* To the next key that may be there. ERROR_NOT_FOUND: there is none. */
+/* Finds the next key that may be visible. ERROR_NOT_FOUND if there is none. */
 static int leap_forwards(struct walk *walk, struct buffer *next) {
     struct kv_range range = kv_range_of(walk->deleted_by->range);
     _cleanup_free_ uint8_t *memory = NULL;
@@ -64,7 +64,7 @@ static int leap_forwards(struct walk *walk, struct buffer *next) {
     return end.size > 0 ? 0 : ERROR_NOT_FOUND;
 }
 
-/* To right behind the last key before that may be there. */
+/* Finds the bound just after the previous key that may be visible. */
 static int leap_backwards(struct walk *walk, struct buffer *next) {
     struct kv_range range = kv_range_of(walk->deleted_by->range);
     struct bytes first = range_first(&range);

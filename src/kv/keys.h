@@ -1,8 +1,7 @@
 /*
- * keys: the users' keys, as they are for everyone who reads and writes. The functions are those of
- * the state (src/store/state/state.h) without the keys that a range delete has deleted and not yet
- * removed (src/kv/deletes.h); with no such delete under way they only pass calls on. Of the kv room
- * only, which reads and writes users' keys in no other way.
+ * keys: wrappers around the state's functions for keys (src/store/state/state.h). They hide the
+ * keys that a range delete has deleted but not yet removed, and maintain its markers
+ * (src/kv/deletes.h). Private to src/kv, which writes keys only through them.
  */
 #pragma once
 
@@ -15,7 +14,7 @@ int keys_get_header(struct state *state, const void *key, size_t key_size,
 int keys_scan(struct state *state, const struct state_scan *scan, uint64_t deletes_before,
               state_visit visit, void *data);
 
-/* A record that a range delete has left must be deleted first. */
+/* If a range delete hides an old record of the key, remove that first. */
 int keys_put(struct state *state, const void *key, size_t key_size,
              const struct state_record *record);
 /* Ends the existing record, which has this modify revision, at `revision`. */

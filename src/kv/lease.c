@@ -15,7 +15,7 @@ static int decode(struct bytes data, Raftkv__V1__StoredLease *ret) {
 
     if (!stored)
         return -EIO;
-    /* It has only numbers. */
+    /* A shallow copy is enough, because all fields are numbers. */
     *ret = *stored;
     ret->base.n_unknown_fields = 0;
     ret->base.unknown_fields = NULL;
@@ -54,7 +54,7 @@ int lease_write(struct state *state, uint64_t lease, const Raftkv__V1__StoredLea
                             (struct bytes){data, size});
 }
 
-/* Adds to the number of leases, unless there are too many. */
+/* Adds `more` to the number of leases. ERROR_BUSY if that would exceed LEASES_MAX. */
 static int count_lease(struct state *state, int more) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
     struct bytes name = shared_name(SHARED_COUNT, 0, (struct bytes){0}, &memory);
@@ -126,12 +126,12 @@ int lease_remove(struct state *state, uint64_t lease, struct bytes key_names) {
 
 /* ---- keys ---- */
 
-/* A key's record names a lease, so the lease has the key. */
+/* If a key's record names a lease, the lease must list the key. Otherwise the state is damaged. */
 static int expected(int r) {
     return r == ERROR_NOT_FOUND ? -EIO : r;
 }
 
-/* Changes what a lease has. */
+/* Updates a lease's counts of keys and bytes, and checks their limits. */
 static int count_keys(struct state *state, uint64_t lease, int64_t keys, uint64_t fewer_bytes,
                       uint64_t more_bytes) {
     Raftkv__V1__StoredLease stored;
@@ -169,7 +169,7 @@ static int attach(struct state *state, struct bytes key, uint64_t lease, uint64_
                   : shared_put_number(state, shared_name(SHARED_KEY, lease, key, &memory), bytes);
 }
 
-/* Mostly a value is replaced by one of the same size: then there is nothing to write. */
+/* Writes nothing in the common case that the new value has the same size. */
 static int resize(struct state *state, struct bytes key, uint64_t lease, uint64_t bytes) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
     struct bytes name = shared_name(SHARED_KEY, lease, key, &memory);
@@ -319,7 +319,7 @@ static bool add_key(void *data, struct bytes name, struct bytes content) {
     return true;
 }
 
-/* A range delete may have deleted some, and not removed them yet. */
+/* Omits the keys that a range delete has deleted but not yet removed. */
 static int drop_deleted(struct state *state, struct kv_list *list) {
     size_t kept = 0;
 

@@ -1,10 +1,10 @@
-/* Leases and which keys they have, in shared records of the state: of the kv room only. */
+/* Leases and their lists of keys, in shared records. Private to src/kv. */
 #pragma once
 
 #include "kv/shared.h"
 #include "proto/unpack.h"
 
-/* ERROR_NOT_FOUND when there is none. */
+/* ERROR_NOT_FOUND if the lease does not exist. */
 int lease_read(struct state *state, uint64_t lease, Raftkv__V1__StoredLease *ret);
 /* The same, but KV_FOREIGN_LEASE if it belongs to another user. `user` is that of Command; 0 may
  * use all leases. */
@@ -27,18 +27,17 @@ int lease_grant(struct state *state, uint64_t user, uint64_t revision,
 int lease_remove(struct state *state, uint64_t lease, struct bytes key_names);
 
 /*
- * Moves a key that is written from the lease that it had to the one that it gets, which may be the
- * same; 0: none. `bytes`: of the key and its new value. ERROR_NOT_FOUND: there is no such lease to
- * get. A kv_limit: it would have too many keys or bytes. The caller then undoes all of the
- * write.
+ * Moves a key from its old lease to its new one. They may be equal, and 0 is no lease. `bytes` is
+ * the size of the key and its new value. Returns ERROR_NOT_FOUND if the new lease does not exist,
+ * or a kv_limit if it would have too many keys or bytes. The caller then undoes the write.
  */
 int lease_move_key(struct state *state, struct bytes key, uint64_t from, uint64_t to,
                    uint64_t bytes);
 
-/* The same for many keys that are deleted one after the other, with the size of each known: their
- * lease is written once for all that follow each other. */
+/* Detaches many deleted keys of known size. Consecutive keys of one lease share one update of its
+ * record; lease_drop_end() writes the last one. */
 struct lease_dropping {
-    uint64_t lease, keys, bytes; /* not taken off the lease yet */
+    uint64_t lease, keys, bytes; /* not yet subtracted from the lease */
 };
 int lease_drop_key(struct state *state, struct lease_dropping *dropping, uint64_t lease,
                    struct bytes key, uint64_t bytes);

@@ -1,4 +1,4 @@
-/* Ranges of keys, in byte order: a key comes before all that it is the beginning of. */
+/* Ranges of keys in byte order, in which a key sorts before all keys that it is a prefix of. */
 #pragma once
 
 #include <stdbool.h>
@@ -12,7 +12,7 @@ static inline struct bytes bytes_of(ProtobufCBinaryData field) {
     return (struct bytes){field.data, field.len};
 }
 
-/* The keys with the prefix that are >= from and < to; an empty one bounds nothing. */
+/* The keys with the prefix that are >= from and < to; an empty field is no bound. */
 struct kv_range {
     struct bytes prefix, from, to;
 };
@@ -33,10 +33,8 @@ static inline bool range_holds(const struct kv_range *range, struct bytes key) {
 }
 /* The smallest key that the range may hold. */
 struct bytes range_first(const struct kv_range *range);
-/*
- * The smallest key that is above the range: size 0 when there is none. What has to be made for that
- * is malloc'd into *ret_memory, for the caller to free.
- */
+/* The smallest key above the range; empty if there is none. It may point into *ret_memory, which
+ * the caller initializes to NULL and frees. */
 struct bytes range_end(const struct kv_range *range, uint8_t **ret_memory);
 /* Whether no key can be in both. */
 bool ranges_are_apart(const struct kv_range *a, const struct kv_range *b);

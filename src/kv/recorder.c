@@ -1,12 +1,11 @@
-/* Recording what commands change: into the state's history, and for whoever applies them. */
 #include "kv/recorder.h"
 
-/* So that four of them fill a page of the tree, and none is on pages of its own. */
+/* A piece is one row of the history. It is small because readers decode it from its start. */
 enum { PIECE_SIZE = 1900 };
 
-/* The memory of one batch's events. */
+/* Limits on the memory of one batch's events. */
 enum {
-    VALUES_BYTES_MAX = 8 * 1024 * 1024, /* beyond this, they have no values */
+    VALUES_BYTES_MAX = 8 * 1024 * 1024, /* later events get no values */
     EVENTS_BYTES_MAX = 32 * 1024 * 1024,
 };
 
@@ -98,7 +97,7 @@ void recorder_begin_part(struct recorder *recorder) {
     recorder->before.stored = false;
 }
 
-/* What was stored since is undone with the part of the transaction. */
+/* The state itself undoes the pieces that were stored during the part. */
 void recorder_end_part(struct recorder *recorder, bool keep) {
     if (!keep) {
         if (recorder->before.stored) {

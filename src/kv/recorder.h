@@ -1,29 +1,29 @@
-/* recorder: writes down what commands change, for watches. Of the kv room only. */
+/* recorder: records the changes that commands make to keys, for watches. Private to src/kv. */
 #pragma once
 
 #include "kv/kv.h"
 
 /*
- * The changes of one batch on their way: pieces go into the state's history as they fill, and all
- * of them together to whoever applies, if he wants them.
+ * Collects the changes of one batch. They are added to the state's history in pieces, and to the
+ * list of events if the caller of kv_apply_some() has passed one.
  */
 struct recorder {
     struct state *state;
     struct buffer piece;       /* not in the history yet */
     struct change_place last;  /* of the last change */
     uint64_t time;             /* of the command being applied; 0: none */
-    struct kv_changes *wanted; /* NULL: nobody wants them */
+    struct kv_changes *wanted; /* the list of events, or NULL */
 
-    /* While a part of the transaction is open that may be undone: what was there before it. */
+    /* The recorder as it was before the open part of the transaction, to undo that part. */
     struct {
         struct buffer piece;
         size_t piece_size, wanted_count;
         struct change_place last;
-        bool stored; /* a piece was stored since, and what it held from before is in `piece` */
+        bool stored; /* a piece was stored since; `piece` has a copy of its older changes */
     } before;
 };
 
-/* Whether recorder_add() has a use for the value that the key had before. */
+/* Whether recorder_add() needs the key's previous value. */
 bool recorder_wants_previous(const struct recorder *recorder);
 /* Fills in the change's number. `previous` is the key's record before the change; if its value was
  * not read, watches that want it fall back on the history. */

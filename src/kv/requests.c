@@ -1,4 +1,4 @@
-/* What requests ask of the state machine: pure functions, which the service calls too. */
+/* Converts requests to the state machine's arguments. The service uses these pure functions too. */
 #include "base/limits.h"
 #include "kv/kv.h"
 

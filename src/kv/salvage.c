@@ -93,7 +93,7 @@ bool kv_salvage_changes_access(const struct log_entry *entry) {
 bool kv_salvage_add_shared(struct kv_salvage *salvage, struct bytes name, struct bytes data,
                            bool current) {
     switch (name.data[0]) {
-    case SHARED_DELETE: /* also an outdated one covers only deleted versions */
+    case SHARED_DELETE: /* even an outdated one covers only deleted versions */
         add_delete(salvage, data);
         return true;
     case SHARED_LEASE: /* its time to live and its owner never change, and it expires */

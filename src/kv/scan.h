@@ -40,7 +40,7 @@ struct kv_slice kv_slice_latest(struct state *state);
  */
 int kv_slice_rewind(struct kv_slice *slice, uint64_t revision, bool logged);
 
-/* Keeps this revision and later ones readable for slices despite compaction; 0 releases it. */
+/* Keeps this revision and later ones readable for slices when the floor rises; 0 releases it. */
 void kv_pin(struct state *state, uint64_t revision);
 /* Changes when another member's state replaces this one, which also releases the pin. */
 uint64_t kv_generation(const struct state *state);

@@ -14,8 +14,8 @@ static struct bytes answer_name(uint64_t session, uint64_t number, struct buffer
                        (struct bytes){(const uint8_t *)&ordered, sizeof ordered}, memory);
 }
 
-/* Takes over what the client says that it has. Answers have numbers up to SESSION_WRITES_MAX above
- * what it had. */
+/* Deletes the answers that the client acknowledges. Stored answers are at most SESSION_WRITES_MAX
+ * above its previous acknowledgement. */
 static int take_answered(struct state *state, const struct kv_session_write *write,
                          Raftkv__V1__StoredLease *lease) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
@@ -67,7 +67,7 @@ int session_begin_write(struct state *state, uint64_t user, const struct kv_sess
     if (r < 0)
         return r;
     *ret_answered = true;
-    /* A chosen ID may be that of an ended session, whose writes must not run again. */
+    /* A chosen ID may be that of an ended session, whose writes must not be repeated. */
     if (r != 0 || lease.chosen)
         return result->code = ERROR_SESSION_ENDED, 0;
     answered = write->answered > lease.answered ? write->answered : lease.answered;
@@ -176,8 +176,7 @@ bool session_can_remember(const struct kv_result *result) {
     return raftkv__v1__stored_answer__get_packed_size(&answer) <= SESSION_ANSWER_MAX;
 }
 
-/* A session whose lease the write has ended remembers nothing: sent again, the write is answered
- * that the session has ended. */
+/* A write that ends its own session stores nothing, so a retry gets ERROR_SESSION_ENDED. */
 int session_end_write(struct state *state, const struct kv_session_write *write,
                       const struct kv_result *result) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;

@@ -6,7 +6,7 @@
 
 #include "base/memory.h"
 
-/* Each with its size before it. */
+/* Each name is preceded by its size. */
 static bool add_name(void *data, struct bytes name, struct bytes content) {
     struct buffer *names = data;
     uint32_t size = (uint32_t)name.size;

@@ -1,7 +1,7 @@
 /*
  * times: when revisions were written, in seconds since the epoch. The leader puts its time into the
  * first command of each second, and each change in the history has the time of its command. Among
- * the retained changes, time never runs backwards. See docs/internals/history.md. Functions that
+ * the retained changes, time never decreases. See docs/internals/history.md. Functions that
  * take a state run on the state lane, and return a negative errno if it cannot be read.
  */
 #pragma once

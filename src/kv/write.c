@@ -32,7 +32,7 @@ static int find_old(const struct writer *writer, struct bytes key, struct state_
     return r;
 }
 
-/* Removes such a record early, because the key or its lease changes. */
+/* Removes a record ahead of its range delete, because the key is put or its lease ends. */
 static int remove_deleted(const struct writer *writer, struct bytes key,
                           const struct state_record *old, Raftkv__V1__StoredDelete *deleted_by) {
     int r = old->lease ? lease_move_key(writer->state, key, old->lease, 0, 0) : 0;
@@ -99,7 +99,7 @@ int write_put(const struct writer *writer, struct bytes key, struct bytes value,
         .replaces_deleted = deleted_by && !deleted_by->whole_range,
         .lease = lease,
     };
-    /* First, as the old value is valid until the next call. */
+    /* This comes first, because the next access to the state invalidates the old value. */
     recorder_add(writer->recorder, &change, value, &old);
     r = old.lease || lease
             ? lease_move_key(writer->state, key, old.lease, lease, key.size + value.size)
@@ -107,7 +107,7 @@ int write_put(const struct writer *writer, struct bytes key, struct bytes value,
     return r != 0 ? r : keys_put(writer->state, key.data, key.size, &record);
 }
 
-/* ERROR_NOT_FOUND when there is none. With an ended lease its list of keys is the caller's. */
+/* ERROR_NOT_FOUND if the key does not exist. The caller removes an ended lease's list of keys. */
 static int delete_key(const struct writer *writer, struct bytes key, uint64_t ended_lease) {
     Raftkv__V1__StoredDelete *deleted_by = NULL;
     struct state_record old;
@@ -137,7 +137,7 @@ int write_delete(const struct writer *writer, struct bytes key, bool *ret_existe
     return 0;
 }
 
-/* A right may have been taken away since he has put the key with his lease. */
+/* The user may have lost the permission to write a key since attaching it to the lease. */
 static int check_keys_of_lease(const struct writer *writer, struct bytes names) {
     struct kv_access *access;
     struct bytes name;

@@ -1,5 +1,4 @@
-/* Changes of single keys and of ranges, in the open transaction of the state: of the kv room only.
- */
+/* Puts and deletes of single keys, in the state's open transaction. Private to src/kv. */
 #pragma once
 
 #include "kv/lease.h"
@@ -7,14 +6,14 @@
 #include "kv/range.h"
 #include "store/state/state.h"
 
-/* Who writes. */
+/* The context of the command being applied. */
 struct writer {
     struct state *state;
     struct recorder *recorder;
     size_t *answered;         /* transactions add the bytes of their results; may be NULL */
     struct kv_result *result; /* of the entry */
     uint64_t revision;
-    uint64_t user; /* as in Command: whose leases he may use */
+    uint64_t user; /* as in Command; decides which leases may be used */
     /* The features and limits of protocol 5 apply. An older leader copies fields that it does not
      * know into the log, where all members must ignore them. */
     bool extended;

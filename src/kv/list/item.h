@@ -1,4 +1,4 @@
-/* Copies of stored keys. Private to kv. */
+/* Copies of stored keys. Private to src/kv. */
 #pragma once
 
 #include "kv/kv.h"

@@ -16,7 +16,7 @@ struct listing {
     struct kv_scan scan;
     size_t capacity;
     bool selected; /* the keys of the page are known */
-    /* Of a sorted list. The page lies between these two items; a NULL key is no bound. */
+    /* For a sorted list: the page lies between these two items; a NULL key is no bound. */
     struct kv_item after, before;
     size_t unsorted;
 };

@@ -12,15 +12,14 @@ struct execution {
     bool logged;
     struct allowance allowance;
     size_t kept_bytes; /* of the values that puts with ignore_value have written again */
-    /* Of the first read at an unavailable revision. As in etcd, errors of writes take precedence.
-     */
+    /* From the first read at an unavailable revision. As in etcd, write errors take precedence. */
     int revision_error;
 };
 
 /* Both return KV_AGAIN if they must be called again in the next slice. */
 int compare_evaluate(struct execution *execution, const Raftkv__V1__Compare *compare,
                      bool *ret_holds);
-/* Runs a get, list, put or delete. The result has a body once it is complete. */
+/* Executes a get, list, put or delete. The result has a body once it is complete. */
 int operation_execute(struct execution *execution,
                       const Raftkv__V1__TransactionOperation *operation,
                       Raftkv__V1__TransactionResult *result);

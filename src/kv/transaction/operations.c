@@ -3,7 +3,7 @@
 #include "kv/list/item.h"
 #include "kv/transaction/execution.h"
 
-/* What an item of an answer takes beside its key and value, encoded. */
+/* The encoded size of an item in a response, without its key and value. */
 enum { ITEM_OVERHEAD = 48 };
 
 static ProtobufCBinaryData copy(const uint8_t *data, size_t size) {
@@ -42,7 +42,7 @@ static Raftkv__V1__KeyValue *new_item(const struct kv_item *from) {
     return item;
 }
 
-/* *ret is NULL when there is no such key. */
+/* Leaves *ret unchanged if the key does not exist. */
 static int get_item(struct execution *execution, ProtobufCBinaryData key,
                     Raftkv__V1__KeyValue **ret) {
     struct state_record record;
@@ -102,7 +102,7 @@ static struct kv_list_options list_options(const struct execution *execution,
     };
 }
 
-/* The continuation is the last key: the service makes one of it that clients can pass on. */
+/* The continuation is the last key. The service turns it into the form that clients get. */
 static int execute_list(struct execution *execution, const Raftkv__V1__ListRequest *request,
                         Raftkv__V1__TransactionResult *result) {
     struct kv_list_options options = list_options(execution, request);
@@ -204,7 +204,7 @@ static int execute_put(struct execution *execution, const Raftkv__V1__PutRequest
     return r;
 }
 
-/* Everything in the range, or a kv_limit. */
+/* Adds all items of the range to `previous`, or returns a kv_limit. */
 static int take_range(struct execution *execution, const struct kv_range *range,
                       Raftkv__V1__DeleteResponse *response) {
     struct kv_list_options options = {
@@ -277,6 +277,6 @@ int operation_execute(struct execution *execution,
     case RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE:
         return execute_delete(execution, operation->delete_, result);
     default:
-        return 0; /* the door lets none of these in */
+        return 0; /* the service rejects other operations */
     }
 }

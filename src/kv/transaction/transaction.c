@@ -1,7 +1,7 @@
 /*
- * A transaction runs in two passes: decide() evaluates the conditions on all levels, and execute()
- * runs the chosen operations. Their progress is recorded in the response, so a later slice skips
- * what is already there.
+ * A transaction is executed in two passes: decide() evaluates the conditions on all levels, and
+ * execute() performs the chosen operations. Their progress is recorded in the response, so a later
+ * slice skips what is already there.
  */
 #include "kv/transaction/transaction.h"
 

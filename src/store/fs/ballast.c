@@ -12,7 +12,7 @@
 #include "base/memory.h"
 #include "store/fs/space.h"
 
-/* Given up at once: whoever else fills the disk takes what is free of it. */
+/* Bytes freed at a time. Another program that fills the disk takes whatever the write leaves. */
 enum { PORTION = 1024 * 1024 };
 
 struct ballast {
@@ -22,7 +22,7 @@ struct ballast {
     struct ballast *next;
 };
 
-/* Writes find theirs by the file system: a process may run several nodes. */
+/* A process may run several nodes, so a write finds its ballast by the file system. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct ballast *all;
 static _Thread_local bool uses_more;
@@ -72,7 +72,7 @@ struct ballast *ballast_close(struct ballast *ballast) {
 
 /* ---- building ---- */
 
-/* Also over the holes of a copy. What a failure leaves half done is given back. */
+/* Also fills the holes of a copied file. After a failure, truncates it to its previous size. */
 static int allocate(const struct ballast *ballast, uint64_t size) {
     _cleanup_close_ int fd = open(ballast->path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     int r;
@@ -80,7 +80,7 @@ static int allocate(const struct ballast *ballast, uint64_t size) {
     if (fd < 0)
         return -errno;
     if (fallocate(fd, 0, 0, (off_t)size) == 0) {
-        (void)fdatasync(fd); /* a power failure may take the blocks back, and nothing else */
+        (void)fdatasync(fd); /* if this fails, a power failure loses only the reservation */
         return 0;
     }
     r = store_space_error(-errno);
@@ -93,7 +93,7 @@ int ballast_build(struct ballast *ballast, uint64_t size) {
     int r = 0;
 
     pthread_mutex_lock(&lock);
-    look(ballast); /* somebody may have removed the file to make room */
+    look(ballast); /* an administrator may have removed the file to free space */
     if (size > ballast->size) {
         r = allocate(ballast, size);
         if (r == 0)
@@ -133,7 +133,7 @@ uint64_t ballast_available(const struct ballast *ballast) {
     return size;
 }
 
-/* ---- giving up ---- */
+/* ---- shrinking ---- */
 
 static bool cut(struct ballast *ballast, uint64_t size) {
     _cleanup_close_ int fd = open(ballast->path, O_WRONLY | O_CLOEXEC);
@@ -159,7 +159,7 @@ static bool give(dev_t device) {
     return given;
 }
 
-/* errno stays what it was: it is the caller's. */
+/* Preserves errno for the caller. */
 bool ballast_give(int descriptor) {
     int error = errno;
     struct stat status;

@@ -1,7 +1,7 @@
 /*
- * ballast: a file in the data directory whose blocks are allocated and hold nothing. Other programs
- * may fill the disk; deletions, reads and restarts need some space all the same. So a write that
- * finds none gives up a part of this file and is tried again. On any lane.
+ * ballast: a file in the data directory that only reserves disk space. Other programs may fill the
+ * disk, but deletes, reads and restarts still need some space. A write that finds none shrinks this
+ * file and is retried. These functions may be called on any lane.
  */
 #pragma once
 
@@ -10,26 +10,26 @@
 
 struct ballast;
 
-/* What is there of it in that data directory; nothing is made. From now on writes to the same file
- * system take from it. */
+/* Registers the ballast of a data directory, without creating the file. From now on, writes to the
+ * same file system may shrink it. */
 struct ballast *ballast_open(const char *directory);
-/* The file stays. Takes NULL; returns NULL. */
+/* Keeps the file. Takes NULL; returns NULL. */
 struct ballast *ballast_close(struct ballast *ballast);
 
-/* Allocates what it lacks to have so many bytes. -ENOSPC: nothing has changed; -EOPNOTSUPP: the
- * file system can't do that. */
+/* Grows the file to `size` bytes. -ENOSPC: it is unchanged. -EOPNOTSUPP: the file system does not
+ * support fallocate(). */
 int ballast_build(struct ballast *ballast, uint64_t size);
-/* So many bytes stay for the next start, whatever finds no space until then. */
+/* Reserves this many bytes for the next start. Ordinary writes cannot take them. */
 void ballast_keep(struct ballast *ballast, uint64_t size);
 
 uint64_t ballast_size(const struct ballast *ballast);
-/* What writes may still take from it. */
+/* The bytes that writes may still take. */
 uint64_t ballast_available(const struct ballast *ballast);
 
-/* For a write to this file, or the making of a file with this path, that found no space. False:
- * there is nothing to give up on its file system, or that lacks inodes instead. */
+/* Frees space after a write to this descriptor, or the creation of this path, found none. False if
+ * no ballast is available on that file system, or if it lacks inodes rather than blocks. */
 bool ballast_give(int descriptor);
 bool ballast_give_for(const char *path);
-/* What this thread writes may take half of what stays for the next start, as it may bring the space
- * that the node lacks. */
+/* Lets this thread's writes take half of the reserve for the next start. This is for an incoming
+ * state, which may be smaller than the current one. */
 void ballast_use_more(bool more);

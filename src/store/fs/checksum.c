@@ -14,7 +14,7 @@ typedef uint32_t words __attribute__((vector_size(16)));
 #define POWER_4 (POWER_2 * POWER_2)
 #define POWER_16 (POWER_4 * POWER_4 * POWER_4 * POWER_4)
 
-/* The sums of four times four bytes, on a little-endian machine. */
+/* The checksums of four groups of four bytes, on a little-endian machine. */
 static words sum_words(const uint8_t *data) {
     pairs bytes;
     words sums;
@@ -29,7 +29,7 @@ enum { WIDE_SIZE = 128 };
 
 #define POWER_32 (POWER_16 * POWER_16)
 
-/* The sum of `count` times WIDE_SIZE bytes. */
+/* The checksum of count * WIDE_SIZE bytes. */
 __attribute__((target("avx2"))) static uint32_t sum_wide(const uint8_t *at, uint32_t count) {
     typedef uint32_t wide_words __attribute__((vector_size(32)));
     const __m256i of_bytes = _mm256_set1_epi16(1 << 8 | 33);

@@ -1,14 +1,13 @@
 /*
- * checksum: a faster form of the function by which Berkeley DB sums up its pages and log records.
+ * checksum: a faster version of Berkeley DB's checksum of pages and log records.
  *
- * The library takes one byte after the other, which is most of what it costs to read or write a
- * page, and has no hook for this. A program that defines the function takes the place of the
- * library's, by the rules of dynamic linking. Both give the same sums, so where the library keeps
- * to its own only time is lost.
+ * The library's function processes one byte at a time, which is most of the cost of reading or
+ * writing a page. There is no hook for it, so the program overrides the symbol through dynamic
+ * linking. The results are equal, so a library that calls its own version is only slower.
  */
 #pragma once
 
 #include <stdint.h>
 
-/* The sum of all bytes, each times 33 to the power of the number of bytes behind it. */
+/* The sum of all bytes, each times 33 to the power of the number of bytes after it. */
 uint32_t store_checksum(void *tree, const void *data, uint32_t size) __asm__("__ham_func4");

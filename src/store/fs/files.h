@@ -3,7 +3,7 @@
 
 #include <stdbool.h>
 
-/* Calls `visit` with each name in the directory, until it returns other than 0; returns that. */
+/* Calls `visit` with each name in the directory, until it returns nonzero, and returns that. */
 int store_each_entry(const char *path, int (*visit)(void *data, const char *name), void *data);
 bool store_is_missing(const char *directory, const char *name);
 /* A missing file is no error. */

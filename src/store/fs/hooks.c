@@ -57,8 +57,7 @@ static ssize_t library_write(int fd, const void *data, size_t size) {
     return (ssize_t)size;
 }
 
-/* Where the library finds no memory it may crash, or take a log that it can't read for one that
- * ends there. */
+/* If an allocation fails, the library may crash, or mistake that point for the end of the log. */
 static void set_hooks(void) {
     db_env_set_func_fsync(library_sync);
     db_env_set_func_open(library_open);
@@ -68,7 +67,7 @@ static void set_hooks(void) {
     db_env_set_func_realloc(xrealloc);
 }
 
-/* Only Berkeley DB calls it, which is no reason for the linker to take it in. */
+/* Only Berkeley DB calls this function, so the linker would omit it without a reference. */
 __attribute__((used)) static __typeof__(store_checksum) *const checksum = store_checksum;
 
 void store_hooks_init(void) {

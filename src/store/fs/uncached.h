@@ -1,4 +1,4 @@
-/* uncached: reading what is on the disk, as opposed to what the kernel remembers of it. */
+/* uncached: reads from the disk, bypassing the kernel's page cache. */
 #pragma once
 
 #include "base/memory.h"

@@ -10,7 +10,7 @@
 
 #include "store/lsm/file/file.h"
 
-/* What a state knows about itself. */
+/* A state's metadata and totals. */
 struct lsm_header {
     uint64_t applied_index, applied_term, installed_index, configuration_index, protocol;
     uint64_t floor, complete_from, history_bytes;

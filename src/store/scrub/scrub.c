@@ -269,7 +269,7 @@ static ssize_t continue_pass(struct scrub *scrub, const struct scrub_options *op
 
 /* ---- steps ---- */
 
-/* A short run saves its progress early, and a long one seldom. */
+/* Progress is saved soon after a start, and less often the longer the node runs. */
 static void save(struct scrub *scrub, size_t budget) {
     uint64_t unsaved_bytes = scrub->bytes - scrub->saved_bytes;
 

@@ -28,7 +28,7 @@ struct scrub_status {
     uint64_t finished_at; /* the end of the last pass, in seconds since 1970; 0: there was none */
 };
 
-/* Continues where the last run has stopped, and with its findings. The directory is borrowed. */
+/* Resumes the previous incarnation's pass, with its findings. The directory is borrowed. */
 struct scrub *scrub_open(const struct directory *directory);
 /* Takes NULL; returns NULL. */
 struct scrub *scrub_close(struct scrub *scrub);

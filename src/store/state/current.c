@@ -15,7 +15,7 @@
 
 #define CURRENT "current"
 #define CURRENT_PREFIX "state-"
-/* Is there, and durable, from before the first state is begun until `current` names it. */
+/* A durable marker, from before the first state is created until `current` names that state. */
 #define MAKING "making-the-first"
 /* Temporary directories of earlier releases. */
 #define ASIDE_PREFIX "aside-"

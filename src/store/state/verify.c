@@ -1,4 +1,4 @@
-/* Reading all of a state that nobody uses: every record, then every page. */
+/* Verifying a state that is not in use: every record, then every page. */
 #include "store/state/state_internal.h"
 
 #include <errno.h>

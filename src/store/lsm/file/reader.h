@@ -12,7 +12,7 @@ struct file_reader {
     uint64_t blocks_read, bytes_read; /* past the cache */
 };
 
-/* Asks the filter. 0: the file may have a key with this row_key_hash(). */
+/* Checks the filter. 0: the file may have a key with this row_key_hash(). */
 int file_may_have(struct file_reader *reader, const struct file *file, uint32_t hash);
 
 enum { LEVEL_ROOT, LEVEL_INDEX, LEVEL_DATA, FILE_LEVELS };
