@@ -2,8 +2,8 @@
  * certificates: creates, parses and verifies keys, requests, X.509 certificates and CRLs for mutual
  * TLS. It opens no file and no connection. It may use base and OpenSSL's libcrypto.
  *
- * Functions return 0, a positive enum error_code, or, when OpenSSL itself fails, a negative errno.
- * With both of them the failure has the message for the user.
+ * Functions return 0, a positive enum error_code, or a negative errno if OpenSSL itself fails. For
+ * both kinds of error, the failure has a message for the user.
  */
 #pragma once
 
@@ -17,10 +17,10 @@
 #include "base/memory.h"
 
 enum certificate_kind {
-    CERTIFICATE_OTHER, /* neither of these: nothing that TLS of raftkv takes */
+    CERTIFICATE_OTHER, /* not usable with raftkv */
     CERTIFICATE_AUTHORITY,
-    CERTIFICATE_NODE, /* serves others and asks them: usages serverAuth and clientAuth */
-    CERTIFICATE_USER, /* only asks: usage clientAuth */
+    CERTIFICATE_NODE, /* extended key usages serverAuth and clientAuth */
+    CERTIFICATE_USER, /* only clientAuth */
 };
 
 enum {
@@ -29,7 +29,7 @@ enum {
     CERTIFICATE_FILE_MAX = 8 * 1024 * 1024, /* bytes */
 };
 
-/* Whom a certificate is for. */
+/* The subject of a certificate. */
 struct identity {
     enum certificate_kind kind;
     char *name;      /* the common name */
@@ -41,22 +41,22 @@ void identity_deinit(struct identity *identity);
 bool identity_same_name(const struct identity *a, const struct identity *b);
 
 /*
- * Checks the name, and the addresses of a node, to which it adds localhost, 127.0.0.1 and ::1 where
- * they are missing. Whatever is made into a request or a certificate has passed this.
+ * Validates the name and a node's addresses, and adds localhost, 127.0.0.1 and ::1 if they are
+ * missing. An identity must pass this before it is put into a request or certificate.
  */
 int identity_check(struct identity *identity, struct failure *failure);
 
-/* What a certificate or a request says. */
+/* The contents of a certificate or request. */
 struct certificate_summary {
     struct identity identity;
-    char *issuer;        /* its common name; NULL: a request, which nobody has signed */
+    char *issuer;        /* its common name; NULL for a request */
     int64_t from, until; /* seconds since 1970 */
 };
 
 void certificate_summary_deinit(struct certificate_summary *summary);
 void certificate_summarize(X509 *certificate, struct certificate_summary *ret);
 void certificate_summarize_request(const X509_REQ *request, struct certificate_summary *ret);
-/* Whether less than a tenth of its life is left. */
+/* Whether less than a tenth of its lifetime is left. */
 bool certificate_ends_soon(const struct certificate_summary *summary, int64_t now);
 /* When the last tenth of a lifetime starts. */
 int64_t certificate_warn_from(int64_t end, int64_t lifetime);
@@ -82,18 +82,18 @@ struct authority {
 };
 
 void authority_deinit(struct authority *authority);
-/* Whether this can sign others now. */
+/* Checks that the CA can sign certificates now. */
 int authority_check(const struct authority *authority, struct failure *failure);
 
-/* A new key for ECDSA with P-256, which every TLS library knows. */
+/* Generates an ECDSA key on P-256, which every TLS library supports. */
 int certificate_key_new(EVP_PKEY **ret, struct failure *failure);
 int certificate_request_new(const struct identity *identity, EVP_PKEY *key, X509_REQ **ret,
                             struct failure *failure);
-/* Whether whoever made the request has its key, and the key is strong enough. */
+/* Verifies the request's signature, and that its key is strong enough. */
 int certificate_request_check(X509_REQ *request, struct failure *failure);
 /*
- * Makes a certificate for the owner of a key, of which the public half is enough. It ends no later
- * than that of the authority. Without an authority it is one, and signed with its own key.
+ * Creates a certificate for a key, of which only the public part is needed. It expires no later
+ * than the CA. If `authority` is NULL, it is a self-signed CA certificate.
  */
 int certificate_new(const struct identity *identity, EVP_PKEY *key,
                     const struct authority *authority, unsigned days, X509 **ret,
@@ -135,5 +135,5 @@ void certificate_request_free(X509_REQ **request);
 void certificate_key_free(EVP_PKEY **key);
 void crl_free(X509_CRL **crl);
 void crls_free(STACK_OF(X509_CRL) * *crls);
-/* Frees the buffer, and leaves no key in the memory. */
+/* Erases the contents, then frees the buffer. */
 void secret_buffer_deinit(struct buffer *buffer);

@@ -1,4 +1,4 @@
-/* Whom certificates are for, and what is allowed in them. */
+/* Validates the names and addresses in certificates. */
 #include <arpa/inet.h>
 #include <ctype.h>
 #include <string.h>
@@ -33,7 +33,7 @@ static bool user_name_valid(const char *name) {
     return true;
 }
 
-/* An authority may be called anything that can be shown on a line. */
+/* A CA's name may be any printable ASCII. */
 static bool authority_name_valid(const char *name) {
     size_t length = strlen(name);
 
@@ -81,7 +81,7 @@ static bool is_numeric(const char *host) {
     return inet_pton(AF_INET, host, &ignored) == 1 || inet_pton(AF_INET6, host, &ignored) == 1;
 }
 
-/* A name of digits and dots alone would be taken for a mistyped IP address, and is none in DNS. */
+/* A name with only digits and dots is not a DNS name, and is probably a mistyped IP address. */
 static bool host_valid(const char *host) {
     char with_port[ADDRESS_MAX + 1], ignored[ADDRESS_MAX + 1];
     unsigned port;

@@ -1,4 +1,4 @@
-/* Makes keys, requests, certificates and CRLs. */
+/* Creates keys, requests, certificates and CRLs. */
 #include <errno.h>
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
@@ -8,12 +8,12 @@
 #include "certificates/crl.h"
 
 enum {
-    CLOCKS_DIFFER_S = 3600,  /* a certificate is good on machines whose clocks are behind by this */
+    CLOCKS_DIFFER_S = 3600,  /* validity is backdated by this, for clocks that are behind */
     SECURITY_BITS_MIN = 112, /* RSA with 2048 bits; OpenSSL refuses less in TLS, too */
     SERIAL_BITS = 127,
 };
 
-/* For what fails only when OpenSSL has no memory or is set up wrongly. */
+/* For calls that fail only if OpenSSL is out of memory or misconfigured. */
 static int could_not(const char *what, struct failure *failure) {
     const char *reason = ERR_reason_error_string(ERR_peek_last_error());
 
@@ -48,7 +48,7 @@ static bool add_extension(STACK_OF(X509_EXTENSION) * *extensions, X509V3_CTX *co
     return added;
 }
 
-/* "DNS:host,IP:address", of addresses that identity_check() has passed. */
+/* Formats validated addresses as "DNS:host,IP:address". */
 static char *alternative_names(const char *addresses) {
     _cleanup_free_ char *copy = xstrdup(addresses);
     char *names = xstrdup(""), *rest = copy, *address;
@@ -65,7 +65,7 @@ static char *alternative_names(const char *addresses) {
     return names;
 }
 
-/* What both a request and a certificate say of a node or a user. */
+/* Adds the extensions that requests and certificates of nodes and users have in common. */
 static bool add_purpose(STACK_OF(X509_EXTENSION) * *extensions, const struct identity *identity) {
     _cleanup_free_ char *names = NULL;
 

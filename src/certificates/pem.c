@@ -122,7 +122,7 @@ int crls_from_pem(struct bytes text, STACK_OF(X509_CRL) * *list, struct failure 
     return check_complete(text, "-----END X509 CRL-", count, "CRL", failure);
 }
 
-/* An empty file is more likely a failed download than a wish to accept everybody again. */
+/* An empty file is more likely a failed download than an intent to lift all revocations. */
 int crls_parse_file(struct bytes text, STACK_OF(X509_CRL) * *list, struct failure *failure) {
     const uint8_t *at = text.data;
     int count = 0, before, r;

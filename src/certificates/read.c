@@ -45,7 +45,7 @@ bool certificates_contain(const STACK_OF(X509) * list, const X509 *wanted) {
     return false;
 }
 
-/* ---- what they say ---- */
+/* ---- names ---- */
 
 static char *common_name(const X509_NAME *name) {
     int at = X509_NAME_get_index_by_NID(name, NID_commonName, -1);
@@ -60,7 +60,7 @@ static char *common_name(const X509_NAME *name) {
     return copy;
 }
 
-/* An address as people write it; NULL: it is of another kind. */
+/* Formats a host name or IP address. Returns NULL for other kinds of name. */
 static char *general_name_text(const GENERAL_NAME *name) {
     char text[INET6_ADDRSTRLEN];
     int kind;

@@ -1,4 +1,4 @@
-/* What programs see of a response. Bytes and texts stay in the response. */
+/* Converts a response to the public types. Bytes and strings point into the response. */
 
 #include "base/without_const.h"
 #include "library/client.h"
@@ -8,7 +8,7 @@ struct raftkv_answer {
     Raftkv__V1__Response *response; /* NULL for a part of another answer */
     struct raftkv_failure failure;  /* its code is 0 when the request has succeeded */
     char *message;
-    uint8_t *encoded; /* the response; NULL until it is asked for */
+    uint8_t *encoded; /* the encoded response; created on demand */
     size_t encoded_size;
     uint64_t revision;
     uint64_t count;
@@ -97,7 +97,7 @@ static void fill_events(struct raftkv_answer *answer, Raftkv__V1__Event *const *
                         size_t count) {
     struct raftkv_item *items = xcalloc(2 * count, sizeof *items);
 
-    answer->items = items; /* of the events, and not of the answer */
+    answer->items = items; /* owned here, but exposed only through the events */
     answer->events = xcalloc(count, sizeof *answer->events);
     answer->events_count = count;
     for (size_t i = 0; i < count; i++) {
@@ -151,7 +151,7 @@ static void fill_leases(struct raftkv_answer *answer, const Raftkv__V1__LeasesRe
             .remaining_ms = leases->leases[i]->remaining_ms,
             .key_count = leases->leases[i]->key_count,
         };
-    /* Only of one lease that was asked for there are keys. */
+    /* Keys are returned only when a single lease was requested. */
     if (leases->n_leases != 1)
         return;
     answer->keys = xcalloc(leases->leases[0]->n_keys, sizeof *answer->keys);
@@ -178,7 +178,7 @@ static void fill_member(struct raftkv_member *ret, const Raftkv__V1__MemberStatu
     };
 }
 
-/* All members, or the node that answers when only that was asked for. */
+/* All members, or only the responding node if the request was not for the cluster. */
 static void fill_status(struct raftkv_answer *answer, const Raftkv__V1__StatusResponse *status) {
     size_t count = status->n_members > 0 ? status->n_members : status->self != NULL;
 
@@ -190,7 +190,7 @@ static void fill_status(struct raftkv_answer *answer, const Raftkv__V1__StatusRe
         answer->members[0].answers = true;
 }
 
-/* ---- all of them ---- */
+/* ---- any response ---- */
 
 static void fill(struct raftkv_answer *answer, const Raftkv__V1__Response *response) {
     switch (response->body_case) {
@@ -253,7 +253,7 @@ static void explain(struct raftkv_answer *answer, const struct failure *failure)
     answer->failure.message = answer->message = xstrdup(failure->message);
 }
 
-/* A lease that could not be renewed is a failure when it is the only one. */
+/* A lease that could not be renewed is a failure if it was the only one in the request. */
 static bool has_ended(const Raftkv__V1__Response *response, struct failure *ret) {
     return response->body_case == RAFTKV__V1__RESPONSE__BODY_RENEW_LEASES &&
            renewal_has_failed(response->renew_leases, ret);
@@ -293,7 +293,7 @@ struct raftkv_answer *raftkv_answer_free(struct raftkv_answer *answer) {
     return NULL;
 }
 
-/* ---- what programs ask for ---- */
+/* ---- accessors ---- */
 
 const struct raftkv_failure *raftkv_answer_failure(const struct raftkv_answer *answer) {
     return answer->failure.code ? &answer->failure : NULL;
@@ -351,7 +351,7 @@ const struct raftkv_answer *raftkv_answer_result(const struct raftkv_answer *ans
 }
 
 struct raftkv_bytes raftkv_answer_encoded(const struct raftkv_answer *answer) {
-    struct raftkv_answer *own = without_const(answer); /* all are made here */
+    struct raftkv_answer *own = without_const(answer); /* only caches the encoding */
 
     if (!own->encoded && own->response)
         own->encoded = pack(&own->response->base, 0, &own->encoded_size);

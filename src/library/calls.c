@@ -21,14 +21,13 @@ uint64_t answer_margin(uint64_t milliseconds) {
 void failure_of(struct failure *ret, const Raftkv__V1__Error *error) {
     failure_set(ret, ERROR_INTERNAL, "%s", error->message);
     if (error->code > 0)
-        ret->code = (enum error_code)error->code; /* also one that only later nodes know */
+        ret->code = (enum error_code)error->code; /* may be a code that only newer nodes know */
     ret->outcome_unknown = error->outcome_unknown;
 }
 
 /* ---- lists ---- */
 
-/* What is partly written has to be written whole, or the node would take the next frame for its
- * rest. */
+/* A partly written frame must be completed, or the node would read the next frame as its rest. */
 static void leave_rest(struct raftkv_pending *call) {
     struct raftkv_pending *rest = xmemdup(call, sizeof *call);
 
@@ -110,21 +109,21 @@ static void refuse_too_much(struct raftkv_pending *call) {
     client_call_fail(call, &failure);
 }
 
-/* Whether there is nothing to send of it but its body. */
+/* Whether only the body has to be encoded. */
 static bool is_only_body(const Raftkv__V1__Request *message) {
     return message->body_case != RAFTKV__V1__REQUEST__BODY__NOT_SET && !message->progress &&
            message->session == 0 && message->number == 0 && message->answered == 0 &&
            message->base.n_unknown_fields == 0;
 }
 
-/* Where that is all, only the body is encoded: protobuf-c would look for each of the forty others,
- * which takes longer than all the rest. */
+/* Encodes only the body if possible. Otherwise protobuf-c checks every other kind of body, which
+ * takes longer than the rest of the call. */
 static void encode(struct raftkv_pending *call, const Raftkv__V1__Request *message) {
     Raftkv__V1__Request whole = *message;
 
     if (is_only_body(message)) {
         call->field = message->body_case;
-        call->frame = pack(&message->get->base, FRAME_HEAD_MAX, &call->size); /* whichever it is */
+        call->frame = pack(&message->get->base, FRAME_HEAD_MAX, &call->size); /* any kind of body */
         return;
     }
     whole.id = whole.timeout_ms = 0; /* they are in the head */
@@ -172,7 +171,7 @@ void call_set_deadline(struct raftkv_pending *call, uint64_t deadline) {
     loop_wake(&client->loop, deadline);
 }
 
-/* ---- ends ---- */
+/* ---- ending ---- */
 
 void receiver_give(const struct receiver *receiver, Raftkv__V1__Response **response,
                    const struct failure *failure) {
@@ -235,9 +234,9 @@ void calls_deliver(struct raftkv_client *client) {
     }
 }
 
-/* ---- further tries ---- */
+/* ---- retries ---- */
 
-/* False: there is no time left for one. */
+/* Returns false if there is no time for another try. */
 static bool try_again(struct raftkv_pending *call, const struct failure *failure) {
     struct raftkv_client *client = call->client;
     uint64_t now = loop_now(), delay = 0;
@@ -246,7 +245,7 @@ static bool try_again(struct raftkv_pending *call, const struct failure *failure
         delay = (uint64_t)RETRY_DELAY_MIN_MS << (call->tries < 5 ? call->tries - 1 : 5);
     if (delay > RETRY_DELAY_MAX_MS)
         delay = RETRY_DELAY_MAX_MS;
-    /* In what was kept for an answer to arrive, another one might not. */
+    /* Within the margin, the response might not arrive in time. */
     if (call->deadline != LOOP_NEVER && call->deadline <= now + delay + call->margin)
         return false;
     if (!call->reason)
@@ -283,15 +282,15 @@ void call_lost(struct raftkv_pending *call, const struct failure *failure, bool 
     client_call_fail(call, &lost);
 }
 
-/* Whether another node, or the same one later, may do better. */
+/* Whether the request was not executed, and may succeed later or at another node. */
 static bool nothing_happened(const struct failure *failure) {
     return !failure->outcome_unknown &&
            (failure->code == ERROR_NO_LEADER || failure->code == ERROR_NOT_LEADER ||
             failure->code == ERROR_BUSY || failure->code == ERROR_UNAVAILABLE);
 }
 
-/* Whether the answer stands although nothing happened: no endpoint is in a cluster, or worth
- * waiting for; or an operation has ended, and one that was cancelled must not begin again. */
+/* Whether an error is final although nothing was executed: no endpoint is in a cluster or worth
+ * waiting for, or an operation has ended (a cancelled one must not start again). */
 static bool is_final(struct raftkv_pending *call, const Raftkv__V1__Error *error) {
     bool unavailable = (int)error->code == ERROR_UNAVAILABLE && !call->outcome_unknown;
 
@@ -303,15 +302,16 @@ static bool is_final(struct raftkv_pending *call, const Raftkv__V1__Error *error
     return call->useless >= call->client->endpoints_count;
 }
 
-/* Takes the response when it returns true; otherwise the request is sent again. */
+/* Returns true if it has ended the call and consumed the response, or false if the call is
+ * retried. */
 static bool take_failure(struct raftkv_pending *call, Raftkv__V1__Response *response) {
     struct connection *connection = call->connection;
     const char *leader = response->error->leader_address;
     struct failure failure;
-    bool says_nothing; /* of what became of the request */
+    bool says_nothing; /* about the request's outcome */
 
     failure_of(&failure, response->error);
-    /* A write of a session can be sent again whatever became of it. */
+    /* A write of a session is safe to repeat, whatever its outcome. */
     call->asked = true;
     if (call->repeats)
         call->outcome_unknown |= failure.outcome_unknown;
@@ -325,7 +325,7 @@ static bool take_failure(struct raftkv_pending *call, Raftkv__V1__Response *resp
             client_leave(connection);
         return false;
     }
-    /* These come before a node looks for the answer to an earlier try. */
+    /* A node reports these before it looks up the result of an earlier try. */
     if (says_nothing || failure.code == ERROR_SESSION_ENDED ||
         failure.code == ERROR_UNAUTHENTICATED || failure.code == ERROR_PERMISSION_DENIED)
         failure.outcome_unknown |= call->outcome_unknown;
@@ -333,7 +333,7 @@ static bool take_failure(struct raftkv_pending *call, Raftkv__V1__Response *resp
     return true;
 }
 
-/* The answer is still to come. */
+/* Delivers a progress report; the final response follows later. */
 static void give_progress(struct raftkv_pending *call, Raftkv__V1__Response *response) {
     const struct receiver receiver = call->receiver; /* its callback may end the call */
 
@@ -379,7 +379,7 @@ bool call_answered(struct raftkv_pending *call, Raftkv__V1__Response *response) 
 
 /* ---- time ---- */
 
-/* Says why: what was wrong with the last try, or that there is no answer. */
+/* Fails the call with a timeout, or with the error of its last try. */
 static void expire(struct raftkv_pending *call) {
     const struct raftkv_client *client = call->client;
     struct failure failure = {0};

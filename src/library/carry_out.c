@@ -1,4 +1,4 @@
-/* Requests of programs become calls, whose callback comes later or which are waited for. */
+/* Turns a program's request into a call, with a callback or blocking. */
 #include <errno.h>
 #include <string.h>
 
@@ -41,7 +41,7 @@ struct raftkv_pending *raftkv_call_async(struct raftkv_client *client,
     return begin(client, request, (struct receiver){.callback = callback, .data = data});
 }
 
-/* ---- waiting for it ---- */
+/* ---- blocking calls ---- */
 
 struct waiter {
     bool done;

@@ -126,7 +126,7 @@ static void on_turned(struct loop *loop) {
         loop_wake(&client->loop, 0);
 }
 
-/* ---- its life ---- */
+/* ---- lifetime ---- */
 
 int raftkv_client_new(struct raftkv_client **ret, const char *endpoints) {
     struct raftkv_client *client = xcalloc(1, sizeof *client);
@@ -189,7 +189,7 @@ static void end_sessions(struct raftkv_client *client) {
     connection_prepare_close(client->current);
 }
 
-/* After it no callback is called. */
+/* Ends all activity, without running callbacks. */
 static void drop(struct raftkv_client *client) {
     struct connection *connection;
 

@@ -1,21 +1,22 @@
 /*
- * client: what the files of the library share: a client with its calls and connections.
+ * client: the library's internal interface: a client with its calls and connections.
  *
- *     raftkv_call_async                       carry_out.c   the request becomes a call
- *     client_call_new                                calls.c       waiting
- *     dispatch                                client.c      to the current connection
- *     connection_send_call, connection_flush       connection.c  sending, then sent
- *     call_answered                           calls.c       the callback; or waiting again
- *     client_lost                             failover.c    the same for all calls of a connection
- *     watch.c, session.c, lock.c, mirror.c    what goes on for longer than one answer
- *     health.c, leader.c                      whether another node is the better one
+ *     raftkv_call_async      carry_out.c    turns the request into a call
+ *     client_call_new        calls.c        queues it
+ *     dispatch               client.c       assigns it to the current connection
+ *     connection_send_call   connection.c   queues its frame for connection_flush()
+ *     call_answered          calls.c        runs the callback, or retries
+ *     client_lost            failover.c     retries or fails all calls of a connection
+ *
+ * watch.c, session.c, lock.c and mirror.c implement what lasts longer than one response. health.c
+ * and leader.c decide when to change nodes.
  *
  * Calls and connections never call watches, sessions, locks or mirrors, except through a call's
  * receiver and hooks.
  *
- * Callbacks are only called within a turn of the loop, and may free whatever they like: a call is
- * out of all lists before its callback, connections are freed at the end of the turn, and what
- * fails while a list is gone through is only noted, in `ended`.
+ * Callbacks run only within a turn of the loop, and may free anything. That is safe because a call
+ * leaves all lists before its callback, connections are freed at the end of the turn, and a call
+ * that fails during the traversal of a list is only moved to `ended`.
  */
 #pragma once
 
@@ -32,8 +33,8 @@
 #include "proto/versions.h"
 
 enum {
-    /* Room before an encoded body for the length of the frame, for the fields that each sending has
-     * anew: id, timeout_ms, session, number, answered; and for the body's own number and length. */
+    /* Space before an encoded body for the frame's length, the fields that change with each try
+     * (id, timeout_ms, session, number, answered), and the body's tag and length. */
     FRAME_HEAD_MAX = 64,
     BUCKETS = 1024,
     CALLS_MAX = 100000,
@@ -45,27 +46,27 @@ enum {
 
 struct connection;
 
-/* Takes the response when it wants to keep it. The response is NULL when the library itself has
- * failed. `failure` is NULL when the request has succeeded. */
+/* May take ownership of *response by setting it to NULL. *response is NULL for a failure within the
+ * library. `failure` is NULL on success. */
 typedef void (*call_taker)(void *data, Raftkv__V1__Response **response,
                            const struct failure *failure);
 
-/* Who gets the answer: a part of the library, or a program. */
+/* The recipient of a response: a part of the library (`take`) or the program (`callback`). */
 struct receiver {
     call_taker take;
     raftkv_callback callback;
     struct raftkv_client *client; /* set by client_call_new() */
     void *data;
-    uint64_t revision; /* of a watch that has failed: everything up to it has come */
+    uint64_t revision; /* for a failed watch: all changes up to it were delivered */
 };
 
 /* How a layer above extends a call. Each hook may be NULL. */
 struct call_hooks {
     /* Before each try. May change the frame and the fields of its head. */
     void (*sending)(struct raftkv_pending *call);
-    /* True: it has taken the response. False: the response is handled as usual. */
+    /* Returns true if it has consumed the response, or false to have it handled as usual. */
     bool (*answered)(struct raftkv_pending *call, Raftkv__V1__Response *response);
-    /* An endpoint has failed. True: it has ended the call. */
+    /* An endpoint has failed. Returns true if it has ended the call. */
     bool (*missed)(struct raftkv_pending *call);
     /* The revision to report with a failure. */
     uint64_t (*revision)(const struct raftkv_pending *call);
@@ -73,50 +74,50 @@ struct call_hooks {
     void (*freed)(struct raftkv_pending *call);
 };
 
-/* A call: one request on its way. */
+/* A call: one request, with all its tries. */
 struct raftkv_pending {
     struct raftkv_client *client;
     TAILQ_ENTRY(raftkv_pending) entry; /* of `list` */
     struct call_list *list;
-    LIST_ENTRY(raftkv_pending) bucket; /* while its answer can come */
+    LIST_ENTRY(raftkv_pending) bucket; /* while a response is expected */
     bool in_bucket;
-    struct connection *connection; /* that it is sent on; NULL: it waits */
+    struct connection *connection; /* NULL: not assigned to a connection */
 
-    uint8_t *frame; /* its body, encoded, is behind FRAME_HEAD_MAX */
-    size_t size;    /* of that */
-    unsigned field; /* of the request, that the body is; 0: there is the whole request */
-    size_t begin;   /* where the frame begins, once it has a head */
+    uint8_t *frame; /* the encoded body starts at offset FRAME_HEAD_MAX */
+    size_t size;    /* of the encoded body */
+    unsigned field; /* the body's field number; 0: the whole request is encoded */
+    size_t begin;   /* the offset of the head, once it is written */
 
-    struct request_option option; /* the newest one that it uses */
+    struct request_option option; /* the newest option that the request uses */
 
     uint64_t id; /* on its connection */
     uint64_t deadline, sent_at, not_before;
     unsigned tries;
-    uint64_t margin;      /* of the time before the deadline, kept for the answer to arrive */
-    size_t useless;       /* answers in a row of nodes that are not worth asking again */
-    bool hasty;           /* a node that answers Unavailable is such a one */
-    bool reads;           /* sent twice it does no harm */
-    bool moves;           /* it goes to another node when the first hangs */
-    bool awaits;          /* its answer has that of another request */
+    uint64_t margin;      /* milliseconds reserved for the response to arrive */
+    size_t useless;       /* consecutive responses from nodes not worth retrying */
+    bool hasty;           /* Unavailable counts toward `useless` */
+    bool reads;           /* safe to send twice */
+    bool moves;           /* sent to another node if the first one hangs */
+    bool awaits;          /* its response is that of another request */
     bool has_password;    /* see login.c */
-    bool patient;         /* it waits when no node can be reached */
-    bool here;            /* it is about this connection, and of no use on another one */
+    bool patient;         /* keeps waiting while no node can be reached */
+    bool here;            /* concerns its connection, and is never sent on another */
     bool repeats;         /* a write that may be sent again when its outcome is unknown */
-    bool parting;         /* it is still sent when the client is freed */
-    bool optional;        /* it is not sent again after Busy */
-    bool streams;         /* it has many answers, so silence is no sign of a fault */
-    bool asked;           /* a node had it, or refused it, when it was tried last */
+    bool parting;         /* still sent when the client is freed */
+    bool optional;        /* not retried after Busy */
+    bool streams;         /* has many responses, so silence is not a fault */
+    bool asked;           /* the last try reached a node, or was refused by one */
     bool outcome_unknown; /* an earlier try may have taken effect */
     Raftkv__V1__Request__BodyCase kind;
 
     uint64_t session, number, answered; /* fields of the frame's head; 0: absent */
     const struct call_hooks *hooks;     /* never NULL */
     void *owner;                        /* for the hooks */
-    struct failure *reason; /* why the last try did not succeed; NULL: it is the first */
+    struct failure *reason;             /* why the last try failed; NULL during the first */
 
     struct receiver receiver;
     bool needs_leader;
-    bool is_rest; /* only the frame of a call that has ended while it was written */
+    bool is_rest; /* only the frame of a call that ended while partly written */
 };
 
 TAILQ_HEAD(call_list, raftkv_pending);
@@ -128,21 +129,21 @@ struct connection {
     struct raftkv_client *client;
     char *address;
     struct call_list output; /* calls that are being sent */
-    size_t written;          /* of the first one */
-    bool blocked;            /* until the kernel takes more */
+    size_t written;          /* bytes of the first of them */
+    bool blocked;            /* until the socket is writable */
     struct call_list sent;
-    struct call_list watches; /* that are sent */
+    struct call_list watches; /* watches that have been sent */
     LIST_HEAD(, raftkv_pending) buckets[BUCKETS];
     uint64_t next_id;
     uint32_t protocol; /* the node speaks at least this version */
     bool probing;      /* for its exact version */
     struct buffer input;
-    uint64_t heard;   /* when something came last */
-    uint64_t vouched; /* when the node showed last that it has a leader */
-    uint64_t asked;   /* when it was asked for that; 0: there is no question under way */
-    bool useful;      /* it has brought an answer */
-    bool doubted;     /* a request was not answered in time, and nothing else either */
-    bool abandoned;   /* only writes wait there for their answers */
+    uint64_t heard;   /* when data last arrived */
+    uint64_t vouched; /* when the last leader check ended */
+    uint64_t asked;   /* when the check in flight started; 0: none */
+    bool useful;      /* a response has arrived */
+    bool doubted;     /* a leader check is due at once */
+    bool abandoned;   /* kept only for calls that cannot be sent elsewhere */
 
     bool logs_in;           /* a login or its probe is in flight, ... */
     uint64_t login_started; /* ... since this time */
@@ -155,12 +156,12 @@ struct raftkv_client {
     struct endpoint *endpoints;
     size_t endpoints_count;
     size_t current_endpoint;
-    size_t failed;        /* endpoints in a row, without any answer */
-    bool hopeful;         /* one of them may do better when it gets more time */
+    size_t failed;        /* consecutive endpoints that gave no response */
+    bool hopeful;         /* one of them may succeed with more time */
     uint64_t answered_at; /* when a node last answered a call */
     uint64_t dial_at;
     struct dial dial;
-    struct failure unreachable; /* why the last endpoint was no use */
+    struct failure unreachable; /* why the last endpoint failed */
 
     struct connection *current; /* for new requests; NULL: none yet */
     TAILQ_HEAD(, connection) connections;
@@ -172,9 +173,9 @@ struct raftkv_client {
     size_t calls;
     size_t calls_bytes;
     uint64_t deadline; /* no call has an earlier one */
-    uint64_t sent_at;  /* of the call whose answer is given to its receiver, ... */
-    bool asked;        /* ... as this, ... */
-    uint64_t revision; /* ... and this, when it is a watch */
+    uint64_t sent_at;  /* of the call whose receiver is running */
+    bool asked;        /* of the same call */
+    uint64_t revision; /* of the same call, if it is a watch */
     LIST_HEAD(, raftkv_session) sessions;
     LIST_HEAD(, raftkv_mirror) mirrors;
     TAILQ_HEAD(, raftkv_lock) locks;
@@ -191,11 +192,11 @@ struct raftkv_client {
     bool waits_for_nodes;
     bool follow_leader;
     bool looks_for_leader;
-    uint64_t leader_at;            /* when to look for it again */
+    uint64_t leader_at;            /* when to look for the leader again */
     struct endpoint leader;        /* when it is not the current endpoint */
-    bool freed;                    /* in a callback: it goes at the end of the turn */
-    struct raftkv_failure failure; /* of the last call that was waited for and failed */
-    char *message;                 /* of it */
+    bool freed;                    /* by a callback; destroyed at the end of the turn */
+    struct raftkv_failure failure; /* of the last blocking call that failed */
+    char *message;                 /* owns the text of `failure` */
 };
 
 /* These two surround a callback of the program. */
@@ -223,24 +224,23 @@ void endpoints_deinit(struct raftkv_client *client);
 void endpoints_advance(struct raftkv_client *client);
 /* The current node stays current until the leader is connected. False: no dial was started. */
 bool leader_dial(struct raftkv_client *client, const char *address);
-/* A node says that this one leads: it is the next to be asked. */
+/* Makes the leader that a node has reported the next one to connect to. */
 void leader_follow(struct raftkv_client *client, const char *address);
-/* This connection is of no use for new calls, if there is another endpoint for them. */
+/* Stops using the connection for new calls, if there is another endpoint. */
 void client_leave(struct connection *connection);
 
 /* ---- failover.c ---- */
 
 void client_dial_failed(struct raftkv_client *client, const struct endpoint *endpoint,
                         const struct failure *failure);
-/* Like client_leave(), even with one endpoint, and what can be sent again goes elsewhere at once.
- */
+/* Like client_leave(), but also with one endpoint. Calls that are safe to repeat move at once. */
 void client_abandon(struct connection *connection, const struct failure *failure);
-/* A connection has ended. With `untouched` the node did nothing that it had not answered. */
+/* A connection has ended. `untouched`: the node executed none of the unanswered requests. */
 void client_lost(struct connection *connection, const struct failure *failure, bool untouched);
 
 /* ---- health.c ---- */
 
-/* Asks a node from which nothing comes whether it has a leader. To be called in each turn. */
+/* Call in each turn: checks whether a silent node still has a leader. */
 void connection_check(struct connection *connection, uint64_t now);
 
 /* ---- login.c ---- */
@@ -257,23 +257,23 @@ void leader_check(struct raftkv_client *client, uint64_t now);
 
 /* ---- wait.c ---- */
 
-/* Keeps it for raftkv_client_failure(). Returns its code; 0 for NULL. */
+/* Stores the failure for raftkv_client_failure(). Returns its code, or 0 for NULL. */
 int client_note_failure(struct raftkv_client *client, const struct raftkv_failure *failure);
 /* The same for a negative errno, which it returns. */
 int client_note_errno(struct raftkv_client *client, int r);
-/* Serves the client until it is done, or for so long (-1: without a limit). Returns 0; -ECANCELED:
- * a callback has freed the client or `data`; ERROR_TIMEOUT or another negative errno, which are
- * noted as a failure. */
+/* Runs the loop until done() is true, for at most `milliseconds` (-1: no limit). Returns 0;
+ * -ECANCELED if a callback has freed the client or `data`; or ERROR_TIMEOUT or another negative
+ * errno, which are stored as the client's failure. */
 int client_wait_until(struct raftkv_client *client, bool (*done)(const void *data),
                       const void *data, int milliseconds);
 
 /* ---- connection.c ---- */
 
-/* Takes the descriptor. NULL: it is closed, and the failure says why. */
+/* Takes ownership of the descriptor. On failure, closes it and returns NULL. */
 struct connection *connection_new(struct raftkv_client *client, int fd, const char *address,
                                   struct failure *failure);
 void connection_free(struct connection *connection);
-/* To be called in each turn: ends it when the node does not answer the handshake of TLS. */
+/* Call in each turn: closes the connection if its TLS handshake has timed out. */
 void connection_check_handshake(struct connection *connection, uint64_t now);
 void connection_send_call(struct connection *connection, struct raftkv_pending *call);
 /* Sends a request that concerns this connection, and so is never repeated on another one. */
@@ -281,44 +281,44 @@ void connection_ask(struct connection *connection, const Raftkv__V1__Request *re
                     uint32_t timeout_ms, struct receiver receiver);
 /* Writes as much as the kernel takes. */
 void connection_flush(struct connection *connection);
-/* Takes what has come. False: nothing had. */
+/* Reads and handles available input. Returns false if there was none. */
 bool connection_receive(struct connection *connection);
-/* Before something is sent after a pause: notices that the node has closed the connection. */
+/* Call before sending: detects that the node has closed an idle connection. */
 void connection_refresh(struct connection *connection);
-/* The same as flushing, before the connection is closed: what came meanwhile is dropped, as the
- * kernel would tell the node to forget what it has not read. */
+/* Flushes the output and discards pending input. Closing a socket with unread input resets the
+ * connection, and the node would lose requests that it has not read. */
 void connection_prepare_close(struct connection *connection);
 
 /* ---- calls.c ---- */
 
-/* What is kept of so many milliseconds for the node's answer, which knows more than that there is
- * none, to arrive. */
+/* The part of a timeout that is reserved for the node's response to arrive. The node's own error is
+ * more informative than a local timeout. */
 uint64_t answer_margin(uint64_t milliseconds);
 
-/* Makes a call of the message, which is only read, and lets it wait for a connection. */
+/* Encodes the message into a new call, and queues it for a connection. */
 struct raftkv_pending *client_call_new(struct raftkv_client *client,
                                        const Raftkv__V1__Request *message, uint32_t timeout_ms,
                                        struct receiver receiver);
 void call_set_deadline(struct raftkv_pending *call, uint64_t deadline);
-/* Out of its list, and into another one. */
+/* Moves the call to the end of a list. */
 void call_move(struct raftkv_pending *call, struct call_list *list);
-/* Without its callback. */
+/* Does not run its callback. */
 void call_free(struct raftkv_pending *call);
-/* Nobody wants to know what became of it. */
+/* A call_taker that ignores the result. */
 void call_ignore(void *data, Raftkv__V1__Response **response, const struct failure *failure);
-/* Takes the response to it. False: it does not belong to the request, and stays the caller's. */
+/* Consumes the response. If it does not match the request, returns false instead. */
 bool call_answered(struct raftkv_pending *call, Raftkv__V1__Response *response);
-/* Has the callback called soon. */
+/* Ends the call. Its callback runs at the end of the turn. */
 void client_call_fail(struct raftkv_pending *call, const struct failure *failure);
-/* An endpoint has failed while the call needed one. True: that has ended the call. */
+/* An endpoint has failed while the call needed one. Returns true if that has ended the call. */
 bool call_missed(struct raftkv_pending *call);
-/* It has no connection any more: it waits for the next one, or fails. `untouched`: the node did
- * nothing with it. */
+/* The call has lost its connection, and is retried or fails. `untouched`: the node has not executed
+ * it. */
 void call_lost(struct raftkv_pending *call, const struct failure *failure, bool untouched);
-/* Calls the callbacks of those that have ended. */
+/* Runs the callbacks of the calls in `ended`. */
 void calls_deliver(struct raftkv_client *client);
-/* At this time: ends those whose deadline has passed, and sends delayed ones again. True: deadlines
- * were due, and lists kept elsewhere need calls_expire(). */
+/* Requeues delayed calls and fails expired ones. Returns true if a deadline was due; lists kept
+ * elsewhere then need calls_expire(). */
 bool calls_woken(struct raftkv_client *client, uint64_t now);
 void calls_expire(struct call_list *list, uint64_t now);
 void failure_of(struct failure *ret, const Raftkv__V1__Error *error);
@@ -331,9 +331,9 @@ static inline struct raftkv_bytes bytes_of_field(ProtobufCBinaryData field) {
     return raftkv_bytes(field.data, field.len);
 }
 
-/* What programs see of a key, or of a failure. Its bytes and texts stay the other one's. */
+/* Convert to the public types. The results point into their arguments. */
 struct raftkv_item item_of(const Raftkv__V1__KeyValue *message);
 struct raftkv_failure failure_for_program(const struct failure *failure);
-/* Takes the response, which may be NULL. `revision`: what a failure has instead of an answer's. */
+/* Takes ownership of the response, which may be NULL. `revision` is reported with a failure. */
 struct raftkv_answer *answer_new(Raftkv__V1__Response *response, const struct failure *failure,
                                  uint64_t revision);

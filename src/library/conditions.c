@@ -6,7 +6,7 @@
 
 /* ---- conditions ---- */
 
-/* The one condition of a put or a delete, which stands without the key, as that is the request's
+/* Sets the single condition of a put or delete. It has no key, because it applies to the request's
  * own. */
 static void set_condition(struct raftkv_request *request, struct raftkv_bytes key,
                           Raftkv__V1__Compare *condition) {
@@ -83,12 +83,12 @@ void raftkv_request_if_number(struct raftkv_request *request, struct raftkv_byte
         request_refuse_setter(request, "if_number", "the values of enum raftkv_number");
         return;
     }
-    condition->version = value; /* the three are one in memory */
+    condition->version = value; /* the numeric targets share a union */
 }
 
 /* ---- operations ---- */
 
-/* What stands in the transaction for this request; NULL: it can't be in one. */
+/* Converts a request to an operation. Returns NULL if a transaction cannot contain it. */
 static Raftkv__V1__TransactionOperation *convert(struct raftkv_request *request,
                                                  struct raftkv_request *operation) {
     Raftkv__V1__TransactionOperation *converted = request_alloc(request, sizeof *converted);
@@ -110,7 +110,7 @@ static Raftkv__V1__TransactionOperation *convert(struct raftkv_request *request,
     default:
         return NULL;
     }
-    converted->get = &operation->body.get; /* the pointers to all kinds are one */
+    converted->get = &operation->body.get; /* all kinds share a union */
     return converted;
 }
 

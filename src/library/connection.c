@@ -1,4 +1,4 @@
-/* One TCP connection to a node: frames of calls go out, responses come in. */
+/* One TCP connection to a node: sends the frames of calls, and receives responses. */
 #include <errno.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -13,15 +13,15 @@
 
 enum {
     PAUSE_MS = 100,
-    HANDSHAKE_PAUSE_MS = 2000, /* within it, where there is another endpoint to turn to */
+    HANDSHAKE_PAUSE_MS = 2000, /* silence allowed if there is another endpoint */
     FRAMES_AT_ONCE = 64,
     READ_SIZE = 64 * 1024,
-    INPUT_KEPT_MAX = 1024 * 1024, /* a larger buffer is given back when it is empty */
+    INPUT_KEPT_MAX = 1024 * 1024, /* a larger buffer is freed when it is empty */
 };
 
 /* ---- bytes ---- */
 
-/* All that goes to a node passes here. Returns how much was taken, or a negative errno. */
+/* Returns the number of bytes accepted, or a negative errno. */
 static ssize_t write_bytes(const struct connection *connection, struct iovec *pieces,
                            size_t count) {
     const struct msghdr message = {.msg_iov = pieces, .msg_iovlen = count};
@@ -33,8 +33,8 @@ static ssize_t write_bytes(const struct connection *connection, struct iovec *pi
     return n < 0 ? -errno : n;
 }
 
-/* All that comes from a node passes here, and is appended. Returns 0 when it has closed the
- * connection, a positive number, or a negative errno. */
+/* Appends input to *ret. Returns a positive number, 0 if the node has closed the connection, or a
+ * negative errno. */
 static ssize_t read_bytes(const struct connection *connection, struct buffer *ret) {
     uint8_t *end;
     ssize_t n;
@@ -60,7 +60,7 @@ static bool has_output(const struct connection *connection) {
 
 /* ---- sending ---- */
 
-/* Each writes before what is there, and returns where that begins. */
+/* These write backwards from `end`, and return the new start. */
 static uint8_t *put_varint(uint8_t *end, uint64_t value) {
     uint8_t bytes[VARINT_SIZE_MAX];
     size_t size = (size_t)(varint_put(bytes, value) - bytes);
@@ -83,7 +83,7 @@ static uint64_t timeout_for_node(uint64_t deadline) {
     return left ? left : 1;
 }
 
-/* The fields that are new each time a request is sent. A message may have them in any order. */
+/* Writes the fields that change with each try. Protobuf allows fields in any order. */
 static void write_head(struct raftkv_pending *call) {
     uint8_t *body = call->frame + FRAME_HEAD_MAX, *at = body;
     size_t size;
@@ -127,7 +127,7 @@ static size_t frame_size(const struct raftkv_pending *call) {
     return FRAME_HEAD_MAX - call->begin + call->size;
 }
 
-/* Those that are written whole wait for their answers. */
+/* Moves fully written calls to the lists that wait for responses. */
 static void take_written(struct connection *connection, size_t size) {
     struct raftkv_pending *call;
 
@@ -200,7 +200,7 @@ void connection_flush(struct connection *connection) {
         } else if (n == -EAGAIN) {
             set_blocked(connection, true);
         } else if (n != -EINTR) {
-            /* What the node has said before it closed the connection is still to be read. */
+            /* Pending responses must still be read before the connection is closed. */
             connection->blocked = true;
         }
     }
@@ -217,7 +217,7 @@ static struct raftkv_pending *find(struct connection *connection, uint64_t id) {
     return NULL;
 }
 
-/* The node speaks of the connection, and closes it. */
+/* Handles a response with id 0, which a node sends before it closes the connection. */
 static void take_last_word(struct connection *connection, const Raftkv__V1__Response *response) {
     struct raftkv_pending *last = TAILQ_LAST(&connection->sent, call_list);
     struct failure failure;
@@ -227,7 +227,7 @@ static void take_last_word(struct connection *connection, const Raftkv__V1__Resp
         return;
     }
     failure_of(&failure, response->error);
-    /* Of a node with too much to do: nothing of the last request happened. */
+    /* An overloaded node has not executed the last request. */
     if (failure.code == ERROR_BUSY && connection->written == 0 && last)
         call_lost(last, &failure, true);
     client_lost(connection, &failure,
@@ -251,11 +251,11 @@ static void take_response(struct connection *connection, const uint8_t *data, si
         refuse_answer(connection, "It does not match the request.");
     else if (response->id == 0)
         take_last_word(connection, response);
-    /* Otherwise nobody waits for it any more. */
+    /* Otherwise its call has already ended. */
     response_release(response);
 }
 
-/* Takes whole frames. A callback may close the connection. */
+/* Handles complete frames. A callback may close the connection. */
 static void take_frames(struct connection *connection) {
     struct buffer *input = &connection->input;
     size_t taken = 0;
@@ -322,7 +322,7 @@ static void on_ready(struct source *source, uint32_t events) {
         connection_receive(connection);
 }
 
-/* ---- its life ---- */
+/* ---- lifetime ---- */
 
 void connection_check_handshake(struct connection *connection, uint64_t now) {
     uint64_t end =

@@ -6,7 +6,7 @@ enum {
     ROUND_DELAY_MAX_MS = 1000,
 };
 
-/* No endpoint is of use now: who has not asked to wait is told so. */
+/* All endpoints have failed. Fails the calls that are not meant to wait for a node. */
 static void give_up(struct raftkv_client *client) {
     struct call_list *const lists[] = {&client->waiting, &client->delayed};
 
@@ -21,7 +21,7 @@ static void give_up(struct raftkv_client *client) {
     }
 }
 
-/* The current endpoint can't be reached, or has given no answer at all. */
+/* The current endpoint is unreachable, or has not sent any response. */
 static void note_failed(struct raftkv_client *client, bool may_do_better) {
     size_t rounds = client->failed++ / client->endpoints_count;
     uint64_t delay = (uint64_t)ROUND_DELAY_MIN_MS << (rounds < 6 ? rounds : 6);
@@ -36,7 +36,7 @@ static void note_failed(struct raftkv_client *client, bool may_do_better) {
     client->hopeful = false;
 }
 
-/* Calls that wait for a node hear why the last one was no use. */
+/* Gives the waiting calls the error of the last endpoint. */
 static void tell_waiting(struct raftkv_client *client) {
     struct raftkv_pending *call, *next;
 
@@ -53,10 +53,10 @@ static void tell_waiting(struct raftkv_client *client) {
 void client_dial_failed(struct raftkv_client *client, const struct endpoint *endpoint,
                         const struct failure *failure) {
     if (endpoint == &client->leader)
-        return; /* the current node forwards what the leader has to do */
+        return; /* the current node forwards requests to it */
     client->unreachable = *failure;
     tell_waiting(client);
-    note_failed(client, endpoint->lookup != NULL); /* its name is still looked up */
+    note_failed(client, endpoint->lookup != NULL); /* its name is still being resolved */
 }
 
 void client_abandon(struct connection *connection, const struct failure *failure) {
@@ -81,7 +81,7 @@ void client_abandon(struct connection *connection, const struct failure *failure
 
 void client_lost(struct connection *connection, const struct failure *failure, bool untouched) {
     struct raftkv_client *client = connection->client;
-    /* A node that is stopped may be back at once; one with too many connections takes longer. */
+    /* A node that has stopped may be back at once; one with too many connections takes longer. */
     bool may_do_better = failure->code == ERROR_BUSY || client->failed < client->endpoints_count;
     struct raftkv_pending *call;
 

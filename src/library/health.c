@@ -1,10 +1,10 @@
-/* Whether a node is of use. One that has stopped, or is cut off from the others, keeps
- * its connections and takes requests, and can't say that it has a leader. */
+/* Detects a node that has hung or is cut off from the cluster. Such a node keeps its connections
+ * and accepts requests, but cannot confirm that it has a leader. */
 #include "library/client.h"
 
 enum {
-    ANSWER_MS = 1000,  /* after which a request makes doubt */
-    SILENCE_MS = 5000, /* where there are only watches */
+    ANSWER_MS = 1000,  /* an unanswered request triggers a check after this */
+    SILENCE_MS = 5000, /* the same for a connection with only watches */
     QUESTION_MS = 1000,
 };
 

@@ -1,5 +1,5 @@
-/* Finds the leader, for clients that want to talk to it: asks the current node whether it leads,
- * and if not, who does. Leadership moves, so this is repeated. */
+/* Finds the leader for raftkv_client_set_follow_leader(), by querying the current node's status and
+ * then the members. This is repeated, because leadership can move. */
 #include <string.h>
 
 #include "library/client.h"

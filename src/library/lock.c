@@ -17,25 +17,25 @@ struct raftkv_lock {
     struct raftkv_client *client;
     struct raftkv_session *session;
     TAILQ_ENTRY(raftkv_lock) entry;
-    bool freed; /* by the program: it goes when its key is deleted */
+    bool freed; /* by the program; destroyed once its key is deleted */
     raftkv_lock_callback callback;
     void *data;
 
     char *folder; /* "locks/NAME/" */
     ProtobufCBinaryData value;
-    char *key;        /* below the folder, named for the lease; NULL: it has none yet */
-    uint64_t created; /* the create revision of the key; 0: it is not there */
-    uint64_t token;   /* the same, once no key is before it */
+    char *key;        /* the folder and the lease's id; NULL: not started */
+    uint64_t created; /* the key's create revision; 0: it does not exist */
+    uint64_t token;   /* the same, once no older key is in the queue */
     int told;
-    struct failure failure; /* why it is lost; its code is 0 otherwise */
+    struct failure failure; /* why it was lost; code 0 otherwise */
     struct raftkv_failure explained;
 
-    /* The key before it, found page by page; its create revision is 0 when there is none. */
+    /* The preceding key in the queue. `before` is its create revision, or 0 if there is none. */
     uint64_t before, revision;
     ProtobufCBinaryData before_key, continuation;
-    bool listed; /* its own key was there */
+    bool listed; /* the list contained the lock's own key */
 
-    struct raftkv_pending *call; /* that puts, lists or deletes */
+    struct raftkv_pending *call; /* the put, list or delete in flight */
     struct raftkv_pending *watch;
 };
 
@@ -58,7 +58,7 @@ static void destroy(struct raftkv_lock *lock) {
     free(lock);
 }
 
-/* Until the session ends, however long there is no node or no leader. */
+/* The call has no timeout: it waits for a node and a leader until the session ends. */
 static struct raftkv_pending *begin(struct raftkv_lock *lock, const Request *request,
                                     call_taker take) {
     struct raftkv_pending *call = client_call_new(lock->client, request, CALL_WITHOUT_TIMEOUT,
@@ -68,13 +68,13 @@ static struct raftkv_pending *begin(struct raftkv_lock *lock, const Request *req
     return call;
 }
 
-/* ---- its key is deleted ---- */
+/* ---- deleting the key ---- */
 
 static void take_deleted(void *data, Response **response, const struct failure *failure) {
     struct raftkv_lock *lock = data;
 
     (void)response;
-    (void)failure; /* the session has ended, and deletes it */
+    (void)failure; /* the session has ended, which deletes the key */
     lock->call = NULL;
     lock->created = 0;
     if (lock->freed)
@@ -92,13 +92,13 @@ static void delete_key(struct raftkv_lock *lock) {
     session_take(lock->session, lock->call);
 }
 
-/* It does not wait for the lock any more, nor have it. */
+/* Releases the lock, or leaves the queue. */
 static void leave(struct raftkv_lock *lock) {
     bool is_there = lock->key && lock->created > 0;
 
     lock->watch = raftkv_pending_cancel(lock->watch);
     if (lock->key && !is_there && lock->call)
-        return; /* the key is being put: take_put() goes on */
+        return; /* the put is in flight; take_put() continues */
     if (lock->call)
         call_free(TAKE(lock->call));
     lock->token = 0;
@@ -114,7 +114,7 @@ static void lose(struct raftkv_lock *lock, const struct failure *failure) {
     leave(lock);
 }
 
-/* ---- its place ---- */
+/* ---- the place in the queue ---- */
 
 static void find_place(struct raftkv_lock *lock);
 
@@ -126,7 +126,7 @@ static void lose_key(struct raftkv_lock *lock) {
     lose(lock, &deleted);
 }
 
-/* Keys are gone: its own, or the one before it. */
+/* Handles the deletion of the lock's own key or the preceding one. */
 static void take_deletes(void *data, Response **response, const struct failure *failure) {
     struct raftkv_lock *lock = data;
     const Raftkv__V1__WatchResponse *changes = failure ? NULL : (*response)->watch;
@@ -228,7 +228,7 @@ static void ask_for_page(struct raftkv_lock *lock) {
     lock->call = begin(lock, &request, take_page);
 }
 
-/* What comes while page after page is read is behind its own key, or gone. */
+/* Keys created between pages are behind the lock's own, and the watch reports deletions. */
 static void find_place(struct raftkv_lock *lock) {
     lock->before = lock->revision = 0;
     lock->listed = false;
@@ -236,7 +236,7 @@ static void find_place(struct raftkv_lock *lock) {
     ask_for_page(lock);
 }
 
-/* ---- its beginning ---- */
+/* ---- joining the queue ---- */
 
 static void take_put(void *data, Response **response, const struct failure *failure) {
     struct raftkv_lock *lock = data;
@@ -270,7 +270,7 @@ static void put_key(struct raftkv_lock *lock) {
     session_take(lock->session, lock->call);
 }
 
-/* Another one of the same session for the same lock, which has the same key. */
+/* Finds another lock with the same session and name, and therefore the same key. */
 static const struct raftkv_lock *find_twin(const struct raftkv_lock *lock) {
     const struct raftkv_lock *other;
 
@@ -306,7 +306,7 @@ static void check_session(struct raftkv_lock *lock) {
     }
 }
 
-/* ---- what programs see ---- */
+/* ---- the public interface ---- */
 
 const struct raftkv_failure *raftkv_lock_failure(const struct raftkv_lock *lock) {
     return lock->failure.code ? &lock->explained : raftkv_session_failure(lock->session);
@@ -333,7 +333,7 @@ uint64_t raftkv_lock_token(const struct raftkv_lock *lock) {
     return lock->token;
 }
 
-/* Its callback may free this lock, and others. */
+/* Searches from the start each time, because a callback may free any lock. */
 static struct raftkv_lock *first_untold(const struct raftkv_client *client) {
     struct raftkv_lock *lock;
 

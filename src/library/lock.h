@@ -9,7 +9,7 @@ struct raftkv_client *lock_client(const struct raftkv_lock *lock);
 bool lock_is_contended(const struct raftkv_lock *lock);
 /* NULL until its session has started. */
 const char *lock_key(const struct raftkv_lock *lock);
-/* At the end of each turn: begins those whose session has begun, and tells what has changed. */
+/* Call at the end of each turn: starts locks whose session is ready, and reports state changes. */
 void locks_turn(struct raftkv_client *client);
 void locks_drop(struct raftkv_client *client);
 /* Whether a key below a lock's folder ("locks/db/") belongs to a lock with a longer name

@@ -18,7 +18,7 @@
 #include "proto/requests.h"
 
 enum {
-    LOGIN_PAUSE_MS = 100, /* after one that failed: each costs a node about as much */
+    LOGIN_PAUSE_MS = 100, /* after a failed login; each costs a node about this long */
     LOGIN_SLOW_MS = 1000,
 };
 

@@ -27,7 +27,7 @@ int loop_timeout(uint64_t until) {
 }
 
 int loop_init(struct loop *loop) {
-    struct epoll_event event = {.events = EPOLLIN}; /* without a source: the timer */
+    struct epoll_event event = {.events = EPOLLIN}; /* data.ptr is NULL for the timer */
     int error;
 
     loop->wake = loop->armed = LOOP_NEVER;
@@ -77,12 +77,12 @@ void loop_remove(struct loop *loop, struct source *source) {
 void loop_close(struct loop *loop, struct source *source) {
     int fd = source->fd;
 
-    loop_remove(loop, source); /* to close it is not enough when the caller has forked */
+    loop_remove(loop, source); /* close() alone is not enough after a fork */
     if (fd >= 0)
         close(fd);
 }
 
-/* Sets the timer, also to a time that has passed. */
+/* The time may be in the past. */
 static void arm(struct loop *loop) {
     struct itimerspec time = {0};
 
@@ -104,8 +104,8 @@ void loop_wake(struct loop *loop, uint64_t when) {
         arm(loop);
 }
 
-/* Who does not wait knows that there is something, and that is an answer nearly always. The other
- * sources have their turn even so. */
+/* A program that calls without a timeout has seen an event, and that is nearly always a response.
+ * EXPECTED_MAX keeps the other sources from starving. */
 static bool take_expected(struct loop *loop) {
     if (++loop->expected < EXPECTED_MAX && loop->expect(loop))
         return true;
@@ -113,7 +113,7 @@ static bool take_expected(struct loop *loop) {
     return false;
 }
 
-/* Returns 0, also when it was the timer, or a negative errno. */
+/* Returns 0 or a negative errno. */
 static int take_event(struct loop *loop, int milliseconds, bool *ret_timer) {
     struct epoll_event event;
     int n = epoll_wait(loop->epoll, &event, 1, milliseconds);
@@ -147,7 +147,7 @@ int loop_turn(struct loop *loop, int milliseconds) {
     }
     loop->turned(loop);
     loop->turning = false;
-    /* One that has fired stays readable until it is set again. */
+    /* A timer that has fired stays readable until it is set again. */
     if (loop->wake != loop->armed || timer)
         arm(loop);
     return 0;

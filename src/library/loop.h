@@ -1,17 +1,16 @@
 /*
- * library: libraftkv, the client library in C. raftkv.h is what programs see; the rest is hidden,
- * and raftkv-bench links it as it is. It never prints, ends no process but for want of memory, and
- * has no state of its own outside of its clients. May use base, proto and tls.
+ * library: libraftkv, the C client library. raftkv.h is its public interface; raftkvctl and
+ * raftkv-bench also link the internal functions. It never prints, ends the process only when out of
+ * memory, and has no state outside its clients. May use base, proto and tls.
  *
- * loop: one epoll with a timer in it. Its descriptor is what the caller polls, so that time that
- * has passed is an event like any other.
+ * loop: an epoll set that includes a timer. The program polls its one descriptor for both I/O and
+ * timeouts.
  */
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 
-/* A descriptor that is waited for. */
 struct source {
     int fd;
     void (*ready)(struct source *source, uint32_t events); /* of epoll */
@@ -22,14 +21,13 @@ struct source {
 struct loop {
     int epoll;
     int timer;
-    uint64_t wake;     /* when time is an event; loop_now() */
+    uint64_t wake;     /* when woken() is due, as loop_now() */
     uint64_t armed;    /* what the timer is set to */
     bool turning;      /* within loop_turn(): the timer is set at its end */
-    unsigned expected; /* turns in a row without asking the kernel */
-    /* Takes what has probably come, without asking the kernel whether anything has. False: nothing
-     * had. */
+    unsigned expected; /* consecutive turns without epoll_wait() */
+    /* Tries to read input that is expected, to save an epoll_wait(). False: there was none. */
     bool (*expect)(struct loop *loop);
-    void (*woken)(struct loop *loop);  /* the time has come; `wake` is LOOP_NEVER again */
+    void (*woken)(struct loop *loop);  /* `wake` has passed, and is reset to LOOP_NEVER */
     void (*turned)(struct loop *loop); /* at the end of each turn */
 };
 
@@ -37,18 +35,18 @@ struct loop {
 int loop_init(struct loop *loop);
 /* Afterwards, removing sources and setting the timer have no effect in the kernel. */
 void loop_deinit(struct loop *loop);
-/* Milliseconds, which pass while the machine is suspended, too, as they do for leases. */
+/* Milliseconds. Includes time in suspend, during which leases also run out. */
 uint64_t loop_now(void);
 /* The timeout for poll(2) to wait until this time, which may be LOOP_NEVER. */
 int loop_timeout(uint64_t until);
 /* Returns 0 or a negative errno. */
 int loop_add(struct loop *loop, struct source *source, uint32_t events);
 void loop_change(struct loop *loop, struct source *source, uint32_t events);
-/* Both make the descriptor -1, and do nothing when it is. The first one leaves it open. */
+/* Both set source->fd to -1, and do nothing if it is already. loop_remove() does not close it. */
 void loop_remove(struct loop *loop, struct source *source);
 void loop_close(struct loop *loop, struct source *source);
-/* Has woken() called at this time, or before. 0: as soon as possible. */
+/* Schedules woken() for this time at the latest. 0: as soon as possible. */
 void loop_wake(struct loop *loop, uint64_t when);
-/* Waits up to so long (-1: without a limit) for one event, and has it taken. Returns 0 or a
+/* Waits for one event, for at most `milliseconds` (-1: no limit), and handles it. Returns 0 or a
  * negative errno. */
 int loop_turn(struct loop *loop, int milliseconds);

@@ -11,16 +11,16 @@ struct raftkv_mirror {
     raftkv_mirror_callback callback;
     void *data;
     struct mirror_options options;
-    bool busy, freed; /* in a callback: it goes afterwards */
+    bool busy, freed; /* if freed while busy, it is destroyed afterwards */
 
-    struct raftkv_request *list, *watch; /* as they are sent, but for where they go on */
+    struct raftkv_request *list, *watch; /* templates; only their start changes */
     struct raftkv_pending *listing, *watching;
-    unsigned round; /* raised with each new list: an entry that has an older one is gone */
-    bool begun;     /* a node has answered: from now on it waits for one, however long that takes */
+    unsigned round; /* counts the lists; an entry of an older round was deleted */
+    bool begun;     /* a node has responded, so it now waits for nodes indefinitely */
     bool listed;
     uint64_t listed_revision; /* of the last page */
     uint64_t applying;        /* the revision of the last event */
-    uint64_t watched;         /* all changes up to this revision have come */
+    uint64_t watched;         /* all changes up to this revision have arrived */
     uint64_t revision;        /* 0: it is not exact */
     struct raftkv_answer *failed;
     struct ordered items;
@@ -39,7 +39,7 @@ static void tell(struct raftkv_mirror *mirror, const struct raftkv_item *before,
     callback_leave(mirror->client, started);
 }
 
-/* What is known of the key now, unless that is known already, or older. */
+/* Stores a version of a key, unless the same or a newer one is already known. */
 static void take_item(struct raftkv_mirror *mirror, const Raftkv__V1__KeyValue *message,
                       bool deleted) {
     const struct raftkv_item item = item_of(message);
@@ -58,12 +58,12 @@ static void take_item(struct raftkv_mirror *mirror, const Raftkv__V1__KeyValue *
             tell(mirror, was_deleted ? NULL : &before, deleted ? NULL : &entry->item);
         item_deinit(&before);
     }
-    /* Until the list is complete a later page may show the key as it was before it was deleted. */
+    /* Keep the tombstone until the list is complete: a later page may still contain the key. */
     if (entry->deleted && mirror->listed)
         ordered_remove(&mirror->items, entry);
 }
 
-/* After the last page. */
+/* After the last page, removes tombstones and the keys that the list did not contain. */
 static void drop_gone(struct raftkv_mirror *mirror) {
     struct ordered_entry *entry, *next;
 
@@ -102,7 +102,7 @@ static void note_revision(struct raftkv_mirror *mirror) {
     tell_exact(mirror, mirror->revision);
 }
 
-/* ---- its life ---- */
+/* ---- lifetime ---- */
 
 static void deinit(struct raftkv_mirror *mirror) {
     raftkv_request_free(mirror->list);
@@ -152,7 +152,7 @@ static void stop(struct raftkv_mirror *mirror, const struct failure *failure) {
     tell(mirror, NULL, NULL);
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 static void take_changes(void *data, Raftkv__V1__Response **response,
                          const struct failure *failure) {
@@ -255,7 +255,7 @@ struct raftkv_mirror *raftkv_mirror_new(struct raftkv_client *client, struct raf
     return mirror_new(client, range, (struct mirror_options){0}, callback, data);
 }
 
-/* ---- what programs ask for ---- */
+/* ---- accessors ---- */
 
 struct raftkv_client *mirror_client(const struct raftkv_mirror *mirror) {
     return mirror->client;
@@ -285,7 +285,7 @@ const struct raftkv_item *raftkv_mirror_next(const struct raftkv_mirror *mirror,
     return first_there(ordered_seek(&mirror->items, key, true));
 }
 
-/* Whether the mirror is of "elections/NAME/" and the key is of "elections/NAME/OTHER". */
+/* Whether the mirror covers "elections/NAME/" and the key belongs to "elections/NAME/OTHER". */
 static bool is_of_other_election(const struct raftkv_mirror *mirror,
                                  const struct raftkv_item *item) {
     static const char folder[] = "elections/";

@@ -1,5 +1,5 @@
-/* mirror: an exact copy of a range, as docs/guide/watches.md says how to make one: a list, page by
- * page, and a watch from behind the revision of its first page. */
+/* mirror: an exact copy of a range, by the method in docs/guide/watches.md: a paged list, and a
+ * watch that starts after the revision of the first page. */
 #pragma once
 
 #include "library/client.h"

@@ -22,7 +22,7 @@ void item_deinit(struct raftkv_item *item) {
 
 /* ---- the list ---- */
 
-/* Where the pointers to the first entry that is not before the key (or behind it) are. */
+/* Finds the link at each level to the first entry at or after the key (`behind`: only after it). */
 static void find_links(struct ordered *list, struct raftkv_bytes key, bool behind,
                        struct ordered_entry **links[ORDERED_LEVELS]) {
     struct ordered_entry **next = list->first;
@@ -47,7 +47,7 @@ struct ordered_entry *ordered_seek(const struct ordered *list, struct raftkv_byt
     return *links[0];
 }
 
-/* One in four entries of a level is in the next one, too. */
+/* One in four entries of a level is also in the next. */
 static unsigned choose_levels(struct ordered *list) {
     unsigned levels = 1;
 

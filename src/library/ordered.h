@@ -1,5 +1,5 @@
-/* ordered: keys with their values, in the order of their bytes: a skip list (Pugh: Skip lists, a
- * probabilistic alternative to balanced trees, 1990). */
+/* ordered: keys and their values in byte order, as a skip list (Pugh: Skip lists, a probabilistic
+ * alternative to balanced trees, 1990). */
 #pragma once
 
 #include <stdbool.h>
@@ -10,7 +10,7 @@
 enum { ORDERED_LEVELS = 16 };
 
 struct ordered_entry {
-    struct raftkv_item item; /* with copies of its bytes; only the key when it is deleted */
+    struct raftkv_item item; /* owns its bytes; has no value if deleted */
     bool deleted;            /* at item.modify_revision */
     unsigned round;          /* for the owner of the list */
     unsigned levels;
@@ -22,11 +22,10 @@ struct ordered {
     uint64_t random;
 };
 
-/* The first entry whose key is not before this one, or, with `behind`, comes after it. NULL: none.
- */
+/* The first entry at or after the key, or with `behind` strictly after it. NULL: none. */
 struct ordered_entry *ordered_seek(const struct ordered *list, struct raftkv_bytes key,
                                    bool behind);
-/* The entry of this key; a new one is deleted, at revision 0. */
+/* Finds or adds the key's entry. A new one is marked as deleted at revision 0. */
 struct ordered_entry *ordered_put(struct ordered *list, struct raftkv_bytes key);
 void ordered_remove(struct ordered *list, struct ordered_entry *entry);
 void ordered_deinit(struct ordered *list);

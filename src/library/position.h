@@ -1,20 +1,19 @@
-/* position: how far a watch has come, so that each change comes once, whatever a further connection
- * brings again. */
+/* position: the progress of a watch. It filters out changes that a new connection repeats. */
 #pragma once
 
 #include "proto/unpack.h"
 
 struct position {
-    uint64_t next;   /* everything before this revision has come; 0: not known yet */
-    uint64_t partly; /* a revision of which some changes have come, ... */
-    size_t taken;    /* ... so many */
-    size_t seen;     /* of these, so many came again over this connection */
+    uint64_t next;   /* all earlier revisions have arrived; 0: not known yet */
+    uint64_t partly; /* a revision that may be incomplete */
+    size_t taken;    /* how many of its changes have arrived */
+    size_t seen;     /* how many of those the current connection has sent */
 };
 
-/* Before the watch is sent again: from position->next on, if that is known. */
+/* Call before the watch is sent again, from position->next if that is known. */
 void position_resume(struct position *position);
-/* Notes the changes of an answer. Returns how many at its beginning had come before. */
+/* Records the changes in a response. Returns how many at its start are duplicates. */
 size_t position_take(struct position *position, const Raftkv__V1__WatchResponse *answer);
-/* With the error that ends it a node may say from where on to go on: of revisions that the watch
- * does not want there may be more behind what has come. */
+/* Advances to the revision at which a node's error allows the watch to resume. It may be after the
+ * last change received, if later revisions did not concern the watch. */
 void position_skip(struct position *position, uint64_t resume_revision);

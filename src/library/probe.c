@@ -35,8 +35,8 @@ static void try_another_connection(struct connection *connection, const struct f
     client_abandon(connection, failure);
 }
 
-/* The node is of version 3, but its next leader may not be. It gets the calls that it answers
- * itself; the others are retried, with a new probe. */
+/* The node has version 3, but its next leader may not. It gets the calls that it answers itself;
+ * the others are retried, with a new probe. */
 static void conclude_without_leader(struct connection *connection, const struct failure *failure) {
     struct raftkv_pending *call, *next;
 

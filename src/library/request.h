@@ -1,4 +1,4 @@
-/* request: what a program wants, until it is given to a call. */
+/* request: a request that a program is building, before it becomes a call. */
 #pragma once
 
 #include "base/arena.h"
@@ -22,14 +22,14 @@ struct raftkv_request {
         Raftkv__V1__LeasesRequest leases;
         Raftkv__V1__StatusRequest status;
     } body;
-    Raftkv__V1__Request *encoded; /* that a program has encoded, instead of the message */
+    Raftkv__V1__Request *encoded; /* if set, replaces `message` */
     uint32_t timeout_ms;          /* 0: the client's */
     struct raftkv_session *session;
-    struct failure *wrong; /* the first setter that does not belong to it; NULL: none */
+    struct failure *wrong; /* the first misuse of a setter; NULL: none */
 
-    struct raftkv_request *operations; /* of a transaction, whose bodies the message has */
+    struct raftkv_request *operations; /* of a transaction; `message` points to their bodies */
     struct raftkv_request *next;
-    struct arena memory; /* of what the message points to */
+    struct arena memory; /* holds what `message` points to */
     _Alignas(16) uint8_t arena_memory[256];
 };
 
@@ -37,11 +37,11 @@ struct raftkv_request {
 void *request_alloc(struct raftkv_request *request, size_t size);
 ProtobufCBinaryData request_copy(struct raftkv_request *request, struct raftkv_bytes bytes);
 Raftkv__V1__KeyRange *request_copy_range(struct raftkv_request *request, struct raftkv_range range);
-/* Room for one more in an array that belongs to the request, of pointers or ProtobufCBinaryData. */
+/* Makes space for one more pointer or ProtobufCBinaryData in an array that the request owns. */
 void *request_grow(struct raftkv_request *request, void *array, size_t count);
-/* Has the operation, and the first thing that is wrong with it, live as long as the transaction. */
+/* Makes the transaction own the operation and inherit its error. */
 void request_adopt(struct raftkv_request *request, struct raftkv_request *operation);
-/* Notes what is wrong with it, unless something was before. */
+/* Marks the request as invalid. Only the first message is kept. */
 void request_refuse(struct raftkv_request *request, const char *message);
-/* Notes that the setter is for other requests. */
+/* Marks it as invalid because the setter applies only to the requests described by `of`. */
 void request_refuse_setter(struct raftkv_request *request, const char *setter, const char *of);

@@ -1,4 +1,4 @@
-/* Makes requests, and sets their fields. */
+/* Creates requests, and sets their fields. */
 #include <string.h>
 
 #include "library/request.h"
@@ -34,7 +34,7 @@ void *request_grow(struct raftkv_request *request, void *array, size_t count) {
     void *larger;
 
     if (count > 0 && (count & (count - 1)) != 0)
-        return array; /* it has room up to the next power of two */
+        return array; /* its capacity is the next power of two */
     larger = request_alloc(request, (count > 0 ? 2 * count : 1) * sizeof(ProtobufCBinaryData));
     return count > 0 ? memcpy(larger, array, count * sizeof(ProtobufCBinaryData)) : larger;
 }
@@ -85,7 +85,7 @@ static struct raftkv_request *make(Raftkv__V1__Request__BodyCase kind,
     raftkv__v1__request__init(&request->message);
     protobuf_c_message_init(descriptor, &request->body);
     request->message.body_case = kind;
-    request->message.get = &request->body.get; /* the pointers to all kinds are one */
+    request->message.get = &request->body.get; /* all kinds share a union */
     request->encoded = NULL;
     request->timeout_ms = 0;
     request->session = NULL;
@@ -199,7 +199,7 @@ struct raftkv_request *raftkv_status(void) {
     return make(BODY(STATUS), &raftkv__v1__status_request__descriptor);
 }
 
-/* Its own kind stays unset, so that no setter takes it for one that it knows. */
+/* The outer kind stays unset, so that setters for specific kinds refuse the request. */
 struct raftkv_request *raftkv_encoded_request(struct raftkv_bytes message) {
     struct raftkv_request *request = make(BODY(_NOT_SET), &raftkv__v1__status_request__descriptor);
     ProtobufCMessage *decoded = NULL;
@@ -217,7 +217,7 @@ struct raftkv_request *raftkv_encoded_request(struct raftkv_bytes message) {
 
 /* ---- setters ---- */
 
-/* Sets each flag that the kind of request has a field for. Returns those that are left. */
+/* Sets the flags that this kind of request supports. Returns the others. */
 static unsigned take_flags(struct raftkv_request *request, unsigned flags) {
     const struct {
         Raftkv__V1__Request__BodyCase kind;

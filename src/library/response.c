@@ -4,7 +4,7 @@
 #include "base/arena.h"
 #include "base/limits.h"
 
-enum { PARTS_SIZE = 384 }; /* of a small answer, beside the bytes that it came as */
+enum { PARTS_SIZE = 384 }; /* for a small response, in addition to its encoded size */
 
 struct memory {
     Raftkv__V1__Response response;

@@ -1,10 +1,10 @@
-/* response: decodes what a node answers. All parts of a response are in memory that is taken and
- * given back as a whole: one by one, that would be most of the work for a small answer. */
+/* response: decodes a node's responses. Each has one arena, because allocating its parts separately
+ * would be most of the work for a small response. */
 #pragma once
 
 #include "proto/unpack.h"
 
-/* Returns the response, for response_release(), or NULL when the bytes are none, and why. */
+/* Returns a response to free with response_release(), or NULL and the reason if it is invalid. */
 Raftkv__V1__Response *response_unpack(const uint8_t *data, size_t size, const char **ret_reason);
 /* Takes NULL. */
 void response_release(Raftkv__V1__Response *response);

@@ -10,7 +10,7 @@
 
 enum {
     READ_SIZE = 64 * 1024,
-    OUTPUT_KEPT_MAX = 1024 * 1024, /* a larger buffer is given back when it is empty */
+    OUTPUT_KEPT_MAX = 1024 * 1024, /* a larger buffer is freed when it is empty */
 };
 
 /* ---- files ---- */
@@ -60,7 +60,7 @@ int secure_begin(struct tls **ret, const struct secure_files *files, const char 
 
 /* ---- bytes ---- */
 
-/* Sends what was sealed and did not go out. Returns 0 or a negative errno. */
+/* Sends pending encrypted output. Returns 0 or a negative errno. */
 static int secure_flush(struct tls *tls, int fd) {
     struct buffer *output = tls_output(tls);
     size_t sent = 0;
@@ -92,7 +92,7 @@ ssize_t secure_write(struct tls *tls, int fd, const struct iovec *pieces, size_t
         tls_seal(tls, pieces[i].iov_base, pieces[i].iov_len);
         size += (ssize_t)pieces[i].iov_len;
     }
-    secure_flush(tls, fd); /* what is left goes out before the next ones */
+    secure_flush(tls, fd); /* the next write sends what remains */
     return size;
 }
 
@@ -104,6 +104,6 @@ ssize_t secure_read(struct tls *tls, int fd, struct buffer *ret) {
     if (n <= 0)
         return n < 0 ? -errno : 0;
     result = tls_receive(tls, data, (size_t)n, ret);
-    secure_flush(tls, fd); /* when it has failed, its last word */
+    secure_flush(tls, fd); /* handshake messages, or an alert after a failure */
     return result == TLS_FAILED ? -EPROTO : n;
 }

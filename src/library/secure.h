@@ -1,4 +1,4 @@
-/* secure: what a client and a node say to each other, within TLS. */
+/* secure: TLS on a connection to a node. */
 #pragma once
 
 #include <sys/types.h>
@@ -8,10 +8,10 @@
 #include "base/memory.h"
 #include "tls/tls.h"
 
-/* Where a client has its files; all are NULL: where the user has them (src/tls/user.h). */
+/* A client's TLS files. Unless `given`, the user's default files apply (src/tls/user.h). */
 struct secure_files {
     bool given;
-    char *authority; /* NULL, and given: no TLS */
+    char *authority; /* NULL: no TLS */
     char *certificate, *key;
 };
 
@@ -19,15 +19,14 @@ void secure_files_set(struct secure_files *files, const char *authority, const c
                       const char *key);
 void secure_files_deinit(struct secure_files *files);
 
-/* Reads the files, so that new ones count from the next connection on, and begins a session with
- * this address. *ret is NULL when there is no TLS. Returns 0, or what is wrong with the files. */
+/* Starts TLS with this address. The files are read each time, so that changes apply to the next
+ * connection. *ret is NULL if TLS is not configured. Returns 0 or an error about the files. */
 int secure_begin(struct tls **ret, const struct secure_files *files, const char *address,
                  struct failure *failure);
 
-/* Takes all the pieces, after what was sealed before has gone out; the session has to be open.
- * Returns how many bytes they have, or a negative errno. */
+/* Sends earlier output, then encrypts all pieces. The handshake must be complete. Returns the total
+ * size of the pieces, or a negative errno. */
 ssize_t secure_write(struct tls *tls, int fd, const struct iovec *pieces, size_t count);
-/* Appends what has come to *ret. Returns 0 when the node has closed the connection, a positive
- * number, also when there is nothing new, or a negative errno: -EPROTO when the session has failed,
- * as tls_reason() says. */
+/* Appends decrypted input to *ret. Returns 0 if the node has closed the connection, a positive
+ * number even if nothing was appended, or a negative errno. For -EPROTO, see tls_reason(). */
 ssize_t secure_read(struct tls *tls, int fd, struct buffer *ret);

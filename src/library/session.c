@@ -7,7 +7,7 @@
 #include "library/request.h"
 #include "proto/requests.h"
 
-enum { RENEWALS = 3, /* within a time to live */ RENEW_AGAIN_MS = 100 };
+enum { RENEWALS = 3, /* per TTL */ RENEW_AGAIN_MS = 100 };
 
 struct raftkv_session {
     struct raftkv_client *client;
@@ -16,7 +16,7 @@ struct raftkv_session {
     bool eager;       /* see session_set_eager() */
     bool refused;     /* a node has answered the grant with an error */
     bool unconfirmed; /* the grant failed with a message that was about the grant itself */
-    unsigned users;   /* calls and locks that need it */
+    unsigned users;   /* references from calls and locks */
 
     uint64_t ttl_ms;
     uint64_t lease;
@@ -25,13 +25,13 @@ struct raftkv_session {
     bool needs_spare;      /* until a renewal succeeds on the client's own connection */
     struct raftkv_pending *spare_call;
     uint64_t renew_at, spare_at;
-    struct raftkv_pending *call;     /* that begins or renews it */
+    struct raftkv_pending *call;     /* the grant or renewal in flight */
     struct failure failure;          /* why it has ended */
-    struct raftkv_failure explained; /* the same for programs */
+    struct raftkv_failure explained; /* the same as the public type */
     raftkv_session_callback callback;
     void *data;
 
-    struct call_list waiting; /* for its beginning, or for answers to earlier writes */
+    struct call_list waiting; /* writes that wait for the grant or for earlier writes */
     uint64_t last_number;
     uint64_t answered;
     bool ended[SESSION_WRITES_MAX]; /* writes above `answered`, by their numbers */
@@ -120,7 +120,7 @@ void sessions_expire(struct raftkv_client *client, uint64_t now) {
     calls_expire(&session->waiting, now);
 }
 
-/* ---- its lease ---- */
+/* ---- the lease ---- */
 
 static void leave_spare(struct raftkv_session *session) {
     session->spare_call = raftkv_pending_cancel(session->spare_call);
@@ -139,8 +139,8 @@ static void end(struct raftkv_session *session, const struct failure *failure) {
         fail_write(session, call);
 }
 
-/* The lease lives for its whole time from before the request was sent that was just answered. Of
- * that a sixth is left to the program, to stop what it does, and to clocks that differ. */
+/* The lease lasts for its TTL from when the last successful request was sent. A sixth of that is
+ * reserved for clock drift, and for the program to stop its work. */
 static uint64_t certain_until(const struct raftkv_session *session) {
     return session->confirmed_at + session->ttl_ms - session->ttl_ms / 6;
 }
@@ -204,8 +204,8 @@ static void take_spare_renewed(void *data, Raftkv__V1__Response **response,
         take_renewal(session, *response, session->client->spare->sent_at);
 }
 
-/* A node's message may name the grant and say that it can still take effect. The program did not
- * ask for a lease, and one that is not used expires by itself, so only the cause is reported. */
+/* A node's message may name the grant and report that it can still take effect. The program did not
+ * request a lease, and an unused one expires, so only the cause is reported. */
 static void fail_to_start(struct raftkv_session *session, const struct failure *failure) {
     const char *grant = request_kind(RAFTKV__V1__REQUEST__BODY_GRANT_LEASE)->name;
     struct failure reason = *failure;
@@ -282,7 +282,7 @@ static void check_time(struct raftkv_session *session, uint64_t now) {
         loop_wake(loop, session->renew_at);
 }
 
-/* Its callback may free this session, and others. */
+/* Searches from the start each time, because a callback may free any session. */
 static struct raftkv_session *first_untold(const struct raftkv_client *client) {
     struct raftkv_session *session;
 
@@ -343,7 +343,7 @@ bool sessions_need_spare(const struct raftkv_client *client) {
     return false;
 }
 
-/* ---- its life ---- */
+/* ---- lifetime ---- */
 
 struct raftkv_session *raftkv_session_new(struct raftkv_client *client, uint64_t ttl_ms,
                                           raftkv_session_callback callback, void *data) {
@@ -411,7 +411,7 @@ struct raftkv_client *session_client(const struct raftkv_session *session) {
 }
 
 int raftkv_session_get_state(const struct raftkv_session *session) {
-    /* The program may not have served the client for a while. */
+    /* The program may not have run the client's loop for a while. */
     if (session->state == RAFTKV_SESSION_ALIVE && loop_now() >= certain_until(session))
         return RAFTKV_SESSION_UNSURE;
     return (int)session->state;

@@ -10,8 +10,8 @@ enum { REFUSED_AT_ONCE_MS = 1000 };
 
 struct watch {
     struct position position;
-    size_t missed;            /* endpoints in a row that were of no use, ... */
-    struct failure compacted; /* ... and what one of them said that has the changes no more */
+    size_t missed;            /* consecutive endpoints that failed */
+    struct failure compacted; /* the Compacted error of one of them, if any */
     uint32_t limit_ms;        /* 0: none */
     bool no_leader;           /* as last reported to the receiver */
     bool started;             /* its current node has answered */
@@ -98,7 +98,7 @@ static bool take_progress(struct raftkv_pending *call, const Raftkv__V1__WatchRe
     return !watch->wants_progress;
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 static void take_events(struct raftkv_pending *call, Raftkv__V1__Response *response) {
     struct watch *watch = call->owner;
@@ -115,7 +115,7 @@ static void take_events(struct raftkv_pending *call, Raftkv__V1__Response *respo
         call->connection->doubted = true;
     call->tries = 0;
     call->patient = true;
-    call->deadline = LOOP_NEVER; /* it was for the first answer */
+    call->deadline = LOOP_NEVER; /* it applied only to the first response */
     watch->missed = 0;
     watch->compacted.code = ERROR_OK;
     changes->events += known;
@@ -178,7 +178,7 @@ static bool watch_answered(struct raftkv_pending *call, Raftkv__V1__Response *re
     case ERROR_BUSY:
     case ERROR_NO_LEADER:
     case ERROR_NOT_LEADER:
-    case ERROR_TIMEOUT: /* it has not come as far yet */
+    case ERROR_TIMEOUT: /* the node has not reached the revision yet */
         break;
     default:
         return false;

@@ -1,12 +1,12 @@
-/* watch: a call with many answers, which goes on at another node when one fails: each change comes
- * once, in the order of the revisions. */
+/* watch: a call with many responses, which resumes at another node when one fails. Each change is
+ * delivered once, in revision order. */
 #pragma once
 
 #include "library/client.h"
 
-/* Makes the call, which was just made, a watch. */
+/* Turns a newly created call into a watch. */
 void watch_begin(struct raftkv_pending *call);
-/* Once it has begun: ends when it has been without a node for so long. Without a limit it waits. */
+/* Makes a started watch fail after this long without a node. By default it waits indefinitely. */
 void watch_set_limit(struct raftkv_pending *call, uint32_t milliseconds);
 /* Whether its node has reported that it has no leader. */
 bool watch_no_leader(const struct raftkv_pending *call);

@@ -1,5 +1,4 @@
-/* certificate: makes, renews and shows the certificates with which nodes and users know each other.
- */
+/* certificate: creates, renews and shows the certificates that authenticate nodes and users. */
 #include "client/certificates/certificate.h"
 
 #include <errno.h>
@@ -150,8 +149,7 @@ static int load_first(const char *path, X509 **ret, struct failure *failure) {
     return *ret ? 0 : failure_set(failure, ERROR_NOT_FOUND, "There is no certificate in %s.", path);
 }
 
-/* The key stays the same, so that one file is replaced in one step, and fits the key at any time.
- */
+/* The key is kept, so that only one file is replaced, and it always matches the key. */
 static int renew(struct certificate_task *task) {
     _cleanup_(certificate_summary_deinit) struct certificate_summary old = {0};
     _cleanup_(issuer_close) struct issuer issuer = ISSUER_NULL;

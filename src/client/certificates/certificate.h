@@ -10,7 +10,7 @@
 
 int run_certificate(struct invocation *invocation, const struct arguments *arguments);
 
-/* What is shown of certificates and requests, file by file. */
+/* Prints certificates and requests, file by file. */
 struct certificate_list {
     const struct output *output;
     FILE *warnings;
@@ -21,17 +21,17 @@ struct certificate_list {
 
 void certificate_list_begin(struct certificate_list *list, const struct output *output,
                             FILE *warnings);
-/* Says, too, when the certificate ends soon. `path`: where it is; NULL: in no file. */
+/* Also warns if the certificate expires soon. `path` is NULL if it is not in a file. */
 void certificate_list_add(struct certificate_list *list, const char *path,
                           const struct certificate_summary *summary);
 void certificate_list_end(struct certificate_list *list);
-/* One certificate as a whole list. */
+/* Prints a list with one certificate. */
 void certificate_show(const struct output *output, FILE *warnings, const char *path,
                       X509 *certificate);
 
 /*
- * What the actions have in common. `words` are the arguments behind the name of the action. They
- * return what certificate_files.h says, or the exit status of a usage that is refused.
+ * The state of one action. `words` are the arguments after the action's name. Actions return the
+ * results described in certificate_files.h, or the exit status for invalid usage.
  */
 struct certificate_task {
     struct invocation *invocation;
@@ -41,12 +41,12 @@ struct certificate_task {
     struct failure failure;
 };
 
-/* The name and, for a node, the addresses of --address=, checked. */
+/* Builds and validates an identity from the name and, for a node, --address=. */
 int certificate_identity(struct certificate_task *task, enum certificate_kind kind,
                          const char *name, struct identity *ret);
-/* For --days=, or so long as it is without. */
+/* The value of --days=, or the default. */
 unsigned certificate_days(const struct arguments *arguments);
-/* Puts a certificate where its owner finds it, and adds these CAs and CRLs. */
+/* Writes a certificate to its owner's directory, and adds these CAs and CRLs. */
 int certificate_save(struct certificate_task *task, const char *directory, X509 *certificate,
                      STACK_OF(X509) * between, const struct trust *trust, bool replace);
 /* Writes a new key. */

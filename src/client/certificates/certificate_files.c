@@ -61,7 +61,7 @@ int certificate_directory(const struct arguments *arguments, const struct identi
         *ret = xstrdup(CONFIGURATION "/" AUTHORITY);
         return 0;
     }
-    /* Its folder would be that of the authority, or of all clients of this machine. */
+    /* These directories belong to the CA and to the clients of this machine. */
     if (strcmp(identity->name, AUTHORITY) == 0 || strcmp(identity->name, "client") == 0)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            CONFIGURATION
@@ -165,15 +165,15 @@ int authority_load(const char *directory, struct authority *ret, struct failure 
 
 /* ---- writing ---- */
 
-/* The umask may take some of the mode. */
+/* chmod() restores the bits that the umask removes. */
 static int make_one_directory(const char *path, mode_t mode) {
     if (mkdir(path, mode) < 0)
         return errno == EEXIST ? 0 : -errno;
     return chmod(path, mode) < 0 ? -errno : 0;
 }
 
-/* Makes it with those above it. In the folder of a node the key protects itself; those of
- * authorities and users are closed to others. */
+/* Also creates its parents. A node's directory is readable, since the key has its own mode; those
+ * of CAs and users are private. */
 static int make_directory(const char *path, enum certificate_kind kind) {
     _cleanup_free_ char *part = xstrdup(path);
     int r = 0;
@@ -188,7 +188,7 @@ static int make_directory(const char *path, enum certificate_kind kind) {
     return r < 0 ? r : make_one_directory(path, kind == CERTIFICATE_NODE ? 0755 : 0700);
 }
 
-/* The daemon reads the key of its node by its group, and can't change it. */
+/* The daemon reads its key through the group, and cannot change it. */
 static int set_rights(int fd, enum certificate_file file, enum certificate_kind kind) {
     const struct group *group = NULL;
     bool is_secret = file == FILE_KEY || file == FILE_AUTHORITY_KEY;
@@ -224,7 +224,7 @@ static int sync_directory(const char *path) {
     return r;
 }
 
-/* link() never replaces a file, even one that has come in this moment. */
+/* link() never replaces a file, even one that was created concurrently. */
 static int give_name(const char *temporary, const char *path, bool replace) {
     if (replace)
         return rename(temporary, path) < 0 ? -errno : 0;
@@ -262,7 +262,7 @@ int certificate_file_write(const char *directory, enum certificate_file file,
     close(fd);
     if (r == 0)
         r = give_name(temporary, path, replace);
-    unlink(temporary); /* or its second name */
+    unlink(temporary); /* still exists after link() or an error */
     if (r == 0)
         r = sync_directory(directory);
     if (r == -EEXIST)
@@ -270,7 +270,7 @@ int certificate_file_write(const char *directory, enum certificate_file file,
     return r < 0 ? say_errno(path, -r, failure) : 0;
 }
 
-/* What is in the file stays as it is, comments too. */
+/* Keeps the existing contents, including comments. */
 int authorities_add(const char *directory, enum certificate_kind kind, STACK_OF(X509) * authorities,
                     struct failure *failure) {
     _cleanup_free_ char *path = certificate_path(directory, FILE_AUTHORITIES);

@@ -1,8 +1,8 @@
 /*
- * The files of certificates: where a node and a client find theirs, and how they are written.
+ * Where nodes and clients keep their certificates and keys, and how those files are written.
  *
- * Functions return 0, a positive enum error_code, or a negative errno; with both of them the
- * failure has the message for the user.
+ * Functions return 0, a positive enum error_code, or a negative errno. For both kinds of error, the
+ * failure has a message for the user.
  */
 #pragma once
 
@@ -10,8 +10,8 @@
 #include "client/core/options.h"
 
 enum certificate_file {
-    FILE_AUTHORITIES,   /* ca.crt: whom the owner trusts; in the folder of an authority its own */
-    FILE_CERTIFICATE,   /* tls.crt, with the chain behind it */
+    FILE_AUTHORITIES,   /* ca.crt: the trusted CAs; in a CA's directory, its own certificate */
+    FILE_CERTIFICATE,   /* tls.crt, followed by its intermediate CAs */
     FILE_KEY,           /* tls.key */
     FILE_AUTHORITY_KEY, /* ca.key */
     FILE_CRLS,          /* ca.crl */
@@ -21,12 +21,12 @@ enum certificate_file {
 char *certificate_path(const char *directory, enum certificate_file file);
 
 /*
- * The directory in which a node or user finds its files, or that of the authority; with
- * --directory= that one. InvalidArgument: there is none for this name.
+ * The value of --directory=, or the default directory of this node, user or CA. InvalidArgument:
+ * there is no default for this name.
  */
 int certificate_directory(const struct arguments *arguments, const struct identity *identity,
                           char **ret, struct failure *failure);
-/* The directory of the authority that signs. */
+/* The directory of the signing CA. */
 const char *authority_directory(const struct arguments *arguments);
 
 /* Reads a whole file, or for "-" standard input. The failure names it. */
@@ -37,22 +37,21 @@ int certificate_key_load(const char *directory, EVP_PKEY **ret, struct failure *
 /* Appends the CRLs in ca.crl, if that exists, to *list. */
 int crls_load(const char *directory, STACK_OF(X509_CRL) * *list, struct failure *failure);
 int authority_load(const char *directory, struct authority *ret, struct failure *failure);
-/* The certificates in a file, and its text; both are empty when there is none of this name. */
+/* Loads a file's certificates and text. Both are empty if the file does not exist. */
 int certificates_load(const char *path, STACK_OF(X509) * *ret, struct buffer *ret_text,
                       struct failure *failure);
 
 /*
- * Makes the directory if it is missing, and puts a file into it in one step, on the disk, with the
- * mode and the group that it needs whatever the umask is. AlreadyExists: there is one, and
- * `replace` is false.
+ * Writes a file atomically and durably, with the required mode and group regardless of the umask.
+ * Creates the directory if necessary. AlreadyExists: the file exists, and `replace` is false.
  */
 int certificate_file_write(const char *directory, enum certificate_file file,
                            enum certificate_kind kind, const struct buffer *text, bool replace,
                            struct failure *failure);
-/* AlreadyExists when the file is there. */
+/* Returns AlreadyExists if the file exists. */
 int certificate_file_refuse(const char *directory, enum certificate_file file,
                             struct failure *failure);
-/* Adds those authorities to ca.crt that are not in it. */
+/* Adds the CAs that ca.crt does not contain yet. */
 int authorities_add(const char *directory, enum certificate_kind kind, STACK_OF(X509) * authorities,
                     struct failure *failure);
 /* Adds CRLs to ca.crl, where they replace their earlier issues. */

@@ -1,10 +1,10 @@
-/* A key that never leaves its machine: a request is made there, signed elsewhere, and installed. */
+/* request and sign: get a certificate for a key that never leaves its machine. */
 #include <string.h>
 
 #include "client/certificates/certificate.h"
 #include "client/certificates/issuer.h"
 
-/* A key that is there is kept: a request for it is how its certificate is renewed. */
+/* An existing key is kept, so that a new request renews its certificate. */
 int certificate_request(struct certificate_task *task) {
     _cleanup_(identity_deinit) struct identity identity = {0};
     _cleanup_(certificate_request_free) X509_REQ *request = NULL;

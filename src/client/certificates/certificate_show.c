@@ -1,4 +1,4 @@
-/* What certificates and requests say, for people and for programs. */
+/* Prints certificates and requests as a table or as JSON. */
 #include <string.h>
 #include <time.h>
 

@@ -1,4 +1,4 @@
-/* user, role and auth: change and show who may do what. */
+/* user, role and auth: manage and show users, roles and permissions. */
 #include <errno.h>
 #include <string.h>
 #include <sys/random.h>
@@ -18,7 +18,7 @@ static int refuse(struct invocation *invocation, const char *wrong) {
     return EXIT_STATUS_USAGE;
 }
 
-/* The bodies of all kinds are pointers at one place, and so are their answers. */
+/* Works for any kind of change, because request bodies share a union, and so do responses. */
 static int change(struct invocation *invocation, Raftkv__V1__Request__BodyCase kind, void *body) {
     Request request = RAFTKV__V1__REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
@@ -47,7 +47,7 @@ static int look(struct invocation *invocation, Response **ret) {
 
 /* ---- roles ---- */
 
-/* "read:PREFIX". */
+/* Parses a word such as "read:PREFIX". */
 static bool read_permission(const char *word, Raftkv__V1__Permission *permission) {
     static const struct {
         const char *name;
@@ -212,7 +212,7 @@ static int set_password(struct invocation *invocation, char **words, int count) 
     (void)count;
     if (!password)
         return EXIT_STATUS_LOCAL;
-    /* Typing it took time. */
+    /* Time at the password prompt does not count toward the timeout. */
     transport_set_deadline(invocation->transport,
                            transport_now() + invocation->arguments->timeout_ms);
     status = send_password(invocation, words[0], password, &revision);
@@ -291,7 +291,7 @@ static int show_auth(struct invocation *invocation, char **words, int count) {
 struct action {
     const char *name, *arguments;
     int count_min, count_max; /* of the arguments */
-    /* Gets them. Returns an exit status. */
+    /* Receives those arguments. Returns an exit status. */
     int (*run)(struct invocation *invocation, char **words, int count);
 };
 

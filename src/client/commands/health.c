@@ -17,7 +17,7 @@ enum {
     BRIEF_MS = 500, /* a silent member must not make a load balancer's check time out */
 };
 
-/* ---- asking ---- */
+/* ---- requests ---- */
 
 /* Returns NULL if there is no answer in time: the exit status does not depend on it. */
 static Raftkv__V1__Health *ask_once(const struct invocation *invocation, uint64_t deadline) {
@@ -73,7 +73,7 @@ static int ask_strictly(struct transport *transport, uint64_t give_up, Raftkv__V
     }
 }
 
-/* ---- answering ---- */
+/* ---- output ---- */
 
 void report_health(const struct invocation *invocation, const Raftkv__V1__Health *health) {
     _cleanup_free_ char *sentence = health_sentence(health);
@@ -113,7 +113,7 @@ static void output_unhealthy(const struct output *output, const char *error, con
     struct json_object *object;
 
     if (!output->json)
-        return; /* it is said on standard error */
+        return; /* the caller reports it on standard error */
     object = json_object_new_object();
     json_add_boolean(object, "healthy", false);
     json_object_object_add(object, "error", error ? json_object_new_string(error) : NULL);

@@ -1,7 +1,7 @@
 /*
- * import: writes the keys of an export (input/export.h) or of a backup (input/backup_keys.h) in
- * transactions of many puts. Keys that have a lease are left out: the lease ends with its owner,
- * and without it they would stay for good, such as those of locks.
+ * import: writes the keys of an export (input/export.h) or a backup (input/backup_keys.h) in
+ * transactions of many puts. Keys with a lease, such as those of locks, are skipped: the lease ends
+ * with its owner, and without it they would never expire.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -15,14 +15,13 @@
 #include "client/input/backup_keys.h"
 #include "client/input/export.h"
 
-/* A batch is sent when it has so many bytes of keys and values, or as many puts as a transaction
- * may. */
+/* A batch is sent when its keys and values reach this size, or at the limit on operations. */
 enum { BATCH_BYTES = 1024 * 1024 };
 
 struct batch {
     Raftkv__V1__PutRequest puts[OPERATIONS_OF_TRANSACTION_MAX];
     size_t count, bytes;
-    size_t items; /* of the list that it stands for, with those that are left out */
+    size_t items; /* input items that it covers, including skipped ones */
 };
 
 struct import {
@@ -34,10 +33,10 @@ struct import {
     bool is_typed;     /* the input is a terminal */
     bool only_checks;  /* nothing is written yet */
     uint64_t skip;     /* keys to leave out, from the beginning */
-    uint64_t written;  /* keys, those that were left out included */
+    uint64_t written;  /* keys, including skipped ones */
     uint64_t leased;   /* keys that were left out because they have a lease */
     uint64_t revision; /* of the last transaction */
-    int status;        /* not 0: a request has failed, which is reported */
+    int status;        /* the exit status of a failed request, already reported */
     struct batch batch;
 };
 
@@ -65,7 +64,7 @@ static bool is_equal(const ProtobufCBinaryData *a, const ProtobufCBinaryData *b)
     return a->len == b->len && (a->len == 0 || memcmp(a->data, b->data, a->len) == 0);
 }
 
-/* A transaction writes no key twice; lists that follow one another may have the same. */
+/* A transaction cannot write a key twice, but concatenated lists may repeat one. */
 static bool batch_can_take(const struct batch *batch, const Raftkv__V1__PutRequest *put) {
     if (batch->count == OPERATIONS_OF_TRANSACTION_MAX ||
         batch->bytes + put->key.len + put->value.len > BATCH_BYTES)
@@ -158,7 +157,7 @@ static int read_export(struct import *import, struct failure *failure) {
     return export_read(&import->source, import->skip, take_item, import, failure);
 }
 
-/* What can be read twice is checked to its end before anything is written. */
+/* Input that can be read twice is validated completely before anything is written. */
 static int import_export(struct import *import, off_t start, struct failure *failure) {
     int fd = import->source.fd, r;
 
@@ -268,7 +267,7 @@ int run_import(struct invocation *invocation, const struct arguments *arguments)
     import = xcalloc(1, sizeof *import);
     import->invocation = invocation;
     import->is_typed = isatty(fd) == 1;
-    /* The same values again. */
+    /* A repeated batch writes the same values, which is harmless. */
     import->writes = (struct writes){.invocation = invocation, .repeatable = true};
     import->skip = import->written = arguments->skip;
     import_report_update(import->written, 0);

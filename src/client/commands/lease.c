@@ -1,4 +1,4 @@
-/* lease: grants, renews, ends and shows leases. */
+/* lease: grants, renews, revokes and shows leases. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,7 +10,7 @@ typedef Raftkv__V1__Response Response;
 
 enum { LEASES_OF_PAGE = 10000 };
 
-/* Returns an exit status, as the others do. */
+/* The actions return an exit status. */
 static int grant(struct invocation *invocation, uint64_t ttl_ms) {
     Raftkv__V1__GrantLeaseRequest body = RAFTKV__V1__GRANT_LEASE_REQUEST__INIT;
     Request request = RAFTKV__V1__REQUEST__INIT;

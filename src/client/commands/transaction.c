@@ -21,7 +21,7 @@ static int read_from(int fd, FILE *warnings, Transaction **ret, struct failure *
     return transaction_read(&source, ret, failure);
 }
 
-/* A node may answer with fewer or other results than what was asked for. */
+/* Checks that the node's results match the operations in number and kind. */
 static bool fits(const Transaction *request, const Raftkv__V1__TransactionResponse *response) {
     size_t count = response->succeeded ? request->n_operations : request->n_otherwise;
     Raftkv__V1__TransactionOperation **operations =

@@ -17,7 +17,7 @@
 struct watch {
     struct invocation *invocation;
     struct watch_command command; /* without words: events are printed */
-    int status;                   /* not 0: it ends with this */
+    int status;                   /* if non-zero, the exit status */
 };
 
 static bool print_events(struct watch *watch, Raftkv__V1__Event *const *events, size_t count) {
@@ -28,7 +28,7 @@ static bool print_events(struct watch *watch, Raftkv__V1__Event *const *events, 
         output_event(output, events[i], arguments->keys_only, arguments->previous);
     if (fflush(output->file) == 0)
         return true;
-    if (errno == EPIPE) { /* nobody reads any more: that is no failure */
+    if (errno == EPIPE) { /* the reader has gone, which is not a failure */
         __fpurge(output->file);
         clearerr(output->file);
     }
@@ -54,7 +54,7 @@ static bool take(void *data, Raftkv__V1__Event *const *events, size_t count) {
     return true;
 }
 
-/* What is watched: keys, and one range. */
+/* Sets the keys and the range to watch. */
 static int fill(Raftkv__V1__WatchRequest *request, const struct arguments *arguments,
                 ProtobufCBinaryData *keys, Raftkv__V1__KeyRange **range) {
     raftkv__v1__key_range__init(*range);

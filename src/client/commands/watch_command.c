@@ -13,11 +13,11 @@
 #include "client/output/text.h"
 #include "library/loop.h"
 
-enum { VARIABLE_MAX = 64 * 1024 }; /* the kernel takes 128 KiB */
+enum { VARIABLE_MAX = 64 * 1024 }; /* the kernel's limit is 128 KiB */
 
 /* ---- what it gets ---- */
 
-/* Leaves the variable out for what it can't hold. Returns whether it can. */
+/* Returns false, and unsets the variable, if the bytes are too long or contain NUL. */
 static bool set_bytes(const char *name, const ProtobufCBinaryData *bytes) {
     char text[VARIABLE_MAX + 1];
 
@@ -56,7 +56,7 @@ static void set_environment(const struct watch_command *command, const Raftkv__V
         set_bytes("RAFTKV_PREVIOUS", &event->previous->value);
 }
 
-/* A file in memory, so that nobody waits for a command that does not read. */
+/* Uses a file in memory, because a pipe would block if the command does not read it. */
 static int make_input(const struct watch_command *command, const Raftkv__V1__Event *event) {
     int fd = memfd_create("event", MFD_CLOEXEC), copy;
     struct output output = command->output;

@@ -10,13 +10,13 @@ struct watch_command {
     struct output output; /* how an event is written as JSON to its standard input */
     bool keys_only, previous, kill_descendants;
     int signals;   /* a signalfd with SIGINT and SIGTERM, which are blocked here */
-    sigset_t mask; /* of the command */
+    sigset_t mask; /* the command's signal mask */
     FILE *errors;
 };
 
 /*
- * Runs it to its end. An end that is not 0 is reported, and no failure of the watch. Returns 0, or
- * a negative errno when it can't be run at all. A signal that arrives meanwhile is passed on,
- * and raised again for the caller afterwards.
+ * Runs the command and waits for it. A non-zero exit status is reported, but does not end the
+ * watch. Returns 0, or a negative errno if it cannot be started. A signal that arrives meanwhile is
+ * forwarded, and raised again for the caller afterwards.
  */
 int watch_command_run(const struct watch_command *command, const Raftkv__V1__Event *event);

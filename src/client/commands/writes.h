@@ -1,21 +1,21 @@
 /*
- * Writes that take effect once, however often they have to be sent. They belong to a session, which
- * is a lease: the cluster remembers their answers until it ends. Where it knows no sessions, over
- * D-Bus, and when an answer is too large to be remembered, a write is sent as one of no session.
+ * Writes that take effect once, however often they are sent. They belong to a session, whose
+ * results the cluster remembers until its lease ends. A write is sent without a session over D-Bus,
+ * to a cluster that has no sessions, and if its response is too large to be remembered.
  */
 #pragma once
 
 #include "client/commands/commands.h"
 
-/* Zeros but for the first two members. */
+/* Set the first two members, and zero the rest. */
 struct writes {
     struct invocation *invocation;
-    bool repeatable;              /* to send one twice does no harm, even without a session */
+    bool repeatable;              /* safe to send twice, even without a session */
     struct raftkv_session *lease; /* NULL: not started yet */
     bool plain;                   /* without a session */
 };
 
-/* As invocation_call(), for a put, a delete, or a transaction. It has the time of --timeout=. */
+/* Like invocation_call(), for a put, delete or transaction. Each gets the whole --timeout=. */
 int writes_call(struct writes *writes, Raftkv__V1__Request *request, Raftkv__V1__Response **ret);
-/* Ends the session, and waits for nothing. */
+/* Ends the session without waiting for the cluster. */
 void writes_end(struct writes *writes);

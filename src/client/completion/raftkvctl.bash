@@ -1,7 +1,7 @@
 # bash completion for raftkvctl; installed as /usr/share/bash-completion/completions/raftkvctl.
 # tests/unit/project/test_pages.py compares the words here with what raftkvctl knows.
 
-# The first column of what raftkvctl lists, asked with the options that stand on the command line so far.
+# Lists the first column of a raftkvctl command, run with the options typed so far.
 __raftkvctl_listed() {
     local word options=() name=
     for word in "${COMP_WORDS[@]:1:COMP_CWORD-1}"; do
@@ -14,7 +14,7 @@ __raftkvctl_listed() {
         --endpoints | --bus | --node) name=$word ;;
         esac
     done
-    # It takes no user, so no password is asked for. Below the members stands "Cluster ID, ...".
+    # Without a user, there is no password prompt. awk drops the "Cluster ID, ..." line after the members.
     RAFTKV_USER='' raftkvctl "${options[@]}" --timeout=1 "$@" 2> /dev/null | awk 'NR > 1 && $2 !~ /,$/ { print $1 }'
 }
 
@@ -107,7 +107,7 @@ _raftkvctl() {
         return
     fi
     case $command in
-    lock | elect) # behind "--" is a command
+    lock | elect) # a command follows "--"
         [ "$positional" = 0 ] || compopt -o default
         return
         ;;

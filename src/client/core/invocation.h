@@ -12,11 +12,10 @@
 enum {
     EXIT_STATUS_LOCAL = 1,
     EXIT_STATUS_USAGE = 2,
-    EXIT_STATUS_OTHERWISE =
-        3, /* a compare of txn did not hold, and its other list was carried out */
+    EXIT_STATUS_OTHERWISE = 3, /* txn: the "otherwise" branch ran */
 };
 
-/* What a command runs with. */
+/* One run of raftkvctl. */
 struct invocation {
     const struct arguments *arguments;
     struct transport *transport;
@@ -25,24 +24,23 @@ struct invocation {
 };
 
 /*
- * Says "raftkvctl: NotFound: ..." for an error of a node, and returns its exit status. An unknown
- * outcome is added when the message does not speak of it.
+ * Prints a node's error as "raftkvctl: NotFound: ...", with a remark if the outcome is unknown.
+ * Returns the exit status.
  */
 int report_error(FILE *file, const Raftkv__V1__Error *error);
 int report_failure(FILE *file, const struct failure *failure);
 
-/* The same for what transport_call() has returned; 0: it was no error. */
+/* The same for a result of transport_call(). Returns 0 if it is not an error. */
 int report_call(struct invocation *invocation, int r, const Raftkv__V1__Response *response,
                 const struct failure *failure);
 
-/* Returns 0 and the response, or the exit status after saying what went wrong; a response may be
- * there even then. */
+/* Returns 0, or prints the error and returns the exit status. *ret may be set in either case. */
 int invocation_call(struct invocation *invocation, Raftkv__V1__Request *request,
                     Raftkv__V1__Response **ret);
 
 void response_free(Raftkv__V1__Response **response);
-/* A C string as bytes, which stay its own. */
+/* The result points to the string. */
 ProtobufCBinaryData bytes_of(const char *text);
 
-/* For raftkvctl in a command that this one runs: it asks the same nodes, as the same user. */
+/* Sets the environment so that a raftkvctl in a child process uses the same nodes and user. */
 void pass_endpoints_on(const struct arguments *arguments);

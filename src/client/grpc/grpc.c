@@ -10,12 +10,12 @@
 #include "base/without_const.h"
 
 enum {
-    PREFIX_SIZE = 5, /* of a message: not compressed, and its length in four bytes */
+    PREFIX_SIZE = 5, /* of a message: the compression flag and a 4-byte length */
     STREAM_WINDOW = 8 * 1024 * 1024,
     CONNECTION_WINDOW = 64 * 1024 * 1024,
 };
 
-/* A call. Kept for the next one when it has ended, with its buffers. */
+/* A finished call is kept for reuse, with its buffers. */
 struct call {
     struct call *next_free, *next;
     const char *path;
@@ -131,7 +131,7 @@ static int on_stream_close(nghttp2_session *http, int32_t stream, uint32_t error
         message = call->response.data + PREFIX_SIZE;
         size = call->response.size - PREFIX_SIZE;
     }
-    /* It is free only afterwards: the next call may begin meanwhile, and the message is in it. */
+    /* Release the call only afterwards: it holds the message, and the callback may start a call. */
     connection->complete(connection->data, call->path, call->client, call->code, message, size);
     call->next_free = connection->free;
     connection->free = call;

@@ -24,14 +24,13 @@ enum {
 
 struct grpc_connection;
 
-/* A call of this path has ended; `message` is the response with code 0, otherwise the error text.
- */
+/* Reports the end of a call. `message` is the response if `code` is 0, otherwise the error text. */
 typedef void (*grpc_complete)(void *data, const char *path, unsigned client, unsigned code,
                               const uint8_t *message, size_t size);
 
 struct grpc_connection *grpc_connection_new(const char *authority, grpc_complete complete,
                                             void *data);
-/* Calls under way end silently. Takes NULL; returns NULL. */
+/* Calls in flight end without a callback. Takes NULL; returns NULL. */
 struct grpc_connection *grpc_connection_free(struct grpc_connection *connection);
 
 /* Sends this "token" metadata with later calls, which it must outlive. NULL: none. */
@@ -45,10 +44,10 @@ int grpc_call(struct grpc_connection *connection, const char *path, unsigned cli
 int grpc_stream(struct grpc_connection *connection, const char *path, unsigned client,
                 const ProtobufCMessage *request);
 
-/* Takes what was received; -EPROTO when it is not HTTP/2. */
+/* Processes received bytes. Returns -EPROTO if they are not HTTP/2. */
 int grpc_receive(struct grpc_connection *connection, const uint8_t *data, size_t size);
 /* Appends what has to be sent. */
 int grpc_flush(struct grpc_connection *connection, struct buffer *output);
 
-/* "NotFound" ... */
+/* Such as "NotFound". */
 const char *grpc_code_name(unsigned code);

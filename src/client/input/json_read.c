@@ -53,7 +53,7 @@ static bool has_duplicates(struct member_count *count, struct json_object *value
     return count->parsed < count->in_text;
 }
 
-/* One whole value, which NULL stands for, too. */
+/* Reads one complete value. *ret is NULL for null. */
 static int read_value(struct source *source, struct json_object **ret, struct failure *failure) {
     _cleanup_(free_tokener) struct json_tokener *tokener = json_tokener_new();
     struct place place = source->place;
@@ -95,7 +95,7 @@ static int read_value(struct source *source, struct json_object **ret, struct fa
     return fail_at(failure, place, "This JSON value is too large for a key and its value.");
 }
 
-/* Passes over this character. */
+/* Consumes this character, or fails. */
 static int expect(struct source *source, char wanted, struct failure *failure) {
     int byte = source_skip_blanks(source, true);
 
@@ -109,7 +109,7 @@ static int expect(struct source *source, char wanted, struct failure *failure) {
     return 0;
 }
 
-/* After the opening bracket and after each part: whether a further part follows. */
+/* Call after the opening bracket and after each element. *ret: another element follows. */
 static int more(struct source *source, bool first, char end, bool *ret, struct failure *failure) {
     int byte = source_skip_blanks(source, true);
 

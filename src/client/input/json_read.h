@@ -1,5 +1,5 @@
-/* Reads JSON objects that may be longer than memory: the elements of their arrays are given one at
- * a time. */
+/* Reads JSON objects that may not fit in memory, passing on the elements of arrays one at a
+ * time. */
 #pragma once
 
 #include <json-c/json.h>
@@ -7,8 +7,8 @@
 #include "client/input/source.h"
 #include "proto/unpack.h"
 
-/* A member of the outermost object; of an array each element. Its value is borrowed; NULL: null.
- * Anything but 0 ends the reading, and is returned. */
+/* Receives a member of the outermost object, or each element if that is an array. `value` is
+ * borrowed, and NULL for null. A non-zero result stops the reading and is returned. */
 typedef int json_taker(void *data, struct place place, const char *member, bool is_element,
                        struct json_object *value, struct failure *failure);
 

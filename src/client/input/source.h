@@ -13,7 +13,7 @@
 #include "base/error.h"
 #include "base/memory.h"
 
-/* From 1. Columns are characters. */
+/* Both start at 1. Columns count characters, not bytes. */
 struct place {
     uint64_t line, column;
 };
@@ -34,15 +34,15 @@ struct source {
 /* Borrows the descriptor. */
 void source_init(struct source *source, int fd, FILE *warnings);
 void source_deinit(struct source *source);
-/* Passes over a byte order mark, which some editors write. What is not UTF-8 is
- * ERROR_INVALID_ARGUMENT. */
+/* Skips a byte order mark, which some editors write. Returns ERROR_INVALID_ARGUMENT for an encoding
+ * other than UTF-8. */
 int source_begin(struct source *source, struct failure *failure);
 /* The next byte, or SOURCE_END or SOURCE_BROKEN. */
 int source_peek(struct source *source);
-/* Passes over bytes that are in the buffer. */
+/* Skips bytes that are already in the buffer. */
 void source_skip(struct source *source, size_t size);
-/* Passes over spaces, tabs and carriage returns, and with `lines` over newlines. Returns what
- * source_peek() does. */
+/* Skips spaces, tabs and carriage returns, and with `lines` also newlines. Returns the result of
+ * source_peek(). */
 int source_skip_blanks(struct source *source, bool lines);
 
 /* ERROR_INVALID_ARGUMENT, with a message that begins with the place. */

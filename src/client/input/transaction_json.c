@@ -1,4 +1,4 @@
-/* A transaction as JSON, in the members of the protocol. */
+/* Parses a transaction in JSON, with the protocol's field names. */
 #include <stdio.h>
 #include <string.h>
 
@@ -52,14 +52,14 @@ static int set_member(const struct member *member, struct place place, const cha
 
 static int fill_member(const struct part *part, const char *name, struct json_object *value,
                        struct failure *failure) {
-    char plain[64]; /* longer than any name that there is */
+    char plain[64]; /* longer than any valid name */
     struct member member;
     int r;
 
     snprintf(plain, sizeof plain, "%.*s", (int)json_name_length(name), name);
     r = part_find(part, part->place, plain, &member, failure);
     if (r == 0 && member.field->type != PROTOBUF_C_TYPE_BYTES)
-        r = part_find(part, part->place, name, &member, failure); /* it has no other name */
+        r = part_find(part, part->place, name, &member, failure); /* _base64 is for bytes */
     return r != 0 ? r : set_member(&member, part->place, name, value, failure);
 }
 

@@ -78,7 +78,7 @@ int transaction_add_operation(Transaction *transaction, bool otherwise, struct p
     operation = (Operation *)message_new(&raftkv__v1__transaction_operation__descriptor);
     *ret = (struct part){kind, place, message_new(kind->descriptor)};
     operation->body_case = kind->body;
-    operation->get = (Raftkv__V1__GetRequest *)ret->message; /* the pointers to all are one */
+    operation->get = (Raftkv__V1__GetRequest *)ret->message; /* all kinds share a union */
     *list = xrealloc(*list, (*count + 1) * sizeof **list);
     (*list)[(*count)++] = operation;
     return 0;
@@ -109,7 +109,7 @@ static bool is_set(const struct member *member) {
            ((ProtobufCBinaryData *)place_of(member))->data;
 }
 
-/* Where a delete has its range. */
+/* Returns the range of a delete, creating it if necessary. */
 static ProtobufCMessage *range_of(const struct part *part) {
     Raftkv__V1__DeleteRequest *delete = (Raftkv__V1__DeleteRequest *)part->message;
 
@@ -204,8 +204,8 @@ bool member_set_relation(const struct member *member, const char *text) {
 
 /* ---- what has to be there ---- */
 
-/* As on the command line: an empty bound, as of a variable that is not set, would delete more than
- * was meant. */
+/* As on the command line, an empty bound is refused: it may come from an unset variable, and would
+ * delete more than intended. */
 static const char *wrong_delete(const Raftkv__V1__DeleteRequest *delete) {
     const Raftkv__V1__KeyRange *range = delete->range;
 

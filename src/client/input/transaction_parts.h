@@ -1,7 +1,6 @@
 /*
- * The parts of a transaction, put together from the names of their members. Both forms in which
- * raftkvctl reads a transaction (transaction_input.h) use it, so they know the same names, and
- * refuse the same things.
+ * Builds the comparisons and operations of a transaction from the names of their members. Both
+ * input forms (transaction_input.h) use it, so they accept the same names and values.
  */
 #pragma once
 
@@ -10,11 +9,11 @@
 #include "client/input/source.h"
 #include "proto/unpack.h"
 
-/* What one list of a transaction may consist of. */
+/* A kind of comparison or operation. */
 struct part_kind {
-    const char *name;         /* "put"; of a compare "if" */
+    const char *name;         /* such as "put"; "if" for a comparison */
     const char *arguments[3]; /* members that the text form gives by position; ends with NULL */
-    size_t required;          /* so many of them */
+    size_t required;          /* how many of those are mandatory */
     const char *members[10];  /* all; ends with NULL */
     const char *usage;        /* in the text form */
     Raftkv__V1__TransactionOperation__BodyCase body;
@@ -24,32 +23,32 @@ struct part_kind {
 struct part {
     const struct part_kind *kind;
     struct place place;
-    ProtobufCMessage *message; /* of the transaction */
+    ProtobufCMessage *message; /* owned by the transaction */
 };
 
-/* A member that waits for its value. */
+/* A member that is about to be set. */
 struct member {
     ProtobufCMessage *message;
     const ProtobufCFieldDescriptor *field;
 };
 
-/* Appends an empty part. The second fails for a name that is no operation. */
+/* These append an empty part. The second fails if `name` is not an operation. */
 struct part transaction_add_compare(Raftkv__V1__TransactionRequest *transaction,
                                     struct place place);
 int transaction_add_operation(Raftkv__V1__TransactionRequest *transaction, bool otherwise,
                               struct place place, const char *name, struct part *ret,
                               struct failure *failure);
 
-/* Fails for a name that the part does not have, and for a member that has its value already. */
+/* Fails if the part has no such member, or if it is already set. */
 int part_find(const struct part *part, struct place place, const char *name, struct member *ret,
               struct failure *failure);
 /* Copies the bytes. */
 void member_set_bytes(const struct member *member, const uint8_t *data, size_t size);
 void member_set_flag(const struct member *member, bool value);
-/* False: it is too large for this member. */
+/* Returns false if the number is too large for the member. */
 bool member_set_number(const struct member *member, uint64_t number);
-/* "=", "!=", "<" or ">"; false: it is none of them. */
+/* Returns false unless the text is "=", "!=", "<" or ">". */
 bool member_set_relation(const struct member *member, const char *text);
 
-/* Once all members are set: whether those are there that have to be. */
+/* Call after the last member. Checks that the required ones are present. */
 int part_finish(const struct part *part, struct failure *failure);

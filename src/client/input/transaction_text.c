@@ -1,4 +1,4 @@
-/* The lines in which a person writes a transaction. */
+/* Parses the text form of a transaction. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,17 +14,16 @@ enum { OPTION_NAME_MAX = 31 };
 struct line {
     const struct source *source;
     struct place place; /* where the text begins */
-    struct buffer text; /* without the newline; a NUL stands behind it */
+    struct buffer text; /* without the newline; followed by NUL */
     size_t at;
 };
 
 /* KEY, "KEY", --OPTION or --OPTION=VALUE. */
 struct word {
     struct place place;
-    bool is_there;            /* false: the line has ended */
-    bool is_option, has_text; /* an option may have no value */
-    char option[OPTION_NAME_MAX +
-                1]; /* as members are called, cut off where there is none so long */
+    bool is_there;                    /* false: the line has ended */
+    bool is_option, has_text;         /* an option may have no value */
+    char option[OPTION_NAME_MAX + 1]; /* as a member name; may be truncated */
     struct buffer text;
 };
 
@@ -36,7 +35,7 @@ static void word_deinit(struct word *word) {
     buffer_deinit(&word->text);
 }
 
-/* False: there is none left, or reading fails. */
+/* Returns false at the end of the input, or on a read error. */
 static bool read_line(struct source *source, struct line *line) {
     int byte = source_peek(source);
 
@@ -79,7 +78,7 @@ static int hexadecimal(int byte) {
     return found ? (int)(found - digits) : -1;
 }
 
-/* What raftkvctl prints for a byte that it does not show as it is. Returns the byte, or -1. */
+/* Parses an escape sequence, as raftkvctl prints them. Returns the byte, or -1. */
 static int take_escape(struct line *line) {
     static const char letters[] = "\\\"nrt", meanings[] = "\\\"\n\r\t";
     int byte = byte_at(line, line->at + 1);
@@ -112,7 +111,7 @@ static void warn_of_other_quotes(const struct line *line) {
     }
 }
 
-/* Up to the second ", or to a space. */
+/* Reads up to the closing quote, or without quotes up to white space. */
 static int take_text(struct line *line, struct buffer *text, struct failure *failure) {
     size_t start = line->at;
     bool quoted = byte_at(line, start) == '"';
@@ -215,7 +214,7 @@ static int set_named(const struct part *part, const char *name, const struct wor
     return r != 0 ? r : set_member(&member, word, failure);
 }
 
-/* Behind "if KEY": exists, absent, or what is compared, the relation and with what. */
+/* Reads what follows "if KEY": exists, absent, or a field, a relation and a value. */
 static int read_comparison(struct line *line, struct word *word, const struct part *part,
                            struct failure *failure) {
     _cleanup_free_ char *name = NULL;

@@ -87,10 +87,10 @@ struct follower {
     struct invocation *invocation;
     struct raftkv_mirror *mirror;
     bool started;
-    uint64_t shown; /* the create revision of the candidate printed last; 0: nobody */
+    uint64_t shown; /* the create revision of the candidate printed last; 0: none */
 };
 
-/* `item` is NULL when nobody is elected. */
+/* `item` is NULL if no candidate is elected. */
 static void print_line(const struct output *output, const struct raftkv_item *item,
                        uint64_t revision) {
     if (!output->json) {

@@ -35,7 +35,7 @@ int run_lock(struct invocation *invocation, const struct arguments *arguments) {
     if (wrong || arguments->positional_count < 2)
         return refuse(invocation, wrong ? wrong : "lock requires a command after \"--\".");
     gethostname(host, sizeof host - 1);
-    /* Its arguments may be secret. */
+    /* Omit the command's arguments, which may be secret. */
     value = xasprintf("%s %d %s", host, (int)getpid(), words[0]);
     return holder_run(invocation, (struct claim){.folder = "locks",
                                                  .name = arguments->positional[0],

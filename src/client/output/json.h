@@ -1,4 +1,4 @@
-/* Parts of the JSON that raftkvctl prints (output.h says what it consists of). */
+/* Helpers for raftkvctl's JSON output, which output.h describes. */
 #pragma once
 
 #include <json-c/json.h>
@@ -12,13 +12,13 @@ void json_add_boolean(struct json_object *object, const char *name, bool value);
 void json_add_string(struct json_object *object, const char *name, const char *text);
 /* 16 hexadecimal digits. */
 void json_add_id(struct json_object *object, const char *name, uint64_t id);
-/* A string, or, where the bytes are no text, base64 under the second name. */
+/* Adds the bytes as a string if they are text, otherwise as base64 under `base64_name`. */
 void json_add_bytes(struct json_object *object, const char *name, const char *base64_name,
                     const ProtobufCBinaryData *bytes);
 struct json_object *json_item(const Raftkv__V1__KeyValue *item, bool with_value);
 struct json_object *json_event(const Raftkv__V1__Event *event, bool keys_only);
 
-/* Print and free the object: a document on a line of its own, or what is to stand in one. */
+/* These print and free the object: as a document on its own line, or as a part of one. */
 void json_print(const struct output *output, struct json_object *object);
 void json_print_part(const struct output *output, struct json_object *object);
 

@@ -45,7 +45,7 @@ static void add_word(struct buffer *line, const char *word) {
     buffer_append(line, word, strlen(word));
 }
 
-/* Names with blanks between, for a cell. */
+/* Joins the names with spaces, for a table cell. */
 static char *join_names(char *const *names, size_t count) {
     struct buffer line = BUFFER_NULL;
 
@@ -88,7 +88,7 @@ static struct json_object *json_role(const Raftkv__V1__AccessRole *role) {
     return object;
 }
 
-/* As role set takes it; a range, which that has not, with its ends behind. */
+/* In the syntax of "role set". That has no ranges, so their bounds are appended. */
 static char *permission_word(const Raftkv__V1__Permission *permission) {
     const Raftkv__V1__KeyRange all = RAFTKV__V1__KEY_RANGE__INIT;
     const Raftkv__V1__KeyRange *range = permission->range ? permission->range : &all;

@@ -1,4 +1,4 @@
-/* How raftkvctl shows keys and what was done to them. */
+/* Prints keys, and the results of operations on them. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -8,7 +8,7 @@
 #include "client/output/output.h"
 #include "client/output/text.h"
 
-/* NULL: there was none. */
+/* `item` is NULL if the key did not exist. */
 static void add_previous(struct json_object *object, const Raftkv__V1__KeyValue *item) {
     json_object_object_add(object, "previous", item ? json_item(item, true) : NULL);
 }
@@ -136,7 +136,7 @@ void output_list_begin(struct output_list *list, const struct output *output, bo
         list->table = table_new(keys_only ? without_values : with_values);
 }
 
-/* Escaped, or a key with a newline would be two. */
+/* Escapes the key, so that it takes one line even if it contains a newline. */
 static void print_key(const struct output *output, const ProtobufCBinaryData *key) {
     _cleanup_free_ char *text = text_escape(key->data, key->len);
 
@@ -215,7 +215,7 @@ void output_import(const struct output *output, uint64_t count, uint64_t leased,
 
 /* ---- events ---- */
 
-/* NULL: empty. */
+/* Prints an empty field for NULL. */
 static void print_field(const struct output *output, const ProtobufCBinaryData *bytes) {
     _cleanup_free_ char *text = bytes ? text_escape(bytes->data, bytes->len) : NULL;
 

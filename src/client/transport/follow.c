@@ -1,4 +1,4 @@
-/* Over TCP, and what both ways share. libraftkv finds a node, and another one when that fails. */
+/* Following over TCP, where libraftkv handles failover, and the code shared with D-Bus. */
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
@@ -16,7 +16,7 @@ struct tcp_follow {
     struct follow *follow;
     struct failure *failure;
     const struct raftkv_client *client;
-    int result; /* not 0: it is over */
+    int result; /* non-zero once it has ended */
 };
 
 int follow_wait(const struct follow *follow, int fd, uint64_t until) {

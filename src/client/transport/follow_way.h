@@ -6,10 +6,10 @@
 #include "client/transport/follow.h"
 
 enum {
-    /* What became of waiting, beside 0 and failures. */
+    /* Results of a wait, in addition to 0 and failures. */
     ENDED = -EINTR,
     SILENT = -ETIMEDOUT,
 };
 
-/* Waits for something to read from `fd` (-1: for the time alone). Returns 0, ENDED or SILENT. */
+/* Waits until `fd` (-1: none) is readable. Returns 0, ENDED, or SILENT at the time `until`. */
 int follow_wait(const struct follow *follow, int fd, uint64_t until);

@@ -1,4 +1,4 @@
-/* Who raftkvctl is for the nodes that it reaches over TCP; over D-Bus they know the account. */
+/* The credentials for TCP. Over D-Bus, the node uses the caller's Unix user ID. */
 #pragma once
 
 #include <stdio.h>
@@ -8,12 +8,12 @@
 #include "library/raftkv.h"
 
 struct login {
-    const char *user; /* NULL: nobody */
+    const char *user; /* NULL: no login */
     char *password;   /* malloc'd */
 };
 
-/* Makes a client that logs in as this user, who may be NULL. Returns 0, or a negative errno with
- * the failure. */
+/* Creates a client that logs in as this user; `login` may be NULL. Returns 0, or a negative errno
+ * with the failure. */
 int login_new_client(const struct login *login, const char *endpoints, struct raftkv_client **ret,
                      struct failure *failure);
 
