@@ -1,4 +1,4 @@
-/* Certificates for tests, made anew: an authority, and what it signs. */
+/* Generates certificates for tests: a CA, and certificates that it signs. */
 #pragma once
 
 #include <stdbool.h>

@@ -1,4 +1,4 @@
-/* A configuration in a directory of its own, and what its reader says of it. */
+/* A configuration in a directory of its own, and the diagnostics of its parser. */
 #pragma once
 
 #include "base/error.h"
@@ -24,7 +24,7 @@ void make_drop_ins(struct fixture *f);
 /* A report_fn of options_load(): adds to f->said. */
 void remember(void *data, int priority, const char *file, unsigned line, const char *message);
 int load(struct fixture *f, struct options *ret);
-/* The configuration is taken, and nothing is said about it. */
+/* Asserts that the configuration is accepted without diagnostics. */
 struct options good(struct fixture *f, const char *text);
-/* The configuration is refused with exactly this. */
+/* Asserts that the configuration is rejected with exactly these diagnostics. */
 void bad(struct fixture *f, const char *text, const char *said);

@@ -23,7 +23,7 @@ int stand_set_up(void **state) {
     socklen_t size = sizeof address;
     char endpoint[32];
 
-    setenv("RAFTKV_TLS", "no", true); /* whatever the user has */
+    setenv("RAFTKV_TLS", "no", true); /* overrides the user's environment */
     stand->node = -1;
     stand->listener = socket(AF_INET, SOCK_STREAM, 0);
     assert_int_equal(bind(stand->listener, (struct sockaddr *)&address, size), 0);
@@ -53,7 +53,6 @@ int stand_tear_down(void **state) {
 
 /* ---- the node ---- */
 
-/* Serves the client until the descriptor is readable. */
 void wait_for(struct stand *stand, int fd) {
     struct pollfd entries[] = {{.fd = fd, .events = POLLIN},
                                {.fd = raftkv_client_descriptor(stand->client), .events = POLLIN}};
@@ -138,7 +137,6 @@ void answer_put(struct stand *stand, uint64_t id, uint64_t revision) {
     answer(stand, id, &response);
 }
 
-/* Whether the node has a leader is asked whenever the machine is slow; it has one. */
 bool answer_question(struct stand *stand, const Request *request) {
     Response response = RAFTKV__V1__RESPONSE__INIT;
     Raftkv__V1__VerifyLeaderResponse leader;
@@ -152,7 +150,6 @@ bool answer_question(struct stand *stand, const Request *request) {
     return true;
 }
 
-/* The next request but for such questions, which has to be of this kind. */
 Request *receive(struct stand *stand, Raftkv__V1__Request__BodyCase kind) {
     Request *request = receive_any(stand);
 

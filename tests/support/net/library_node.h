@@ -1,4 +1,4 @@
-/* A node that a test of libraftkv plays itself, message by message, and a client of it. */
+/* A fake node that a test of libraftkv scripts message by message, and a client of it. */
 #pragma once
 
 #include <stdbool.h>
@@ -12,7 +12,7 @@ typedef Raftkv__V1__Response Response;
 struct stand {
     int listener, node; /* the node's side of the connection; -1: there is none */
     struct raftkv_client *client;
-    char log[4096]; /* what the callbacks were told */
+    char log[4096]; /* what the callbacks received */
 };
 
 #define WITH_NODE(test) cmocka_unit_test_setup_teardown(test, stand_set_up, stand_tear_down)
@@ -25,12 +25,11 @@ void wait_for(struct stand *stand, int fd);
 void accept_client(struct stand *stand);
 void disconnect(struct stand *stand);
 
-/* The next request, of whichever kind; accepts the client first when it is not connected. */
+/* The next request of any kind. Accepts the client first if it is not connected. */
 Request *receive_any(struct stand *stand);
-/* Answers it when it asks whether the node has a leader, which is so whenever the machine is slow.
- */
+/* Answers the request if it is a probe for a leader, which the client sends on a slow machine. */
 bool answer_question(struct stand *stand, const Request *request);
-/* The next request but for such questions, which has to be of this kind. */
+/* The next request other than such a probe. Asserts that it has this kind. */
 Request *receive(struct stand *stand, Raftkv__V1__Request__BodyCase kind);
 #define RECEIVE(stand, KIND) receive(stand, RAFTKV__V1__REQUEST__BODY_##KIND)
 void drop(Request *request);

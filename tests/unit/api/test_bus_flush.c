@@ -70,7 +70,7 @@ static void a_bus_that_stops_reading_does_not_keep_a_node_from_ending(void **sta
     (void)state;
     for (int i = 0; i < MESSAGES; i++)
         emit(pair.node, MESSAGE_SIZE);
-    /* It reads until there is room again, but not for all. */
+    /* The other side reads until the socket is writable again, but not all messages. */
     while (poll(&pollfd, 1, 0) == 0)
         assert_true(sd_bus_process(pair.other, NULL) >= 0);
     bus_flush(pair.node, 100);

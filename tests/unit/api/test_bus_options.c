@@ -153,7 +153,7 @@ static void leases_are_renewed_many_at_a_time(void **state) {
     }
 }
 
-/* Clients know the type of an item, so what it has more stands beside it. */
+/* Clients depend on the type of an item, so newer fields are returned separately. */
 static void the_lease_of_an_item_stands_beside_it(void **state) {
     _cleanup_message_ sd_bus_message *reply = NULL;
     Raftkv__V1__ListResponse list = RAFTKV__V1__LIST_RESPONSE__INIT;
@@ -306,7 +306,7 @@ static bool has_name(const char *const *names, const char *name) {
     return false;
 }
 
-/* The fields of the body that the method leaves to others of its kind lose their values. */
+/* Clears the fields that belong to other methods with the same kind of request. */
 static void keep_only_those_of(const struct mapped_method *method, Raftkv__V1__Request *request) {
     Raftkv__V1__DeleteRequest *delete = request->delete_;
 

@@ -84,7 +84,7 @@ static void who_does_not_read_large_values_keeps_nobody_out_and_gets_them_later(
     run_until(f, NULL, many_handled, &handled);
     for (int i = 0; i < 3; i++)
         assert_others_are_served(f);
-    /* When it reads after all it gets them. */
+    /* The caller gets the answers when it finally reads. */
     run_until(f, mute, all_given, &answers);
     assert_int_equal(answers.errors, 0);
     sd_bus_close(mute);
@@ -150,7 +150,7 @@ static bool bus_is_lost(struct fixture *f, struct failure *failure) {
     return bus_process(f->bus, failure) != 0;
 }
 
-/* A monitor gets all answers, too, and nobody can hold them back for it. */
+/* A monitor receives all answers too, and the node cannot withhold them from it. */
 static void a_node_takes_a_new_connection_when_a_monitor_does_not_read(void **state) {
     enum { CALLS = 40 };
     struct fixture *f = *state;

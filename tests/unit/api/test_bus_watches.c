@@ -1,4 +1,4 @@
-/* Watches over D-Bus: objects whose signals go to who made them. The test is the service. */
+/* Watches over D-Bus: objects whose signals go to their creator. The test fakes the service. */
 #include "tests/support/net/bus_fixture.h"
 
 #include <string.h>
@@ -66,7 +66,7 @@ static const char *make_watch(struct fixture *f, sd_bus_message **ret) {
     return path;
 }
 
-/* What the service tells the watcher of the request `id`; NULL: an error. */
+/* Sends changes, or the error if `changes` is NULL, to the watcher of request `id`. */
 static void tell(uint64_t id, const Raftkv__V1__WatchResponse *changes,
                  const Raftkv__V1__Error *error) {
     Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
@@ -167,7 +167,7 @@ static void changes_are_signals_to_the_caller_alone(void **state) {
     assert_int_equal(read.events[0]->item->modify_revision, 42);
     raftkv__v1__event__free_unpacked(read.events[0], NULL);
     free(read.events);
-    /* What was sent to the other one comes before this reply. */
+    /* A signal to the other client would arrive before this reply. */
     ping = call_from(f, other, "org.freedesktop.DBus.Peer", "Ping", "");
     assert_int_equal(overheard.count, 0);
     sd_bus_message_unref(heard.last);

@@ -24,7 +24,7 @@ struct old_node {
     pthread_t thread;
     int listener;
     char address[64];
-    _Atomic unsigned refused; /* methods that it does not have */
+    _Atomic unsigned refused; /* calls of methods that the node lacks */
 };
 
 static int answer(sd_bus_message *m, void *userdata, sd_bus_error *error) {
@@ -111,7 +111,7 @@ static void a_node_without_options_is_asked_for_keys_without_them(void **state) 
     assert_null(response->error);
     assert_int_equal(response->list->n_items, 1);
     raftkv__v1__response__free_unpacked(response, NULL);
-    assert_int_equal(node.refused, 1); /* it is known by now */
+    assert_int_equal(node.refused, 1); /* the transport remembers the refusal */
 
     list.reverse = true;
     response = ask(transport, &request);

@@ -1,4 +1,4 @@
-/* Where the daemon's messages go, and that nobody waits when they are not read. */
+/* Where the daemon's messages go, and that logging never blocks when they are not read. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -165,7 +165,7 @@ static void the_last_administrator_stays_while_there_are_roles(void **data) {
     kv_access_unref(access);
 }
 
-/* An older one could apply no such command, and would have another state. */
+/* An older member could not apply such a command, so its state would differ. */
 static void the_first_user_keeps_older_members_out(void **data) {
     struct kv_fixture *fixture = *data;
     uint8_t *put;
@@ -325,7 +325,7 @@ static void who_may_not_delete_a_key_does_not_do_it_by_a_lease(void **data) {
     assert_int_equal(end_as(fixture, alice, lease), ERROR_OK);
 }
 
-/* ---- what was allowed by older users and roles ---- */
+/* ---- writes authorized by outdated users and roles ---- */
 
 static enum error_code put_allowed_at(struct kv_fixture *fixture, uint64_t access) {
     uint8_t *data;
@@ -351,7 +351,7 @@ static void a_write_allowed_by_older_roles_does_not_happen(void **data) {
     assert_int_equal(put_allowed_at(fixture, version), ERROR_PERMISSION_DENIED);
     assert_int_equal(latest_get(fixture->state, (const uint8_t *)"key", 3, &item, &revision),
                      ERROR_NOT_FOUND);
-    /* A change that was refused is none. */
+    /* A refused change does not count as a change. */
     version = fixture->next - 2;
     assert_int_equal(remove_role(fixture, "admin"), ERROR_COMPARE_FAILED);
     assert_int_equal(put_allowed_at(fixture, version), ERROR_OK);

@@ -1,4 +1,4 @@
-/* The history of changes: who follows it knows what every key was, without the values. */
+/* The history of changes: its reader can reconstruct every key, except for the values. */
 #include "tests/support/store/kv_fixture.h"
 
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /*
- * Random leases, sessions and writes, held against a plain model: a table of the keys, each with
- * its lease, and what every write was answered. RAFTKV_KV_SEED=N runs one seed.
+ * Random leases, sessions and writes, compared with a simple model: a table of the keys with their
+ * leases, and the result of every write. RAFTKV_KV_SEED=N runs one seed.
  */
 #include "tests/support/store/latest.h"
 #include "tests/support/store/kv_fixture.h"
@@ -27,7 +27,7 @@ struct key {
 
 struct operation {
     enum { PUT, DELETE, DELETE_RANGE } kind;
-    unsigned key; /* a range has this one and all behind it in its group */
+    unsigned key; /* a range covers this key and all later ones in its group */
     size_t value_size;
     uint64_t lease;
 };
@@ -268,7 +268,7 @@ static void assert_same_answer(const struct answer *a, const struct answer *b) {
     assert_int_equal(a->existed, b->existed);
 }
 
-/* Watches hear of what has changed, and of nothing else. */
+/* Watches must get the changes, and nothing else. */
 static void check_changes(struct world *world, const struct key *before, uint64_t ended_lease,
                           const struct kv_changes *changes) {
     unsigned expected = 0, found = 0;
@@ -360,8 +360,8 @@ static struct answer apply(struct world *world, uint8_t *data, size_t size,
     return take_answer(&result);
 }
 
-/* Chooses a session, a number, new or not, and what it has answers of; and says what must come of
- * it. True: the write is to be carried out. */
+/* Chooses a session, a new or repeated write number, and the acknowledged numbers, and predicts the
+ * result. Returns whether the write must be executed. */
 static bool begin_session(struct world *world, struct write *write, struct lease **ret_session,
                           struct kv_session_write *ret, struct answer *ret_expected) {
     unsigned recent = world->lease_count < 4 ? world->lease_count : 4;

@@ -1,4 +1,4 @@
-/* What leases and sessions do, one thing at a time; test_kv_lease_model.c has them all together. */
+/* Leases and sessions, one feature at a time; test_kv_lease_model.c combines them. */
 #include "tests/support/store/kv_fixture.h"
 
 #include <stdlib.h>
@@ -65,7 +65,7 @@ static struct command put_with(const char *key, size_t value_size, uint64_t leas
     return put_many(key, 0, 1, value_size, lease, false);
 }
 
-/* Looks at the keys in each way that there is, and deletes them. */
+/* Reads the keys in every possible way, and deletes them. */
 static struct command take(const char *prefix) {
     Raftkv__V1__TransactionRequest request = RAFTKV__V1__TRANSACTION_REQUEST__INIT;
     Raftkv__V1__TransactionOperation operations[3], *pointers[3];
@@ -282,8 +282,8 @@ static void what_is_answered_is_forgotten(void **data) {
     assert_int_equal(after, 1);
 }
 
-/* Another copy of the write may come when it could succeed: the client was told already that
- * nothing was done. */
+/* A duplicate of the write may arrive when it could succeed, after the client has already learned
+ * that it failed. */
 static void an_error_is_the_answer_for_good(void **data) {
     struct kv_fixture *fixture = *data;
     uint64_t session = new_lease(fixture);
@@ -322,7 +322,7 @@ static void the_answer_of_another_write_is_not_given(void **data) {
     assert_int_equal(count_keys(fixture), 2);
 }
 
-/* He may have been allowed to read them then. */
+/* The caller's permission to read those keys may have been revoked since. */
 static void nobody_gets_an_answer_about_other_keys_than_he_asks_for(void **data) {
     struct kv_fixture *fixture = *data;
     uint64_t session = new_lease(fixture);

@@ -1,5 +1,5 @@
-/* Deletes of ranges whose keys are removed by several entries: their meeting with leases, sessions
- * and watches. test_kv_transactions.c has them among random writes and reads. */
+/* Deletes of ranges whose keys are removed by several entries, combined with leases, sessions and
+ * watches. test_kv_transactions.c mixes them with random writes and reads. */
 #include "tests/support/store/kv_fixture.h"
 
 #include <stdio.h>
@@ -199,7 +199,7 @@ static void a_lease_that_ends_in_the_middle_has_none_of_the_deleted_keys(void **
     assert_int_equal(count_deletes(fixture), STEP);
     assert_int_equal(put(fixture, 9, lease).code, ERROR_OK);
     assert_int_equal(end_lease(fixture, lease).deleted, 1);
-    /* Those who watch are told of all that are gone with it. */
+    /* Watches get the deletes of all keys that end with the lease. */
     assert_int_equal(count_deletes(fixture), KEYS - STEP);
     assert_int_equal(go_on_to_the_end(fixture).deleted, KEYS);
     assert_int_equal(count_deletes(fixture), 0);

@@ -1,6 +1,6 @@
 /*
- * Random transactions, lists and deletes of ranges, held against a model: a table of all keys that
- * there can be, in their order. RAFTKV_KV_SEED=N runs one seed.
+ * Random transactions, lists and deletes of ranges, compared with a model: a sorted table of all
+ * possible keys. RAFTKV_KV_SEED=N runs one seed.
  */
 #include "proto/bytes.h"
 #include "tests/support/store/kv_fixture.h"
@@ -23,7 +23,7 @@ struct record {
     uint8_t value[VALUE_SIZE];
 };
 
-/* Of a range, whose keys are not all removed yet. */
+/* A range delete whose keys are not all removed yet. */
 struct delete {
     uint64_t revision, keys;
 };
@@ -68,7 +68,7 @@ static int teardown(void **state) {
     return 0;
 }
 
-/* That of this revision; 0: a free place. NULL: there is none. */
+/* The delete of this revision, or a free slot for revision 0. NULL if there is none. */
 static struct delete *find_delete(struct world *world, uint64_t revision) {
     for (size_t i = 0; i < DELETES; i++)
         if (world->deletes[i].revision == revision)
@@ -125,7 +125,7 @@ static bool model_holds(struct world *world, const Raftkv__V1__Compare *compare)
     }
 }
 
-/* By the words of the schema, not by the functions under test. */
+/* Follows the description in the schema, and uses none of the functions under test. */
 static bool is_in(const char *key, ProtobufCBinaryData prefix, ProtobufCBinaryData from,
                   ProtobufCBinaryData to) {
     return strncmp(key, (char *)prefix.data, prefix.len) == 0 &&
@@ -243,7 +243,7 @@ static void check_transaction(struct world *world, const Raftkv__V1__Transaction
     }
 }
 
-/* ---- what is asked ---- */
+/* ---- requests ---- */
 
 /* One operation, with the memory that it takes. */
 struct made {

@@ -1,4 +1,4 @@
-/* libraftkv against a node that the test itself plays. */
+/* libraftkv against a fake node. */
 #include <errno.h>
 #include <netinet/in.h>
 #include <poll.h>
@@ -190,7 +190,7 @@ static void what_is_cancelled_while_it_is_written_is_written_whole(void **state)
     Request *request;
 
     accept_client(stand);
-    wait_for(stand, stand->node); /* its beginning is there */
+    wait_for(stand, stand->node); /* its first bytes have arrived */
     raftkv_pending_cancel(large);
     raftkv_call_async(stand->client, some_put(), on_answer, stand);
     take_large_request(stand);
@@ -399,7 +399,7 @@ static void a_write_of_a_session_keeps_its_number(void **state) {
     request = RECEIVE(stand, PUT);
     assert_int_equal(request->number, 2);
     assert_int_equal(request->answered, 1);
-    /* What a node does not know can be asked again, too. */
+    /* A write with an unknown outcome is retried, too. */
     answer_error(stand, request->id, RAFTKV__V1__ERROR_CODE__ERROR_CODE_TIMEOUT, true);
     drop(request);
     request = RECEIVE(stand, PUT);
@@ -409,7 +409,7 @@ static void a_write_of_a_session_keeps_its_number(void **state) {
     drop(request);
 }
 
-/* Says that the lease has ended. */
+/* Replies that the lease has ended. */
 static void refuse_renewal(struct stand *stand, const Request *request) {
     Raftkv__V1__RenewLeasesResponse renewed = RAFTKV__V1__RENEW_LEASES_RESPONSE__INIT;
     Response response = RAFTKV__V1__RESPONSE__INIT;
@@ -429,7 +429,7 @@ static void a_session_says_when_it_may_have_ended(void **state) {
     struct pollfd entries[] = {{.fd = stand->node, .events = POLLIN},
                                {.fd = raftkv_client_descriptor(stand->client), .events = POLLIN}};
 
-    /* Nothing is renewed until it is unsure, and then the lease has ended. */
+    /* The node ignores renewals until the session is unsure, and then refuses them. */
     while (raftkv_session_get_state(session) != RAFTKV_SESSION_ENDED) {
         assert_true(poll(entries, 2, 60000) > 0);
         if (entries[0].revents) {

@@ -1,4 +1,4 @@
-/* Mirrors of libraftkv against a node that the test itself plays. */
+/* Mirrors of libraftkv against a fake node. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -82,12 +82,12 @@ static void an_old_copy_in_the_place_of_the_original_is_refused(void **state) {
     struct identity identity;
 
     (void)state;
-    world_copy(3, 4); /* in the first incarnation, */
+    world_copy(3, 4); /* copied in the first incarnation */
     world_kill(3);
-    world_boot(3); /* of which the second one knows, */
+    world_boot(3); /* the second incarnation */
     assert_true(world_run(world_agrees, 10000));
     world_kill(3);
-    world_copy(4, 3); /* and the copy's second one does not */
+    world_copy(4, 3); /* the copy knows nothing of the second incarnation */
     world_boot(3);
     identity = *node_identity(world_node(3));
     assert_int_equal(identity.incarnation, 2);

@@ -1,7 +1,7 @@
 /*
- * Watches on whole nodes: copies that are made from a list and then follow the changes are what the
- * nodes have, whatever the nodes and the readers do. Each event is checked against the copy, too: a
- * version that is not the next one was skipped, or comes twice.
+ * Watches on whole nodes: a copy that starts from a list and then follows the changes must equal
+ * the nodes' state, whatever the nodes and the readers do. Each event is also checked against the
+ * copy: an unexpected version means that an event was skipped or repeated.
  */
 #include "tests/support/as_root.h"
 #include "base/crc32c.h"
@@ -21,13 +21,13 @@ struct item {
 struct copy {
     struct watcher *watcher;   /* NULL: it has to begin anew, or to go on elsewhere */
     unsigned node, first, end; /* keys from first on and before end */
-    uint64_t revision, resume; /* everything up to it has come; 0: list again */
+    uint64_t revision, resume; /* complete up to here; 0: list again */
     bool takes, previous;
     struct item items[KEYS];
 };
 
 static struct copy copies[COPIES];
-static const char *wrong; /* what, if something is */
+static const char *wrong; /* the first mismatch; NULL: none */
 static uint64_t random_state, events;
 
 static unsigned chance(unsigned of) {
@@ -195,7 +195,7 @@ static void watch(struct copy *copy) {
     node_flush(world_node(copy->node));
 }
 
-/* It goes on from what it has, at this node. */
+/* Resumes the watch at this node, from the copy's revision. */
 static void move(struct copy *copy, unsigned node) {
     if (copy->watcher && copy->revision > 0)
         copy->resume = copy->revision + 1;

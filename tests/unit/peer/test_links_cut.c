@@ -37,7 +37,7 @@ static void run_for(struct world *world, uint64_t milliseconds) {
     }
 }
 
-/* It is not given up for that: a node would call the member unreachable. */
+/* Silence alone must not close the link, or the member would be reported as unreachable. */
 static void a_silent_link_is_replaced_once_the_network_is_back(void **state) {
     struct world *world = *state;
     struct node *from = &world->nodes[0], *to = &world->nodes[1];

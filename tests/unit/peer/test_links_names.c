@@ -1,5 +1,5 @@
-/* Links to nodes whose names have several addresses, are slow, or are never answered for. The test
- * is the resolver. */
+/* Links to nodes whose names have several addresses, resolve slowly, or never resolve. The test
+ * fakes the resolver. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -78,7 +78,7 @@ int __wrap_getaddrinfo(const char *host, const char *service, const struct addri
 
 /* ---- addresses that do not answer ---- */
 
-/* Port `port` of 127.0.0.`host`, where the kernel drops whoever connects, as its queue is full. */
+/* Port `port` of 127.0.0.`host`, where the kernel drops connections because the queue is full. */
 struct mute {
     int listening, connected;
 };

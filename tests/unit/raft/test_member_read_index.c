@@ -1,4 +1,4 @@
-/* How a leader makes sure that it leads, for its own reads and for those of other members. */
+/* How a leader confirms its leadership, for its own reads and for those of other members. */
 #include "tests/support/worlds/member_world.h"
 
 #include <setjmp.h>

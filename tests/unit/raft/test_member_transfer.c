@@ -1,5 +1,4 @@
-/* To whom leadership is handed over: to a voter that answers now, and nobody waits for one that is
- * lost. */
+/* Leadership is transferred to a voter that responds, and a transfer to a lost voter ends early. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

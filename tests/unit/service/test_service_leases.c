@@ -129,7 +129,7 @@ static void a_pause_of_the_leader_ends_nothing(void **state) {
     go_on(LEASE_TTL - 100);
     pass(3600 * 1000);
     assert_int_equal(world.proposed_count, 0);
-    /* What has come meanwhile is read behind the first look at the time. */
+    /* Requests that arrived during the pause are read only after the next check of the clock. */
     ask(&caller, renew_request(1, 1));
     apply_proposal(22, false);
     caller_clear(&caller);

@@ -121,7 +121,7 @@ static void a_new_leader_goes_on_with_what_an_earlier_one_has_left(void **state)
     assert_int_equal(world.proposed_count, 0);
 }
 
-/* The entries are another leader's. */
+/* Another leader proposed the entries. */
 static void a_delete_of_a_former_leader_is_answered_when_the_next_one_has_ended_it(void **state) {
     struct kv_result result = {.revision = 40, .range_delete = 30, .deleted = 1500};
     struct caller caller = {0};
@@ -139,7 +139,7 @@ static void a_delete_of_a_former_leader_is_answered_when_the_next_one_has_ended_
     caller_clear(&caller);
 }
 
-/* The last entry was in the same batch as a write of a session that came again. */
+/* The last entry was in the same batch as a repeated write of a session. */
 static void a_delete_that_has_ended_meanwhile_is_answered(void **state) {
     struct kv_result again = {
         .revision = 30, .range_delete = 30, .deleted = 1000, .existed = true, .keys_left = true};

@@ -96,7 +96,7 @@ static void a_question_that_is_lost_is_repeated(void **state) {
     assert_int_equal(world.sent_count, 2);
     assert_int_equal(index_question(1)->number, index_question(0)->number);
     answer_index(NODE_B, index_question(0)->number, 18);
-    answer_index(NODE_B, index_question(0)->number, 18); /* to the repetition */
+    answer_index(NODE_B, index_question(0)->number, 18); /* answers the repeated request */
     run_jobs();
     assert_read_here(&caller, 18);
 }

@@ -1,5 +1,5 @@
-/* Who may do what, through each door, as docs/reference/permissions.md has it; and what becomes of
- * rights that are taken away. */
+/* Permissions on each interface, as docs/reference/permissions.md lists them, and their
+ * revocation. */
 #include "tests/support/worlds/service_world.h"
 
 #include <stdio.h>
@@ -16,7 +16,7 @@
 #include "service/core/known_roles.h"
 #include "service/watch/watcher.h"
 
-/* ---- requests out of words ---- */
+/* ---- requests from text ---- */
 
 static void *new_message(const ProtobufCMessageDescriptor *type) {
     ProtobufCMessage *message = xmalloc(type->sizeof_message);
@@ -25,7 +25,7 @@ static void *new_message(const ProtobufCMessageDescriptor *type) {
     return message;
 }
 
-/* The place of one more element. */
+/* Appends an element to a repeated field, and returns its address. */
 static void *append_element(const ProtobufCFieldDescriptor *field, char *message, size_t size) {
     size_t *count = (size_t *)(message + field->quantifier_offset);
     char **elements = (char **)(message + field->offset);
@@ -101,7 +101,7 @@ static Raftkv__V1__Request *make_request(const char *text) {
     return request;
 }
 
-/* ---- those who ask ---- */
+/* ---- callers ---- */
 
 enum { READER = 1, OTHER_READER, WRITER, ADMINISTRATOR, USERS }; /* 0: no user */
 
@@ -141,7 +141,7 @@ static void add_user(struct kv_access *access, uint64_t number, const char *role
     access_add_user(access, user);
 }
 
-/* The role of the writer, and the revision of his password, can be others. */
+/* The writer's role and the revision of its password can be varied. */
 static void have_users(uint64_t version, const char *writer, uint64_t password_revision) {
     struct kv_access *access = access_new(version);
     struct kv_result result = {.revision = version};
@@ -339,7 +339,7 @@ static bool is_allowed(const char *text, enum door door, uint64_t user) {
         ask_as(&caller, &asker, request);
         let_read();
         allowed = !caller.response || !is_refusal(caller.response);
-        /* It is answered when the service ends, too. */
+        /* Freeing the service also answers the request. */
         caller_clear(&caller);
         world.service = service_free(world.service);
         caller_clear(&caller);
@@ -403,7 +403,7 @@ static void each_kind_of_request_is_in_the_documentation(void **state) {
     }
 }
 
-/* What the rights look at in requests about keys, or need not look at. */
+/* The fields of key requests that authorization checks, or can safely ignore. */
 static const struct {
     const ProtobufCMessageDescriptor *type;
     const char *fields;
@@ -434,7 +434,7 @@ static bool is_looked_at(const ProtobufCMessageDescriptor *type) {
     return false;
 }
 
-/* Such as one that asks for more in the answer. */
+/* For example, a new field that adds data to the response. */
 static void no_request_about_keys_has_a_field_that_the_rights_do_not_know(void **state) {
     (void)state;
     for (size_t i = 0; i < LOOKED_AT; i++) {
@@ -466,7 +466,7 @@ static void without_roles_everyone_may_do_everything(void **state) {
     caller_clear(&caller);
 }
 
-/* Writes that say by no users that they are allowed would come behind the role in the log. */
+/* Otherwise, writes authorized while there were no users could follow the role in the log. */
 static void the_first_role_waits_for_the_first_user_to_be_known(void **state) {
     const struct asker nobody = {0};
     struct caller user = {0}, role = {0};
@@ -493,7 +493,7 @@ static void users_need_members_that_all_know_them(void **state) {
     ask_as(&caller, &nobody, make_request("set_user user.name=u"));
     assert_error(&caller, ERROR_UNAVAILABLE);
     caller_clear(&caller);
-    /* What older members get is what they know. */
+    /* Older members get the command in a form that they understand. */
     ask_as(&caller, &nobody, make_request("put key=a/x value=v"));
     assert_int_equal(world.proposed_count, 1);
     assert_memory_not_equal(world.proposed[0]->data, "by ", 3);
@@ -565,7 +565,7 @@ static void a_ticket_is_bound_to_its_cluster_and_time(void **state) {
     kv_find_user(world.access, "writer")->stored->password = password;
     world.leader_protocol = PROTOCOL_V5;
     ticket_issue(world.service, "writer", &secret, unbound);
-    world.leader_protocol = 0; /* no member has been met */
+    world.leader_protocol = 0; /* no link to any member yet */
     world.now += 5000;
     ticket_issue(world.service, "writer", &secret, bound);
     assert_true(is_valid(bound) && is_valid(unbound));
@@ -617,7 +617,7 @@ static void the_part_of_a_range_that_is_allowed_is_named(void **state) {
                    "from \"a/5\" to just before \"a0\"");
 }
 
-/* What goes on with a list says itself from where. */
+/* A continuation carries its own start key. */
 static void a_continuation_leads_to_no_other_keys(void **state) {
     (void)state;
     have_users(10, "writes-a", WRITER);
@@ -626,7 +626,7 @@ static void a_continuation_leads_to_no_other_keys(void **state) {
     assert_int_equal(world.reads, 0);
 }
 
-/* ---- rights that are taken away ---- */
+/* ---- revoked rights ---- */
 
 static void a_write_that_older_roles_allowed_is_looked_at_again(void **state) {
     const struct asker writer = asker_through(DOOR_ACCOUNT, WRITER);
@@ -823,7 +823,7 @@ static void a_password_is_not_taken_where_others_can_read_it(void **state) {
     caller_clear(&caller);
 }
 
-/* What set_user has proposed, in a user that there is. */
+/* Creates a user with the password that set_user has proposed. */
 static void have_user_of_proposal(void) {
     struct kv_access *access = access_new(40);
     Raftkv__V1__Command *command =
@@ -872,7 +872,7 @@ static const Raftkv__V1__PeerMessage *last_sent(void) {
     return world.sent[world.sent_count - 1].message;
 }
 
-/* What is between nodes may be plain. */
+/* The links between nodes may be unencrypted. */
 static void a_new_password_is_forwarded_as_its_hash(void **state) {
     const struct asker root = {.machine = true};
     Raftkv__V1__ForwardRequest *forwarded;
@@ -912,7 +912,7 @@ static void a_password_to_check_is_not_forwarded(void **state) {
     ask_as(&caller, &nobody, make_request("authenticate user=u password=secret"));
     assert_int_equal(last_sent()->body_case, RAFTKV__V1__PEER_MESSAGE__BODY_READ_INDEX_REQUEST);
     response.number = last_sent()->read_index_request->number;
-    response.index = 1000000; /* which this node will not have for long */
+    response.index = 1000000; /* far beyond what this node has applied */
     service_read_index_response(world.service, NODE_B, &response);
     assert_error(&caller, ERROR_BUSY);
     assert_int_equal(world.sent_count, 1);
@@ -1092,7 +1092,7 @@ static void count_busy(void *data, const Raftkv__V1__Response *response) {
     *(size_t *)data += response->error && (int)response->error->code == ERROR_BUSY;
 }
 
-/* Without a leader all of them wait. Returns how many were refused. */
+/* Without a leader, all requests wait. Returns how many were refused. */
 static size_t put_many(uint32_t user, size_t count, size_t size) {
     static size_t busy;
     const struct service_caller caller = {

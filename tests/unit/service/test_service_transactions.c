@@ -1,5 +1,4 @@
-/* Conditions, transactions, ranges and continuations, as the service lets them in and answers them.
- */
+/* How the service validates and answers conditions, transactions, ranges and continuations. */
 #include <stdio.h>
 #include <string.h>
 
@@ -236,7 +235,7 @@ static void a_continuation_fits_one_list_of_one_cluster(void **state) {
     buffer_deinit(&token);
 }
 
-/* It is no mistake of the client, who gets the next page from any member. */
+/* The client is not at fault: it may request the next page from any member. */
 static void a_node_without_a_cluster_does_not_judge_continuations(void **state) {
     struct caller caller = {0};
     Raftkv__V1__Request *request = list_request("k");
@@ -265,7 +264,7 @@ static void a_continuation_that_an_older_leader_gave_is_taken(void **state) {
     buffer_deinit(&token);
 }
 
-/* With the first key of the next page alone it would begin at the end again. */
+/* With only the first key of the next page, the list would restart at the end. */
 static void a_reverse_list_goes_on_while_older_members_are_there(void **state) {
     struct kv_list_options list = {.reverse = true};
     struct bytes last = {(const uint8_t *)"abc", 3}, next = {(const uint8_t *)"abb", 3};

@@ -1,4 +1,4 @@
-/* Space that is set aside on the disk, and who takes it when there is none left. */
+/* Reserved disk space, and when it is released on a full disk. */
 #undef _FILE_OFFSET_BITS
 
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-/* Chunks with leases and shared records, as they may come from anywhere. */
+/* Chunks with leases and shared records, as untrusted input. */
 #include "base/without_const.h"
 #include "tests/support/store/state_fixture.h"
 
@@ -18,13 +18,13 @@ struct shared {
     const char *name, *data;
 };
 
-/* A chunk as its sender has it; without a key or name a record is the last. */
+/* A chunk as its sender builds it. A record without a key or name ends the list. */
 struct sent {
     struct shared shared[RECORDS_MAX];
     const char *key;
     uint64_t lease; /* of the key, which has revision 5 */
     bool last;
-    uint64_t more_records, more_bytes; /* in the totals than there are */
+    uint64_t more_records, more_bytes; /* added to the true totals */
 };
 
 static ProtobufCBinaryData field(const char *text) {

@@ -348,7 +348,7 @@ static void steps_run_beside_transactions_and_reads(void **fixture) {
     }
 }
 
-/* Bytes that end with their own checksum all have the same one. */
+/* All byte strings that end with their own CRC have the same CRC. */
 static void keys_with_equal_hashes_are_all_found(void **fixture) {
     (void)fixture;
     for (uint32_t i = 0; i < 600; i++) {

@@ -1,4 +1,4 @@
-/* What the state keeps beside values: leases of keys, and records of the state machine. */
+/* What the state stores besides values: leases of keys, and records of the state machine. */
 #include "tests/support/store/state_fixture.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* Certificates of authorities, nodes and users: what is allowed in them, and what they say. */
+/* Certificates of CAs, nodes and users: which names are allowed, and what they contain. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -36,7 +36,7 @@ static void names_are_checked(void **state) {
     assert_identity(CERTIFICATE_NODE, "1-a.example", NULL, true);
     assert_identity(CERTIFICATE_NODE, "..", NULL, false);
     assert_identity(CERTIFICATE_NODE, "*.example", NULL, false);
-    assert_identity(CERTIFICATE_NODE, longest, NULL, false); /* one more than a member has */
+    assert_identity(CERTIFICATE_NODE, longest, NULL, false); /* too long for a member */
     assert_identity(CERTIFICATE_USER, longest, NULL, true);
     assert_identity(CERTIFICATE_USER, "alice.b+c@example.org", NULL, true);
     assert_identity(CERTIFICATE_USER, "../alice", NULL, false);
@@ -69,7 +69,7 @@ static void a_node_is_always_reached_at_localhost(void **state) {
     assert_string_equal(identity.addresses, "::1,db1.localhost,localhost,127.0.0.1");
 }
 
-/* Nothing of this fails. */
+/* Asserts that each step succeeds. */
 static X509 *make(struct identity identity, const struct authority *authority, EVP_PKEY *key,
                   unsigned days) {
     struct failure failure;

@@ -147,7 +147,7 @@ static void a_session_outlives_its_credentials(void **state) {
     close_side(&b);
 }
 
-/* Who refuses says why, and tells the other side what TLS has an alert for. */
+/* The side that refuses reports the reason, and sends the other side a TLS alert if one fits. */
 static void refuses(const struct authority *dialler, const struct wanted *shown,
                     enum tls_role dials, const char *host, enum tls_role accepts,
                     const char *said_by_dialler, const char *said_by_accepter) {
@@ -210,7 +210,7 @@ static void a_client_looks_at_the_host(void **state) {
                 "the other side rejected our certificate");
 }
 
-/* A client that has an authority and nothing to show. */
+/* A client that has a CA, but no certificate of its own. */
 static void a_certificate_is_required_allowed_or_not_asked_for(void **state) {
     char *directory = make_directory();
     struct tls_files files = files_of(directory), bare = {.authority = files.authority};
@@ -270,7 +270,7 @@ static void what_is_not_tls_is_refused(void **state) {
 
 /* ---- files ---- */
 
-/* The message holds the path of one of the files, and this. */
+/* The message contains the path of one of the files, and this text. */
 static void expect_failure(const struct tls_files *files, const char *path, const char *part) {
     struct tls_credentials *credentials;
     struct failure failure;
