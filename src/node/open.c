@@ -320,7 +320,7 @@ static struct node *allocate(struct host *host, const struct node_options *optio
     node->transfers = xcalloc(1, sizeof *node->transfers);
     node->peers->node = node->storage->node = node->transfers->node = node;
     node->storage->is_staging = staging_is_active;
-    node->storage->streams_keep_from = streams_keep_from;
+    node->storage->log_needed_from = streams_keep_from;
     node->directory = DIRECTORY_NULL;
     storage_init(node);
     node->effects = (struct member_effects){

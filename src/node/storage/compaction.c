@@ -92,7 +92,7 @@ static void run_mark(struct job *job) {
  * it can go on from it. */
 static uint64_t still_wanted(struct node *node) {
     uint64_t bytes = state_get_room(node->state).bytes + node->limits.trailing_bytes;
-    uint64_t for_streams = node->storage->streams_keep_from(node);
+    uint64_t for_streams = node->storage->log_needed_from(node);
     uint64_t for_followers = member_log_wanted(node->member, space_for_log(node, bytes));
 
     return for_streams < for_followers ? for_streams : for_followers;

@@ -182,7 +182,7 @@ struct storage {
     /* What storage needs to know of transfers. */
     uint64_t staging_not_before; /* an incoming state did not fit on the disk */
     bool (*is_staging)(const struct node *node);
-    uint64_t (*streams_keep_from)(const struct node *node);
+    uint64_t (*log_needed_from)(const struct node *node);
 };
 
 /* storage.c. The functions with `data` implement struct member_effects. */
