@@ -1,4 +1,4 @@
-/* open: a node opens its data directory, recovers log and state, or begins a new cluster. */
+/* open: opens the data directory, and recovers the log and the state or creates a cluster. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -41,8 +41,8 @@ static void take_identity(struct node *node, const struct node_options *options)
 
 /* ---- bootstrap ---- */
 
-/* Entry 1 of a new cluster: a configuration of this node alone, of term 1; goes to the log and into
- * what the log was found to hold. */
+/* Writes entry 1 of a new cluster to the log and to `recovery`: a configuration of term 1 with this
+ * node as its only member. */
 static int write_first_entry(struct node *node, struct log_recovery *recovery) {
     struct configuration configuration = {.count = 0};
     struct server self = {.id = node->identity.member_id, .role = MEMBER_VOTER};
@@ -70,9 +70,8 @@ static int write_first_entry(struct node *node, struct log_recovery *recovery) {
 }
 
 /*
- * The cluster's id is made and written, marked as bootstrapping, before the first entry, and the
- * mark taken off after it: a crash between the two is finished at the next start, whatever
- * Bootstrap= says then.
+ * The cluster id is written before the first entry, with a flag that is cleared after it. After a
+ * crash in between, the next start completes the bootstrap regardless of Bootstrap=.
  */
 static int bootstrap(struct node *node, struct log_recovery *recovery, struct failure *failure) {
     uint64_t cluster_id = node->identity.cluster_id;
@@ -128,7 +127,7 @@ static int open_log(struct node *node, const struct node_options *node_options,
     return result;
 }
 
-/* The log has all entries from behind the mark on. */
+/* The log has all entries after the mark. */
 static void count_since_mark(struct node *node, const struct log_recovery *recovery,
                              uint64_t applied_index) {
     uint64_t bytes = 0;
@@ -198,7 +197,7 @@ static int open_stores(struct node *node, const struct node_options *options,
     return result;
 }
 
-/* Whatever went wrong without a sentence of its own gets one. */
+/* Gives a negative errno a message. */
 static int name_failure(int result, const struct node *node, struct failure *failure) {
     char message[256] = "";
 
@@ -237,7 +236,7 @@ static int open_all(struct node *node, const struct node_options *options,
     return name_failure(result, node, failure);
 }
 
-/* There must be room to begin a file of the log beside one that goes. */
+/* The reserve must allow creating a log file before the old one is removed. */
 static uint64_t reserve_of(const struct node_options *options) {
     uint64_t files = 2 * (uint64_t)options->log_file_size;
     uint64_t reserve = options->reserve_bytes ? options->reserve_bytes : RESERVE_BYTES_DEFAULT;
@@ -253,7 +252,7 @@ static uint64_t table_size_of(const struct node_options *options) {
     return half < TABLE_SIZE_MAX ? half : TABLE_SIZE_MAX;
 }
 
-/* What can't wait takes, at most, a new file of each of the two logs beside the old one. */
+/* The basic size of the ballast: enough for new log files and a merge step. */
 static uint64_t ballast_of(const struct node_options *options) {
     return 4 * (uint64_t)(options->log_file_size ? options->log_file_size : LOG_FILE_SIZE);
 }

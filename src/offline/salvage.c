@@ -121,7 +121,7 @@ static int take_shared(void *data, struct bytes name, const struct state_record 
     return 0;
 }
 
-/* The manifest's total tells how much the gaps hide. UINT64_MAX: that is unknown. */
+/* The manifest's total shows how much the gaps hide. UINT64_MAX: that is unknown. */
 static uint64_t lost_name_bytes(const struct salvage *salvage) {
     const struct salvage_source *source = &salvage->source;
 
@@ -244,7 +244,7 @@ static void report_keys(struct salvage *salvage) {
                         total);
 }
 
-/* ---- all of it ---- */
+/* ---- the steps in order ---- */
 
 static int write_backup(struct salvage *salvage, uint64_t cluster_id) {
     int r = read_shared(salvage);

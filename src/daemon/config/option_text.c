@@ -14,7 +14,7 @@ static char *skip_blanks(char *text) {
     return text;
 }
 
-/* Where a comment begins that follows a blank: at that blank, or the end of the text. */
+/* Returns the blank before a comment, or the end of the text. */
 static char *find_comment(char *text, const char *marks) {
     for (char *c = text; *c; c++)
         if (isspace((unsigned char)*c) && c[1] && strchr(marks, c[1]))
@@ -41,7 +41,7 @@ static const char *read_quoted(char *text, char **ret_value) {
     return NULL;
 }
 
-/* What makes one doubt that all of the path was meant to be one; NULL. */
+/* Returns why the path may include text that was not meant to be part of it, or NULL. */
 static const char *doubt_path(char *path) {
     static const char *const unseen[] = {"\xC2\xA0", "\xE2\x80\x8B", "\xE2\x80\xAF",
                                          "\xEF\xBB\xBF"};
@@ -76,7 +76,7 @@ const char *option_text_read(char *text, bool is_path, char **ret_value, const c
         return "a value cannot continue on the next line";
     if (!is_path || !(*ret_doubt = doubt_path(value)))
         return NULL;
-    /* Who may not look keeps it: the node may have its data there. */
+    /* Keep a path that this user cannot check: the node may have its data there. */
     if (stat(value, &status) == 0 || (errno != ENOENT && errno != ENOTDIR && errno != ENAMETOOLONG))
         return NULL;
     return *ret_doubt;
@@ -86,7 +86,7 @@ const char *option_text_read(char *text, bool is_path, char **ret_value, const c
 
 enum { NAME_SIZE = 48 };
 
-/* Without case, - and _. False when it is too long for a name. */
+/* Converts to lower case, and drops blanks, - and _. Returns false if the name is too long. */
 static bool simplify(const char *name, char simple[static NAME_SIZE]) {
     size_t n = 0;
 
@@ -97,7 +97,7 @@ static bool simplify(const char *name, char simple[static NAME_SIZE]) {
     return !*name;
 }
 
-/* How many letters have to be inserted, removed or replaced (Levenshtein's distance). */
+/* The Levenshtein distance. */
 static size_t distance(const char *a, const char *b) {
     size_t row[NAME_SIZE], width = strlen(b);
 
@@ -120,7 +120,7 @@ static size_t distance(const char *a, const char *b) {
 
 enum { NOT_ALIKE = 100 };
 
-/* 0: the same; below NOT_ALIKE: one may be meant by the other. */
+/* 0: equal; below NOT_ALIKE: one may be a misspelling of the other. */
 static size_t likeness(const char *written, const char *known) {
     char a[NAME_SIZE], b[NAME_SIZE];
     size_t shorter, apart;

@@ -1,17 +1,16 @@
-/* What a person has written behind KEY=, and what was meant by a name that is not known. */
+/* Parses the text after KEY=, and suggests corrections for unknown names. */
 #pragma once
 
 #include "daemon/config/options.h"
 
 /*
- * Takes quotes around the value, blanks and a comment (from a blank and ; or # on) off the text.
- * Returns NULL, or what is wrong, as the end of a sentence. A path may hold all of that: one that
- * looks as if it had a comment is refused, unless there is such a directory. Then *ret_doubt says
- * what it looks like; otherwise it is NULL.
+ * Strips blanks, quotes and a comment (a blank, then ; or #) from the value. Returns NULL, or the
+ * error as the end of a sentence. A path may contain such characters: a suspicious one is refused
+ * unless it exists. *ret_doubt is the reason for the suspicion, or NULL.
  */
 const char *option_text_read(char *text, bool is_path, char **ret_value, const char **ret_doubt);
 
-/* The key that was meant by a name in a section, also when it is of another section; NULL. */
+/* The key that is most similar to `name`, preferably in this section; NULL if none is similar. */
 const struct option_key *option_meant(const char *section, const char *name);
-/* The section that was meant; NULL. */
+/* A section with a similar name, or NULL. */
 const char *option_section_meant(const char *section);

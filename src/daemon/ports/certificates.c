@@ -25,7 +25,7 @@ enum {
 struct place {
     char *path;
     bool is_set;   /* by the configuration */
-    bool is_there; /* or should be */
+    bool is_there; /* it exists, or is configured */
     bool is_credential;
 };
 

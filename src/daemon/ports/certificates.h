@@ -1,4 +1,4 @@
-/* certificates: where a node has the files of TLS, and what is wrong with them. */
+/* certificates: finds, loads and validates a node's TLS files, and warns before they expire. */
 #pragma once
 
 #include <uv.h>
@@ -9,7 +9,7 @@
 #include "tls/expiry.h"
 
 struct certificates {
-    struct tls_credentials *credentials; /* NULL: this node speaks no TLS */
+    struct tls_credentials *credentials; /* NULL: TLS is disabled */
     struct tls_credentials *etcd;        /* NULL: the etcd port uses those of the node */
     struct service *service;
     uv_timer_t timer;              /* of the next expiry check */
@@ -37,12 +37,12 @@ void certificates_init(struct certificates *certificates, uv_loop_t *loop);
 void certificates_watch(struct certificates *certificates, struct service *service);
 void certificates_add_statistics(const struct certificates *certificates,
                                  struct statistics *statistics);
-/* What the doors are to do. */
+/* The TLS rules for the client and peer ports, and for the etcd port. */
 struct secure_rules certificates_rules(const struct certificates *certificates,
                                        const struct options *options);
 struct secure_rules certificates_etcd_rules(const struct certificates *certificates,
                                             const struct options *options);
-/* Takes over other credentials, once the doors have their rules. */
+/* Takes over the credentials of `newer`, once the ports use them. */
 void certificates_replace(struct certificates *certificates, struct certificates *newer);
 /* Frees only the credentials. */
 void certificates_release(struct certificates *certificates);

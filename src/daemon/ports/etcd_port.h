@@ -1,4 +1,4 @@
-/* etcd_port: the server behind ListenEtcd=. If that is not set, these functions do nothing. */
+/* etcd_port: the server for ListenEtcd=. If that is not set, these functions do nothing. */
 #pragma once
 
 #include "daemon/ports/certificates.h"

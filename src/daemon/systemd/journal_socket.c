@@ -28,7 +28,6 @@ int journal_socket_open(const char *path) {
     return descriptor;
 }
 
-/* Appends a part to the message. */
 static void add(struct msghdr *message, const void *data, size_t size) {
     message->msg_iov[message->msg_iovlen++] =
         (struct iovec){.iov_base = without_const(data), .iov_len = size};

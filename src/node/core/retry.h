@@ -1,4 +1,4 @@
-/* retry: work that found the disk full is tried again until it is done. */
+/* retry: the timer of work that found the disk full, and is repeated until it succeeds. */
 #pragma once
 
 #include <stdbool.h>
@@ -6,10 +6,10 @@
 
 /* Zero: nothing waits for space. */
 struct retry {
-    uint64_t at; /* host time; UINT64_MAX: an attempt is under way */
+    uint64_t at; /* host time; UINT64_MAX: an attempt is in flight */
 };
 
-/* The disk is full. Returns whether the work has not waited before. */
+/* Schedules the next attempt. Returns true after the first failure. */
 static inline bool retry_later(struct retry *retry, uint64_t at) {
     bool first = retry->at == 0;
 
@@ -17,7 +17,7 @@ static inline bool retry_later(struct retry *retry, uint64_t at) {
     return first;
 }
 
-/* The work is done. Returns whether it has waited. */
+/* The work has succeeded. Returns whether it had failed before. */
 static inline bool retry_end(struct retry *retry) {
     bool waited = retry->at != 0;
 
@@ -25,7 +25,7 @@ static inline bool retry_end(struct retry *retry) {
     return waited;
 }
 
-/* Whether it is time for an attempt, which is under way then. */
+/* Returns true if an attempt is due, and marks it as in flight. */
 static inline bool retry_begin(struct retry *retry, uint64_t now) {
     if (retry->at == 0 || now < retry->at)
         return false;
@@ -38,7 +38,7 @@ static inline bool retry_is_needed(const struct retry *retry) {
     return retry->at != 0;
 }
 
-/* The same, and no attempt is under way. */
+/* The same, and no attempt is in flight. */
 static inline bool retry_waits(const struct retry *retry) {
     return retry->at != 0 && retry->at != UINT64_MAX;
 }

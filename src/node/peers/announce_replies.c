@@ -1,13 +1,12 @@
 /*
- * answers: what a node answers to another one that announces itself (announce.c). A follower names
- * the leader. The leader moves a member that is at other addresses than the configuration has, lets
- * a node that is no member ask to join, and tells a member that was removed while it was away that
- * it was.
+ * announce_replies: replies to a node that announces itself (announce.c). A follower names the
+ * leader. The leader updates the addresses of a member that has moved, treats a non-member as a
+ * request to join, and notifies a member that was removed while it was down.
  *
- * A former leader does not know who was added since, and must never tell a member that it was
- * removed. So the first question about that makes the leader commit an entry, by which a majority
- * confirms that it leads. It answers when it is asked again: then the member was none at some time
- * of its present run.
+ * A deposed leader does not know the members that were added since, and must never report one as
+ * removed. So the first such announcement makes the leader commit a barrier, which confirms its
+ * leadership. It replies to the next one: the node then was no member at some time during its
+ * current incarnation.
  */
 #include <stdio.h>
 #include <string.h>
@@ -29,7 +28,7 @@ static struct failed_move *find_failed(struct node *node, uint64_t id) {
     return NULL;
 }
 
-/* Of the member at the address that it moves to now. */
+/* Finds or creates the record for this member and its new address. */
 static struct failed_move *note_failed(struct node *node, const struct change *change) {
     struct failed_move *failed = find_failed(node, change->member_id);
 
@@ -37,7 +36,7 @@ static struct failed_move *note_failed(struct node *node, const struct change *c
         return failed;
     if (!failed)
         failed = find_failed(node, 0);
-    if (!failed) { /* of members that were removed since */
+    if (!failed) { /* the table is full, so it has members that were removed */
         failed = &node->peers->replies.failed[0];
         for (size_t i = 1; i < MEMBERS_MAX; i++)
             if (node->peers->replies.failed[i].attempts.not_before < failed->attempts.not_before)
@@ -101,7 +100,7 @@ void announce_replies_move(struct node *node, const struct identity *mover) {
     member_change(node->member, change);
 }
 
-/* The change goes on after the answer; its outcome is the answer to the next announcement. */
+/* The change continues after the reply. The next announcement gets its outcome. */
 static void answer_moved(struct node *node, const struct identity *from,
                          struct announce_reply *ret) {
     const struct announce_replies *replies = &node->peers->replies;
@@ -131,7 +130,7 @@ static void confirmed(struct proposal *barrier, const struct failure *failure, c
     (void)result;
     replies->confirming = false;
     member_get_view(node->member, &view);
-    /* The next leader can have committed it. */
+    /* The next leader may have committed it. */
     if (!failure && view.serving && view.term == replies->term)
         replies->confirmed_until = node->host->now(node->host) + CONFIRMED_MS;
 }
@@ -166,7 +165,7 @@ static void answer_removed(struct node *node, const struct identity *from, uint6
     }
 }
 
-/* ---- all of them ---- */
+/* ---- choosing the reply ---- */
 
 static void name_leader(const struct node *node, const struct member_view *view,
                         struct announce_reply *ret) {
@@ -204,7 +203,7 @@ void node_announced(struct node *node, const struct identity *from, struct annou
     member_get_view(node->member, &view);
     server = configuration_find(member_configuration(node->member), from->member_id);
     if (view.serving && !server && is_of_this_cluster(node, from))
-        answer_removed(node, from, view.term, ret); /* its name may be another's by now */
+        answer_removed(node, from, view.term, ret); /* its name may have been reused */
     else if (is_refused(node, from, view.serving, ret))
         ; /* *ret has the reason */
     else if (!view.serving)

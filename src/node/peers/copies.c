@@ -1,25 +1,25 @@
 /*
- * copies: two nodes with one identity. A clone of a machine, or an image of it that was restored,
- * starts with the member id of the original, and could vote and confirm entries in its place. The
- * one that runs and is reached stays; the other one ends.
+ * copies: detects two nodes with one identity. A cloned machine or a restored image starts with the
+ * member id of the original, and could vote and acknowledge entries in its place. The node that is
+ * running and reachable stays, and the other one stops.
  *
- * A node that is started at another address than the configuration has for it has moved, or is a
- * copy. Before it links to others it asks who is at the address of the configuration, and asks
- * again until the configuration has followed. It is a copy if another run of itself answers. If
- * nobody does, the original may still have confirmed more than the copy has. So the node stays out
- * of elections until a leader has sent it the configuration with its address, and with that all
- * that was committed before; or until it has heard of no leader for long: voters that move together
+ * A node that starts at another address than its configured one has moved, or is a copy. Before it
+ * opens any link it probes the configured address, and repeats that until the configuration is
+ * updated. It is a copy if another incarnation of itself replies. Without a reply, the original may
+ * still have acknowledged entries that the copy lacks. So the node abstains from elections until a
+ * leader has sent it the configuration with its new address, and thus all entries committed before.
+ * It also stops abstaining after a long time without a leader, because voters that move together
  * may need each other to elect one.
  *
- * The others know the last run of each member, also after a restart (incarnations.c). A later run
- * is let in when the links to and from the last one have ended. While they are up, that one is
- * asked whether it is there: if it answers, the later run is on a copy, and stays refused. A run
- * that does not continue the last one is refused in any case, as it lacks what that one has
- * confirmed; and so is one whose log ends below what an earlier run has confirmed to this leader.
- * The leader tells them what they are (announce_replies.c).
+ * The other members remember each member's latest incarnation, also across restarts
+ * (incarnations.c). They admit a later one once the links to and from the previous one have closed.
+ * While those are up, they probe the previous one: if it replies, the later one is a copy and stays
+ * refused. An incarnation that does not descend from the previous one lacks what that has
+ * acknowledged, and is always refused. So is one whose log ends before an entry that an earlier
+ * incarnation acknowledged to this leader. The leader notifies the copy (announce_replies.c).
  *
- * A copy remembers durably that it is one. The original goes on meanwhile, so that the copy must
- * not take its place later either.
+ * A copy records durably that it is one. The original continues to acknowledge writes, so the copy
+ * must not replace it later either.
  */
 #include <errno.h>
 #include <string.h>
@@ -29,11 +29,11 @@
 
 enum { ANSWER_MS = 1500, PAUSE_MS = 1000 };
 
-/* ---- runs of others ---- */
+/* ---- other members ---- */
 
 enum succession { SAME_INCARNATION, LATER_INCARNATION, ANOTHER_HISTORY };
 
-/* How this identity continues the last known run of the same member. */
+/* How this identity relates to the member's last known incarnation. */
 static enum succession compare(const struct known_member *known, const struct identity *from) {
     uint64_t later = from->incarnation - known->incarnation;
 
@@ -46,8 +46,8 @@ static enum succession compare(const struct known_member *known, const struct id
 }
 
 /*
- * As leader: whether the log of a member lacks, at the start of this run, what an earlier run has
- * confirmed to this node in its present term. A disk can be set back to a time within one run.
+ * As leader: whether a member's log lacked, at its start, entries that it had acknowledged in this
+ * term. The nonces do not show that a disk was rolled back within one incarnation.
  */
 static bool was_set_back(const struct node *node, const struct identity *from) {
     uint64_t match, contact;
@@ -59,7 +59,7 @@ static bool was_set_back(const struct node *node, const struct identity *from) {
            from->start_index < match;
 }
 
-/* Also a later start of a copy. */
+/* Also matches later incarnations of a copy. */
 static bool is_known_copy(const struct known_member *known, const struct identity *from) {
     for (size_t i = 0; i < COPIES_KNOWN; i++)
         for (size_t k = 0; k < RUNS_KEPT && known->copies[i] != 0; k++)
@@ -89,7 +89,7 @@ static int say_copy(const char *name, const char *where, struct failure *failure
                        "Member %s runs at %s: this is a copy of its data directory.", name, where);
 }
 
-/* Asks whether the last known run is still there, as another one claims to follow it. */
+/* Probes the last known incarnation, because another one claims to succeed it. */
 static void examine(struct node *node, const struct known_member *known,
                     const struct identity *from) {
     struct copies *copies = &node->peers->copies;
@@ -117,7 +117,7 @@ static int say_outdated(const struct known_member *known, const struct identity 
                        from->name, known->peer_address, from->peer_address);
 }
 
-/* What an earlier run of this node has met has no links to this one. */
+/* An incarnation that is known only from the file has no links to this node. */
 static const struct known_member *find_last_incarnation(struct node *node, uint64_t id,
                                                         struct known_member *past) {
     const struct known_member *known = known_find(node, id);
@@ -159,7 +159,7 @@ int copies_check(struct node *node, const struct identity *from, struct failure 
 
 /* ---- this node ---- */
 
-/* Where the newest configuration has this node, if that is not where it is. */
+/* Whether the newest configuration has another address for this node, and which. */
 static bool is_elsewhere(const struct node *node, char *ret_address) {
     struct configuration members;
     const struct server *self;
@@ -205,7 +205,7 @@ static void note_done(struct job *job) {
     struct node *node = container_of(job, struct peers, copies.job)->node;
     int result = node->peers->copies.result;
 
-    /* Without space it finds out again at its next start. */
+    /* Without disk space, the next start detects the copy again. */
     if (result < 0 && result != -ENOSPC && result != -EDQUOT)
         node_fatal(node, "Cannot mark the data directory as a copy", result);
     node->peers->copies.noted = true;

@@ -1,8 +1,8 @@
 /*
- * runs: the last run of each member that this node has met, kept in the file `runs`. So a member
- * that is started with older data is refused also when all others were restarted meanwhile
- * (copies.c). What was met since this start is in memory, too (known_members.c). The file is
- * written in the background, a moment after a member was let in: it is no promise to that member.
+ * incarnations: stores the latest known incarnation of each member in the file `runs`. A member
+ * that starts with older data is thus refused even if all others have restarted (copies.c). The
+ * file is written in the background, shortly after a member was admitted, so a crash may lose the
+ * latest update. known_members.c has the hellos since this node started.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -16,8 +16,8 @@
 
 #define RUNS_FILE "runs"
 
-/* Lines "MEMBER=INCARNATION RUN PROTOCOL", the ids and runs in hexadecimal digits. Earlier releases
- * write no protocol. */
+/* Each line is "MEMBER=INCARNATION NONCE PROTOCOL", with the id and the nonce in hexadecimal.
+ * Earlier releases write no protocol. */
 static void parse(struct incarnations *file, const char *text) {
     for (const char *line = text; *line && file->count < MEMBERS_MAX;) {
         struct past_incarnation *past = &file->past[file->count];
@@ -30,7 +30,7 @@ static void parse(struct incarnations *file, const char *text) {
     }
 }
 
-/* What can't be read is forgotten: the members are met again. */
+/* Read errors are ignored: the members will send their hellos again. */
 void incarnations_load(struct node *node) {
     if (DEFECT(RUNS_FORGOTTEN))
         return;
@@ -79,7 +79,7 @@ static void write_done(struct job *job) {
     struct node *node = container_of(file, struct peers, incarnations)->node;
 
     file->writing = false;
-    /* Without space it is written with the next change. */
+    /* Without disk space, the next change writes the file. */
     if (file->result < 0 && file->result != -ENOSPC && file->result != -EDQUOT)
         node_fatal(node, "Cannot write the file `runs`", file->result);
     else if (file->result < 0)

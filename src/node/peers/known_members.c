@@ -1,4 +1,4 @@
-/* known: what other members said in their hellos. */
+/* known_members: the latest hello of each other node, and the protocol that all members support. */
 #include <string.h>
 #include <sys/param.h>
 
@@ -61,8 +61,8 @@ uint32_t known_member_protocol(void *data, uint64_t member_id) {
     return known ? known->protocol : 0;
 }
 
-/* A member that was not met in this run may have been downgraded, but not below 0.2.0: earlier
- * releases cannot open its data directory. */
+/* A member that has sent no hello since this node started may have been downgraded, but not below
+ * 0.2.0: earlier releases cannot open its data directory. */
 static uint32_t least_protocol_of(const struct node *node, uint64_t id) {
     const struct known_member *known = find(node, id);
     const struct past_incarnation *past = incarnations_past(node, id);
@@ -83,7 +83,7 @@ static uint32_t find_common_protocol(const struct node *node) {
     return common;
 }
 
-/* Asked for with each read: found anew only when the peers have changed, or one was met. */
+/* Each read calls this, so the result is cached until the next hello or change of membership. */
 uint32_t known_common_protocol(void *data) {
     struct node *node = data;
     uint64_t version = member_peers_version(node->member);

@@ -57,7 +57,7 @@ static void record_done(struct job *job) {
     struct node *node = container_of(job, struct peers, second.job)->node;
     int result = node->peers->second.result;
 
-    /* Without space the node stops all the same, and finds out again after its next start. */
+    /* Without disk space the node stops anyway, and detects this again after its next start. */
     if (result < 0 && result != -ENOSPC && result != -EDQUOT)
         node_fatal(node, "Cannot mark the data directory as that of a second cluster", result);
     node->peers->second.recorded = true;

@@ -227,7 +227,7 @@ static uint64_t affordable_bytes(struct member_room space) {
     return bytes > SPACE_MARGIN ? 2 * (bytes - SPACE_MARGIN) : BYTES_MIN;
 }
 
-/* Returns false if it is not for this node to compact. */
+/* Returns false if this node must not compact. */
 static bool find_retention(struct node *node, struct retention *ret) {
     const struct node_history *history = &node->storage->history;
     bool can_compact = service_members_speak(node->service, PROTOCOL_V5);
@@ -255,7 +255,7 @@ static bool find_retention(struct node *node, struct retention *ret) {
         view.installing)
         return false;
     ret->local = true;
-    /* Leave it to the leader, unless that has not met every member and so does not act. */
+    /* Leave it to the leader, which only fails to compact if it lacks a member's hello. */
     if (can_compact) {
         ret->age = 2 * MAX(history->max_age, HISTORY_MS_DEFAULT);
         ret->bytes = 2 * MAX(history->max_bytes, HISTORY_BYTES_DEFAULT);

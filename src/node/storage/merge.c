@@ -14,9 +14,9 @@
 
 enum {
     QUIET_MS = 1000,           /* without a write: the table is flushed */
-    AGE_MS = 30 * 1000,        /* since its first write: the same */
+    AGE_MS = 30 * 1000,        /* since its first write: the table is flushed */
     TIGHT_AGE_MS = 250,        /* on a nearly full disk, where only a flush frees deleted data */
-    THROTTLE_MS = 2,           /* between looks at a step's progress while applying waits */
+    THROTTLE_MS = 2,           /* between checks of a step's progress while applying waits */
     SCRATCH_RETRY_MS = 2000,   /* of a merge that lacks space */
     STUCK_TABLES = 32,         /* worth of changes may gather while a flush waits for space */
     SCRATCH_TABLES = 3,        /* with less scratch space, flushes wait for merges */
@@ -37,7 +37,7 @@ bool merge_progress(const struct node *node, uint64_t *ret_done, uint64_t *ret_t
     return true;
 }
 
-/* During a flush the next table may fill up. Each merge step allows half of the remaining room. */
+/* During a flush the next table may fill up. Each merge step allows half of what is left. */
 static uint64_t allowed_weight(const struct node *node) {
     const struct merge *merge = &node->storage->merge;
     uint64_t limit = space_for_table(node), most = limit + limit / 2, allowance, done, total;
@@ -148,7 +148,7 @@ static void prepare_done(struct job *job) {
     submit(node, LANE_MERGE, run_step, step_done);
 }
 
-/* ---- when ---- */
+/* ---- scheduling ---- */
 
 static bool is_tight(const struct node *node) {
     return node->storage->space.alarm ||

@@ -8,8 +8,8 @@
 
 enum {
     BYTES_PER_SECOND = 8 * 1024 * 1024,
-    STEP_BYTES_DEFAULT = 512 * 1024, /* a sync of the log waits behind no more */
-    LOOK_MS = 1000,                  /* and a millisecond for each file */
+    STEP_BYTES_DEFAULT = 512 * 1024, /* limits the delay of a sync of the log */
+    LOOK_MS = 1000,                  /* plus a millisecond for each file */
 };
 
 static void update_alarm(struct node *node) {

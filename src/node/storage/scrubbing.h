@@ -18,10 +18,10 @@ struct scrubbing {
     bool under_way;
     struct job job;
     struct scrub_options options;
-    bool lacks_incarnations; /* the job has found that file missing */
+    bool lacks_incarnations; /* the job found the file of incarnations.c missing */
 };
 
-/* Raises the alarm for what earlier runs have found. Needs the service. */
+/* Raises the alarm for damage that earlier incarnations found. Needs the service. */
 void scrubbing_start(struct node *node, size_t step_bytes);
 void scrubbing_tick(struct node *node);
 uint64_t scrubbing_deadline(const struct node *node);

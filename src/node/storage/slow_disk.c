@@ -1,6 +1,6 @@
 /*
  * Detects a slow or hanging disk from the age of the jobs on the lanes. It raises the alarm
- * disk-slow, and tells the member, which may then withdraw (src/raft/withdrawal.c).
+ * disk-slow, and notifies the member, which may then withdraw (src/raft/withdrawal.c).
  */
 #include <inttypes.h>
 #include <sys/param.h>

@@ -7,7 +7,7 @@
 
 enum { SECOND_MS = 1000, DISAGREEMENT_SEC = 60 };
 
-/* Keeps the arithmetic in range, whatever a command says. */
+/* Keeps the arithmetic in range for any time in a command. */
 #define TIME_MAX (UINT64_C(1) << 40)
 
 static int64_t end_of(uint64_t time) {

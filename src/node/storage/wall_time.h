@@ -1,6 +1,6 @@
 /*
  * wall_time: the node's use of the wall clock. As leader it records the time of revisions
- * (kv/times.h). Those times give the age of the changes from before this run. Later changes are
+ * (kv/times.h). Those times give the age of the changes from before this start. Later changes are
  * aged by the monotonic clock (timeline.h), so a wall clock that jumps expires nothing.
  */
 #pragma once
@@ -11,7 +11,7 @@
 struct node;
 
 struct wall_time {
-    uint64_t inherited; /* the last revision from before this run, or of an installed state */
+    uint64_t inherited; /* the last revision from before this start, or of an installed state */
     int64_t offset;     /* from host time to the recorded times, in ms; errs low */
     uint64_t stamped_term, stamped_time; /* of the last command that was given a time */
     bool disagrees;                      /* the recorded time is far ahead of the wall clock */
