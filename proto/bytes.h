@@ -1,4 +1,4 @@
-/* Bytes as a field of a message that is only read. */
+/* Wraps bytes, without copying them, for a message that is only read. */
 #pragma once
 
 #include <protobuf-c/protobuf-c.h>

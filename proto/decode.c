@@ -12,7 +12,7 @@ struct decoder {
     unsigned levels_left;
 };
 
-/* The value of a field as it is encoded: one of the two. */
+/* The encoded value of a field. The wire type determines which member is used. */
 struct value {
     uint64_t number;
     struct bytes bytes;
@@ -76,7 +76,7 @@ static bool store(struct decoder *decoder, const ProtobufCFieldDescriptor *field
     case PROTOBUF_C_TYPE_ENUM:
         *(uint32_t *)place = (uint32_t)value->number;
         return true;
-    case PROTOBUF_C_TYPE_BOOL: /* one that is false is left out */
+    case PROTOBUF_C_TYPE_BOOL: /* encoders omit false */
         *(protobuf_c_boolean *)place = true;
         return value->number == 1;
     case PROTOBUF_C_TYPE_STRING:
@@ -114,7 +114,7 @@ static bool append(struct decoder *decoder, const ProtobufCFieldDescriptor *fiel
 
 /* ---- messages ---- */
 
-/* `seen` has a bit for each field of the message. When it fails, the message can still be freed. */
+/* `seen` has one bit for each field. After a failure, the message can still be freed. */
 static bool decode_field(struct decoder *decoder, ProtobufCMessage *message, struct bytes *rest,
                          uint64_t *seen) {
     const ProtobufCFieldDescriptor *field;

@@ -1,8 +1,6 @@
-/*
- * decode: from bytes to protobuf-c's structures. protobuf-c looks at every field of the schema for
- * each message, and a request has forty. So plain messages, which nearly all are, have a decoder
- * here whose work goes by the fields that are there.
- */
+/* Decodes bytes into protobuf-c's structures. protobuf-c visits every field of the schema for each
+ * message, and Request has dozens. Nearly all messages are plain, and get a faster decoder that
+ * visits only the fields that are present. */
 #pragma once
 
 #include <protobuf-c/protobuf-c.h>
@@ -10,19 +8,18 @@
 #include "base/arena.h"
 #include "base/memory.h"
 
-/* Where the parts of a message go. */
+/* Where the decoded message is allocated. */
 struct decode_memory {
-    struct arena *arena; /* NULL: the heap, for protobuf_c_message_free_unpacked() */
-    bool borrows;        /* with an arena: fields of bytes point into what was decoded */
+    struct arena *arena; /* NULL: the heap; free with protobuf_c_message_free_unpacked() */
+    bool borrows;        /* with an arena: bytes fields point into the input */
 };
 
-/*
- * Takes any bytes. NULL unless they are a plain message: well formed, with known fields only, none
- * given twice or packed, texts in ASCII, and at most so many fields in all and levels.
- */
+/* Accepts untrusted input. Returns NULL unless it is a plain message: well formed, without unknown,
+ * duplicate or packed fields, with only ASCII strings, and within both limits. */
 ProtobufCMessage *decode_plain(const ProtobufCMessageDescriptor *type, struct bytes bytes,
                                struct decode_memory memory, size_t fields_max, unsigned depth_max);
 
-/* Any message, by protobuf-c, which has no limits. NULL: it is malformed. */
+/* Decodes any message with protobuf-c, which enforces no limits. Returns NULL if it is
+ * malformed. */
 ProtobufCMessage *decode_any(const ProtobufCMessageDescriptor *type, struct bytes bytes,
                              struct decode_memory memory);

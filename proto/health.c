@@ -61,7 +61,7 @@ bool health_lacks_space(const Raftkv__V1__StatusResponse *status) {
     return full > 0 && with_space <= voters / 2;
 }
 
-/* What the members' answers amount to. The counts are of voters. */
+/* A summary of the members' responses. The counts are of voters. */
 struct survey {
     const Raftkv__V1__MemberStatus *leader; /* NULL: none answers */
     uint64_t due_index;

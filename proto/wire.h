@@ -1,4 +1,4 @@
-/* wire: how the fields of a schema are found in encoded bytes. */
+/* Helpers for reading the protobuf wire format. */
 #pragma once
 
 #include <protobuf-c/protobuf-c.h>
@@ -50,7 +50,7 @@ static inline size_t size_in_memory(ProtobufCType type) {
     }
 }
 
-/* NULL: a field that the schema does not know. */
+/* Returns NULL if the schema has no such field. */
 static inline const ProtobufCFieldDescriptor *
 wire_find_field(const ProtobufCMessageDescriptor *type, uint64_t id) {
     for (unsigned i = 0; i < type->n_field_ranges; i++) {

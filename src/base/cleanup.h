@@ -1,4 +1,4 @@
-/* cleanup: files that are closed when the variable goes out of scope. */
+/* Closes a file or directory when its variable goes out of scope. */
 #pragma once
 
 #include <dirent.h>

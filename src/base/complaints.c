@@ -8,7 +8,7 @@
 
 enum { SILENCE_MS = 60 * 1000, WINDOW_MS = 10 * 1000, SENTENCES_IN_WINDOW = 20 };
 
-/* FNV-1a; never 0, which marks a free place. */
+/* FNV-1a. Never returns 0, which marks a free slot. */
 static uint64_t hash_of(const char *text) {
     uint64_t hash = 0xcbf29ce484222325u;
 
@@ -17,7 +17,7 @@ static uint64_t hash_of(const char *text) {
     return hash ? hash : 1;
 }
 
-/* Whether it was said not long ago; remembers it in any case, in the place of the oldest. */
+/* Returns whether the message occurred recently. A new one replaces the oldest in the table. */
 static bool said_before(struct complaints *complaints, uint64_t now, uint64_t hash) {
     int oldest = 0;
 

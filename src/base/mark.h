@@ -1,5 +1,5 @@
-/* A mark: everything in the log up to and including its index is in the state, and may be cut from
- * the log. Snapshots and compaction are about one. */
+/* The point up to which the log may be compacted: the state includes all entries up to and
+ * including this index. Each snapshot has one. */
 #pragma once
 
 #include <stddef.h>
@@ -13,6 +13,6 @@ struct log_mark {
     size_t configuration_size;
 };
 
-/* A copy with a configuration of its own, which log_mark_deinit() frees. */
+/* Returns a deep copy. Free it with log_mark_deinit(). */
 struct log_mark log_mark_copy(const struct log_mark *mark);
 void log_mark_deinit(struct log_mark *mark);

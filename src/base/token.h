@@ -1,7 +1,5 @@
-/*
- * A token is a password that a program has drawn: a prefix, and 256 random bits as hexadecimal
- * digits. It can't be guessed, so its hash need not be slow.
- */
+/* A token is a generated password: a prefix, and 256 random bits as hexadecimal digits. It cannot
+ * be guessed, so its hash need not be slow. */
 #pragma once
 
 #include <stdbool.h>

@@ -2,7 +2,7 @@
 
 #include <stdint.h>
 
-/* For interfaces that take a pointer without const and change nothing behind it, and for free(). */
+/* For free(), and for functions that take a mutable pointer but only read through it. */
 static inline void *without_const(const void *pointer) {
     return (void *)(uintptr_t)pointer;
 }

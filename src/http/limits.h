@@ -10,7 +10,7 @@ enum {
     HTTP_STREAM_WINDOW = 65535,                  /* bytes that a client may send on a new stream */
     HTTP_DISCARDED_BYTES_MAX = 32 * 1024 * 1024, /* of a body that no handler reads */
 
-    /* Unsent bytes at which there is no room for more. */
+    /* Unsent bytes at which no more output is produced. */
     HTTP_STREAM_OUTPUT_MAX = 512 * 1024,
     HTTP_CLIENT_OUTPUT_MAX = 32 * 1024 * 1024, /* of all streams of a connection */
 

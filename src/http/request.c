@@ -4,7 +4,7 @@
 #include "http/private.h"
 
 enum {
-    STREAM_SIZE = 1024,                /* with room for the usual headers */
+    STREAM_SIZE = 1024,                /* with space for the usual headers */
     STREAM_MEMORY = STREAM_SIZE + 512, /* with libnghttp2's part */
     FIELD_OVERHEAD = 32,
 };

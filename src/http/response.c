@@ -1,4 +1,4 @@
-/* The response of a stream, and when there is room for more of it. */
+/* The response of a stream, and its backpressure. */
 #include "base/check.h"
 #include "base/limits.h"
 #include "http/private.h"
@@ -143,7 +143,7 @@ void http_wake(struct http_stream *stream) {
     connection_touch(&stream->client->connection);
 }
 
-/* Streams that still have no room keep their place ahead of those that have just had a turn. */
+/* Streams that are still full keep their place ahead of those that have just had a turn. */
 void http_wake_streams(struct http_client *client) {
     struct list streams, skipped, *link;
 

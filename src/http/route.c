@@ -40,10 +40,8 @@ static bool asks_for_server_options(const struct http_stream *stream) {
            (strcmp(stream->path, "/") == 0 || strcmp(stream->path, "*") == 0);
 }
 
-/*
- * Load balancers check health with OPTIONS, so it gets the page's status like GET. A page is
- * produced without asking for room, so a client that does not read gets no more.
- */
+/* Load balancers check health with OPTIONS, so it gets the page's status like GET. A page is
+ * produced regardless of backpressure, so a client that does not read gets no further ones. */
 static void serve_page(struct http_stream *stream, const struct http_page *page) {
     stream->is_page = true;
     if (!has_method(stream, "GET") && !has_method(stream, "HEAD") && !has_method(stream, "OPTIONS"))

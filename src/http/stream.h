@@ -25,7 +25,7 @@ struct http_field {
 struct http_stream_events {
     void (*body)(void *data, struct bytes piece);
     void (*body_end)(void *data);
-    /* There is room again after http_has_capacity() returned false, or http_wake() was called. */
+    /* The stream can send again after a lack of output space, or http_wake() was called. */
     void (*ready)(void *data);
     /* The time set with http_set_timeout() has passed. */
     void (*timed_out)(void *data);

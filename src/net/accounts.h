@@ -1,8 +1,6 @@
-/*
- * accounts: counts the input that one port holds in memory by user, and picks what has to go when
- * there is too much. Each user is entitled to an equal share of the limit, and may use what the
- * others leave. Callers who are no user have one account, with an eighth of the limit at most.
- */
+/* Counts the input that one port holds in memory by user, and chooses what to evict when there is
+ * too much. Each user is entitled to an equal share of the limit, and may use what the others
+ * leave. Anonymous callers share one account, with at most an eighth of the limit. */
 #pragma once
 
 #include <stdint.h>
@@ -37,8 +35,8 @@ struct holder {
 
 struct accounts {
     uv_loop_t *loop;
-    struct account anonymous;    /* callers who are no user */
-    struct account unidentified; /* input that does not tell its caller yet */
+    struct account anonymous;    /* callers without a user */
+    struct account unidentified; /* input whose caller is not known yet */
     struct list all;
     void *by_name; /* the others */
     size_t count;

@@ -1,11 +1,11 @@
 /*
- * backpressure: bounds the memory that unsent output takes on one port, whatever its protocol. The
- * owner of a connection asks before it produces large output. By the share of the limit in use:
+ * Bounds the memory that unsent output takes on one port, whatever its protocol. The owner of a
+ * connection checks before it produces large output. By the share of the limit in use:
  *
- * below 1/4   a connection has room until its own window is full
- * below 1/2   only a connection without unsent output has room
- * from 1/2    no connection has room, and those that have stopped reading are closed
- * above all   the connection with the most unsent output is closed at once
+ *   below 1/4   a connection may send until its own window is full
+ *   below 1/2   only a connection without unsent output may send
+ *   from 1/2    no connection may send, and those that have stopped reading are closed
+ *   above all   the connection with the most unsent output is closed at once
  */
 #pragma once
 
@@ -23,7 +23,7 @@ void backpressure_init(struct backpressure *backpressure, struct network *networ
  * refusal, the turn() event tells when to ask again. Never closes a connection before it returns.
  */
 bool backpressure_allows(struct backpressure *backpressure, size_t unsent, size_t window);
-/* Whether no connection has room. */
+/* Whether no connection may produce large output. */
 bool backpressure_is_congested(const struct backpressure *backpressure);
 /* To be called after adding output without asking. May end any connection of the network. */
 void backpressure_enforce(struct backpressure *backpressure);

@@ -8,11 +8,11 @@
 #include "base/memory.h"
 
 enum {
-    /* Names that no server answers for hold their threads for a minute. A host that has a thread
-     * already gets another one only out of the first half, so there is always one for a new host.
-     */
+    /* A query that no name server answers blocks its thread for a minute. A host that already has a
+     * thread gets another only while fewer than half are in use, which leaves threads for other
+     * hosts. */
     THREADS_MAX = 40,
-    KEPT_MS = 10000, /* an answer that came when nobody waited */
+    KEPT_MS = 10000, /* how long a result that no lookup waited for is kept */
 };
 
 struct lookup {
@@ -31,10 +31,10 @@ struct host_name {
     size_t threads;
     LIST_HEAD(, lookup) waiting;
     struct host_addresses late;
-    uint64_t late_until; /* uv_hrtime(); 0: there is none */
+    uint64_t late_until; /* uv_hrtime() at which `late` expires; 0: none */
 };
 
-/* Of the process and not of a loop, which the threads may outlive. */
+/* Global rather than per loop, because the threads may outlive a loop. */
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static LIST_HEAD(, host_name) hosts = LIST_HEAD_INITIALIZER(hosts);
 static size_t threads;
@@ -80,7 +80,7 @@ static void take_answer(struct host_name *host, const struct host_addresses *fou
         host->late = *found;
         host->late_until = uv_hrtime() + KEPT_MS * UINT64_C(1000000);
     }
-    /* A younger look-up may still know better than one that failed. */
+    /* After a failure, wait for the host's other queries, which may still succeed. */
     if (!found->error || host->threads == 0)
         answer_all(host, found);
 }
@@ -88,7 +88,7 @@ static void take_answer(struct host_name *host, const struct host_addresses *fou
 /* ---- threads ---- */
 
 static void on_resolved(void *data, const struct host_addresses *found) {
-    struct host_name *host = data; /* stays while it has threads */
+    struct host_name *host = data; /* not freed while it has threads */
 
     pthread_mutex_lock(&mutex);
     threads--;

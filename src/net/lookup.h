@@ -9,13 +9,11 @@
 
 struct lookup;
 
-/*
- * Looks the host up and calls done() once, never within this call; the lookup is gone then. Answers
- * with what any look-up of this host under way finds first, or with what one found late, when
- * nobody waited for it any more.
- */
+/* Resolves the host and calls done() once, never before returning; the lookup is then freed. The
+ * result comes from the first of this host's queries to succeed, or from a recent one that finished
+ * after its lookups were cancelled. */
 struct lookup *lookup_start(struct network *network, const char *host,
                             void (*done)(void *data, const struct host_addresses *found),
                             void *data);
-/* No callback follows. Takes NULL; returns NULL. */
+/* done() will not be called. Accepts NULL, and returns NULL. */
 struct lookup *lookup_cancel(struct lookup *lookup);

@@ -9,8 +9,8 @@
 
 enum port_admission {
     PORT_ADMITTED,
-    PORT_FULL,    /* tell the client, and finish the connection */
-    PORT_OVERRUN, /* too many are being told already: close it at once */
+    PORT_FULL,    /* notify the client, and finish the connection */
+    PORT_OVERRUN, /* too many are being notified already: close it at once */
 };
 
 struct port;

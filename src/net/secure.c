@@ -5,12 +5,12 @@
 #include "net/recheck.h"
 
 enum {
-    READ_SIZE = 4096,          /* at once, of who has not shown yet who he is */
-    TURN_NS = 5 * 1000 * 1000, /* for handshakes, before others have their turn again */
-    SLOW_MS = 1000,            /* none that is younger has to go for another one */
+    READ_SIZE = 4096,          /* per read, until the handshake is complete */
+    TURN_NS = 5 * 1000 * 1000, /* time for handshakes in one turn of the loop */
+    SLOW_MS = 1000,            /* a younger handshake is never evicted */
 };
 
-/* ---- how many, and for how long ---- */
+/* ---- limits on handshakes ---- */
 
 static void stop_counting(struct connection *c) {
     struct handshakes *handshakes = &c->network->handshakes;
@@ -23,7 +23,7 @@ static void stop_counting(struct connection *c) {
         deadline_stop(&handshakes->deadline);
 }
 
-/* The owner is told, unless it has left the connection already. The reason is static. */
+/* Notifies the owner, unless it is already closing the connection. The reason is static. */
 static void refuse(struct connection *c, const char *reason) {
     stop_counting(c);
     c->secure.refused = true;
@@ -31,7 +31,7 @@ static void refuse(struct connection *c, const char *reason) {
         c->events->refused(c, reason);
 }
 
-/* Without waiting until the other side has read anything. */
+/* Closes at once, without waiting for the other side to read pending output. */
 static void give_up(struct secure *secure, const char *reason) {
     struct connection *c = container_of(secure, struct connection, secure);
 
@@ -53,8 +53,8 @@ static void on_deadline(struct deadline *deadline) {
         deadline_start(network, deadline, first->since + HANDSHAKE_TIMEOUT_MS - now);
 }
 
-/* When all clients of another node come here at once they wait for this node, and none of them has
- * to go; who only begins is waited for. */
+/* Evicts the oldest handshake only if it is waiting for the other side. When all clients of a
+ * failed node reconnect at once, they are waiting for this node, and none is evicted. */
 static void evict_oldest_handshake(struct handshakes *handshakes, uint64_t now) {
     struct secure *oldest = TAILQ_FIRST(&handshakes->under_way);
 
@@ -95,7 +95,7 @@ void secure_network_init(struct network *network, size_t handshakes_max) {
     network->handshakes.deadline.passed = on_deadline;
 }
 
-/* ---- beginning and end ---- */
+/* ---- opening and closing ---- */
 
 void secure_accept(struct connection *c) {
     const struct secure_rules *rules = &c->network->rules;
@@ -103,7 +103,7 @@ void secure_accept(struct connection *c) {
     if (!rules->credentials)
         return;
     c->secure.state = SECURE_UNDECIDED;
-    /* A client without TLS may be silent for as long as it likes. */
+    /* A plain client may stay silent indefinitely. */
     if (!rules->plain_too)
         start_counting(c);
 }
@@ -125,7 +125,7 @@ void secure_close(struct connection *c) {
 
 /* ---- receiving ---- */
 
-/* By the first byte that came. */
+/* Chooses between TLS and plain by the first byte received. */
 static void decide(struct connection *c, uint8_t first) {
     if (tls_begins_with(first)) {
         c->secure.state = SECURE_GREETING;
@@ -134,7 +134,7 @@ static void decide(struct connection *c, uint8_t first) {
     }
     c->secure.state = SECURE_PLAIN;
     stop_counting(c);
-    connection_touch(c); /* the owner may have a last word that waits for this */
+    connection_touch(c); /* pending output may have waited for this decision */
     if (!c->network->rules.plain_too)
         refuse(c, "the connection is plain, and this port requires TLS");
 }
@@ -210,7 +210,7 @@ struct buffer secure_take_output(struct connection *c) {
     struct buffer output;
 
     if (c->secure.state != SECURE_PLAIN && !tls)
-        return BUFFER_NULL; /* nothing has come yet, or been looked at */
+        return BUFFER_NULL; /* no input has been examined yet */
     if (tls && tls_is_open(tls)) {
         tls_seal(tls, c->output.data, c->output.size);
         buffer_deinit(&c->output);

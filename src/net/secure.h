@@ -1,10 +1,10 @@
 /*
- * secure: the TLS of a connection, if it has any, between the socket and the frames. Which
- * connections of a network have it, the first byte of the other side tells, or who dials. Only
- * connection.c uses it.
+ * The optional TLS layer of a connection, between the socket and the frames. An accepted connection
+ * uses TLS if its first byte starts a handshake; otherwise the dialler decides. Only connection.c
+ * calls this.
  *
- * Handshakes are what anyone can make this node work on, so there are limits: on their number, on
- * the time of each, and on how long they take before others have their turn.
+ * Any client can start a handshake, so their number, their duration and their share of each turn of
+ * the loop are limited.
  */
 #pragma once
 
@@ -21,8 +21,8 @@ struct network;
 
 enum secure_state {
     SECURE_PLAIN,
-    SECURE_UNDECIDED, /* nothing has come yet */
-    SECURE_GREETING,  /* the handshake is under way */
+    SECURE_UNDECIDED, /* nothing has been received yet */
+    SECURE_GREETING,  /* the handshake is in progress */
     SECURE_OPEN,
     SECURE_FAILED,
 };
@@ -32,48 +32,47 @@ struct secure {
     struct tls *tls;           /* NULL: none yet */
     bool answered;             /* the other side speaks TLS */
     bool counted;              /* in network->handshakes */
-    TAILQ_ENTRY(secure) entry; /* of that */
-    uint64_t since;            /* when it came there */
-    struct buffer waiting;     /* was received, and is looked at when others had their turn */
-    bool refused;              /* nothing more is taken from it */
+    TAILQ_ENTRY(secure) entry; /* in that list */
+    uint64_t since;            /* when it was added to that list */
+    struct buffer waiting;     /* input deferred to a later turn of the loop */
+    bool refused;              /* further input is ignored */
     enum { RECHECK_NONE, RECHECK_QUEUED, RECHECK_AFTER_HANDSHAKE } recheck;
     LIST_ENTRY(secure) recheck_entry; /* of network->to_recheck */
 };
 
-/* What the network of a door accepts, and shows when it dials. */
+/* What a port accepts, and the credentials with which it dials. */
 struct secure_rules {
     const struct tls_credentials *credentials; /* NULL: all connections are plain */
-    bool plain_too; /* who dials in may be plain, and who speaks no TLS is dialled again without */
-    bool nodes;     /* on both ends are nodes; the links set it */
-    enum tls_demand demand; /* of clients */
+    bool plain_too; /* accept plain connections, and redial without TLS if a peer lacks it */
+    bool nodes;     /* both ends are nodes; set for links */
+    enum tls_demand demand; /* what clients must present */
 };
 
-/* Of one that was accepted. */
+/* Sets up an accepted connection. */
 void secure_accept(struct connection *connection);
-/* Of one that was dialled: says the first word. */
+/* Sets up a dialled connection, and starts the handshake. */
 void secure_dial(struct connection *connection);
-/* Forgets all. */
 void secure_close(struct connection *connection);
 
 enum secure_result {
-    SECURE_NOTHING, /* for the frames, or it was refused */
+    SECURE_NOTHING, /* no data for the frames, or the connection was refused */
     SECURE_DATA,
-    SECURE_END, /* the same, and it was the last of the other side */
+    SECURE_END, /* data, possibly empty, after which the other side has closed */
 };
 
-/* Takes what was received, and puts what it says in its place; that is valid until the next call
- * for any connection. */
+/* Replaces the received bytes with their plaintext, which is valid until the next call for any
+ * connection. */
 enum secure_result secure_receive(struct connection *connection, const uint8_t **data,
                                   size_t *size);
-/* How much to read at once. */
+/* Returns how many bytes to read at once, at most `size`. */
 size_t secure_read_size(const struct connection *connection, size_t size);
-/* Takes out what can be written now. */
+/* Removes and returns the output that can be written now. */
 struct buffer secure_take_output(struct connection *connection);
-/* Bytes that wait in it to be written. */
+/* Returns the size of the encrypted output that waits to be written. */
 size_t secure_pending(const struct connection *connection);
-/* Bytes that it holds of what has not arrived whole. */
+/* Returns the memory held for incomplete input. */
 size_t secure_memory(const struct connection *connection);
 
-/* At most so many handshakes that others have begun are waited for; a further one takes the place
- * of the oldest, unless that is younger than a second. */
+/* Limits the number of incoming handshakes. One beyond the limit evicts the oldest, unless that is
+ * less than a second old. */
 void secure_network_init(struct network *network, size_t handshakes_max);

@@ -1,18 +1,17 @@
 /*
- * confirm: a leader makes sure that it leads, without writing to the log (dissertation,
- * section 6.4).
+ * A leader confirms its leadership without writing to the log (dissertation, section 6.4).
  *
- * 1. It notes its commit index: everything that anybody was acknowledged so far is up to there.
+ * 1. It notes its commit index, which covers every write acknowledged so far.
  * 2. It asks all voters whether its term is still the newest that they know.
- * 3. When a majority has said so, there was no newer leader when it began to ask: that one would
- * have needed the vote of one of them.
- * 4. When the noted index is applied here, the state can be read.
+ * 3. Once a majority agrees, there was no newer leader when the round started: that leader would
+ *    have needed the vote of one of them.
+ * 4. Once the noted index is applied here, the state can be read.
  *
- * One round at a time. What gets lost is asked again.
+ * There is one round at a time, and unanswered requests are repeated.
  *
- * Another member that asks for a read index says its term, which confirms the leader's as an answer
- * in a round would, but for that member's reads only: they came before it asked. Where it makes a
- * majority with the leader, no round is needed.
+ * A request for a read index carries the member's term. That counts as the member's confirmation,
+ * but only for its own reads, which arrived before the request. If the member and the leader form a
+ * majority, no round is needed.
  */
 #include "raft/member_internal.h"
 

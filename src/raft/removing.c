@@ -1,9 +1,7 @@
-/*
- * removing: a member leaves the cluster, or a voter becomes a non-voter. No removal may leave the
- * cluster without a quorum. A removed server never receives its own removal through the log, so the
- * leader sends it a removal notice for a while: both ends of that are here. A member that was away
- * asks when it is back (src/node/peers/announce.c).
- */
+/* Removes a member, or demotes a voter, unless the cluster would lose its quorum. A removed member
+ * never receives its own removal through the log, so the leader sends it removal notices for a
+ * while; both sides are in this file. A member that was down asks when it returns
+ * (src/node/peers/announce.c). */
 #include "raft/member_internal.h"
 
 enum {
@@ -13,7 +11,7 @@ enum {
 
 /* ---- which voters can be spared ---- */
 
-/* One that has answered just now, but whose link has broken since, may be dead. */
+/* A member that responded recently may still be dead if its link has broken since. */
 static bool answers(const struct member *member, uint64_t id) {
     return membership_is_live(member, id) &&
            (id == member->id || member->host->linked(member->host, id));
@@ -46,8 +44,8 @@ static bool quorum_survives(const struct member *member, uint64_t without,
     return true;
 }
 
-/* With force, a change is proposed although too few voters answer: it is committed when enough of
- * them are back. The last voter stays all the same. */
+/* A forced change is proposed although too few voters respond, and is committed once enough of them
+ * return. The last voter cannot be removed even so. */
 static bool may_force(const struct member *member, const struct failure *against) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_CHANGE_FORCED);
 
@@ -60,8 +58,8 @@ static bool may_force(const struct member *member, const struct failure *against
     return true;
 }
 
-/* A new leader may not have heard from everyone yet: a voter counts as dead only when the change
- * has waited for two election timeouts. */
+/* A new leader may not have heard from every voter yet, so a voter counts as dead only after the
+ * change has waited for two election timeouts. */
 static bool has_listened(const struct member *member) {
     return member_now(member) - member->change_started >= 2 * member->election_timeout;
 }
@@ -116,7 +114,7 @@ void removing_notify(struct member *member, const struct configuration *before) 
     }
 }
 
-/* By the newest configuration: a new leader may still be applying how it was removed long ago. */
+/* Uses the newest configuration, because a new leader may still be applying an old removal. */
 static bool is_back(const struct member *member) {
     return member_newest_server(member, member->removed.id) != NULL;
 }

@@ -1,17 +1,15 @@
-/*
- * transferring: leadership is transferred to another voter (dissertation, section 3.10): because a
- * user wants it, the leader stops or is to be removed, or it has a handicap. Submissions are held
- * back once the target is near, TimeoutNow is sent when it has everything, and the transfer ends
- * when another leader is known.
- */
+/* Transfers leadership to another voter (dissertation, section 3.10): on request, or because the
+ * leader is stopping, is being removed or has a handicap. Submissions are held back once the target
+ * has nearly caught up, and TimeoutNow is sent when it has all entries. The transfer ends when
+ * another leader is known. */
 #include <string.h>
 
 #include "raft/member_internal.h"
 
 enum { TRANSFER_LAG_MAX = 4096 };
 
-/* By what is applied, and by what libraft leads by: it knows of a change that is committed before
- * it is applied here, which on a full disk may take long. */
+/* Checks both the applied configuration and libraft's. libraft knows of a committed change before
+ * it is applied here, which may take long on a full disk. */
 static bool is_voter(const struct member *member, const struct server *server) {
     const struct raft_server *newest = member_newest_server(member, server->id);
 
@@ -27,13 +25,13 @@ static uint64_t silence(const struct member *member, uint64_t id) {
     return member_now(member) - since;
 }
 
-/* Each heartbeat is answered: a server that is behind with several answers may have died since. */
+/* Every heartbeat gets a response, so a server that has missed several may be dead. */
 static bool answers_now(const struct member *member, uint64_t id) {
     return silence(member, id) < 3 * member->heartbeat;
 }
 
-/* Whether a server can't take over now: its link broke, or it has fallen silent. A leader that has
- * just been elected may not have heard of everyone yet. */
+/* Whether a server cannot take over now, because its link broke or it is silent. A newly elected
+ * leader may not have heard from it yet. */
 static bool is_lost(const struct member *member, uint64_t id) {
     uint64_t match, last_contact = 0;
 
@@ -90,7 +88,8 @@ void member_delay_transfers(struct member *member, bool delayed) {
     member->transfers_delayed = delayed;
 }
 
-/* What the caller wants to replicate first would wait for a stalled disk. */
+/* The caller wants to replicate something first, but that is not worth waiting for a stalled
+ * disk. */
 static bool is_delayed(const struct member *member) {
     return member->transfers_delayed && member->withdrawal.disk.stall_ms == 0;
 }
@@ -102,8 +101,8 @@ bool member_transfer_is_ready(const struct member *member) {
            transferring_is_near(member, member->change_target);
 }
 
-/* Hazard L19: new entries would keep the target from ever being up to date; so none are submitted
- * once it is near. */
+/* Hazard L19: new entries would keep the target from ever catching up, so none are submitted once
+ * it is close. */
 bool transferring_holds_submissions(const struct member *member) {
     return member_transfer_is_ready(member) && !is_delayed(member);
 }
@@ -134,8 +133,8 @@ static void transfer_failed(struct member *member) {
     membership_fail(member, &failure);
 }
 
-/* Hazard L19 again: TimeoutNow is sent once only, and ignored by a target that is behind; so it is
- * sent when the target has everything, and again. */
+/* Hazard L19 again: libraft sends TimeoutNow only once, and a target that is behind ignores it. So
+ * the transfer starts when the target has all entries, and is repeated if necessary. */
 static void advance_transfer_as_leader(struct member *member) {
     const struct server *target = configuration_find(&member->committed, member->change_target);
     struct raft_event event = {
@@ -151,13 +150,13 @@ static void advance_transfer_as_leader(struct member *member) {
     member_step(member, &event);
 }
 
-/* The target is lost: another voter takes its place, unless the target was named. */
+/* Replaces a lost target with another voter, unless the request named the target. */
 static void replace_target(struct member *member) {
     const struct change *change = member->change;
     bool named = change->kind == CHANGE_TRANSFER && change->name[0] != 0;
     uint64_t target = named ? 0 : transferring_successor(member);
 
-    /* libraft would wait for an election timeout, and take no entries meanwhile. */
+    /* libraft would wait for an election timeout, and refuse entries meanwhile. */
     member->raft.leader_state.transferee = 0;
     member->raft.leader_state.transferring = false;
     if (target == 0)
@@ -197,7 +196,8 @@ void transferring_advance(struct member *member) {
     membership_finish(member, NULL, member->committed.index, leader->name);
 }
 
-/* It would hand leadership straight back, or fail to use it. A full disk may not be in its way. */
+/* A handicapped target would transfer leadership straight back, or be unable to lead. A full disk
+ * alone does not rule it out. */
 static void start_unless_handicapped(struct member *member, const struct server *target) {
     unsigned handicaps = withdrawal_fitness(member, target->id).handicaps & ~HANDICAP_NO_SPACE;
     struct failure failure;

@@ -1,4 +1,4 @@
-/* view: what a member knows, for its other files and for the node. Nothing changes here. */
+/* Read-only queries of a member's state, for the rest of this folder and for the node. */
 #include "raft/member_internal.h"
 
 uint64_t member_now(const struct member *member) {
@@ -21,7 +21,7 @@ void member_event_at(struct journal_event *event, const struct member *member, c
     journal_field(event, "RAFTKV_PEER=%s", peer_address);
 }
 
-/* Hazard L22: a standby never forgets a leader that has fallen silent. */
+/* Hazard L22: in libraft, a non-voter never forgets a silent leader. */
 bool member_leader_recent(const struct member *member) {
     return member->leader_heard > 0 &&
            member_now(member) - member->leader_heard < 2 * member->election_timeout;
@@ -38,7 +38,7 @@ uint64_t member_newest_configuration_index(const struct member *member) {
     return newest;
 }
 
-/* The state can be older than the log: what that holds of being added again counts. */
+/* Uses the newest configuration: an entry that adds the member again may not be applied yet. */
 bool member_awaits_adding(const struct member *member) {
     return member->expelled_index > member_newest_configuration_index(member);
 }

@@ -208,7 +208,7 @@ bool withdrawal_is_stalled(const struct member *member) {
            member->raft.follower_state.current_leader.id != 0;
 }
 
-/* What it proposed as leader is decided by now, but it cannot apply the entries to find out how. */
+/* The outcome of its proposals is decided by now, but it cannot apply the entries to learn it. */
 static void abandon_requests(struct member *member) {
     static const char message[] = "The leader's disk stalled, and another member took over; the "
                                   "request may have taken effect.";

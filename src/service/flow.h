@@ -1,8 +1,6 @@
-/*
- * flow: the path on which responses reach one caller, such as a connection. Requests whose
- * responses may be large wait in the service while their flow has no room
- * (docs/internals/backpressure.md).
- */
+/* A flow is the path on which responses reach one caller, such as a connection. Requests whose
+ * responses may be large wait in the service while their flow is full
+ * (docs/internals/backpressure.md). */
 #pragma once
 
 #include <stdbool.h>

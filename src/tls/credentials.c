@@ -89,8 +89,7 @@ static SSL_CTX *new_context(void) {
     check(context);
     check(SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) == 1);
     check(SSL_CTX_set_max_proto_version(context, 0) == 1);
-    /* Every session has a handshake of its own, so that a certificate which is not trusted any more
-     * is looked at. */
+    /* Sessions are never resumed, so that every connection's certificate is verified anew. */
     SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
     check(SSL_CTX_set_num_tickets(context, 0) == 1);
     /* An idle connection holds no buffers. */

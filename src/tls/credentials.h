@@ -32,7 +32,7 @@ int tls_credentials_load(struct tls_credentials **ret, const struct tls_files *f
  */
 int tls_credentials_load_for_etcd(struct tls_credentials **ret, const struct tls_files *files,
                                   struct failure *failure);
-/* Sessions that were started with them continue. Takes NULL; returns NULL. */
+/* Sessions that use them are not affected. Accepts NULL, and returns NULL. */
 struct tls_credentials *tls_credentials_free(struct tls_credentials *credentials);
 
 /* For _cleanup_(). */

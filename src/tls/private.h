@@ -13,7 +13,7 @@ struct tls_credentials {
     char *certificate_path, *authority_path; /* for messages */
 };
 
-/* The only common name of a certificate, if it is plain text that fits; else ret is empty. */
+/* Copies the common name. `ret` is empty unless there is just one, without NUL, that fits. */
 void tls_common_name(X509 *certificate, char ret[static TLS_NAME_MAX + 1]);
 
 /* The verification callback of every context. */
@@ -25,7 +25,7 @@ int tls_select_protocol(SSL *ssl, const unsigned char **ret, unsigned char *ret_
 
 struct tls_failure {
     const char *reason; /* NULL: none */
-    bool refused;       /* as tls_is_refused() says */
+    bool refused;       /* see tls_is_refused() */
 };
 
 /* Why the session has just failed; clears OpenSSL's queue of errors. */

@@ -25,7 +25,7 @@ const char *tls_explain_certificate(long error, enum tls_role role) {
     }
 }
 
-/* The other side's last word. */
+/* Explains an alert from the other side. */
 static struct tls_failure of_alert(int alert) {
     switch (alert) {
     case SSL_AD_CERTIFICATE_EXPIRED:

@@ -11,7 +11,7 @@
 
 enum {
     RECORD_SIZE = 16 * 1024, /* of plain text (RFC 8446, section 5.1) */
-    RECORD_OVERHEAD = 512,   /* that a sealed one may take more */
+    RECORD_OVERHEAD = 512,   /* the most that encryption adds to a record */
 };
 
 struct tls {
@@ -23,11 +23,11 @@ struct tls {
     struct buffer output;
     struct tls_failure failure;
     bool greeted; /* the handshake is done */
-    bool ended;   /* the last word is said */
+    bool ended;   /* close_notify has been queued */
     char peer_name[TLS_NAME_MAX + 1];
 };
 
-/* ---- bytes in and out, instead of a socket ---- */
+/* ---- a BIO on memory buffers ---- */
 
 static int read_input(BIO *bio, char *data, int size) {
     struct tls *tls = BIO_get_data(bio);
@@ -159,7 +159,7 @@ static void allow_version_1_2(SSL *ssl) {
     SSL_set_options(ssl, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET | SSL_OP_NO_COMPRESSION);
 }
 
-/* ---- beginning and end ---- */
+/* ---- creating and freeing ---- */
 
 static int verify_mode(const struct tls_options *options) {
     if (options->role != TLS_ACCEPTS_CLIENT || options->demand == TLS_REQUIRES_CERTIFICATE)
@@ -293,7 +293,7 @@ struct buffer *tls_output(struct tls *tls) {
     return &tls->output;
 }
 
-/* ---- what it tells ---- */
+/* ---- queries ---- */
 
 const char *tls_reason(const struct tls *tls) {
     return tls->failure.reason ? tls->failure.reason : "nothing is wrong";

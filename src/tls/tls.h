@@ -1,9 +1,8 @@
 /*
- * tls: TLS by OpenSSL, as a machine that takes bytes and gives bytes: what is read from and
- * written to sockets, when, and what the journal hears of it are the business of others. No secret
- * gets into a failure or a reason. May use base, certificates and OpenSSL.
+ * TLS on memory buffers, with OpenSSL. It never uses sockets or logs, and its failures and reasons
+ * never contain secrets. May use base, certificates and OpenSSL.
  *
- * A connection has a session; all sessions share the credentials that they begin with.
+ * Each connection has one session, and sessions share the credentials that they were created with.
  */
 #pragma once
 
@@ -16,14 +15,14 @@
 #include "tls/credentials.h"
 
 enum tls_role {
-    TLS_ACCEPTS_CLIENT, /* of which the certificate is that of a user, or of a node */
-    TLS_ACCEPTS_NODE,   /* both show the certificate of a node */
+    TLS_ACCEPTS_CLIENT, /* the client's certificate may be that of a user or a node */
+    TLS_ACCEPTS_NODE,   /* both sides present a node certificate */
     TLS_DIALS_NODE,     /* the same */
-    TLS_DIALS_HOST,     /* as a client: the certificate has to be for the host that was dialled */
+    TLS_DIALS_HOST,     /* as a client: the certificate must match the dialled host */
     TLS_DIALS_ETCD,     /* needs tls_credentials_load_for_etcd(); a NULL host is not checked */
 };
 
-/* What TLS_ACCEPTS_CLIENT wants of the other side. */
+/* Whether TLS_ACCEPTS_CLIENT requests a client certificate. */
 enum tls_demand { TLS_WANTS_NO_CERTIFICATE, TLS_ALLOWS_CERTIFICATE, TLS_REQUIRES_CERTIFICATE };
 
 struct tls_options {
@@ -35,37 +34,34 @@ struct tls_options {
 
 struct tls;
 
-/* The credentials may be freed while the session goes on. A session that dials has its first bytes
- * to send at once. */
+/* The session may outlive the credentials. A session that dials has output to send immediately. */
 struct tls *tls_new(const struct tls_credentials *credentials, const struct tls_options *options);
-/* Takes NULL; returns NULL. */
+/* Accepts NULL, and returns NULL. */
 struct tls *tls_free(struct tls *tls);
 
 enum tls_result {
     TLS_GOES_ON,
     TLS_ENDED,  /* the other side sends no more */
-    TLS_FAILED, /* for the reason that tls_reason() says; nothing more is taken or sealed */
+    TLS_FAILED, /* see tls_reason(); nothing more can be received or sent */
 };
 
-/* Takes bytes that were received, and appends what they say to *ret. Look for output after it. */
+/* Processes received bytes, and appends their plaintext to *ret. This may produce output. */
 enum tls_result tls_receive(struct tls *tls, const uint8_t *data, size_t size, struct buffer *ret);
-/* Whether something can be sealed now: not before the handshake is done, nor while keys change. */
+/* Whether data can be sent now: not before the handshake is complete, nor during a key update. */
 bool tls_is_open(const struct tls *tls);
-/* Adds data, sealed, to the output of an open session. */
+/* Encrypts data and appends it to the output of an open session. */
 void tls_seal(struct tls *tls, const uint8_t *data, size_t size);
-/* Adds the word that nothing more is sent. */
+/* Appends close_notify to the output. */
 void tls_end(struct tls *tls);
-/* Bytes for the other side, which the caller takes out. A session that failed may have a last word
- * there. */
+/* The bytes to send, which the caller removes. After a failure they may hold an alert. */
 struct buffer *tls_output(struct tls *tls);
-/* Bytes that it may hold of what has not arrived whole. */
+/* An upper bound on the memory held for an incomplete record. */
 size_t tls_memory(const struct tls *tls);
 
-/* Why it failed, as a sentence without its first capital and its last point. Holds nothing that
- * came from the other side. */
+/* Why the session failed, in lower case and without a final period. Never quotes the other side. */
 const char *tls_reason(const struct tls *tls);
-/* Whether it failed because the other side has refused the certificate shown to it, or misses one:
- * that ends its handshake, so it has taken nothing that was sealed. */
+/* Whether the session failed because the other side rejected or missed our certificate. Its
+ * handshake was then aborted, so it has processed none of our data. */
 bool tls_is_refused(const struct tls *tls);
 /* Whether it failed because the certificate of the other side was not accepted. */
 bool tls_is_untrusted(const struct tls *tls);
@@ -78,6 +74,6 @@ const char *tls_peer_name(const struct tls *tls);
 const char *tls_recheck(struct tls *tls, const struct tls_credentials *credentials,
                         enum tls_demand demand);
 
-/* Whether this can be the first byte of somebody who speaks TLS. A frame of raftkv never begins
- * with it: its length would be above all limits. */
+/* Whether a TLS stream can start with this byte. A raftkv frame never does, because its length
+ * would exceed all limits. */
 bool tls_begins_with(uint8_t first);

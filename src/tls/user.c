@@ -8,7 +8,7 @@
 
 #define OF_MACHINE "/etc/raftkv/client"
 
-/* Whether it is there, or can't be looked for, which opening it will say. */
+/* Also true if that cannot be determined; opening the file then reports the error. */
 static bool exists(const char *path) {
     return access(path, F_OK) == 0 || (errno != ENOENT && errno != ENOTDIR);
 }
@@ -26,7 +26,7 @@ static int load(const char *directory, struct tls_credentials **ret, struct fail
     _cleanup_free_ char *crl = xasprintf("%s/ca.crl", directory);
     struct tls_files files = {.authority = authority, .crls = {exists(crl) ? crl : NULL}};
 
-    /* A key alone waits for its certificate, which somebody else signs. */
+    /* A key without a certificate is still waiting to be signed, and is ignored. */
     if (exists(certificate)) {
         files.certificate = certificate;
         files.key = key;

@@ -128,7 +128,7 @@ static void begin_response(struct rpc_call *call) {
     call->responding = true;
 }
 
-/* Announces a message of `size` bytes, and returns room for the first `now` of them. */
+/* Announces a message of `size` bytes, and returns a buffer for the first `now` of them. */
 static uint8_t *begin_message(struct rpc_call *call, size_t size, size_t now) {
     uint32_t length = htobe32((uint32_t)size);
     uint8_t *to;

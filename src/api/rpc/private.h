@@ -21,7 +21,7 @@ struct rpc_client {
     void (*release)(void *data);
 };
 
-enum { RPC_CALL_SIZE = 1024 }; /* with room for a small request */
+enum { RPC_CALL_SIZE = 1024 }; /* with space for a small request */
 
 struct rpc_call {
     const struct rpc_method *method;

@@ -60,7 +60,7 @@ struct rpc_method {
     void (*message)(struct rpc_call *call, const ProtobufCMessage *request);
     /* Bidirectional only, optional: no more requests follow. The call stays open. */
     void (*half_closed)(struct rpc_call *call);
-    /* Optional: there is room again after rpc_has_capacity() returned false. */
+    /* Optional: the call can send again after a lack of output space. */
     void (*writable)(struct rpc_call *call);
     /*
      * The call has ended for an outside reason: the client cancelled it, left or sent an invalid
@@ -70,7 +70,7 @@ struct rpc_method {
     void (*cancelled)(struct rpc_call *call);
 };
 
-/* How the server learns from the headers who calls. */
+/* How the server identifies the caller from the headers. */
 struct rpc_gate {
     /* Runs before any callback of the method. Returns a name for http_set_account(). */
     const char *(*identify)(struct rpc_call *call);

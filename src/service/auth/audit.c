@@ -75,7 +75,7 @@ void audit_access(const struct call *call, const char *subject) {
 void audit_request(const struct call *call, const char *subject) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_CHANGE_REQUESTED);
 
-    /* What AllowJoin= lets in is no user's request, and has a message of its own. */
+    /* A join that AllowJoin= permits is not a user's request, and has its own message. */
     if (!call->asked_by || strcmp(call->asked_by, DOOR_JOIN) != 0)
         log_change(call, subject, &event);
 }

@@ -1,7 +1,5 @@
-/*
- * audit: logs who changes members, users and roles, and who is refused. It never logs a key, a
- * value or a password.
- */
+/* Logs changes to members, users and roles, and refused requests, with the user's name. It never
+ * logs a key, a value or a password. */
 #pragma once
 
 #include "service/service.h"
@@ -13,10 +11,11 @@ struct audit_name {
 /* The user's name, or else "root", "account UID" or "nobody". */
 struct audit_name audit_name_of(const struct service *service, const struct asker *asker);
 
-/* Not more often than once a minute for the same user, address and request. */
+/* Logs at most once a minute for the same user, address and request. */
 void audit_refusal(struct service *service, const struct asker *asker, const char *request,
                    enum error_code code);
-/* The call has changed this user or role. */
+/* Logs that the call has changed this user or role. */
 void audit_access(const struct call *call, const char *subject);
-/* The call begins a change of this member, or has compacted the history to this revision. */
+/* Logs that the call starts a change of this member, or has compacted the history to this
+ * revision. */
 void audit_request(const struct call *call, const char *subject);

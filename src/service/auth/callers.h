@@ -3,11 +3,8 @@
 
 #include "service/service.h"
 
-/*
- * The name under which a port counts the caller's input: the user's, or while everyone may do
- * everything, the caller's address. NULL if the caller is no user. Valid until the service runs
- * again.
- */
+/* The name under which a port counts the caller's input: the user's, or the caller's address while
+ * access control is off. NULL if the caller is not a user. Valid until the service runs again. */
 const char *callers_account(const struct service *service, const struct asker *asker);
 /*
  * Whether to refuse a large request unread, because the caller is no user; that is then logged. A

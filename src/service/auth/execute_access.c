@@ -1,4 +1,4 @@
-/* Users and roles: changed on the leader, and looked at with the state of any member. */
+/* Requests for users and roles. The leader changes them, and any member can read them. */
 #include <stdio.h>
 #include <string.h>
 
@@ -21,8 +21,8 @@ void refuse_call(struct call *call, const struct failure *failure) {
     const Raftkv__V1__Request *request = call->request;
     struct asker asker = call->asker;
 
-    /* Whose password was wrong; but no name that nobody has, as it may be a password in its place.
-     */
+    /* Log the user of a failed login only if it exists: an unknown name may be a misplaced
+     * password. */
     if (request->body_case == RAFTKV__V1__REQUEST__BODY_AUTHENTICATE &&
         kv_find_user(call->service->access, request->authenticate->user))
         snprintf(asker.user, sizeof asker.user, "%s", request->authenticate->user);
@@ -69,10 +69,10 @@ static void propose_user(struct call *call) {
     Raftkv__V1__SetUserCommand set = RAFTKV__V1__SET_USER_COMMAND__INIT;
     Raftkv__V1__User user = *call->request->set_user->user;
 
-    user.has_password = false; /* that is for answers */
+    user.has_password = false; /* only for responses */
     set.user = &user;
     set.password = call->new_password;
-    /* The member that hashed the password may not have known of an older one. */
+    /* The member that hashed the password may not have known that an older member exists. */
     if (set.password && !service_members_speak(call->service, PROTOCOL_V5))
         set.password->ticket_hash.len = 0;
     set.only_new = call->request->set_user->only_new;
@@ -90,8 +90,8 @@ static void fail_for_administrator(struct call *call) {
                    "permission; create that user before the first role.");
 }
 
-/* The first role makes a difference between users. Writes that were let in before this leader knew
- * of any do not say by whom they are allowed, so the role has to come behind them in the log. */
+/* The first role turns access control on. Writes admitted before this leader knew of any user carry
+ * no access revision and cannot be checked again, so the role must follow them in the log. */
 static bool may_be_first_role(const struct call *call) {
     return kv_access_version(call->service->access) > 0;
 }
@@ -220,11 +220,11 @@ static void answer_access_changed(struct call *call, const struct kv_result *res
     changed.disabled = kv_access_is_disabled(result->access);
     changed.revoked = result->existed;
     response.body_case = call->kind->answer;
-    response.set_role = &changed; /* the pointers to all of them are one */
+    response.set_role = &changed; /* all bodies share one union */
     call_answer(call, &response);
 }
 
-/* ---- looking ---- */
+/* ---- reads ---- */
 
 static void answer_access(struct read *read) {
     Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
@@ -237,7 +237,7 @@ static void answer_access(struct read *read) {
     kv_access_list_deinit(&list);
 }
 
-/* As this node knows it, also while there is no leader. */
+/* Uses this node's roles, and so works without a leader. */
 static void execute_who_am_i(struct call *call) {
     const struct kv_access *access = call->service->access;
     const struct kv_user *user = rights_find_user(access, &call->asker);
@@ -259,7 +259,7 @@ static void execute_who_am_i(struct call *call) {
     call_answer(call, &response);
 }
 
-/* Without a secret, no user has logged in. */
+/* `secret` is NULL if no user was logged in. */
 static void answer_login(struct call *call, uint64_t revision, const struct ticket_secret *secret) {
     const Raftkv__V1__AuthenticateRequest *request = call->request->authenticate;
     Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;

@@ -16,7 +16,7 @@ enum {
     HASH_SIZE = 32,
     COST = 15,
     COST_OF_TOKEN = 4,
-    COST_MAX = 20, /* of one that another version has made */
+    COST_MAX = 20, /* accepted in a hash that another version has stored */
     BLOCK_SIZE = 8,
     MEMORY_OF_COST = 128 * BLOCK_SIZE, /* bytes, times 2^cost */
     NEWEST_FIRST_MAX = 4,              /* see submit_next() */
@@ -34,7 +34,7 @@ struct password_job {
     uint32_t cost;
     uint64_t revision; /* of the password to compare with; 0: there is none */
     bool made_it;
-    void (*next)(struct call *call); /* or: */
+    void (*next)(struct call *call); /* exactly one of these two is set */
     password_checked checked;
 };
 
@@ -105,11 +105,9 @@ static size_t drop_abandoned(struct password_queue *queue) {
     return count;
 }
 
-/*
- * Normally takes the oldest job. But when the queue is longer than the clients' timeout, the oldest
- * caller always gives up during its hash, and no login ever succeeds. So each such hash is followed
- * by a few from the newest end. Then the oldest has a turn again, so that none starves.
- */
+/* Normally takes the oldest job. But when the queue is longer than the clients' timeout, the oldest
+ * caller always gives up during its hash, and no login ever succeeds. So an abandoned hash is
+ * followed by a few from the newest end. Then the oldest has a turn again, so that none starves. */
 static void submit_next(struct service *service) {
     struct password_queue *queue = &service->auth->passwords;
     struct list *element;
@@ -232,7 +230,8 @@ void password_check(struct call *call, const char *password, const Raftkv__V1__S
     struct password_job work = {.cost = cost_of(password), .checked = checked};
     const Raftkv__V1__PasswordHash *hash = user ? user->password : NULL;
 
-    /* How long it takes depends on what was sent, and does not tell which users there are. */
+    /* The duration depends only on the password that was sent, and does not reveal which users
+     * exist. */
     if (hash && (hash->cost == COST_OF_TOKEN) == is_token(password) &&
         hash->salt.len == SALT_SIZE && hash->hash.len == HASH_SIZE && hash->cost > 0 &&
         hash->cost <= COST_MAX) {

@@ -1,8 +1,6 @@
-/*
- * passwords: what is kept of them is scrypt of a salt and the password (RFC 7914), which takes a
- * tenth of a second and 32 MiB on purpose. They are worked out one after the other on a lane of
- * their own, so that who tries many holds up only those who say who they are.
- */
+/* Passwords are stored as salted scrypt hashes (RFC 7914), which deliberately take a tenth of a
+ * second and 32 MiB. They are computed one at a time on their own lane, so that a flood of attempts
+ * delays only other logins. */
 #pragma once
 
 #include <stdbool.h>
@@ -20,26 +18,24 @@ struct password_queue {
     struct list waiting;   /* sorted by round */
     uint64_t round;        /* of the last job that was taken from the oldest end */
     struct job *running;   /* on the lane; NULL: none */
-    bool took_newest;      /* it came from the newest end of the queue, ... */
-    unsigned newest_first; /* ... and this many more will */
+    bool took_newest;      /* the running job came from the newest end of the queue */
+    unsigned newest_first; /* how many more jobs to take from that end */
 };
 
 void password_queue_init(struct password_queue *queue);
 /* All calls must have ended. */
 void password_queue_deinit(struct password_queue *queue);
 
-/*
- * Both work on the password of a call, and go on with the call after that, unless it has ended by
- * then. When too much waits already the call is answered so.
- */
+/* Both functions hash a call's password and then continue the call, unless it has ended meanwhile.
+ * If too many passwords are waiting, a call fails with ERROR_BUSY. */
 
-/* Puts a hash in the place of the password in its set_user, which is wiped: before it is sent to
- * another member. */
+/* Replaces the password of a set_user request with its hash and wipes it, before the request can be
+ * forwarded. */
 void password_hide(struct call *call, void (*next)(struct call *call));
 
-/* `revision`: StoredUser.password_revision of the user whose password it is; 0: it is wrong. */
+/* `revision` is the user's StoredUser.password_revision, or 0 if the password is wrong. */
 typedef void (*password_checked)(struct call *call, uint64_t revision,
                                  const struct ticket_secret *secret);
-/* NULL: there is no such user, which takes as long. */
+/* `user` is NULL if the user does not exist. The check takes just as long then. */
 void password_check(struct call *call, const char *password, const Raftkv__V1__StoredUser *user,
                     password_checked done);

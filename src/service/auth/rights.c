@@ -7,7 +7,7 @@
 #include "proto/bytes.h"
 #include "service/auth/ticket.h"
 
-/* ---- who asks ---- */
+/* ---- callers ---- */
 
 const struct kv_user *rights_find_user(const struct kv_access *access, const struct asker *asker) {
     const struct kv_user *user;
@@ -38,12 +38,12 @@ uint64_t rights_lease_owner(const struct kv_access *access, const struct asker *
     if (rights_administers(access, asker))
         return 0;
     user = rights_find_user(access, asker);
-    /* Nobody has that one: who is no user any more has no leases. */
+    /* No user has this ID, so a removed user owns no leases. */
     return user ? user->stored->id : UINT64_MAX;
 }
 
-/* Also while there are no roles, as the first one may be on its way. Before it is a user, so
- * without any the commands of all others stay as short as they are. */
+/* Applies even while there are no roles, because the first may be in flight. A user must exist
+ * before it, so in a cluster without users the version is 0 and commands do not grow. */
 uint64_t rights_version(const struct kv_access *access, const struct asker *asker) {
     return asker->machine ? 0 : kv_access_version(access);
 }
@@ -85,7 +85,7 @@ static void show_span(const struct kv_span *span, char text[static SPAN_TEXT_MAX
     }
 }
 
-/* A look at the keys of one request, which ends with the first that is refused. */
+/* The check of one request's keys. It stops at the first key that is refused. */
 struct look {
     const struct kv_user *user;
     struct failure *failure;
@@ -110,7 +110,7 @@ static void look_at(struct look *look, enum kv_right right, const struct kv_span
                              does, all);
 }
 
-/* The range of one key ends at the next possible one, which has a zero byte more. */
+/* A key's range ends at the next possible key, which has a zero byte appended. */
 void look_at_key(struct look *look, enum kv_right right, ProtobufCBinaryData key) {
     struct buffer next = BUFFER_NULL;
 

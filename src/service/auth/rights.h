@@ -1,21 +1,20 @@
 /*
- * rights: the one place that decides who may do what. What each kind of request needs stands in
- * its handler, which also names the keys that the request is about.
+ * All authorization decisions. A request's handler declares what it needs, and which keys it
+ * touches. Requests are checked as follows:
  *
- * It is asked
- * - for a read, with the users and roles of the state that answers it (core/read.c);
- * - for all else, when it is carried out, with those that were applied here last (call_execute()).
- *   A write says which those were, and the state machine refuses it when they have changed before
- *   it: then it is asked again;
- * - for watches and leases, also whenever users or roles change (watches.c, leases.c).
+ * - A read, against the users and roles of the state that answers it (core/read.c).
+ * - Any other request, on execution, against those last applied here (call_execute()). A write
+ *   records their revision. If they change before it is applied, the state machine refuses it,
+ *   and it is checked again.
+ * - Watches and leases, again whenever users or roles change (watcher.c, leases.c).
  */
 #pragma once
 
 #include "kv/access.h"
 #include "service/core/feature.h"
 
-/* 0; or with the failure ERROR_UNAUTHENTICATED, ERROR_PERMISSION_DENIED, or ERROR_UNAVAILABLE when
- * no member vouches for who asks. On any thread. */
+/* Returns 0, or fills in the failure and returns ERROR_UNAUTHENTICATED, ERROR_PERMISSION_DENIED, or
+ * ERROR_UNAVAILABLE if a non-member forwarded the request. Safe on any thread. */
 int rights_check(const struct kv_access *access, const struct asker *asker,
                  const struct request_handler *handler, const Raftkv__V1__Request *request,
                  struct failure *failure);
@@ -31,14 +30,14 @@ void look_at_range(struct look *look, enum kv_right right, const struct kv_range
 /* Refuses a request whose keys cannot be determined. */
 void look_at_unknown(struct look *look);
 
-/* Answers a call that is not allowed, and logs it. */
+/* Fails a call that is not allowed, and logs it. */
 void refuse_call(struct call *call, const struct failure *failure);
 
-/* NULL: nobody that there is, or one who has another password by now. */
+/* Returns NULL if the user does not exist, or if the password has changed since the login. */
 const struct kv_user *rights_find_user(const struct kv_access *access, const struct asker *asker);
-/* Whether he may do everything. */
+/* Whether the caller may do everything. */
 bool rights_administers(const struct kv_access *access, const struct asker *asker);
-/* Whose leases he may use, as Command.user says it. */
+/* Returns the caller's Command.user, which determines the leases that it may use. */
 uint64_t rights_lease_owner(const struct kv_access *access, const struct asker *asker);
-/* What Command.access is for him. */
+/* Returns Command.access for the caller's writes. */
 uint64_t rights_version(const struct kv_access *access, const struct asker *asker);

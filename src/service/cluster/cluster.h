@@ -45,15 +45,15 @@ int validate_member_name(const char *name, struct failure *failure);
 /* Starts the change of membership or leadership that the call requests. */
 void execute_membership_change(struct call *call);
 
-/* execute_backup.c: an end before the last chunk. The reader is told why. */
+/* execute_backup.c: ends a backup before its last chunk, and reports the reason to its reader. */
 void backup_cancel(struct service *service, struct operation *operation);
 void backups_client_closed(struct service *service, struct service_client *client);
 
 /* joins.c */
 void joins_init(struct service *service);
 void joins_deinit(struct service *service);
-/* Forgets those that are members now, or have stopped asking. */
+/* Drops the join requests of nodes that have become members or have stopped repeating them. */
 void joins_forget_old(struct service *service);
-/* Where the node of this name that asks to join listens for peers; NULL: none asks. Valid until the
+/* Returns the peer address in this node's join request, or NULL if there is none. Valid until the
  * next call. */
 const char *joins_address(struct service *service, const char *name);

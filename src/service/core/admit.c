@@ -12,7 +12,7 @@
 
 enum { COMPLAIN_MS = 60 * 1000 }; /* between two warnings about full queues */
 
-/* Whether there is room for this call, which is counted already. */
+/* Whether the node's limits allow a call that has already been counted. */
 static bool within_limits(struct service *service) {
     uint64_t now;
 
@@ -29,8 +29,8 @@ static bool within_limits(struct service *service) {
     return false;
 }
 
-/* One that is refused anyway takes no place from others. Where users and roles are not up to date
- * here it may be one that goes on without a place. */
+/* An unauthorized call takes no slot in the table of operations. If this node's roles are out of
+ * date, it may be allowed later, and then proceeds without a slot. */
 static bool begin_operation(struct call *call) {
     struct failure failure;
 
@@ -119,8 +119,8 @@ static const struct phase phase_arrived = {
 static struct call *start(struct call *call) {
     bool ended;
 
-    /* A reply callback that hands in the next request, and is answered at once, and hands in the
-     * next one ... would eat up the stack. */
+    /* Defer a request that a reply callback submits. A chain of such requests, each answered at
+     * once, would overflow the stack. */
     if (call->service->replying > 0) {
         call->phase = &phase_arrived;
         list_append(&call->service->arrived, &call->link);

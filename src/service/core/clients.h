@@ -34,7 +34,7 @@ struct service_client {
     size_t lease_count;
 };
 
-/* Unless `latest` is NULL, the service stores there who made the latest request. */
+/* Unless `latest` is NULL, the service stores the caller of the latest request there. */
 void service_client_open(struct service *service, struct service_client *client,
                          client_describe describe, struct asker *latest);
 /* Call it after cancelling its calls and freeing its watchers, and before service_free(). */

@@ -5,8 +5,8 @@ void service_set_observer(struct service *service, service_observer observer, vo
     service->observer_data = data;
 }
 
-/* Notices go out from service_tick(), so that they come once a turn of the loop however much has
- * changed; and indexes, which move all the time, are not worth a notice every turn. */
+/* service_tick() notifies the observer, so at most once in a turn of the loop however much has
+ * changed. Indexes change all the time, and are reported less often than that. */
 void service_notice_at(struct service *service, uint64_t time) {
     if (service->observer && time < service->observe_at)
         service->observe_at = time;

@@ -20,7 +20,7 @@ struct service {
     struct host *host;
     struct member *member;
     struct state *state;
-    struct kv_access *access;           /* users and roles, as of what was applied here last */
+    struct kv_access *access;           /* users and roles, as last applied on this node */
     Raftkv__V1__StoredMembers *members; /* the same for kv/members.h; may be NULL */
     uint64_t compacted_revision;
     struct known_roles roles;
@@ -32,7 +32,7 @@ struct service {
 
     service_observer observer;
     void *observer_data;
-    uint64_t observe_at; /* UINT64_MAX: nothing to tell */
+    uint64_t observe_at; /* UINT64_MAX: no notification is pending */
     struct member_view seen;
     uint64_t seen_configuration;
     struct due due;
@@ -45,26 +45,26 @@ struct service {
     struct slow_calls slow;
 
     unsigned replying;    /* reply callbacks on the stack */
-    bool beginning;       /* calls in `arrived` are being begun */
+    bool beginning;       /* calls in `arrived` are being started */
     size_t count;         /* calls in memory, except those that wait for a quota */
     size_t bytes;         /* of their requests */
     size_t unanswered;    /* calls that have not ended */
-    uint64_t complain_at; /* not before that about full queues */
+    uint64_t complain_at; /* the earliest time for the next warning about full queues */
     struct list calls;
     struct list lingering;
     struct list arrived;
     struct deadlines deadlines;
 
-    struct list waiting;           /* came in through a door here */
-    struct list waiting_forwarded; /* came from another member */
-    uint64_t retry_at;             /* UINT64_MAX: nothing to look for */
+    struct list waiting;           /* calls from this node's clients that wait for a leader */
+    struct list waiting_forwarded; /* the same for forwarded calls */
+    uint64_t retry_at;             /* UINT64_MAX: no retry is due */
 
     struct flow_control flow_control;
     struct forwards forwards;
     struct forward_answers forward_answers;
     struct list read_index_gathering;          /* reads for the next round */
     struct index_questions index_questions;    /* for the next round, too */
-    struct read_index_round *read_index_round; /* under way; NULL: none */
+    struct read_index_round *read_index_round; /* in flight; NULL: none */
     struct index_asked index_asked;
     struct list reads_ready; /* a rotation */
     struct list behind;
@@ -98,11 +98,11 @@ static inline bool service_avoids_own_state(const struct member_view *view) {
     return view->stalled || ((view->handicaps & HANDICAP_DATA_DIFFERS) &&
                              (view->state != MEMBER_LEADER || view->withdrawing));
 }
-/* Says why, and returns ERROR_UNAVAILABLE. */
+/* Fills in the failure with the reason, and returns ERROR_UNAVAILABLE. */
 int service_explain_avoided_state(const struct service *service, const struct member_view *view,
                                   struct failure *failure);
 
-/* Why member_view.readable is false. The advice is for a node that is in a cluster. Returns
- * ERROR_UNAVAILABLE. */
+/* Explains why member_view.readable is false, and returns ERROR_UNAVAILABLE. The advice is added if
+ * the node is in a cluster. */
 int service_explain_unreadable(struct service *service, const char *advice,
                                struct failure *failure);

@@ -4,10 +4,10 @@
 #include "metrics/statistics.h"
 #include "service/core/core.h"
 
-/* What became of the requests of one kind. */
+/* The outcomes of one kind of request. */
 struct request_counts {
     uint64_t answered[ERROR_CODE_COUNT]; /* by outcome */
-    struct histogram *latency;           /* us; NULL: none was answered, as of most kinds */
+    struct histogram *latency; /* in microseconds; NULL until the first response, to save memory */
 };
 
 void stats_init(struct service *service) {

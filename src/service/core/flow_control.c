@@ -156,8 +156,8 @@ static void enter_queue(struct call *call) {
     list_append(&queue->calls, &call->link);
 }
 
-/* A write that needs room always queues, so that it cannot overtake other flows. That adds no
- * latency, because proposals are submitted at the end of the turn anyway. */
+/* A write that needs a reservation always queues, so that it cannot overtake other flows. That adds
+ * no latency, because proposals are submitted at the end of the turn anyway. */
 bool flow_control_delays(struct call *call) {
     bool others_wait = !list_empty(&queue_of(call)->calls);
     bool waits = call->writes ? others_wait || needs_reservation(call)

@@ -1,4 +1,4 @@
-/* Answers to forwarded requests. A full link drops messages, so large ones wait here for room. */
+/* Responses to forwarded requests. A full link drops messages, so large ones wait here. */
 #pragma once
 
 #include "service/core/call.h"
@@ -13,5 +13,5 @@ void forward_answers_init(struct forward_answers *answers);
 void forward_answers_deinit(struct forward_answers *answers);
 /* Sends the message to the member that forwarded the call, now or later. */
 void forward_answers_send(const struct call *call, const Raftkv__V1__PeerMessage *message);
-/* Sends those for which the links have room now. */
+/* Sends the held responses that now fit into their links. */
 void forward_answers_flush(struct service *service);

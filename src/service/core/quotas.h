@@ -1,8 +1,6 @@
-/*
- * quotas: what each user has in flight on this node, through all interfaces and connections. A user
- * may take a quarter of the node's limits, so that one program leaves room for the others. Nothing
- * is charged while access control is off, nor to root over D-Bus.
- */
+/* Quotas limit what each user has in flight on this node, over all interfaces and connections. A
+ * user may take a quarter of the node's limits, so that one program cannot crowd out the others.
+ * Nothing is charged while access control is off, nor to root over D-Bus. */
 #pragma once
 
 #include "service/core/tenants.h"

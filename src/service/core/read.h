@@ -1,5 +1,5 @@
-/* Runs reads of the state, many in one job on the state lane. Large reads run in slices
- * (docs/internals/reads.md). */
+/* Executes reads of the state, many in one job on the state lane. Large reads are split into slices
+ * (docs/internals/backpressure.md). */
 #pragma once
 
 #include "service/core/call.h"

@@ -3,7 +3,7 @@
 
 #include "service/core/call.h"
 
-/* Leader: the members that ask for the read index, each with the number of its question. */
+/* On the leader: the members that have requested the read index, with their request numbers. */
 struct index_questions {
     struct index_question {
         uint64_t member, number;
@@ -11,34 +11,34 @@ struct index_questions {
     size_t count;
 };
 
-/* Other members: the question for the read index that is under way to the leader. */
+/* On other members: the request for the read index that is in flight to the leader. */
 struct index_asked {
-    uint64_t leader;       /* 0: there is none, and no read waits */
-    uint64_t number;       /* of the last one; begins at random, as ids of forwards do */
-    uint64_t time;         /* host time at which it was sent last */
-    bool due;              /* the next one is sent at the end of this turn */
-    struct list gathering; /* reads for the next one */
-    struct list reads;     /* for which it was asked */
-    struct list applying;  /* that know their index, until it is applied here */
+    uint64_t leader;       /* 0: no request, and no read is waiting */
+    uint64_t number;       /* of the latest request; starts at random, like the IDs of forwards */
+    uint64_t time;         /* host time at which it was last sent */
+    bool due;              /* the next request is sent at the end of this turn */
+    struct list gathering; /* reads for the next request */
+    struct list reads;     /* reads that the request in flight covers */
+    struct list applying;  /* reads that wait until their index is applied here */
 };
 
-/* Has call_read() called when everything acknowledged before now is applied here. */
+/* Calls call_read() once all writes acknowledged so far are applied here. */
 void read_index_wait(struct call *call);
 /* Requests one read index for all reads that have gathered. */
 void read_index_flush(struct service *service);
 void read_index_deinit(struct service *service);
-/* read_index_ask.c: the same on a member that does not lead. */
+/* read_index_ask.c: the same on a member that is not the leader. */
 void read_index_ask(struct call *call);
-/* Sends the question for the reads that have gathered, if one is due. */
+/* Sends the request for the reads that have gathered, if one is due. */
 void read_index_ask_flush(struct service *service);
-/* Whether this member can answer a call itself while another one leads. */
+/* Whether this member can answer the call itself although it is not the leader. */
 bool read_index_suffices(const struct call *call);
-/* The leader is another one now (0: none is within reach), or is to be asked once more. False:
- * nothing waits for it or for its index. */
+/* Follows a change of leader (0: none is reachable), or repeats the request. Returns false if no
+ * read waits for the leader or for its index. */
 bool read_index_look_again(struct service *service, uint64_t leader);
-/* More is applied here. */
+/* Continues the reads whose index has now been applied. */
 void read_index_applied(struct service *service);
-/* Has the leader answer a read. */
+/* Routes a read to the leader. */
 void read_leave_to_leader(struct call *call);
 /* Whether the read is to be left to the leader because of service_avoids_own_state(). */
 bool read_avoids_own_state(const struct call *call, const struct member_view *view);

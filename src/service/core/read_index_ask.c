@@ -1,16 +1,14 @@
 /*
- * Linearizable reads on a member that does not lead (dissertation, section 6.4): its state is as
- * good as the leader's once it is applied up to the leader's read index.
+ * Linearizable reads on a member that is not the leader (dissertation, section 6.4). Its state is
+ * as current as the leader's once it has applied the leader's read index.
  *
- * 1. Reads gather until the turn of the loop ends, and one question asks the leader for the read
- * index of all.
- * 2. The leader makes sure that it leads, and answers with what was committed by then
- * (read_index.c).
- * 3. When that is applied here, the reads are carried out here (read.c).
+ * 1. Reads gather until the end of the loop's turn, and share one request for the read index.
+ * 2. The leader confirms its leadership, and responds with its commit index (read_index.c).
+ * 3. Once that index is applied here, the reads are executed here (read.c).
  *
- * A read that comes while a question is under way has to wait for the next one. Questions and
- * answers can get lost with a link: the same question is repeated until it is answered, or until
- * there is another leader; then the reads look for that one.
+ * A read that arrives while a request is in flight waits for the next one. Requests and responses
+ * can be lost with a link, so a request is repeated until it is answered. If the leader changes
+ * first, the reads are routed again.
  */
 #include <sys/param.h>
 
@@ -22,8 +20,8 @@
 #include "service/core/route.h"
 
 enum {
-    /* The leader answers a read for which this member would still have to apply more entries, or
-     * that has waited longer for them: what is missing may have to be sent first. */
+    /* A read goes to the leader if this member lags by more entries or for longer than this,
+     * because the missing entries may have yet to be sent. */
     BEHIND_MAX = 1024,
     BEHIND_MS = 200,
 };
@@ -144,7 +142,7 @@ void read_index_applied(struct service *service) {
     if (list_empty(&service->index_asked.applying))
         return;
     member_get_view(service->member, &view);
-    /* Indexes only rise from one read to the next. */
+    /* The list is sorted by index. */
     while (element != &service->index_asked.applying) {
         struct call *call = container_of(element, struct call, link);
 
@@ -161,7 +159,7 @@ void read_index_applied(struct service *service) {
     read_submit(service);
 }
 
-/* Those that the leader can answer sooner. */
+/* Passes the reads that have waited too long to the leader, which can answer sooner. */
 static void give_up_applying(struct service *service) {
     uint64_t now = service->host->now(service->host);
     struct list *applying = &service->index_asked.applying;

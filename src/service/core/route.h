@@ -3,17 +3,17 @@
 
 #include "service/core/call.h"
 
-enum { RETRY_MS = 50 }; /* between two checks for a leader, or of the link to it */
+enum { RETRY_MS = 50 }; /* between checks for a leader, or of the link to it */
 
 void route_call(struct call *call);
-/* Carries it out here, if whoever asks may have that. */
+/* Executes the call on this node, if the caller is authorized. */
 void call_execute(struct call *call);
-/* The same for one with `doubted`, now that everything acknowledged before it came is applied. */
+/* The same for a call with `doubted`, once all writes acknowledged before it are applied. */
 void call_execute_doubted(struct call *call);
-/* Nothing happened so far, because `refused_by` was not the leader: looks for the right one. */
+/* Routes a call again that had no effect because `refused_by` was not the leader. */
 void route_call_again(struct call *call, uint64_t refused_by);
-/* Puts it into the queue for a leader. */
+/* Makes the call wait for a leader. */
 void route_wait(struct call *call);
-/* Something about the leader may have changed. */
+/* Routes the waiting calls again, after the leader or the link to it may have changed. */
 void route_waiting(struct service *service);
 void route_arm_retry(struct service *service);

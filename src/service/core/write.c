@@ -48,7 +48,7 @@ static void written(struct proposal *proposal, const struct failure *failure, co
     check(call->service || call->ended);
     if (call->work > 0 && call->service)
         write_queue_completed(call, result);
-    /* An ended call was only kept for the proposal's sake. */
+    /* If the call has ended, only the proposal has kept it alive. */
     if (!call->ended) {
         call->phase = &phase_routing;
         if (!failure) {

@@ -1,8 +1,6 @@
-/*
- * Which keys a request reads and which it writes. A comparison reads: that it holds, or does not,
- * tells of the key, and a few with "less" and "greater" find out any value. A test has a list of
- * the fields that are looked at here, or need not be.
- */
+/* Determines which keys a request reads and writes. A comparison counts as a read: its result
+ * reveals something about the key, and a few with "less" and "greater" reveal any value. A test
+ * lists the fields that are checked here, and those that need no check. */
 #include "service/auth/rights.h"
 #include "service/keys/keys.h"
 

@@ -1,7 +1,5 @@
-/*
- * Version (1), cluster id (8), CRC-32C of the list (4), CRC-32C of all that comes before it and of
- * the key (4), the key. Numbers are little-endian.
- */
+/* The format: version (1 byte), cluster ID (8), CRC-32C of the list's options (4), CRC-32C of the
+ * preceding fields and the key (4), and the key. Numbers are little-endian. */
 #include "service/keys/continuation.h"
 
 #include <endian.h>
@@ -19,7 +17,7 @@ static uint32_t add_bytes(uint32_t checksum, struct bytes bytes) {
     return crc32c(crc32c(checksum, &size, sizeof size), bytes.data, bytes.size);
 }
 
-/* Where a list begins is forgotten behind its first page, unless that is where it ends. */
+/* Covers the bound at which the list ends, but not its start, which only the first page uses. */
 static uint32_t list_checksum(const struct kv_list_options *list) {
     uint8_t order = (uint8_t)(list->sort << 1 | list->reverse);
     uint32_t checksum = crc32c(0, &order, sizeof order);

@@ -1,7 +1,5 @@
-/*
- * continuation: what a page of a list ends with, so that the next one begins behind its last key.
- * Clients pass it on unread. It fits only the list and the cluster that it was made for.
- */
+/* A continuation ends a page of a list, and makes the next page start after its last key. It is
+ * opaque to clients, and valid only for the list and the cluster that it was created for. */
 #pragma once
 
 #include "base/error.h"
@@ -10,15 +8,13 @@
 
 enum { CONTINUATION_SIZE_MAX = 17 + KEY_SIZE_MAX };
 
-/*
- * `plain`: as members have it that know no transactions, the first key of the next page. A cluster
- * gives these until all its members understand the others, except for reverse lists, which such
- * members do not know either. It takes both also later: a page may be older than its leader.
- */
-/* Of a page that ended with the one key, and would have gone on with the other; malloc'd. */
+/* `plain` selects the format of protocol 1: the first key of the next page. A cluster uses it until
+ * all members speak protocol 2, except for reverse lists, which protocol 1 lacks. Both formats are
+ * accepted afterwards too, because a page may date from before the upgrade. */
+/* For a page that ends with `last`, and is followed by `next`. The caller frees the buffer. */
 struct buffer continuation_make(uint64_t cluster_id, bool plain, const struct kv_list_options *list,
                                 struct bytes last, struct bytes next);
-/* Has the list go on from there; it then points into the continuation. A positive code with the
- * failure: it does not fit. */
+/* Makes the list resume at the continuation, into which it then points. Fails with a positive code
+ * if the continuation does not match. */
 int continuation_read(uint64_t cluster_id, bool plain, struct bytes continuation,
                       struct kv_list_options *list, struct failure *failure);

@@ -1,4 +1,4 @@
-/* get and list. */
+/* The handlers of get and list. */
 #include "base/check.h"
 #include "base/memory.h"
 #include "proto/reason.h"

@@ -1,5 +1,5 @@
-/* Transactions on the leader, and the puts and deletes that are carried out as one: with a
- * condition, of a range, or with what was there before in the answer. */
+/* Executes transactions, and the puts and deletes that need one, such as those that have a
+ * condition or return the previous item. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -29,7 +29,7 @@ static void propose(struct call *call, const Raftkv__V1__TransactionRequest *tra
     write_propose(call, data, size);
 }
 
-/* As a transaction of one operation; what it borrows of the request is not written to. */
+/* Proposes a transaction with this one operation, without modifying the request. */
 static void propose_single(struct call *call, Raftkv__V1__TransactionOperation *operation,
                            const Raftkv__V1__Compare *only_if, ProtobufCBinaryData key) {
     Raftkv__V1__TransactionRequest transaction = RAFTKV__V1__TRANSACTION_REQUEST__INIT;
@@ -122,7 +122,7 @@ static const char *relation_denied(Raftkv__V1__Relation relation) {
     }
 }
 
-/* What holds instead of the compare. Values are not shown: they may be secret. */
+/* Describes why a comparison is false. Values are omitted, because they may be secret. */
 static void deny(const Raftkv__V1__Compare *compare, char ret[static SENTENCE_MAX]) {
     const char *relation = relation_denied(compare->relation), *name = "";
     bool wanted = compare->exists == (compare->relation == RAFTKV__V1__RELATION__RELATION_EQUAL);
@@ -172,7 +172,7 @@ static void fail_compare(struct call *call, const Raftkv__V1__TransactionRespons
     call_fail_with(call, ERROR_COMPARE_FAILED, "The condition does not hold: %s.", denied);
 }
 
-/* The state machine says with which key a page ended. */
+/* The state machine returns only the last key of each page; this turns it into a continuation. */
 static void complete_continuations(struct call *call, const Raftkv__V1__TransactionRequest *request,
                                    Raftkv__V1__TransactionResponse *response) {
     Raftkv__V1__TransactionOperation **operations =

@@ -25,11 +25,11 @@ void keys_of_transaction(struct look *look, const Raftkv__V1__Request *request);
 uint64_t work_of_write(const Raftkv__V1__Request *request);
 int measure_write(struct kv_slice *slice, const Raftkv__V1__Request *request);
 
-/* Answers a delete; at_least: there were more keys than are counted. */
+/* Answers a delete. `at_least` means that not all deleted keys were counted. */
 void answer_deleted(struct call *call, uint64_t revision, uint64_t deleted, bool at_least);
-/* Proposes a put or delete with more to it than a command of its own can say, or a transaction. */
+/* Proposes a transaction, or a put or delete with options that the plain commands lack. */
 void transaction_propose(struct call *call);
-/* Answers with what that did; its continuations are completed in place. */
+/* Answers with the result of a transaction, whose continuations it completes in place. */
 void answer_transacted(struct call *call, Raftkv__V1__TransactionResponse *response);
 
 /* Answers TooLarge, and names the limit. */

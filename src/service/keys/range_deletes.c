@@ -23,7 +23,7 @@ void range_delete_propose(struct call *call) {
     write_propose(call, data, size);
 }
 
-/* It has happened, whether or not all keys are counted. */
+/* The delete has taken effect, even if not all keys are counted yet. */
 static void answer_so_far(struct call *call) {
     answer_deleted(call, call->range_delete, call->deleted, true);
 }
@@ -33,8 +33,7 @@ static const struct phase phase_counting = {
     .expire = answer_so_far,
 };
 
-/* A member that has forwarded the call waits no longer than this one: the answer has to be there
- * before. */
+/* The member that forwarded a call has the same deadline, so the response must be sent earlier. */
 static void wait_for_end(struct call *call) {
     struct service *service = call->service;
 
@@ -74,7 +73,7 @@ void range_deletes_drain(struct service *service) {
         answer_so_far(container_of(element, struct call, link));
 }
 
-/* Tells the calls of a delete how far it has come. */
+/* Updates the calls that wait for a delete, and answers them if it is complete. */
 static void tell_calls(struct service *service, const struct kv_result *result) {
     struct list calls, *element;
 
@@ -94,19 +93,19 @@ static void tell_calls(struct service *service, const struct kv_result *result) 
 
 /* ---- the entries that remove keys ---- */
 
-/* One look at the state, or one proposal. */
+/* One read of the state, or one proposal. */
 struct range_delete_work {
-    struct service *service; /* NULL once it is gone */
+    struct service *service; /* NULL once the service is freed */
     struct state *state;
     struct job job;
     struct proposal proposal;
-    uint64_t next; /* as the state says */
+    uint64_t next; /* as stored in the state */
     int result;
 };
 
 static void advance(struct service *service);
 
-/* Returns the service; NULL: it is gone. */
+/* Returns the service, or NULL if it has been freed. */
 static struct service *end_work(struct range_delete_work *work) {
     struct service *service = work->service;
 
@@ -122,8 +121,8 @@ static void look_work(struct job *job) {
     work->result = kv_next_range_delete(work->state, &work->next);
 }
 
-/* Jobs of the lane end in their order: what was applied later is told later. Without space to read
- * the state, the next batch has it looked at again. */
+/* The lane's jobs complete in order, so later batches are reported after this. If the read failed
+ * for lack of space, the next batch repeats it. */
 static void look_done(struct job *job) {
     struct range_delete_work *work = container_of(job, struct range_delete_work, job);
     uint64_t next = work->next;
@@ -141,8 +140,8 @@ static void look_done(struct job *job) {
     advance(service);
 }
 
-/* What it has done was told with the batch that it was in. If it was refused, the next batch or the
- * next term has it proposed again. */
+/* The result was already reported with its batch. If the proposal was refused, the next batch or
+ * the next term repeats it. */
 static void step_done(struct proposal *proposal, const struct failure *failure,
                       const void *result) {
     struct service *service = end_work(container_of(proposal, struct range_delete_work, proposal));

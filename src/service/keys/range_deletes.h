@@ -1,10 +1,8 @@
-/*
- * range_deletes: a delete of a range happens with one entry, which removes the first of its keys
- * (src/kv/delete_range.h). The serving leader proposes further entries for the rest, one at a time:
- * what others write and read comes in between. When it begins to serve, it looks in the state for
- * deletes that an earlier leader has left. The call of a delete waits, on the member that has
- * proposed it, until all keys are removed and counted.
- */
+/* A range delete takes effect with one entry, which removes only the first keys
+ * (src/kv/delete_range.h). The serving leader proposes further entries for the rest, one at a time,
+ * so that other requests can proceed in between. When it starts to serve, it reads the unfinished
+ * deletes of earlier leaders from the state. The call waits on the member that proposed the delete,
+ * until all keys are removed and counted. */
 #pragma once
 
 #include <stdbool.h>
@@ -22,12 +20,13 @@ struct range_delete_work;
 
 struct range_deletes {
     struct kv_step step;            /* how much of a range one entry removes */
-    uint64_t term;                  /* in which this member serves; 0: it does not */
-    bool known;                     /* the state was looked at in this term */
+    uint64_t term;                  /* in which this member is the serving leader; otherwise 0 */
+    bool known;                     /* the state has been read in this term */
     uint64_t next;                  /* revision of the delete that needs an entry; 0: none does */
-    struct range_delete_work *work; /* under way; NULL: none */
-    struct list calls;              /* that wait for the end of their deletes */
-    /* The last ones that have ended: a call may begin to wait after that. */
+    struct range_delete_work *work; /* in flight; NULL: none */
+    struct list calls;              /* waiting for their deletes to finish */
+    /* The most recently finished deletes, because a call may start to wait after its delete has
+     * finished. */
     struct {
         uint64_t revision, deleted;
     } ended[RANGE_DELETES_MAX];
@@ -36,14 +35,14 @@ struct range_deletes {
 
 void range_deletes_init(struct service *service);
 void range_deletes_deinit(struct service *service);
-/* The member may have begun or ceased to serve. */
+/* Call it when the member may have started or stopped serving. */
 void range_deletes_follow(struct service *service);
-/* What was applied may have begun deletes of ranges, or gone on with them. */
+/* Tracks the range deletes that a batch has started or continued. */
 void range_deletes_applied(struct service *service, const struct service_batch *batch);
-/* The node stops: calls are answered with what is known. */
+/* The node is stopping: answers the waiting calls with the counts so far. */
 void range_deletes_drain(struct service *service);
 
 /* Proposes the delete of a call's range. */
 void range_delete_propose(struct call *call);
-/* It has happened: answers the call, or lets it wait until all keys are counted. */
+/* Answers a delete that has taken effect, or makes it wait until all keys are counted. */
 void range_delete_answer(struct call *call, const struct kv_result *result);

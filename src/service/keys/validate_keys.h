@@ -1,5 +1,5 @@
-/* What is allowed in requests about keys. 0, or a positive code with the failure.
- */
+/* Validates requests for keys. Each function returns 0, or fills in the failure and returns its
+ * code. */
 #pragma once
 
 #include "base/error.h"
@@ -12,5 +12,5 @@ int validate_list(const Raftkv__V1__ListRequest *list, struct failure *failure);
 int validate_transaction(const Raftkv__V1__TransactionRequest *transaction,
                          struct failure *failure);
 int validate_compare(const Raftkv__V1__Compare *compare, struct failure *failure);
-/* Whether the log can take a write of this encoded size as one entry. */
+/* Checks that a write of this encoded size fits in one log entry. */
 int validate_size(size_t size, struct failure *failure);

@@ -1,5 +1,5 @@
-/* Leases on the leader: granted and revoked by proposals, renewed without one, and looked at. What
- * the leader itself does about them is in leases.h. */
+/* The leader's handlers for leases. Grants and revocations are proposed; renewals and listings are
+ * not. See leases.h for the leader's table of leases. */
 #include "base/defect.h"
 #include "base/memory.h"
 #include "proto/bytes.h"
@@ -208,7 +208,7 @@ static void answer_renewed(struct call *call) {
     if (!leases_ready(call) || !renewal_is_settled(call))
         return;
     call->phase = &phase_routing;
-    /* Users and roles may have changed during the round; the leases have not ended for that. */
+    /* If the caller lost its rights during the round, refuse it: its leases have not ended. */
     if (rights_check(service->access, &call->asker, call->handler, call->request, &failure) != 0) {
         refuse_call(call, &failure);
         return;
@@ -241,14 +241,14 @@ static void answer_renewed(struct call *call) {
     call_answer(call, &response);
 }
 
-/* ---- looking at them ---- */
+/* ---- listing ---- */
 
 static void execute_leases(struct call *call) {
     if (call_require_protocol(call, PROTOCOL_V2, "leases") && leases_ready(call))
         read_index_wait(call);
 }
 
-/* What the state says of leases. Zero-initialised is empty. */
+/* The leases read from the state. Empty when zeroed. */
 struct leases_read {
     struct kv_lease *leases;
     size_t count;
@@ -266,7 +266,7 @@ static int read_leases(struct state *state, const Raftkv__V1__LeasesRequest *req
 
     if (request->lease > 0)
         count = 1;
-    /* One more tells whether there are others. */
+    /* Read one more, to find out whether there is another page. */
     ret->leases = xmalloc((count + 1) * sizeof *ret->leases);
     r = kv_read_leases(state, from, count + 1, ret->leases, &ret->count);
     if (r != 0 || request->lease == 0) {

@@ -15,8 +15,8 @@
 enum {
     STEP_MS = 100,
     GRACE_MAX_MS = 2000, /* for clients to find the leader after an outage */
-    PAGE_LEASES = 4096,  /* read in one job, */
-    PAGE_KEYS = 10000,   /* and about so many keys of them looked at */
+    PAGE_LEASES = 4096,  /* leases read in one job */
+    PAGE_KEYS = 10000,   /* roughly how many of their keys one job checks */
 };
 
 /* ---- the leases ---- */
@@ -119,16 +119,14 @@ void leases_applied(struct service *service, const struct service_batch *batch) 
         leases_resume_renewals(service->leases);
 }
 
-/* ---- reading those that there are ---- */
+/* ---- loading leases from the state ---- */
 
-/*
- * Jobs of the lane end in their order: what a page does not show yet is in batches that are
- * reported after it, and what is reported before it may be in it as well. Adding and dropping a
- * lease twice does no harm: grants and ends are reported in order, so the last one decides.
- */
+/* The lane's jobs complete in order. Changes that a page lacks are in batches reported after it,
+ * and batches reported before it may be included in it. Adding or dropping a lease twice is
+ * harmless: grants and ends are reported in order, so the last one decides. */
 struct leases_page {
     struct job job;
-    struct service *service; /* NULL once nobody wants it */
+    struct service *service; /* NULL if the page is no longer needed */
     struct state *state;
     uint64_t from;
     int result;
@@ -168,7 +166,7 @@ static void page_work(struct job *job) {
 
 static void read_page(struct service *service);
 
-/* The calls look for the leader anew: it may be another one. */
+/* Routes the calls again, because the leader may have changed. */
 static void route_all(struct list *calls) {
     struct list *element;
 
@@ -292,7 +290,7 @@ uint64_t leases_deadline(const struct service *service) {
                                                                                 : leases->step_at;
 }
 
-/* ---- beginning and ceasing to serve ---- */
+/* ---- changes of leadership ---- */
 
 static void start_serving(struct service *service) {
     struct leases *leases = service->leases;

@@ -19,9 +19,9 @@ struct call;
 
 void leases_init(struct service *service);
 void leases_deinit(struct service *service);
-/* The member may have begun or ceased to serve. */
+/* Call it when the member may have started or stopped serving. */
 void leases_follow(struct service *service);
-/* What was applied may have granted or ended leases. */
+/* Tracks the leases that a batch has granted or ended. */
 void leases_applied(struct service *service, const struct service_batch *batch);
 /* Users or roles have changed. An owner who may no longer write a key of a lease cannot renew it,
  * so it expires within its TTL. */
@@ -29,7 +29,7 @@ void leases_check_owners(struct service *service);
 void leases_tick(struct service *service);
 uint64_t leases_deadline(const struct service *service);
 
-/* False: not all leases are known yet; the call waits for that, and is routed anew. */
+/* Returns false if not all leases are loaded yet. The call then waits, and is routed again. */
 bool leases_ready(struct call *call);
 /* NULL if the lease does not exist, or the caller may not renew it. */
 struct lease *leases_find_for(const struct call *call, uint64_t id);

@@ -1,7 +1,5 @@
-/*
- * service/monitor: statistics, metrics, the list of clients and the log of slow requests. It only
- * observes, and asks other nodes for nothing but their status. May use the core and auth.
- */
+/* service/monitor: statistics, metrics, the list of clients and the log of slow requests. It only
+ * observes, and requests nothing from other nodes but their status. May use the core and auth. */
 #pragma once
 
 #include "service/core/feature.h"

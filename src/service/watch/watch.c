@@ -195,7 +195,7 @@ bool service_wants_changes(const struct service *service, unsigned *ret_parts) {
     return service->watches->count > 0;
 }
 
-/* What live watches wanted of the batch they have to read from the history. */
+/* Makes the live watches read this batch from the history. */
 static void leave_behind(struct service *service, uint64_t first_index, bool with_grace) {
     struct list live, *element;
 

@@ -1,5 +1,4 @@
-/* The requests of a watcher: to begin a watch, if it makes sense and there is room, and to end one.
- */
+/* The requests of a watcher: validating and starting a watch, and cancelling one. */
 #include <string.h>
 
 #include "base/memory.h"
@@ -18,8 +17,8 @@ static uint8_t *copy_bytes(uint8_t *to, const void *data, size_t size, struct by
     return to + size;
 }
 
-/* Fills in the ranges, with their bytes from `to` on. A key is the range up to the next one, which
- * has a zero byte more. */
+/* Fills in the ranges, and stores their keys at `to`. A single key becomes the range that ends at
+ * the same key with a zero byte appended. */
 static void copy_ranges(struct watch *watch, const Raftkv__V1__WatchRequest *request, uint8_t *to) {
     struct watch_range *range = watch->ranges;
 
@@ -41,7 +40,7 @@ static void copy_ranges(struct watch *watch, const Raftkv__V1__WatchRequest *req
     }
 }
 
-/* What the bytes of a request's ranges take, each of which has a beginning and an end. */
+/* An upper bound on the bytes needed for the starts and ends of a request's ranges. */
 static size_t count_bytes(const Raftkv__V1__WatchRequest *request) {
     size_t bytes = 0;
 
@@ -78,7 +77,6 @@ static struct watch *new_watch(struct watcher *watcher, const Raftkv__V1__Reques
     return watch;
 }
 
-/* Whether there is room for this one. */
 static int check_limits(const struct watcher *watcher, const Raftkv__V1__WatchRequest *request,
                         struct failure *failure) {
     const struct watches *watches = watcher->service->watches;
@@ -100,7 +98,7 @@ static int check_limits(const struct watcher *watcher, const Raftkv__V1__WatchRe
     return 0;
 }
 
-/* A follower may not have come as far as whoever asks knows; the leader has what there is. */
+/* Only the leader can reject a future revision; a follower may merely be behind the caller. */
 static int check_revision(const struct watcher *watcher, uint64_t from_revision,
                           struct failure *failure) {
     struct service *service = watcher->service;
@@ -123,7 +121,7 @@ static struct kv_range watched(const Raftkv__V1__WatchRequest *watch, size_t i) 
                              : kv_range_of(watch->ranges[i - watch->n_keys]);
 }
 
-/* Whether the i-th and the j-th of its keys and then ranges hold the same key; i < j. */
+/* Whether items i and j share a key; i < j. Keys are numbered before ranges. */
 static bool overlap(const Raftkv__V1__WatchRequest *watch, size_t i, size_t j) {
     struct kv_range a = watched(watch, i), b = watched(watch, j);
 
@@ -196,7 +194,7 @@ static int check_watch(struct watcher *watcher, const Raftkv__V1__Request *reque
         r = check_revision(watcher, request->watch->from_revision, failure);
     if (r != 0 || !same)
         return r;
-    /* An error with that id is the end of the other one. */
+    /* The client will take an error with this ID as the end of the existing watch. */
     watch_remove(same);
     return failure_set(
         failure, ERROR_ALREADY_EXISTS,

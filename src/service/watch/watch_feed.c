@@ -1,8 +1,6 @@
-/*
- * Gives changes to watches. First each change finds the watches that want it, then each of those
- * gets its answers. What one does not take is not kept: it falls behind, and reads it from the
- * history later.
- */
+/* Delivers changes to watches. Each change is first matched with the watches that want it, and then
+ * each of those gets its responses. Nothing is queued for a watch that cannot accept more: it falls
+ * behind, and reads the changes from the history later. */
 #include "base/defect.h"
 #include "base/memory.h"
 #include "service/core/core.h"
@@ -12,12 +10,12 @@
 enum {
     /* Limits of one feed. Beyond them, watches continue from the history in a later turn. */
     MATCHES_MAX = 256 * 1024,
-    WATCHER_MATCHES_MAX = MATCHES_MAX / 8, /* leaves room for other connections */
+    WATCHER_MATCHES_MAX = MATCHES_MAX / 8, /* leaves a share for other connections */
     SKIPS_MAX = 1024 * 1024,               /* changes that a watch has received before */
     FEED_BYTES_MAX = 256 * 1024 * 1024,
 
     ANSWER_EVENTS_MAX = 256,
-    EVENT_OVERHEAD = 64, /* of an event beside keys and values, encoded */
+    EVENT_OVERHEAD = 64, /* encoded size of an event without its keys and values */
 };
 
 struct watch_match {
@@ -37,8 +35,8 @@ struct matching {
     const struct watch_feed *feed;
     uint32_t at, count, capacity;
     size_t skips, bytes;
-    bool is_last;               /* change of the feed */
-    struct watch *first, *last; /* that matched something */
+    bool is_last;               /* `at` is the last change of the feed */
+    struct watch *first, *last; /* the watches that have matched */
 };
 
 /* A slice of the history has only the events of the watches that it was read for. */
@@ -49,7 +47,7 @@ static bool wants(const struct watch *watch, const struct watch_feed *feed) {
            kv_is_before(watch->next, feed->end);
 }
 
-/* When there is no room for another match, the watch goes on from there later. */
+/* Returns false at the limit of matches. The watch then resumes from this change later. */
 static bool reserve_match(struct matching *matching, struct watcher *watcher) {
     struct watches *watches = matching->service->watches;
 
@@ -68,7 +66,7 @@ static bool reserve_match(struct matching *matching, struct watcher *watcher) {
     return true;
 }
 
-/* It takes nothing more of this feed, from this change on. */
+/* Excludes the watch from the rest of this feed, starting at `next`. */
 static void stop(struct matching *matching, struct watch *watch, struct kv_position next) {
     watch->stopped_in = matching->service->watches->feeds;
     watch_set_next(watch, next);
@@ -150,7 +148,7 @@ static uint32_t next_match(const struct matching *matching, uint32_t match) {
     return matching->service->watches->matches[match - 1].next;
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 static size_t size_of(const struct watch *watch, const struct kv_event *event) {
     return EVENT_OVERHEAD + event->change.key.size +

@@ -24,7 +24,7 @@ enum {
 
 struct history_job {
     struct job job;
-    struct service *service; /* NULL once it is gone */
+    struct service *service; /* NULL once the service is freed */
     struct state *state;
     struct kv_position from;
     struct kv_interest interests[SLICE_RANGES + WATCH_KEYS_MAX];
@@ -66,7 +66,7 @@ static void give(struct service *service, const struct history_job *history) {
 
     take_members(watches, feed.end, &members);
     watch_feed_give(service, &feed);
-    /* Those that did not take everything have left the list. */
+    /* Watches that did not accept all events have already left the list. */
     while ((element = list_pop(&members))) {
         struct watch *watch = container_of(element, struct watch, link);
 

@@ -30,7 +30,7 @@ static void update(struct watched_range *range) {
     range->highest = later(range->highest, range->right ? range->right->highest : NULL);
 }
 
-/* Takes a tree apart: what comes before the range, and what comes behind it. */
+/* Splits a tree into the ranges before `range` and those after it. */
 static void split(struct watched_range *tree, const struct watched_range *range,
                   struct watched_range **ret_left, struct watched_range **ret_right) {
     if (!tree) {

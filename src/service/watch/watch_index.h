@@ -1,8 +1,6 @@
-/*
- * watch_index: which ranges of keys hold a key, without looking at the others. A treap (Seidel and
- * Aragon, Randomized Search Trees, 1996) of ranges by their first key, each with the highest end
- * below it, as the interval trees of Cormen et al. (section 14.3) have it.
- */
+/* Finds the watched ranges that contain a key, without visiting the others. It is a treap (Seidel
+ * and Aragon, Randomized Search Trees, 1996) ordered by first key. As in an interval tree (Cormen
+ * et al., section 14.3), each node records the highest end in its subtree. */
 #pragma once
 
 #include <stdbool.h>
@@ -10,12 +8,12 @@
 
 #include "kv/range.h"
 
-/* The keys from the first one on and before the end; size 0: to the last key. Its memory is the
- * caller's, and must not change while it is in an index. */
+/* The keys from `first` up to but excluding `end`; an empty `end` means no bound. The caller owns
+ * the memory, which must not change while it is in an index. */
 struct watched_range {
     struct bytes first, end;
 
-    /* The index's: */
+    /* Private to the index: */
     struct watched_range *left, *right;
     /* The visible range of this subtree that ends last; NULL: all are hidden. */
     const struct watched_range *highest;
@@ -24,7 +22,7 @@ struct watched_range {
     bool hidden, has_hidden; /* this range; any of its subtree */
 };
 
-/* Zero-initialised is empty. */
+/* A zeroed index is valid and empty. */
 struct watch_index {
     struct watched_range *root;
     uint64_t added;

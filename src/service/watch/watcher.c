@@ -42,7 +42,7 @@ struct watcher *watcher_free(struct watcher *watcher) {
     return NULL;
 }
 
-/* Ends those that whoever watches may not have any more. */
+/* Ends the watches that the watcher's user is no longer allowed. */
 static void check_watches(struct watcher *watcher) {
     struct service *service = watcher->service;
     struct list *next;

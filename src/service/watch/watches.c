@@ -10,7 +10,7 @@
 #include "service/core/response.h"
 #include "service/watch/watches.h"
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 void watch_send(struct watch *watch, Raftkv__V1__WatchResponse *watched) {
     struct service *service = watch->watcher->service;
@@ -115,7 +115,7 @@ void watch_start(struct watch *watch) {
         watch_settle(watch);
 }
 
-/* ---- a watcher's watches ---- */
+/* ---- adding and ending watches ---- */
 
 static int compare_ids(const void *a, const void *b) {
     uint64_t a_id = ((const struct watch *)a)->id, b_id = ((const struct watch *)b)->id;
@@ -209,7 +209,6 @@ void watch_end_compacted(struct watch *watch) {
     watch_end(watch, &failure, 0);
 }
 
-/* The first revision of which it was not sent everything. */
 uint64_t watch_resume_revision(const struct watch *watch) {
     uint64_t newest = watch->watcher->service->watches->newest;
 

@@ -1,25 +1,28 @@
 /*
- * watches: those that follow changes on this node, whoever leads. Shared by the files about them:
+ * The structures that the files of this folder share. Every node serves watches from its own state.
  *
- * watches.c       watchers and their watches, which move between the lists below
- * watch_begin.c   the requests that begin and end them
- * watch_index.c   whose keys a change is about
- * watch_feed.c    gives changes to watches: of a batch that was just applied, or of the history
- * watch_history.c reads the history for those that are behind
- * watch_gap.c     lets those that are behind the history go on if they have missed nothing
- * watch_grace.c   retains the history for those that a large batch has left behind
- * watch_defer.c   keeps locks moving while the node avoids its own state
+ * watch.c          the feature's hooks: timers, applied batches, statistics
+ * watcher.c        watchers, and the rights of their users
+ * watches.c        one watch: its phases, its responses and its end
+ * watch_begin.c    the requests that start and cancel watches
+ * watch_early.c    watches that wait for a future revision
+ * watch_index.c    finds the watches of a key
+ * watch_feed.c     delivers changes from an applied batch or from the history
+ * watch_history.c  reads the history for watches that are behind
+ * watch_gap.c      resumes watches from before the history if they have missed nothing
+ * watch_grace.c    retains the history for watches that a large batch has left behind
+ * watch_defer.c    keeps locks moving while the node avoids its own state
  *
- * A watch is in one list, by its phase:
+ * Each watch is in the list of its phase:
  *
- * WATCH_EARLY  it begins with a revision that this node has not applied yet
- * WATCH_LIVE   it was sent all that was applied, and gets each batch as it is applied
- * WATCH_BEHIND it goes on from the history, at `next`
- * WATCH_HELD   the same once its watcher takes more; nothing is kept for it but `next`
- * WATCH_IN_GAP `next` is before the history; it waits to learn whether it has missed anything
- * WATCH_SUSPENDED it waits until the node knows the current roles
- * WATCH_DEFERRED it belongs to a lock, and the node cannot serve it
- * WATCH_ENDED  it has no watcher, and waits for its ranges to be removed from the index
+ * WATCH_EARLY      starts at a revision that this node has not applied yet
+ * WATCH_LIVE       has received all that is applied, and gets each new batch
+ * WATCH_BEHIND     reads the history, starting at `next`
+ * WATCH_HELD       the same once its watcher accepts more; only `next` is kept
+ * WATCH_IN_GAP     `next` is before the history; waits to learn whether it has missed anything
+ * WATCH_SUSPENDED  waits until the node knows the current roles
+ * WATCH_DEFERRED   belongs to a lock, and the node cannot serve it
+ * WATCH_ENDED      has no watcher, and waits for its ranges to be removed from the index
  */
 #pragma once
 
@@ -54,17 +57,17 @@ struct watch {
     struct watcher *watcher;
     uint64_t id;
     enum watch_phase phase;
-    struct list link; /* of its phase */
+    struct list link; /* in the list of its phase */
     struct list of_watcher;
-    /* The first change that it was not sent. Of a live one only the lowest that it wants: it was
-     * sent all that was applied. */
+    /* The first change that has not been sent. A live watch has received all that is applied, so
+     * for it this is only a lower bound. */
     struct kv_position next; /* owns its key: see watch_set_next() */
-    uint64_t sent;           /* the revision that it was told last: it has everything up to it */
+    uint64_t sent;           /* the last reported revision; all up to it was sent */
     uint64_t sent_at;        /* host time */
     uint64_t requested_at;   /* host time */
     uint64_t expires_at;     /* WATCH_EARLY: host time */
-    bool begun;              /* it had its first answer */
-    bool no_leader;          /* as of its last answer */
+    bool begun;              /* its first response has been sent */
+    bool no_leader;          /* as of its last response */
     bool more;               /* its last response left a revision incomplete */
     bool without_puts, without_deletes;
     bool of_lock;             /* see watch_is_of_lock() */
@@ -79,28 +82,28 @@ struct watch {
         uint64_t until;    /* until this host time */
     } grace;
 
-    /* While changes are given out (watch_feed.c): */
+    /* Used while a feed is delivered (watch_feed.c): */
     uint32_t first_match, last_match; /* from 1; 0: none */
     struct watch *next_matched;
-    uint64_t stopped_in; /* the number of the feed of which it did not take everything */
+    uint64_t stopped_in; /* the last feed that it did not accept completely */
 
     size_t bytes; /* of its keys and ranges */
     struct quota_charge charge;
     size_t range_count;
-    struct watch_range ranges[]; /* their bytes come behind them */
+    struct watch_range ranges[]; /* followed by the bytes of their keys */
 };
 
 struct watcher {
-    struct service *service; /* NULL once it is gone */
+    struct service *service; /* NULL once the service is freed */
     struct watcher_options options;
     struct list link; /* of watches->watchers */
     struct list watches, held;
     size_t count;
-    size_t live; /* how many of them are */
+    size_t live; /* the number of its live watches */
     size_t progress_requests;
     void *by_id;    /* a tree of tsearch(3) */
-    uint64_t feed;  /* the last one that matched, ... */
-    size_t matches; /* ... and how often */
+    uint64_t feed;  /* the last feed that matched one of its watches */
+    size_t matches; /* the number of matches in that feed */
 };
 
 /* Events to be delivered: all that its watches want before `end`. */
@@ -120,8 +123,8 @@ struct watches {
     struct list watchers;
     struct list early, behind, suspended, deferred, ended;
     uint64_t early_revision, early_expiry; /* before these, no early watch needs attention */
-    struct list live;                      /* who was sent nothing for longest first */
-    uint64_t newest; /* the revision up to which all was given to live watches */
+    struct list live;                      /* sorted by the time of the last response */
+    uint64_t newest; /* live watches have received all changes up to this revision */
     size_t count, bytes;
     size_t with_values, with_previous; /* watches that want values, and previous ones */
     uint64_t events;                   /* sent so far */
@@ -171,23 +174,22 @@ void watches_expire_early(struct service *service, uint64_t now);
 void watches_check_rights(struct service *service);
 
 /* watches.c */
-/* Takes a watch, one allocation with its ranges, into the lists of its watcher and the index. */
+/* Adds a watch to its watcher and to the index. It is one allocation that includes its ranges. */
 void watch_add(struct watch *watch);
-/* Ends it without an answer. It must not be used afterwards. */
+/* Ends a watch without a response. It must not be used afterwards. */
 void watch_remove(struct watch *watch);
 /* Frees ended watches with about this many ranges. One connection may leave a million behind, too
  * many for one turn of the loop. */
 void watches_sweep(struct watches *watches, size_t ranges);
-/* NULL: there is none of this id. */
+/* Returns NULL if the watcher has no watch with this ID. */
 struct watch *watcher_find(const struct watcher *watcher, uint64_t id);
 /* Answers a request with an error. */
 void watcher_send_error(struct watcher *watcher, uint64_t id, const struct failure *failure,
                         uint64_t resume_revision);
-/* The first revision of which a watch was not sent everything. */
+/* The first revision that has not been sent completely. */
 uint64_t watch_resume_revision(const struct watch *watch);
 
 void watch_move_to(struct watch *watch, enum watch_phase phase);
-/* Sends an answer to a watch. */
 void watch_send(struct watch *watch, Raftkv__V1__WatchResponse *response);
 /* Whether a response without events would be news to a live watch, and can be sent. */
 bool watch_needs_progress(const struct watch *watch);
@@ -195,43 +197,40 @@ bool watch_needs_progress(const struct watch *watch);
 void watch_send_progress(struct watch *watch, uint64_t revision);
 /* Copies the key. */
 void watch_set_next(struct watch *watch, struct kv_position next);
-/* Puts it where `next` belongs. */
+/* Moves a watch to the phase that its `next` calls for. */
 void watch_settle(struct watch *watch);
 /* The same for a new or resumed watch, which may be early. */
 void watch_start(struct watch *watch);
-/* Ends it with an error, and the revision from which another watch can go on; 0: there is none. */
+/* Ends a watch with an error, and the revision at which a new watch can resume; 0: none. */
 void watch_end(struct watch *watch, const struct failure *failure, uint64_t resume_revision);
-/* The same because changes that it wants are no longer known. */
+/* The same for a watch whose next changes have been compacted. */
 void watch_end_compacted(struct watch *watch);
 
 /* watch_feed.c */
 void watch_feed_give(struct service *service, const struct watch_feed *feed);
 
 /* watch_history.c */
-/* Goes on with those that are behind, unless that is under way. */
+/* Reads the next slice for the watches that are behind, unless one is being read. */
 void watch_history_advance(struct service *service);
 void watch_history_deinit(struct service *service);
 /* Fills in one interest for each of the watch's ranges, with copies of their keys. */
 void watch_copy_interests(const struct watch *watch, struct arena *memory, struct kv_interest *ret);
 
-/* ---- watch_gap.c ---- */
-
+/* watch_gap.c */
 /* For a watch whose next change has been compacted. It may end at once. */
 void watch_gap_enter(struct watch *watch);
 /* Checks the watches that wait for it, unless a check is in flight. */
 void watch_gap_advance(struct service *service);
 void watch_gap_deinit(struct service *service);
 
-/* ---- watch_grace.c ---- */
-
+/* watch_grace.c */
 /* For a live watch that has to read the batch being delivered from the history. */
 void watch_grace_begin(struct watch *watch);
 bool watch_is_in_grace(const struct watch *watch);
 void watch_grace_tick(struct service *service);
 uint64_t watch_grace_deadline(const struct service *service);
 
-/* ---- watch_suspend.c ---- */
-
+/* watch_suspend.c */
 /* The watch gets nothing, and is not authorized, until the node knows the roles. */
 void watch_suspend(struct watch *watch);
 /* Suspends or resumes all watches after service->roles.known has changed. */
@@ -239,8 +238,7 @@ void watches_follow_roles(struct service *service);
 /* Has no deadline of its own: it runs with each check of the leader. */
 void watches_expire_suspended(struct service *service);
 
-/* ---- watch_progress.c ---- */
-
+/* watch_progress.c */
 void watch_progress_request(struct watcher *watcher, const Raftkv__V1__Request *message,
                             uint64_t expires_at);
 /* Answers the requests that need not wait any longer. */

@@ -27,7 +27,7 @@ struct etcd_call {
     /* For the method; all start as NULL. */
     void *data;
     etcd_handler release;  /* frees `data`; must not use `rpc` */
-    etcd_handler writable; /* there is room again after rpc_has_capacity() returned false */
+    etcd_handler writable; /* can send again after a lack of output space */
     etcd_handler tick;     /* runs every ETCD_TICK_MS */
 
     /* Set once the call has changed something, so that no later error claims otherwise. */

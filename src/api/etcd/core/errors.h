@@ -26,7 +26,7 @@ extern const struct etcd_status etcd_outcome_unknown;
 struct etcd_status etcd_status_of(const Raftkv__V1__Error *error, const struct asker *asker,
                                   bool has_token);
 
-/* For a caller who is no user. */
+/* For a caller that is not a known user. */
 struct etcd_status etcd_unauthenticated(const struct asker *asker, bool has_token);
 
 /* Another user's lease does not count as missing, because etcd's clients take that for expired. */

@@ -12,7 +12,7 @@
 #define ETCD_NEW(arena, type) etcd_message_new(arena, &etcd__##type##__descriptor)
 #define NATIVE_NEW(arena, type) etcd_message_new(arena, &raftkv__v1__##type##__descriptor)
 void *etcd_message_new(struct arena *arena, const ProtobufCMessageDescriptor *type);
-/* Room for the elements of a repeated message field. */
+/* Allocates the elements of a repeated message field. */
 void *etcd_pointers(struct arena *arena, size_t count);
 
 /* A copy that the service can take over. */

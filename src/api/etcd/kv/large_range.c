@@ -3,7 +3,7 @@
  *
  * 1. Without the values but with their sizes, to compute the length. JSON skips this pass.
  * 2. With the values. Each page is sent as a piece of the message, and the next one is read when
- *    the client has made room for it.
+ *    the client can accept it.
  */
 #include "api/etcd/kv/large_range.h"
 #include "proto/encode.h"

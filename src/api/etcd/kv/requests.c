@@ -99,7 +99,7 @@ Raftkv__V1__DeleteRequest *etcd_native_delete(struct arena *arena,
 
 /* ---- transactions ---- */
 
-/* Leaves room for one item from each other operation. */
+/* Leaves space for one item from each other operation. */
 enum { LISTED_ITEMS = LIST_ITEMS_MAX - TRANSACTION_PARTS_MAX };
 
 #define RELATION(name) RAFTKV__V1__RELATION__RELATION_##name
@@ -239,7 +239,7 @@ bool etcd_write_overlaps(const Etcd__RequestOp *operation, const Etcd__RangeRequ
            !etcd_ends_before(range->key, range->range_end, key);
 }
 
-/* The most writes to the range that one run of the transaction can have. */
+/* The most writes to the range that one execution of the transaction can have. */
 static size_t count_writes(const Etcd__TxnRequest *txn, const Etcd__RangeRequest *range) {
     size_t counts[2] = {0};
 
