@@ -195,7 +195,7 @@ void copies_begin(struct node *node) {
     copies_update(node);
 }
 
-static void run_note(struct job *job) {
+static void note_work(struct job *job) {
     struct node *node = container_of(job, struct peers, copies.job)->node;
 
     node->peers->copies.result = directory_set_copy(&node->directory);
@@ -224,7 +224,7 @@ void copies_found(struct node *node, const char *why) {
                  "%s This node (%s) is stopping and will not start with this directory again. To "
                  "use the data in a separate cluster, run `raftkvd --recover %s`.",
                  why, node->identity.peer_address, node->identity.name);
-    copies->job = (struct job){.run = run_note, .done = note_done};
+    copies->job = (struct job){.run = note_work, .done = note_done};
     node->host->submit(node->host, LANE_LOG, &copies->job);
 }
 

@@ -67,7 +67,7 @@ static char *format(struct node *node) {
     return text;
 }
 
-static void run_write(struct job *job) {
+static void write_work(struct job *job) {
     struct incarnations *file = container_of(job, struct incarnations, job);
     const struct node *node = container_of(file, struct peers, incarnations)->node;
 
@@ -100,7 +100,7 @@ void incarnations_save(struct node *node) {
     free(file->text);
     file->text = TAKE(text);
     file->writing = true;
-    file->job = (struct job){.run = run_write, .done = write_done};
+    file->job = (struct job){.run = write_work, .done = write_done};
     node->host->submit(node->host, LANE_BACKGROUND, &file->job);
 }
 

@@ -46,7 +46,7 @@ static bool replaces(const struct node *node, const struct identity *from,
            (is_new || strcmp(expected->address, members.servers[0].peer_address) == 0);
 }
 
-static void run_record(struct job *job) {
+static void record_work(struct job *job) {
     struct node *node = container_of(job, struct peers, second.job)->node;
 
     node->peers->second.result =
@@ -78,6 +78,6 @@ void node_misdialled(struct node *node, const struct identity *from, const struc
     journal_with(LOG_ERR, event.fields,
                  "Stopping, because %s at %s expects member %016" PRIx64 " at this address. %s",
                  from->name, from->peer_address, expected->member_id, why.message);
-    second->job = (struct job){.run = run_record, .done = record_done};
+    second->job = (struct job){.run = record_work, .done = record_done};
     node->host->submit(node->host, LANE_LOG, &second->job);
 }

@@ -160,7 +160,7 @@ static uint64_t find_expired(struct state *state, struct node_history *history) 
     return floor;
 }
 
-static void run_plan(struct job *job) {
+static void plan_work(struct job *job) {
     struct node *node = container_of(job, struct storage, history.plan.job)->node;
     struct node_history *history = &node->storage->history;
     uint64_t expired = find_expired(node->state, history), floor = 0;
@@ -288,7 +288,7 @@ static void start_plan(struct node *node, const struct retention *retention, boo
 
     history->not_before = (uint64_t)now + PAUSE_MS;
     history->planning = true;
-    history->plan.job = (struct job){.run = run_plan, .done = plan_done};
+    history->plan.job = (struct job){.run = plan_work, .done = plan_done};
     history->plan.retention = *retention;
     history->plan.last_change = last_change(history);
     history->plan.floor = timeline_revision_at(&history->timeline, expired_at);

@@ -76,7 +76,7 @@ static void submit(struct node *node, enum lane lane, void (*run)(struct job *jo
     node->host->submit(node->host, lane, &node->storage->merge.job);
 }
 
-static void run_finish(struct job *job) {
+static void finish_work(struct job *job) {
     struct storage *storage = container_of(job, struct storage, merge.job);
     struct node *node = storage->node;
 
@@ -110,7 +110,7 @@ static void finish_done(struct job *job) {
     compaction_resume(node);
 }
 
-static void run_step(struct job *job) {
+static void step_work(struct job *job) {
     struct node *node = container_of(job, struct storage, merge.job)->node;
     uint64_t begun = node->host->microseconds(node->host);
 
@@ -124,10 +124,10 @@ static void step_done(struct job *job) {
     struct node *node = container_of(job, struct storage, merge.job)->node;
 
     node->storage->merge.step.look.wanted = space_wants_look(node);
-    submit(node, LANE_STATE, run_finish, finish_done);
+    submit(node, LANE_STATE, finish_work, finish_done);
 }
 
-static void run_prepare(struct job *job) {
+static void prepare_work(struct job *job) {
     struct storage *storage = container_of(job, struct storage, merge.job);
     struct node *node = storage->node;
 
@@ -145,7 +145,7 @@ static void prepare_done(struct job *job) {
     merge->backlog = merge->step.backlog;
     merge->start_weight = merge->backlog.weight;
     merge->running = true;
-    submit(node, LANE_MERGE, run_step, step_done);
+    submit(node, LANE_MERGE, step_work, step_done);
 }
 
 /* ---- scheduling ---- */
@@ -231,7 +231,7 @@ static void start_step(struct node *node, bool flush, uint64_t now) {
     merge->step.trims =
         merge->has_grown && !flush && merge->backlog.weight == 0 && now >= quiet_at(merge);
     merge->has_grown &= !merge->step.trims;
-    submit(node, LANE_STATE, run_prepare, prepare_done);
+    submit(node, LANE_STATE, prepare_work, prepare_done);
 }
 
 void merge_advance(struct node *node) {

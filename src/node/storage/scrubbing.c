@@ -38,7 +38,7 @@ void scrubbing_start(struct node *node, size_t step_bytes) {
     update_alarm(node);
 }
 
-static void run_step(struct job *job) {
+static void step_work(struct job *job) {
     struct node *node = container_of(job, struct storage, scrubbing.job)->node;
     struct scrubbing *scrubbing = &node->storage->scrubbing;
 
@@ -84,7 +84,7 @@ void scrubbing_tick(struct node *node) {
         .budget = scrubbing->step_bytes,
         .looks = now >= scrubbing->look_at,
     };
-    scrubbing->job = (struct job){.run = run_step, .done = step_done};
+    scrubbing->job = (struct job){.run = step_work, .done = step_done};
     node->host->submit(node->host, LANE_BACKGROUND, &scrubbing->job);
 }
 
