@@ -16,7 +16,7 @@ enum {
     CLIENTS = 64, /* requests that are under way at the same time */
     KEYS = 2048,
     VALUE_SIZE = 256,
-    MERGED_MS = 1500 /* after the last put, all are in the trees */
+    MERGED_MS = 1500 /* after the last put, all are in the files */
 };
 
 static unsigned answers;
