@@ -2,7 +2,7 @@
 
 #define SECOND UINT64_C(1000000000)
 
-/* Without the product of a large number and a second, which has no room in 64 bits. */
+/* Avoids the product of a large number and a second, which would overflow 64 bits. */
 static uint64_t due_at(const struct schedule *schedule, uint64_t number) {
     uint64_t rate = schedule->rate;
 

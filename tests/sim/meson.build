@@ -121,7 +121,7 @@ foreach defect, how : {
   'change-in-the-middle': ['30'],
   # Entries that replace others are not written. Symptom: the log's own invariant, or the same leader twice.
   'lost-truncate': ['50'],
-  # The space after the end of the log is not zeroed. Symptom: a record of an earlier run follows a later one.
+  # The space after the end of the log is not zeroed. Symptom: a record of an earlier incarnation follows a later one.
   'torn-tail-accepted': ['150', '--faults=tear'],
   # Frame checksums are not verified. Symptom: a corrupt message is accepted.
   'damage-accepted': ['30'],
@@ -133,7 +133,7 @@ foreach defect, how : {
   'manifest-before-files': ['30', '--faults=crash,crash-all'],
   # A scrub accepts a page with a wrong checksum. Symptom: no alarm names the decayed file.
   'scrub-ignores-pages': ['100'],
-  # A start ignores the findings of the last run. Symptom: the alarm is gone after a crash.
+  # A start ignores the findings of the last incarnation. Symptom: the alarm is gone after a crash.
   'damage-forgotten': ['30'],
   # The old state is removed before current names the new one. Symptom: the state does not open.
   'switch-not-atomic': ['400', '--faults=crash,lag'],
@@ -153,7 +153,7 @@ foreach defect, how : {
   'copy-takes-part': ['100', '--faults=copy'],
   # A node with Bootstrap=yes and an empty disk ignores its former peers. Symptom: it serves after one of them has connected.
   'second-cluster-serves': ['30', '--faults=bootstrap'],
-  # A restarted member forgets the latest runs of the others. Symptom: a member takes part with the disk of an earlier run.
+  # A restarted member forgets the latest incarnations of the others. Symptom: a member takes part with the disk of an earlier one.
   'runs-forgotten': ['100', '--faults=old'],
   # Metrics wait for the log and state lanes without a limit. Symptom: a scrape is not answered in time.
   'scrape-waits-for-disk': ['30', '--faults=slow'],

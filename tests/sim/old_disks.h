@@ -1,11 +1,11 @@
-/* old_disks: a machine that comes back with the disk of an earlier run, as from an image that
- * somebody has put back, while all others were restarted, too. */
+/* old_disks: a machine that comes back with the disk of an earlier incarnation, as from an image
+ * that somebody has put back, while all others were restarted, too. */
 #pragma once
 
 #include "machine.h"
 
 /* The next step: an image is made of a machine's disk; the machine is restarted; when all others
- * have met it in its new run, the image is put back. */
+ * have met it in its new incarnation, the image is put back. */
 void old_disks_happen(void);
 bool old_disks_runs_on_one(const struct machine *machine);
 /* Whether this machine runs on an old disk, and has learned that it must not; then it has to get an

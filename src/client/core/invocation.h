@@ -15,7 +15,7 @@ enum {
     EXIT_STATUS_OTHERWISE = 3, /* txn: the "otherwise" branch ran */
 };
 
-/* One run of raftkvctl. */
+/* One invocation of raftkvctl. */
 struct invocation {
     const struct arguments *arguments;
     struct transport *transport;

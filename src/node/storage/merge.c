@@ -42,7 +42,7 @@ static uint64_t allowed_weight(const struct node *node) {
     const struct merge *merge = &node->storage->merge;
     uint64_t limit = space_for_table(node), most = limit + limit / 2, allowance, done, total;
 
-    /* Reads go on, and so does the compaction that lets the flush fit. */
+    /* Reads go on, and so does the history compaction that lets the flush fit. */
     if (retry_is_needed(&merge->retry))
         return STUCK_TABLES * node->limits.table_bytes;
     if (!merge_progress(node, &done, &total) || merge->start_weight >= most)

@@ -1,7 +1,7 @@
 /*
- * storage: schedules the work on a node's log and state: writes, applies, merges, compactions and
- * the switch to a received state; it also watches the disk. It sends nothing to other nodes. Within
- * src/node it may use core and peers. Times are host times.
+ * storage: schedules the work on a node's log and state: writes, applies, merges, log compactions
+ * and the switch to a received state; it also watches the disk. It sends nothing to other nodes.
+ * Within src/node it may use core and peers. Times are host times.
  */
 #pragma once
 
@@ -193,7 +193,7 @@ void storage_load(void *data, uint64_t first_index, size_t count, size_t max_byt
                   uint64_t cookie);
 void storage_tick(struct node *node);
 uint64_t storage_deadline(const struct node *node);
-/* Whether a write, an apply, an install or a compaction waits for space or for a merge. */
+/* Whether a write, an apply, an install or a log compaction waits for space or for a merge. */
 bool storage_waits(const struct node *node);
 /* Schedules the retry of a flush that found no space, and logs when that begins and ends. */
 void storage_note_flush(struct node *node, int result);
@@ -220,7 +220,7 @@ void compaction_begin(struct node *node, uint64_t mark_index, uint64_t entries, 
 void compaction_count(struct node *node, const struct log_entry *entries, size_t count);
 void compaction_start_if_due(struct node *node);
 void compaction_start(struct node *node);
-/* Continues a compaction if the flush that it waits for has ended. */
+/* Continues a log compaction if the flush that it waits for has ended. */
 void compaction_resume(struct node *node);
 void compaction_tick(struct node *node);
 uint64_t compaction_deadline(const struct node *node);

@@ -3,7 +3,7 @@
  *
  * 1. It sends each member, and itself, a hash request for the revision that it has applied.
  * 2. It waits for the answers. A member that sends no hash of exactly that revision is unchecked,
- *    so lag, compaction and old versions cannot raise an alarm.
+ *    so lag, history compaction and old versions cannot raise an alarm.
  * 3. It logs the verdicts, and replicates the alarms that have changed.
  */
 #include <inttypes.h>

@@ -1,8 +1,8 @@
 /*
- * A live watch gets a large batch from the history, slice by slice. A compaction that follows at
- * once must not end it, because its client has done nothing to fall behind. So while there are
- * watches, each batch is applied with its events pinned, and the pin stays until those watches are
- * live again or their grace period has ended.
+ * A live watch gets a large batch from the history, slice by slice. A history compaction that
+ * follows at once must not end it, because its client has done nothing to fall behind. So while
+ * there are watches, each batch is applied with its events pinned, and the pin stays until those
+ * watches are live again or their grace period has ended.
  */
 #include "base/memory.h"
 #include "kv/events.h"

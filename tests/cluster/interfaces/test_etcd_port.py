@@ -141,7 +141,7 @@ def test_connections_are_limited_and_told_of_a_stop(make_node, port):
     with connect(port) as connection:
         assert Http2(connection).wait(ConnectionTerminated).last_stream_id == 0
     change(node, "MaxConnections=2")
-    wait_until("there is room", lambda: is_served(port))
+    wait_until("there is capacity", lambda: is_served(port))
     node.stop()
     assert b"is stopping" in client.wait(ConnectionTerminated).additional_data
 

@@ -87,8 +87,8 @@ void *etcd_alloc(struct etcd_call *call, size_t size);
 bool etcd_reserve(struct etcd_call *call, size_t size);
 /* Releases all that the call has reserved. Its end does so too. */
 void etcd_unreserve(struct etcd_call *call);
-/* Retains this revision and later ones despite compaction, for at most ETCD_HOLD_MS in all, and
- * only until half of the free disk space is used up. */
+/* Retains this revision and later ones despite history compaction, for at most ETCD_HOLD_MS in all,
+ * and only until half of the free disk space is used up. */
 void etcd_hold_revision(struct etcd_call *call, uint64_t revision);
 
 /* A pointer to a temporary native request: NATIVE(PUT, put, &put), NATIVE(..., .timeout_ms = 9). */
