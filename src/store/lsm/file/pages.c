@@ -74,22 +74,44 @@ int pages_damaged(struct pages *pages, const struct file *file, const char *reas
     return file_read_error(file);
 }
 
-/* `result` is Berkeley DB's: an errno, or a negative code of its own. */
-static int read_failed(struct pages *pages, const struct file *file, int result) {
-    if (result < 0 || result == EINVAL)
-        return pages_damaged(pages, file, "a page is invalid or has a wrong checksum");
-    describe(pages, file, "cannot be read", strerror(result));
-    if (!store_error_passes(-result))
-        mark_damaged(pages, file);
-    return file_read_error(file);
-}
-
 /* ENOMEM means that no page could be evicted; allocations never fail. */
 static int write_failed(struct pages *pages, int result) {
     if (result == ENOMEM || store_space_error(-result) == -ENOSPC)
         return -ENOSPC;
     describe(pages, pages->output.file, "cannot be written", db_strerror(result));
     return result > 0 ? -result : -EIO;
+}
+
+static int write_dirty_pages(struct pages *pages) {
+    DB_MPOOLFILE *pool = pages->output.database->get_mpf(pages->output.database);
+    int r, written;
+
+    store_skip_library_syncs(true);
+    gather_begin(&pages->output.gather);
+    r = pool->sync(pool);
+    written = gather_end(&pages->output.gather);
+    store_skip_library_syncs(false);
+    if (r == 0)
+        r = -written;
+    return r == 0 ? 0 : write_failed(pages, r);
+}
+
+/* `result` is Berkeley DB's: an errno, or a negative code of its own. */
+static int read_failed(struct pages *pages, const struct file *file, int result) {
+    if (result < 0 || result == EINVAL)
+        return pages_damaged(pages, file, "a page is invalid or has a wrong checksum");
+    /* To read a page, the pool may have to evict one of the file that is being written. If it
+     * can't, the write has failed, and nothing is wrong with the file that is read. */
+    if (pages->output.database) {
+        int r = write_dirty_pages(pages);
+
+        if (r != 0 || result == ENOMEM)
+            return r ?: -ENOSPC;
+    }
+    describe(pages, file, "cannot be read", strerror(result));
+    if (!store_error_passes(-result))
+        mark_damaged(pages, file);
+    return file_read_error(file);
 }
 
 static void ignore_message(const DB_ENV *environment, const char *prefix, const char *message) {
@@ -314,20 +336,6 @@ int pages_create(struct pages *pages, struct file *file, size_t page_size) {
     store_skip_library_syncs(true);
     r = open_database(pages, file, page_size, &output->database);
     store_skip_library_syncs(false);
-    return r == 0 ? 0 : write_failed(pages, r);
-}
-
-static int write_dirty_pages(struct pages *pages) {
-    DB_MPOOLFILE *pool = pages->output.database->get_mpf(pages->output.database);
-    int r, written;
-
-    store_skip_library_syncs(true);
-    gather_begin(&pages->output.gather);
-    r = pool->sync(pool);
-    written = gather_end(&pages->output.gather);
-    store_skip_library_syncs(false);
-    if (r == 0)
-        r = -written;
     return r == 0 ? 0 : write_failed(pages, r);
 }
 

@@ -5,7 +5,7 @@
  *
  * Each lane has its own `struct pages` with a private environment, so nothing is locked, and a
  * reader never has to write a page. Functions return 0 or a negative errno; a failed read
- * returns file_read_error().
+ * returns file_read_error(), or the error of the file that is being written.
  */
 #pragma once
 

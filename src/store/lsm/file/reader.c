@@ -8,9 +8,10 @@ enum { FILTER_BLOCK_LINES = 64 };
 
 enum caching { CACHE_ALWAYS, CACHE_IF_ADMITTED, CACHE_NEVER };
 
-/* Returns a new reference, or NULL if the file is damaged. */
+/* Returns a new reference. After a failure it is NULL, and `*ret_error` has the reason. */
 static struct block *get_block(struct file_reader *reader, const struct file *file,
-                               const struct block_address *address, enum caching caching) {
+                               const struct block_address *address, enum caching caching,
+                               int *ret_error) {
     struct block *block = block_cache_find(&reader->cache, file->number, address->offset);
     int r;
 
@@ -22,8 +23,10 @@ static struct block *get_block(struct file_reader *reader, const struct file *fi
     r = pages_read(reader->pages, file, address->offset, block->data, address->size);
     if (r == 0 && !block_decode(block))
         r = pages_damaged(reader->pages, file, "a block is invalid");
-    if (r != 0)
+    if (r != 0) {
+        *ret_error = r;
         return block_unref(block);
+    }
     if (caching == CACHE_ALWAYS ||
         (caching == CACHE_IF_ADMITTED && block_cache_admits(&reader->cache, block)))
         block_cache_add(&reader->cache, block);
@@ -36,11 +39,12 @@ int file_may_have(struct file_reader *reader, const struct file *file, uint32_t 
         .offset = file->filter_offset + first * FILTER_LINE_SIZE,
         .size = MIN(file->filter_lines - first, FILTER_BLOCK_LINES) * FILTER_LINE_SIZE,
     };
-    struct block *block = get_block(reader, file, &address, CACHE_ALWAYS);
+    int r = 0;
+    struct block *block = get_block(reader, file, &address, CACHE_ALWAYS, &r);
     bool found;
 
     if (!block)
-        return file_read_error(file);
+        return r;
     found = filter_may_have(block->data + (line - first) * FILTER_LINE_SIZE, hash);
     block_unref(block);
     return found ? 0 : ERROR_NOT_FOUND;
@@ -56,6 +60,7 @@ static int load_level(struct file_cursor *cursor, size_t level) {
     struct block_address address = cursor->file->root;
     enum caching of_data = cursor->reads_once ? CACHE_NEVER : CACHE_IF_ADMITTED;
     struct block **block = &cursor->blocks[level];
+    int r = 0;
 
     if (level != LEVEL_ROOT) {
         struct bytes entry = block_payload(cursor->blocks[level - 1], cursor->positions[level - 1]);
@@ -67,8 +72,8 @@ static int load_level(struct file_cursor *cursor, size_t level) {
         return 0;
     block_unref(*block);
     *block = get_block(cursor->reader, cursor->file, &address,
-                       level == LEVEL_DATA ? of_data : CACHE_ALWAYS);
-    return *block ? 0 : file_read_error(cursor->file);
+                       level == LEVEL_DATA ? of_data : CACHE_ALWAYS, &r);
+    return r;
 }
 
 static size_t last_position(const struct file_cursor *cursor, size_t level) {
