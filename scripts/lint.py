@@ -7,6 +7,7 @@ repository, so a shallow clone checks the same files.
 import os
 import re
 import subprocess
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -15,6 +16,7 @@ MYPY = ["--disallow-untyped-defs", "--ignore-missing-imports", "--follow-imports
 MYPY += ["--scripts-are-modules"]  # or all programs without a suffix have the same name
 # A Node.js that is not Debian's does not search Debian's modules by itself.
 ESLINT = ["env", "NODE_PATH=/usr/share/nodejs", "/usr/bin/eslint", "--format=unix"]
+CHANGES = ["diff --name-only HEAD~", "diff --name-only @{upstream}...", "ls-files -o --exclude-standard"]
 
 
 def language(path: Path) -> str:
@@ -43,6 +45,30 @@ def new_files() -> dict[str, list[str]]:
     return found
 
 
+def changed_files() -> set[str]:
+    """The files of the last commit, and those that differ from the upstream branch or are not committed."""
+    names: set[str] = set()
+    for query in CHANGES:
+        command = ["git", "-c", "safe.directory=*", *query.split()]
+        result = subprocess.run(command, cwd=REPOSITORY, capture_output=True, text=True)
+        names.update(result.stdout.split("\n"))
+    return names
+
+
+def sources_to_analyze(sources: list[str], share: Callable[[list[str]], list[str]]) -> list[str]:
+    """clang-tidy is slow. It gets the sources whose turn it is, and those that changed."""
+    changed = {Path(name).with_suffix(".c") for name in changed_files() if name}  # also for a header
+    in_turn = share(sources)
+    chosen = [name for name in sources if name in in_turn or Path(name) in changed]
+    if len(chosen) < len(sources):
+        print(
+            f"Rotation: clang-tidy checks {len(in_turn)} of {len(sources)} sources in turn, "
+            f"and {len(chosen) - len(in_turn)} more that changed",
+            flush=True,
+        )
+    return chosen
+
+
 def run(command: list[str]) -> str:
     """What the tool complains of; empty when it is content."""
     result = subprocess.run(command, cwd=REPOSITORY, capture_output=True, text=True)
@@ -62,13 +88,13 @@ def clang_tidy(sources: list[str], headers: list[str], build: Path) -> str:
         return "".join(pool.map(lambda name: run([*command, name]), sources))
 
 
-def lint(build: Path) -> dict[str, str]:
+def lint(build: Path, share: Callable[[list[str]], list[str]]) -> dict[str, str]:
     """Tool -> its complaints. The build directory says how each C file is compiled."""
     files = new_files()
     programs = [name for name in files["py"] if not name.startswith("tests/")]
     return {
         "clang-format": run(["clang-format", "--dry-run", "--Werror", *files["c"], *files["h"]]),
-        "clang-tidy": clang_tidy(files["c"], files["h"], build),
+        "clang-tidy": clang_tidy(sources_to_analyze(files["c"], share), files["h"], build),
         "shellcheck": run(["shellcheck", *files["sh"]]) if files["sh"] else "",
         "flake8": run(["/usr/bin/flake8", *files["py"]]) if files["py"] else "",
         "mypy": run(["/usr/bin/mypy", *MYPY, *programs]) if programs else "",

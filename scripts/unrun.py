@@ -1,6 +1,7 @@
 """Finds the tests that no suite runs, at the end of a full run of scripts/test."""
 
 import json
+import os
 import re
 import subprocess
 from pathlib import Path
@@ -8,6 +9,15 @@ from pathlib import Path
 REPOSITORY = Path(__file__).resolve().parent.parent
 # A test may be skipped by every suite only for what the machine lacks, with a reason that starts so.
 MACHINE_LACKS = "needs "
+
+
+def ledger_path() -> Path:
+    return Path(os.environ["RAFTKV_LEDGER"])
+
+
+def record_meson_suite(suite: str) -> None:
+    with ledger_path().open("a") as file:
+        file.write(json.dumps(["meson", suite, ""]) + "\n")
 
 
 def read_ledger(path: Path, *events: str) -> dict[str, str]:
@@ -60,14 +70,10 @@ def test_files() -> set[Path]:
     }
 
 
-def unrun(ledger: Path, long_folders: list[str], meson_suites: dict[Path, set[str]]) -> list[str]:
-    """meson_suites: the suites that ran in each build directory."""
+def unrun(ledger: Path, long_folders: list[str], build: Path) -> list[str]:
+    """The build directory must declare all tests, the fuzz targets included."""
     tests = unrun_pytest_tests(ledger, long_folders)
     collected = read_ledger(ledger, "found", "long")
     files = test_files() - {REPOSITORY / test.partition("::")[0] for test in collected}
-    suites = set().union(*meson_suites.values())
-    for build in meson_suites:
-        covered, others = files_of_meson_tests(build, suites)
-        files -= covered
-        tests += others
-    return sorted({*tests, *(str(path.relative_to(REPOSITORY)) for path in files)})
+    covered, others = files_of_meson_tests(build, set(read_ledger(ledger, "meson")))
+    return sorted({*tests, *others, *(str(path.relative_to(REPOSITORY)) for path in files - covered)})

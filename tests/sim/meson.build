@@ -83,14 +83,14 @@ raftkv_sim_defects = executable(
   dependencies: [dep_proto, node_dependencies],
 )
 
-# Each seed takes about 0.4 s of CPU time.
-foreach range : ['1..30', '31..200', '201..400']
+# Each seed takes about 0.4 s of CPU time. The tests of the suite "rotating" take turns from commit to commit (scripts/test).
+foreach first : range(1, 400, 10)
   test(
-    'seeds-' + range.replace('..', '-'),
+    'seeds-@0@-@1@'.format(first, first + 9),
     raftkv_sim,
-    args: ['--quiet', '--seeds=' + range],
-    suite: range == '1..30' ? 'sim' : ['sim', 'without-sanitizers'],
-    timeout: 300,
+    args: ['--quiet', '--seeds=@0@..@1@'.format(first, first + 9)],
+    suite: first < 40 ? ['sim', 'rotating'] : ['sim', 'rotating', 'without-sanitizers'],
+    timeout: 120,
   )
 endforeach
 test('replay', find_program('test_replay.sh'), args: raftkv_sim, suite: ['sim', 'without-sanitizers'], timeout: 120)
@@ -226,7 +226,7 @@ foreach defect, how : {
     'finds-' + defect,
     raftkv_sim_defects,
     args: ['--quiet', '--until-found', '--defect=' + defect, options],
-    suite: ['sim', 'without-sanitizers'],
+    suite: ['sim', 'rotating', 'without-sanitizers'],
     timeout: 600,
   )
 endforeach

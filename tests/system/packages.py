@@ -1,5 +1,6 @@
 """The packages under test: built from this repository, installed on hosts as an administrator does."""
 
+import os
 import subprocess
 from pathlib import Path
 
@@ -30,5 +31,7 @@ def in_directory(directory):
 
 
 def build(directory):
-    subprocess.run([REPOSITORY / "scripts/package", directory], check=True, stdout=subprocess.DEVNULL)
+    """The same code as in a release, without the time for debug information."""
+    variables = {**os.environ, "DEB_BUILD_OPTIONS": "noautodbgsym", "DEB_CFLAGS_APPEND": "-g0"}
+    subprocess.run([REPOSITORY / "scripts/package", directory], env=variables, check=True, stdout=subprocess.DEVNULL)
     return in_directory(directory)

@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 
 from hosts import Host
+from lib import rotation
 from packages import REPOSITORY
 
 PLACE = Path("/srv/raftkv")
 LIMIT = 1800  # seconds
-PASSED_AT_LEAST = 150  # tests; fewer were not all that there are
 # The tests in which the daemon does something that a sandbox could forbid: with files, sockets, names or the bus.
 SELECTED = [
     "daemon/test_start.py", "interfaces/test_bus.py", "keys/test_consistency.py", "members/test_host_names.py",
@@ -47,13 +47,13 @@ def host(work, root, bare_hosts, packages):
     host.scrap()
 
 
-def test_the_cluster_tests_pass_with_nodes_that_are_units(host):
+def test_the_cluster_tests_pass_with_nodes_that_are_units(host, capsys):
+    files = [f"tests/cluster/{name}" for name in rotation.share(SELECTED)]
+    with capsys.disabled():
+        print(f"\nRotation: {len(files)} of {len(SELECTED)} files with nodes as units:", *files)
     said = host.run(
         "env", "--chdir", PLACE, f"TMPDIR={PLACE}/tmp", f"RAFTKV_BUILD={PLACE}/built", "RAFTKV_AS_UNITS=yes",
         "/usr/bin/python3", "-m", "pytest", "-q", "-p", "no:cacheprovider", "-n", "3", "--dist", "loadfile",
-        *(f"tests/cluster/{name}" for name in SELECTED), limit=LIMIT,
+        "--rootdir=.", "-rpfE", *files, limit=LIMIT,
     )  # fmt: skip
-    summary = said.splitlines()[-1]
-    print(summary)
-    passed = re.search(r"\b(\d+) passed\b", summary)
-    assert passed and int(passed[1]) >= PASSED_AT_LEAST, summary
+    assert set(re.findall(r"^PASSED ([^:]+)::", said, re.MULTILINE)) == set(files), said

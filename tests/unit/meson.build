@@ -188,5 +188,5 @@ foreach name, row : {
   'units': ['project', [raftkv_units, raftkv_catalog, files('../../src/base/message_ids.h'), raftkvd]],
   'unrun': ['project', [root, meson.project_build_root()]],
 }
-  test(name, find_program(row[0] / 'test_@0@.py'.format(name.underscorify())), args: row[1], suite: 'unit')
+  test(name, find_program(row[0] / 'test_@0@.py'.format(name.underscorify())), args: row[1], suite: ['unit', 'without-sanitizers'])
 endforeach

@@ -19,7 +19,7 @@ enum {
     HANGS_AFTER_S = 120,
     TEXT_SIZE = 4096,
     /* One in so many calls fails; with sanitizers a process takes ten times as long. All of them
-     * do with RAFTKV_EVERY_CALL=yes. */
+     * do with RAFTKV_ROTATION=all. */
     STEP = 4,
     SANITIZED_STEP = 13,
     /* How a process of a run ends by itself. */
@@ -172,7 +172,9 @@ static bool fail_one(struct series *series) {
 }
 
 static unsigned long step_of_calls(void) {
-    if (getenv("RAFTKV_EVERY_CALL"))
+    const char *rotation = getenv("RAFTKV_ROTATION");
+
+    if (rotation && strcmp(rotation, "all") == 0)
         return 1;
     return __lsan_do_recoverable_leak_check ? SANITIZED_STEP : STEP;
 }
@@ -180,7 +182,7 @@ static unsigned long step_of_calls(void) {
 /* The call that fails first. scripts/test derives the offset from the commit, so that successive
  * commits cover all calls. */
 static unsigned long first_call(unsigned long step) {
-    const char *offset = getenv("RAFTKV_FAULT_OFFSET");
+    const char *offset = getenv("RAFTKV_ROTATION");
 
     return 1 + (offset ? strtoul(offset, NULL, 10) % step : 0);
 }

@@ -21,6 +21,7 @@ EVENTS = [
     ("found", "tests/cluster/test_a.py::deselected", ""),
     ("long", "tests/cluster/test_a.py::long", ""),
     ("long", "tests/system/test_a.py::long", ""),
+    ("meson", "unit", ""),
 ]
 
 
@@ -29,14 +30,15 @@ def main():
     unrun = runpy.run_path(repository / "scripts/unrun.py")["unrun"]
     with tempfile.NamedTemporaryFile("w") as ledger:
         print(*map(json.dumps, EVENTS), sep="\n", file=ledger, flush=True)
-        found = [line.split()[0] for line in unrun(Path(ledger.name), ["cluster"], {build: {"unit"}})]
+        found = [line.split()[0] for line in unrun(Path(ledger.name), ["cluster"], build)]
     assert [test for test in found if "::" in test] == [
         "tests/cluster/test_a.py::always_skipped",
         "tests/cluster/test_a.py::deselected",
         "tests/system/test_a.py::long",
     ], found
     assert {"replay", "tests/sim/test_replay.sh", "tests/cluster/keys/test_reads.py"} <= set(found), found
-    assert not {"unrun", "tests/unit/project/test_unrun.py", "tests/unit/raft/test_member.c"} & set(found), found
+    for test in ("unrun", "tests/unit/project/test_unrun.py", "tests/unit/raft/test_member.c"):
+        assert test not in found, found
 
 
 if __name__ == "__main__":

@@ -1,0 +1,222 @@
+"""What each test suite runs. scripts/test documents them, and run-tests.py schedules them."""
+
+import os
+import subprocess
+import sys
+import tempfile
+import xml.etree.ElementTree as ElementTree
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+import lint
+import unrun
+from builds import REPOSITORY, build, build_libraft
+
+sys.path.insert(0, str(REPOSITORY / "tests"))
+
+from lib import rotation  # noqa: E402
+
+LONG_FOLDERS = ["cluster", "etcd", "clients"]
+# How many files pytest runs at once. Tests wait most of the time, and those of one file share their nodes.
+WORKERS = {"cluster": 6, "etcd": 4, "clients": 3}
+
+
+@dataclass
+class Counts:
+    passed: int = 0
+    failed: int = 0
+    skipped: int = 0
+
+    def fail(self, what: str) -> None:
+        print(f"FAILED: {what}", flush=True)
+        self.failed += 1
+
+    def add_report(self, path: Path, what: str, status: int) -> None:
+        """Adds the test cases of a JUnit file, which a program that ended with this status has written."""
+        cases = list(ElementTree.parse(path).iter("testcase")) if path.exists() else []
+        before = self.failed
+        for case in cases:
+            if case.find("failure") is not None or case.find("error") is not None:
+                self.fail(f"{case.get('classname', '')} {case.get('name')}")
+            elif case.find("skipped") is not None:
+                self.skipped += 1
+            else:
+                self.passed += 1
+        if not cases or (status != 0 and self.failed == before):
+            self.fail(f"{what} ran no test or ended with status {status}")
+
+
+@dataclass
+class Run:
+    counts: Counts
+    arguments: list[str]  # for pytest
+    whole: bool  # all suites run, so one may leave tests to another
+
+
+def take_turns(what: str, items: Sequence[str]) -> list[str]:
+    """Returns the items whose turn it is, and prints them."""
+    chosen = rotation.share(items)
+    if len(chosen) < len(items):
+        print(f"Rotation: {len(chosen)} of {len(items)} {what}: {' '.join(chosen)}", flush=True)
+    return chosen
+
+
+def announce(what: str) -> None:
+    """For tests that read RAFTKV_ROTATION themselves."""
+    if (value := os.environ["RAFTKV_ROTATION"]) != "all":
+        print(f"Rotation: RAFTKV_ROTATION={value} selects {what}", flush=True)
+
+
+def run_meson(run: Run, directory: Path, suite: str, without: str = "", **environment: str) -> None:
+    """Runs the tests of a meson suite. Those that are also in the suite "rotating" take turns."""
+    suites = {test["name"]: test["suite"] for test in unrun.introspect(directory, "tests")}
+    names = [name for name in suites if f"raftkv:{suite}" in suites[name]]
+    names = [name for name in names if f"raftkv:{without}" not in suites[name]]
+    rotating = [name for name in names if "raftkv:rotating" in suites[name]]
+    names = take_turns(f"tests of {suite}", rotating) + [name for name in names if name not in rotating]
+    # The time limits in meson.build are those of a machine that has nothing else to do.
+    command = ["meson", "test", "-C", str(directory), "--no-rebuild", "--print-errorlogs"]
+    command += ["--timeout-multiplier=8", f"--logbase={suite}", f"--suite={suite}", *names]
+    report = directory / "meson-logs" / f"{suite}.junit.xml"
+    report.unlink(missing_ok=True)
+    status = subprocess.run(command, env={**os.environ, **environment}).returncode
+    unrun.record_meson_suite(suite)
+    run.counts.add_report(report, f"the meson suite {suite}", status)
+
+
+def run_pytest(
+    run: Run, folder: str, arguments: Sequence[str], wrapper: Sequence[str], **environment: str
+) -> None:
+    with tempfile.TemporaryDirectory() as temporary:
+        report = Path(temporary) / "junit.xml"
+        command = [*wrapper, "/usr/bin/python3", "-m", "pytest", "-q", "-p", "no:cacheprovider"]
+        command += ["-p", "tests.ledger", "--rootdir=.", "--durations=20", f"--junitxml={report}"]
+        command += [*arguments, *run.arguments]
+        if not any(word.startswith("tests/") for word in [*arguments, *run.arguments]):
+            command.append(f"tests/{folder}")
+        status = subprocess.run(command, cwd=REPOSITORY, env={**os.environ, **environment}).returncode
+        run.counts.add_report(report, f"pytest in tests/{folder}", status)
+
+
+def own_network() -> list[str]:
+    """The command prefix for tests that start other projects' servers. Empty if it is not permitted."""
+    wrapper = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
+    return wrapper if subprocess.run([*wrapper, "true"], capture_output=True).returncode == 0 else []
+
+
+def run_daemon_tests(run: Run, directory: Path, folder: str, selected: Sequence[str] = ()) -> None:
+    arguments = ["-n", str(WORKERS[folder]), "--dist", "loadfile", "-rfEs", *selected]
+    run_pytest(
+        run, folder, arguments, [] if folder == "cluster" else own_network(), RAFTKV_BUILD=str(directory)
+    )
+
+
+def files_of(folder: str) -> list[str]:
+    paths = (REPOSITORY / "tests" / folder).rglob("test_*.py")
+    return sorted(str(path.relative_to(REPOSITORY)) for path in paths)
+
+
+def run_plain(run: Run, folder: str) -> None:
+    """A whole run leaves out the files that "sanitize-daemon" runs, unless that runs all of them."""
+    files = files_of(folder)
+    others = [name for name in files if name not in rotation.share(files)]
+    run_daemon_tests(run, build("build-test"), folder, others if run.whole else [])
+
+
+def run_sanitized_daemon(run: Run) -> None:
+    """Tests that sanitizers skip or distort are then repeated without them."""
+    directory = build("build-sanitize")
+    for folder in ("cluster", "etcd"):
+        files = take_turns(f"files of tests/{folder} under sanitizers", files_of(folder))
+        run_daemon_tests(run, directory, folder, files)
+        deferred = unrun.read_ledger(unrun.ledger_path(), "skipped", "deferred")
+        if tests := sorted(test for test in deferred if test.partition("::")[0] in files):
+            run_daemon_tests(run, build("build-test"), folder, tests)
+
+
+def run_sanitized(run: Run) -> None:
+    for suite in ("unit", "sim"):
+        run_meson(run, build("build-sanitize"), suite, without="without-sanitizers")
+
+
+def run_fault_injection(run: Run) -> None:
+    announce("which calls fault injection fails")
+    run_meson(run, build("build-sanitize"), "failing")
+
+
+def run_cluster(run: Run) -> None:
+    announce("which administrative requests go to the leader, and which to a follower")
+    run_plain(run, "cluster")
+
+
+def run_clients(run: Run) -> None:
+    sys.path.insert(0, str(REPOSITORY / "tests/clients"))
+    import kubernetes_programs
+
+    kubernetes_programs.fetch()  # here, because the tests have no network
+    run_daemon_tests(run, build("build-test"), "clients")
+
+
+def run_system(run: Run) -> None:
+    """The tests run in namespaces of their own where that is possible; otherwise they skip themselves."""
+    sys.path.insert(0, str(REPOSITORY / "tests/system"))
+    import isolation
+    import roots
+
+    reason = isolation.why_not()
+    if not reason:
+        roots.pristine_root()  # here, because the tests have no network
+    run_pytest(run, "system", [], [] if reason else ["/usr/bin/python3", "tests/system/isolation.py"])
+    if reason:
+        print(f"system: skipped, because {reason}")
+
+
+def run_lint(run: Run) -> None:
+    """Each tool counts as one test."""
+    for tool, complaints in lint.lint(build("build-test"), rotation.share).items():
+        if complaints:
+            print(complaints, end="")
+            run.counts.fail(f"lint {tool}")
+        else:
+            run.counts.passed += 1
+
+
+def run_simulator(run: Run) -> None:
+    run_meson(run, build("build-test"), "sim", LD_LIBRARY_PATH=str(build_libraft("libraft-asserts")))
+
+
+def run_long(run: Run) -> None:
+    directory = build("build-long")
+    for folder in LONG_FOLDERS:
+        run_pytest(run, folder, ["-m", "long"], own_network(), RAFTKV_BUILD=str(directory))
+
+
+def build_releases(run: Run) -> None:
+    from lib.releases import EXIT_STATUS_NO_HISTORY, RELEASES
+
+    for commit in RELEASES:
+        status = subprocess.run([REPOSITORY / "scripts/build-release", commit, "programs"]).returncode
+        if status not in (0, EXIT_STATUS_NO_HISTORY):
+            run.counts.fail(f"the build of the release {commit}")
+
+
+SUITES: dict[str, Callable[[Run], object]] = {
+    "build": lambda run: build("build-test"),
+    "build-sanitize": lambda run: build("build-sanitize"),
+    "build-fuzz": lambda run: build("build-fuzz", "fuzz-targets"),
+    "build-releases": build_releases,
+    "lint": run_lint,
+    "cost": lambda run: run_meson(run, build("build-test"), "cost"),
+    "unit": lambda run: run_meson(run, build("build-test"), "unit"),
+    "sim": run_simulator,
+    "cluster": run_cluster,
+    "etcd": lambda run: run_plain(run, "etcd"),
+    "clients": run_clients,
+    "sanitize": run_sanitized,
+    "sanitize-daemon": run_sanitized_daemon,
+    "faults": run_fault_injection,
+    "fuzz": lambda run: run_meson(run, build("build-sanitize"), "fuzz"),
+    "system": run_system,
+    "long": run_long,
+}
