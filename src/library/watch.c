@@ -118,7 +118,8 @@ static void take_events(struct raftkv_pending *call, Raftkv__V1__Response *respo
     call->deadline = LOOP_NEVER; /* it applied only to the first response */
     watch->missed = 0;
     watch->compacted.code = ERROR_OK;
-    changes->events += known;
+    if (known > 0) /* `events` may be NULL */
+        changes->events += known;
     changes->n_events -= known;
     if (changes->n_events > 0 || watch->position.next > before || leader_changed || requested)
         receiver_give(&receiver, &response, NULL);
