@@ -15,7 +15,9 @@ def main():
     repository, library = Path(sys.argv[1]), sys.argv[2]
     listed = subprocess.check_output(["nm", "--dynamic", "--defined-only", library], text=True)
     exported = {line.split()[-1].replace("@@", "@") for line in listed.splitlines()}
-    exported = {name if "@" in name else f"{name}@{name}" for name in exported}  # the version itself
+    # Each version is a symbol too in Debian's list, but only GNU ld emits those.
+    versions = {name.rpartition("@")[2] for name in exported}
+    exported = {name for name in exported if "@" in name} | {f"{name}@{name}" for name in versions}
     packaged = (repository / "debian/libraftkv0.symbols").read_text()
     known = set(re.findall(r"^ (\S+) ", packaged, re.MULTILINE))
     header = (repository / "src/library/raftkv.h").read_text()

@@ -50,6 +50,7 @@ static void entries_that_come_with_a_vote_are_written_when_there_is_space(void *
     fake_host_init(&host, &now, NULL, NO_LANES);
     node->host = &host.base;
     node->log = test->log;
+    node->directory.log_path = node->directory.state_path = test->directory;
     node->state = xcalloc(1, sizeof *node->state); /* that takes nothing of the disk */
     node->storage->write = (struct member_write){
         .set_vote = true,
