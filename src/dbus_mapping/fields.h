@@ -8,6 +8,7 @@
 enum { ENUM_WORD_MAX = 32, EXTRA_ENTRY_MAX = 32, ITEM_EXTRAS = 2 };
 
 #define NAMES(...) ((const char *const[]){__VA_ARGS__, NULL})
+/* NOLINTNEXTLINE(bugprone-macro-parentheses): the argument is declared */
 #define FOREACH_NAME(name, names) for (const char *const *name = (names); name && *name; name++)
 
 /* The fields of a WatchResponse that are arguments of the signal Changed. */
