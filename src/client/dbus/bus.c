@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <systemd/sd-bus.h>
+#include <unistd.h>
 
 #include "base/limits.h"
 #include "base/memory.h"
@@ -250,6 +251,21 @@ static bool may_call_again(const struct bus_transport *t, const Raftkv__V1__Requ
            transport_left(t->deadline) > CALL_AGAIN_MIN_MS;
 }
 
+/* Returns false if the node has no leader until the deadline. */
+static bool await_leader(struct bus_transport *t) {
+    for (; transport_left(t->deadline) > CALL_AGAIN_MIN_MS; usleep(CALL_AGAIN_MIN_MS * 1000)) {
+        _cleanup_free_ char *leader = NULL;
+
+        limit_calls(t);
+        /* After a failure, the next call finds out what is wrong. */
+        if (sd_bus_get_property_string(t->bus, t->destination, BUS_PATH, "org.raftkv1.Node",
+                                       "Leader", NULL, &leader) < 0 ||
+            leader[0])
+            return transport_left(t->deadline) > CALL_AGAIN_MIN_MS;
+    }
+    return false;
+}
+
 static int bus_call(struct transport *base, Raftkv__V1__Request *request,
                     Raftkv__V1__Response **ret, struct failure *failure) {
     struct bus_transport *t = container_of(base, struct bus_transport, base);
@@ -259,14 +275,15 @@ static int bus_call(struct transport *base, Raftkv__V1__Request *request,
         uint64_t sent_at = transport_now();
         int r = call_once(base, request, ret, failure);
 
-        if (r == ERROR_TIMEOUT && had_no_leader) {
-            failure_set(failure, ERROR_NO_LEADER, "%s found no leader in time.", t->destination);
-            failure->outcome_unknown = !request_may_repeat(request);
-            return failure->code;
-        }
+        if (r == ERROR_TIMEOUT && had_no_leader && request_may_repeat(request))
+            return failure_set(failure, ERROR_NO_LEADER, "%s found no leader in time.",
+                               t->destination);
         if (r != 0 || !may_call_again(t, request, (*ret)->error, sent_at))
             return r;
         had_no_leader = (int)(*ret)->error->code == ERROR_NO_LEADER;
+        /* A write that waits in the node could take effect after the deadline. */
+        if (had_no_leader && !request_may_repeat(request) && !await_leader(t))
+            return 0;
         raftkv__v1__response__free_unpacked(TAKE(*ret), NULL);
     }
 }

@@ -69,15 +69,18 @@ def test_commands_wait_longer_than_the_node_does(make_cluster, tmp_path):
     def call(node, command, timeout=NODE_LIMIT + LIMIT):
         return run(*over_bus(node), f"--timeout={timeout}", *command.split(), timeout=timeout + PROMPT)
 
-    with ThreadPoolExecutor(len(repeatable) + 1) as pool:
+    with ThreadPoolExecutor(len(repeatable) + 2) as pool:
         results = [pool.submit(call, *arguments) for arguments in repeatable]
         unconfirmed = pool.submit(call, stuck, "put once v")
+        refused = pool.submit(call, alone, "put refused v", NODE_LIMIT + 2)
         started = time.monotonic()
         assert call(alone, "get k", NODE_LIMIT + 2).returncode == 15
         assert time.monotonic() - started > NODE_LIMIT + 1
+        assert refused.result().returncode == 15 and "unknown" not in refused.result().stderr
         assert unconfirmed.result().returncode == 17
         assert unconfirmed.result().stderr.count("outcome is unknown") == 1
         killed.start()
         paused.resume()
         assert [result.result().stderr for result in results] == [""] * len(results)
     assert b"k" in alone.contents() and b"imported" in stuck.contents()
+    assert b"refused" not in alone.contents()
