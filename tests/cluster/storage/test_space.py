@@ -138,7 +138,9 @@ def test_a_node_that_waits_for_space_can_be_stopped(small_disks):
     wait_until("it knows", lambda: ballast_of(full) == 0)
 
     def waits():
-        put(leader, b"filler", bytes(MIB // 16))
+        with leader.client() as client:
+            for _ in range(32):
+                client.put(b"filler", bytes(4096))  # the leader withholds larger values from a full member
         return "disk of the log is full" in full.said()
 
     wait_until("its log is full", waits)
