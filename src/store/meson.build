@@ -23,6 +23,7 @@ lib_store = static_library(
     'log/log_scan.c',
     'log/record.c',
     'lsm/cursor.c',
+    'lsm/deleted_ranges.c',
     'lsm/file/block.c',
     'lsm/file/cache.c',
     'lsm/file/file.c',

@@ -67,6 +67,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_HASH_OF_LATEST_REVISION] = "hash-of-latest-revision",
     [DEFECT_FROZEN_TABLE_NOT_READ] = "frozen-table-not-read",
     [DEFECT_MERGE_DROPS_TOMBSTONES] = "merge-drops-tombstones",
+    [DEFECT_DELETED_RANGE_HIDES_KEY] = "deleted-range-hides-key",
 };
 
 bool defects_choose(const char *name) {

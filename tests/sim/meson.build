@@ -62,7 +62,7 @@ foreach name : [
   'service/lease/checkpoints', 'service/lease/execute_leases', 'service/lease/leases', 'service/monitor/collect',
   'service/watch/watch_feed', 'service/watch/watch_history', 'service/watch/watch_progress', 'service/watch/watches',
   'store/log/log_open', 'store/lsm/file/pages', 'store/lsm/merge/keys', 'store/scrub/inventory', 'store/scrub/scrub_record',
-  'store/state/get', 'store/state/loader', 'store/state/stage', 'store/state/view',
+  'store/state/get', 'store/state/loader', 'store/state/stage', 'store/state/transaction', 'store/state/view',
 ]
   defect_sources += files('../../src/@0@.c'.format(name))
 endforeach
@@ -211,6 +211,8 @@ foreach defect, how : {
   'frozen-table-not-read': ['30'],
   # A merge drops tombstones that still hide older rows. Symptom: states that differ at one index.
   'merge-drops-tombstones': ['30'],
+  # Scans seek past a deleted range although a key was created in it. Symptom: a list lacks a key.
+  'deleted-range-hides-key': ['100'],
   # A stopping node reports that it received no requests. Symptom: a write took effect twice, or after it was refused.
   'farewell-to-all': ['2000', '--seconds=10', '--faults=stop,break,block,heal'],
 }

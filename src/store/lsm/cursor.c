@@ -6,7 +6,7 @@ struct lsm_source {
     struct row row;
     struct table_cursor in_table; /* if its table is set; otherwise the following */
     struct file_list files;       /* borrowed */
-    const struct row_key *start;  /* see struct sorted_run; may be NULL */
+    const struct row_key *start;  /* see struct sorted_run; NULL: a history file */
     size_t file_index;
     struct file_cursor in_file;
 };
@@ -181,6 +181,12 @@ static int settle(struct lsm_cursor *cursor) {
     return r;
 }
 
+static int build_heap(struct lsm_cursor *cursor) {
+    for (size_t i = cursor->heap_count / 2; i-- > 0;)
+        sift_down(cursor, i);
+    return settle(cursor);
+}
+
 int lsm_cursor_seek(struct lsm_cursor *cursor, const struct row_key *key) {
     cursor->heap_count = 0;
     cursor->examined += cursor->source_count;
@@ -192,9 +198,29 @@ int lsm_cursor_seek(struct lsm_cursor *cursor, const struct row_key *key) {
         if (r == 0)
             cursor->heap[cursor->heap_count++] = &cursor->sources[i];
     }
-    for (size_t i = cursor->heap_count / 2; i-- > 0;)
-        sift_down(cursor, i);
-    return settle(cursor);
+    return build_heap(cursor);
+}
+
+static bool has_old_versions(const struct lsm_source *source) {
+    return source->in_table.table ? source->in_table.with_old : !source->start;
+}
+
+int lsm_cursor_skip_current(struct lsm_cursor *cursor, const struct row_key *key) {
+    for (size_t i = cursor->heap_count; i-- > 0;) {
+        struct lsm_source *source = cursor->heap[i];
+        int r;
+
+        if (has_old_versions(source) ||
+            (row_key_compare(&source->row.key, key) < 0) == cursor->backwards)
+            continue;
+        r = seek_source(cursor, source, key);
+        if (r < 0)
+            return r;
+        cursor->examined++;
+        if (r == ERROR_NOT_FOUND)
+            cursor->heap[i] = cursor->heap[--cursor->heap_count];
+    }
+    return build_heap(cursor);
 }
 
 int lsm_cursor_next(struct lsm_cursor *cursor) {

@@ -35,6 +35,8 @@ void lsm_cursor_deinit(struct lsm_cursor *cursor);
 /* To the first row at or after `key`; backwards, to the last one before it. */
 int lsm_cursor_seek(struct lsm_cursor *cursor, const struct row_key *key);
 int lsm_cursor_next(struct lsm_cursor *cursor);
+/* Seeks ahead, but only in the sources without old versions. The cursor's row must be from one. */
+int lsm_cursor_skip_current(struct lsm_cursor *cursor, const struct row_key *key);
 
 /* Going forwards: the file that starts at the cursor's row, if no other source has a row within
  * it. Otherwise NULL. */

@@ -14,11 +14,17 @@ struct scanner {
     struct state *state;
     const struct state_scan *scan;
     struct lsm_cursor cursor;
+    bool with_old;
     struct saved_key low, high; /* copies, because callbacks may overwrite the originals */
     struct saved_key key;
     struct file_cursor value;
     uint64_t read_before, visited_bytes;
-    uint64_t skipped_in_tables, skipped_in_files;
+    uint64_t visited_rows, skipped_in_tables, skipped_in_files;
+
+    struct deleted_ranges *deleted; /* NULL: the scan neither uses nor adds any */
+    uint64_t generation;            /* of those, when the scan started */
+    bool in_stretch;
+    struct deleted_range stretch; /* the tombstones since the last key that exists */
 };
 
 static void scanner_init(struct scanner *scanner, struct state *state, uint8_t space,
@@ -42,6 +48,7 @@ static void scanner_init(struct scanner *scanner, struct state *state, uint8_t s
 static void add_current(struct scanner *scanner, bool with_old) {
     const struct state *state = scanner->state;
 
+    scanner->with_old = with_old;
     for (size_t i = 0; i < STATE_TABLES && state->tables[i]; i++)
         lsm_cursor_add_table(&scanner->cursor, state->tables[i], state_visible_in(state, i),
                              with_old);
@@ -71,11 +78,49 @@ static int scanner_start(struct scanner *scanner) {
     return r;
 }
 
-static int scanner_next(struct scanner *scanner) {
-    if (scanner->cursor.row.deleted && scanner->cursor.from_table)
+/* The cursor may have missed a key that a callback created ahead of it. */
+static void end_stretch(struct scanner *scanner) {
+    if (!scanner->in_stretch)
+        return;
+    if (scanner->deleted->generation == scanner->generation)
+        deleted_ranges_add(scanner->deleted, &scanner->stretch);
+    scanner->in_stretch = false;
+    scanner->stretch.tombstones = 0;
+}
+
+static void extend_stretch(struct scanner *scanner, const struct row_key *key) {
+    if (!scanner->in_stretch || scanner->cursor.backwards)
+        saved_key_set(&scanner->stretch.low, &(struct row_key){key->space, key->bytes, 0});
+    if (!scanner->in_stretch || !scanner->cursor.backwards)
+        saved_key_set_after(&scanner->stretch.high, key);
+    scanner->in_stretch = true;
+}
+
+static int pass_tombstone(struct scanner *scanner) {
+    struct lsm_cursor *cursor = &scanner->cursor;
+    const struct deleted_range *known = NULL;
+
+    if (scanner->deleted) {
+        extend_stretch(scanner, &cursor->row.key);
+        known = deleted_ranges_find(scanner->deleted, &cursor->row.key);
+        scanner->stretch.tombstones += !known;
+    }
+    /* A table's tombstones lie between its old versions. */
+    if (known && !(scanner->with_old && cursor->from_table))
+        return lsm_cursor_skip_current(cursor,
+                                       cursor->backwards ? &known->low.key : &known->high.key);
+    if (cursor->from_table)
         scanner->skipped_in_tables++;
-    else if (scanner->cursor.row.deleted)
+    else
         scanner->skipped_in_files++;
+    return lsm_cursor_next(cursor);
+}
+
+static int scanner_next(struct scanner *scanner) {
+    if (scanner->cursor.row.deleted)
+        return pass_tombstone(scanner);
+    if (scanner->in_stretch && scanner->cursor.row.key.number == ROW_CURRENT)
+        end_stretch(scanner);
     return lsm_cursor_next(&scanner->cursor);
 }
 
@@ -104,8 +149,12 @@ static int scanner_end(struct scanner *scanner, int result) {
 
     if (budget)
         budget->work -= MIN(budget->work, work_done(scanner));
+    end_stretch(scanner);
+    /* Tombstones that at most double the work of a scan are not worth a merge. */
+    scanner->skipped_in_files -= MIN(scanner->skipped_in_files, scanner->visited_rows);
     if (scanner->state == scanner->state->owner)
         state_count_skipped(scanner->state, scanner->skipped_in_tables, scanner->skipped_in_files);
+    deleted_range_deinit(&scanner->stretch);
     lsm_cursor_deinit(&scanner->cursor);
     file_cursor_deinit(&scanner->value);
     saved_key_deinit(&scanner->low);
@@ -115,6 +164,7 @@ static int scanner_end(struct scanner *scanner, int result) {
 }
 
 static int complete_row(struct scanner *scanner, struct row *row) {
+    scanner->visited_rows++;
     if (!scanner->scan->headers_only)
         scanner->visited_bytes += row->record.value_size;
     return state_complete_row(scanner->state, &scanner->value, scanner->scan->headers_only, row);
@@ -166,6 +216,7 @@ static int pass_old_key(struct scanner *scanner, state_visit visit, void *data) 
         if (r != 0 || bytes_compare(row->key.bytes, scanner->key.key.bytes) != 0)
             return r;
     }
+    end_stretch(scanner); /* the seek may pass a current row */
     r = visited ? 0 : look_up_and_visit(scanner, visit, data);
     if (!scanner->cursor.backwards)
         saved_key_set_after(&scanner->key, &row->key);
@@ -186,6 +237,10 @@ int state_scan_space(struct state *state, enum row_space space, const struct sta
     if (r != 0)
         return r;
     scanner_init(&scanner, state, space, scan);
+    if (state == state->owner && !scan->old_only) {
+        scanner.deleted = &state->deleted;
+        scanner.generation = state->deleted.generation;
+    }
     add_current(&scanner, old);
     if (old)
         add_history(&scanner, scan->revision, scan->revision);

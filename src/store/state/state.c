@@ -104,6 +104,7 @@ void state_unload(struct state *state) {
     state->error.damaged_file = 0;
     state->pinned = state->pinned_changes = 0;
     saved_key_deinit(&state->absent);
+    deleted_ranges_clear(&state->deleted);
 }
 
 static int create_first(const char *directory, struct failure *failure) {
@@ -142,6 +143,7 @@ static struct state *new_state(const struct state_options *options) {
     state->rows.blocks = &state->reader.cache;
     state->directory = xstrdup(options->directory);
     state->sizes = lsm_sizes_for(options->file_size);
+    state->deleted.tombstones_min = state->sizes.tombstones_per_seek;
     state->merges_later = options->merges_later;
     pthread_mutex_init(&state->error.lock, NULL);
     pthread_mutex_init(&state->maintenance.lock, NULL);

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 
+#include "store/lsm/deleted_ranges.h"
 #include "store/lsm/lookup.h"
 #include "store/lsm/merge/merge.h"
 #include "store/lsm/row_cache.h"
@@ -62,6 +63,7 @@ struct state {
     bool merges_later;
     struct file_reader reader;
     struct row_cache rows;
+    struct deleted_ranges deleted;
     struct saved_key absent; /* not in the runs; a put of a new key follows a get of it */
     struct file_error error;
     uint64_t pinned, pinned_changes;

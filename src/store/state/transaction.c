@@ -2,6 +2,7 @@
 #include "store/state/state_internal.h"
 
 #include "base/check.h"
+#include "base/defect.h"
 #include "store/lsm/file/prefetch.h"
 
 static struct state_savepoint savepoint(const struct state *state) {
@@ -9,8 +10,10 @@ static struct state_savepoint savepoint(const struct state *state) {
 }
 
 static void undo(struct state *state, const struct state_savepoint *to) {
-    if (table_savepoint(state->tables[STATE_ACTIVE]) != to->table)
+    if (table_savepoint(state->tables[STATE_ACTIVE]) != to->table) {
         state->rows.generation++;
+        deleted_ranges_clear(&state->deleted);
+    }
     table_undo(state->tables[STATE_ACTIVE], to->table);
     state->header = to->header;
     state_forget(state);
@@ -77,6 +80,8 @@ static int write_row(struct state *state, enum row_space space, struct bytes key
         return r;
     if (r == 0)
         lsm_header_count(&state->header, &old, -1);
+    else if (!DEFECT(DELETED_RANGE_HIDES_KEY))
+        deleted_ranges_exclude(&state->deleted, &row_key);
     if (table_add_version(state->tables[STATE_ACTIVE], node, record, revision) >
         state->header.floor)
         state->header.history_bytes += version_bytes(key.size, old.record.value_size);

@@ -4,6 +4,7 @@
 #include <endian.h>
 #include <errno.h>
 #include <glob.h>
+#include <limits.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <sys/param.h>
@@ -235,18 +236,103 @@ static void scans_do_not_pay_for_other_versions_or_keys_that_are_gone(void **fix
     assert_true(work_of_scan(0) < 50);
 }
 
-static void tombstones_that_slow_down_scans_are_merged_away(void **fixture) {
+static void scattered_tombstones_that_slow_down_scans_are_merged_away(void **fixture) {
     (void)fixture;
     load(400, 1, 1);
     for (unsigned i = 0; i < 400; i++)
-        write_key(i, DELETE);
+        if (i % 20 != 0)
+            write_key(i, DELETE);
     for (int i = 0; !state_wants_flush(test.state); i++)
         assert_true(work_of_scan(0) >= 400 && i < 200);
     settle(MERGE_BUSY);
     for (int i = 0; !state_wants_merge(test.state); i++)
         assert_true(work_of_scan(0) >= 400 && i < 200);
     settle(MERGE_BUSY);
-    assert_true(work_of_scan(0) < 10);
+    assert_true(work_of_scan(0) < 40);
+}
+
+static void few_tombstones_among_the_keys_of_a_scan_cause_no_merge(void **fixture) {
+    (void)fixture;
+    load(400, 1, 1);
+    for (unsigned i = 0; i < 400; i += 2)
+        write_key(i, DELETE);
+    settle(MERGE_BUSY);
+    for (int i = 0; i < 250; i++)
+        work_of_scan(0);
+    assert_false(state_wants_merge(test.state));
+}
+
+static bool take_number(void *number, const uint8_t *key, size_t size,
+                        const struct state_record *record) {
+    (void)record;
+    *(unsigned *)number = 0;
+    for (size_t i = 2; i < size; i++)
+        *(unsigned *)number = 10 * *(unsigned *)number + key[i] - '0';
+    return false;
+}
+
+/* The number of the first key of a scan. Then does what the scan has asked for, as a node would. */
+static unsigned first_key(struct state_scan scan) {
+    unsigned number = UINT_MAX;
+
+    assert_int_equal(state_scan(test.state, &scan, take_number, &number), 0);
+    if (state_wants_flush(test.state) || state_wants_merge(test.state))
+        settle(MERGE_BUSY);
+    return number;
+}
+
+static void consume_queue(bool backwards, bool at_old_revision) {
+    enum { KEYS = 6000, ITEMS = 1500 };
+    uint64_t merged;
+
+    load(KEYS, 1, 20);
+    merged = stats().merged_bytes;
+    for (unsigned i = 0; i < ITEMS; i++) {
+        struct state_scan scan = {.backwards = backwards};
+        unsigned head = backwards ? KEYS - 1 - i : i;
+
+        write_key(ITEMS + i * SHUFFLE % (KEYS - 2 * ITEMS), 20);
+        scan.revision = at_old_revision ? test.revision - 1 : 0;
+        assert_int_equal(first_key(scan), head);
+        write_key(head, DELETE);
+    }
+    assert_true(stats().merged_bytes - merged < stats().live_bytes * 3);
+}
+
+static void reading_the_head_of_a_queue_does_not_rewrite_other_keys(void **fixture) {
+    (void)fixture;
+    consume_queue(false, false);
+}
+
+static void reading_the_top_of_a_stack_does_not_rewrite_other_keys(void **fixture) {
+    (void)fixture;
+    consume_queue(true, false);
+}
+
+static void reading_a_queue_at_a_revision_does_not_rewrite_other_keys(void **fixture) {
+    (void)fixture;
+    consume_queue(false, true);
+}
+
+static void a_key_that_returns_to_a_deleted_range_is_found(void **fixture) {
+    const struct state_scan all = {0};
+
+    (void)fixture;
+    load(400, 1, 1);
+    for (unsigned i = 0; i < 398; i++)
+        write_key(i, DELETE);
+    assert_true(work_of_scan(0) >= 400);
+    assert_true(work_of_scan(0) < 20);
+    write_key(200, 1);
+    assert_int_equal(first_key(all), 200);
+    assert_true(work_of_scan(0) < 20);
+    write_key(200, DELETE);
+
+    assert_int_equal(state_begin(test.state), 0);
+    assert_int_equal(state_delete(test.state, "k/0000000398", KEY_SIZE, test.revision + 1), 0);
+    assert_int_equal(count_keys(test.state, all), 1);
+    state_abort(test.state);
+    assert_int_equal(first_key(all), 398);
 }
 
 static void small_flushes_do_not_pile_up_files(void **fixture) {
@@ -379,7 +465,12 @@ int main(void) {
         TEST(scattered_deletes_of_small_values_return_space_with_little_scratch),
         TEST(a_view_and_a_pin_keep_their_files_until_they_end),
         TEST(scans_do_not_pay_for_other_versions_or_keys_that_are_gone),
-        TEST(tombstones_that_slow_down_scans_are_merged_away),
+        TEST(scattered_tombstones_that_slow_down_scans_are_merged_away),
+        TEST(few_tombstones_among_the_keys_of_a_scan_cause_no_merge),
+        TEST(reading_the_head_of_a_queue_does_not_rewrite_other_keys),
+        TEST(reading_the_top_of_a_stack_does_not_rewrite_other_keys),
+        TEST(reading_a_queue_at_a_revision_does_not_rewrite_other_keys),
+        TEST(a_key_that_returns_to_a_deleted_range_is_found),
         TEST(small_flushes_do_not_pile_up_files),
         TEST(open_files_are_limited),
         TEST(each_step_can_run_out_of_space_at_each_call),

@@ -20,6 +20,7 @@ struct lsm_sizes lsm_sizes_for(size_t file_size) {
     while (sizes.page > PAGE_SIZE_MIN && sizes.page > sizes.file / 16)
         sizes.page /= 2;
     sizes.large_value = sizes.page * 5 / 128;
+    sizes.tombstones_per_seek = sizes.page / 256;
     return sizes;
 }
 

@@ -13,7 +13,8 @@
 /* The other sizes follow from that of files, so that tests reach all code with little data. */
 struct lsm_sizes {
     size_t file, page;
-    size_t large_value; /* a value of this size is stored apart from its key */
+    size_t large_value;         /* a value of this size is stored apart from its key */
+    size_t tombstones_per_seek; /* stepping over this many costs more than seeking past them */
 };
 
 /* 0: the default. */

@@ -1,0 +1,135 @@
+#include "store/lsm/deleted_ranges.h"
+
+enum { MEMORY_MAX = 256 * 1024, ITEMS_AT_ONCE = 64 };
+
+void deleted_range_deinit(struct deleted_range *range) {
+    saved_key_deinit(&range->low);
+    saved_key_deinit(&range->high);
+}
+
+static void free_range(struct deleted_range *range) {
+    deleted_range_deinit(range);
+    free(range);
+}
+
+static struct deleted_range *copy_range(const struct deleted_range *range) {
+    struct deleted_range *copy = xcalloc(1, sizeof *copy);
+
+    saved_key_set(&copy->low, &range->low.key);
+    saved_key_set(&copy->high, &range->high.key);
+    copy->tombstones = range->tombstones;
+    return copy;
+}
+
+static size_t memory_of(const struct deleted_range *range) {
+    return sizeof *range + range->low.capacity + range->high.capacity;
+}
+
+/* The index of the first range whose upper bound is at least `key`, or the count. */
+static size_t search(const struct deleted_ranges *ranges, const struct row_key *key) {
+    size_t low = 0, high = ranges->count;
+
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+
+        if (row_key_compare(&ranges->items[middle]->high.key, key) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+static bool starts_by(const struct deleted_ranges *ranges, size_t index,
+                      const struct row_key *key) {
+    return index < ranges->count && row_key_compare(&ranges->items[index]->low.key, key) <= 0;
+}
+
+/* The caller owns the result. */
+static struct deleted_range *take(struct deleted_ranges *ranges, size_t index) {
+    struct deleted_range *range = ranges->items[index];
+
+    memmove(ranges->items + index, ranges->items + index + 1,
+            (--ranges->count - index) * sizeof(struct deleted_range *));
+    ranges->memory -= memory_of(range);
+    return range;
+}
+
+/* Pseudo-random, so that scans which visit too many ranges in turn still find some of them. */
+static void evict(struct deleted_ranges *ranges) {
+    uint32_t fraction = ++ranges->evictions * 0x9e3779b9U;
+
+    free_range(take(ranges, (uint64_t)fraction * ranges->count >> 32));
+}
+
+/* Takes the range over. It must overlap no other. */
+static void insert(struct deleted_ranges *ranges, struct deleted_range *range) {
+    size_t index;
+
+    if (range->tombstones < ranges->tombstones_min ||
+        row_key_compare(&range->low.key, &range->high.key) >= 0) {
+        free_range(range);
+        return;
+    }
+    while (ranges->count > 0 && ranges->memory + memory_of(range) > MEMORY_MAX)
+        evict(ranges);
+    if (ranges->count % ITEMS_AT_ONCE == 0)
+        ranges->items = xrealloc(ranges->items,
+                                 (ranges->count + ITEMS_AT_ONCE) * sizeof(struct deleted_range *));
+    index = search(ranges, &range->high.key);
+    memmove(ranges->items + index + 1, ranges->items + index,
+            (ranges->count++ - index) * sizeof(struct deleted_range *));
+    ranges->items[index] = range;
+    ranges->memory += memory_of(range);
+}
+
+const struct deleted_range *deleted_ranges_find(const struct deleted_ranges *ranges,
+                                                const struct row_key *key) {
+    size_t index = search(ranges, key);
+
+    return starts_by(ranges, index, key) ? ranges->items[index] : NULL;
+}
+
+void deleted_ranges_add(struct deleted_ranges *ranges, const struct deleted_range *range) {
+    size_t index = search(ranges, &range->low.key);
+    struct deleted_range *joined;
+
+    if (range->tombstones < ranges->tombstones_min && !starts_by(ranges, index, &range->high.key))
+        return;
+    joined = copy_range(range);
+    while (starts_by(ranges, index, &range->high.key)) {
+        struct deleted_range *other = take(ranges, index);
+
+        if (row_key_compare(&other->low.key, &joined->low.key) < 0)
+            saved_key_set(&joined->low, &other->low.key);
+        if (row_key_compare(&other->high.key, &joined->high.key) > 0)
+            saved_key_set(&joined->high, &other->high.key);
+        joined->tombstones += other->tombstones;
+        free_range(other);
+    }
+    insert(ranges, joined);
+}
+
+/* Each part gets half of the estimate, so a range that is filled again soon disappears. */
+void deleted_ranges_exclude(struct deleted_ranges *ranges, const struct row_key *key) {
+    struct deleted_range *lower, *upper;
+    size_t index = search(ranges, key);
+
+    ranges->generation++;
+    if (!starts_by(ranges, index, key))
+        return;
+    lower = take(ranges, index);
+    lower->tombstones /= 2;
+    upper = copy_range(lower);
+    saved_key_set(&lower->high, &(struct row_key){key->space, key->bytes, 0});
+    saved_key_set_after(&upper->low, key);
+    insert(ranges, lower);
+    insert(ranges, upper);
+}
+
+void deleted_ranges_clear(struct deleted_ranges *ranges) {
+    while (ranges->count > 0)
+        free_range(take(ranges, ranges->count - 1));
+    free(TAKE(ranges->items));
+    ranges->generation++;
+}

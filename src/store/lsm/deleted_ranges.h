@@ -1,0 +1,36 @@
+/*
+ * deleted_ranges: ranges of keys in which scans have found only tombstones. Later scans seek past
+ * them, so reading the head of a queue does not depend on how many items were deleted before it.
+ *
+ * A range states that none of its keys exists, which flushes and merges do not change. The ranges
+ * are a cache of bounded size, and belong to one lane.
+ */
+#pragma once
+
+#include "store/lsm/file/row.h"
+
+struct deleted_range {
+    struct saved_key low, high; /* low <= key < high; both have the number 0 */
+    uint64_t tombstones;        /* an estimate */
+};
+
+/* Set the first member and zero the rest. */
+struct deleted_ranges {
+    uint64_t tombstones_min;      /* a range with fewer is not worth a seek */
+    struct deleted_range **items; /* disjoint, in key order */
+    size_t count, memory;
+    uint32_t evictions;
+    uint64_t generation; /* changes whenever a key may have come into existence */
+};
+
+void deleted_range_deinit(struct deleted_range *range);
+
+/* The range that contains the key of a current row, or NULL. Valid until the ranges change. */
+const struct deleted_range *deleted_ranges_find(const struct deleted_ranges *ranges,
+                                                const struct row_key *key);
+/* Copies a range, and joins it with those that it overlaps or touches. */
+void deleted_ranges_add(struct deleted_ranges *ranges, const struct deleted_range *range);
+/* Must be called for each key that is created. */
+void deleted_ranges_exclude(struct deleted_ranges *ranges, const struct row_key *key);
+/* Must be called when deletes are undone. Frees all memory. */
+void deleted_ranges_clear(struct deleted_ranges *ranges);
