@@ -44,6 +44,7 @@ lib_store = static_library(
     'lsm/merge/values.c',
     'lsm/row_cache.c',
     'lsm/table.c',
+    'lsm/value_file.c',
     'scrub/inventory.c',
     'scrub/scrub.c',
     'scrub/scrub_record.c',

@@ -130,7 +130,7 @@ unit_tests = [
     'folder': 'store',
     'names': [
       'backup', 'backup_verify', 'ballast', 'snapshot', 'snapshot_chunk', 'snapshot_stage', 'snapshot_walk', 'state',
-      'state_damage', 'state_merge', 'state_model', 'state_pages', 'state_salvage', 'state_shared',
+      'state_damage', 'state_merge', 'state_model', 'state_pages', 'state_salvage', 'state_shared', 'state_values',
     ],
     'whole': support['system_calls'],
     'link': [support['state'], store_libraries],

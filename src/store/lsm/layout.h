@@ -8,6 +8,7 @@
  */
 #pragma once
 
+#include "base/limits.h"
 #include "store/lsm/file/file.h"
 
 /* A state's metadata and totals. */
@@ -18,6 +19,12 @@ struct lsm_header {
     uint64_t shared_names; /* bytes */
     uint64_t live_weight;  /* of the current rows; the rest of the runs' weight is garbage */
 };
+
+/* Whether value files are written in key order. Release 0.2.0 cannot read that, and may open the
+ * state again until it has the protocol of 0.3.0. */
+static inline bool lsm_has_format_6(const struct lsm_header *header) {
+    return header->protocol >= PROTOCOL_V6;
+}
 
 /* Adds a current row to the totals, or with sign -1 removes it. */
 void lsm_header_count(struct lsm_header *header, const struct row *row, int sign);

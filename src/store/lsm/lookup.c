@@ -1,7 +1,5 @@
 #include "store/lsm/lookup.h"
 
-#include <errno.h>
-
 void found_row_deinit(struct found_row *found) {
     found->block = block_unref(found->block);
 }
@@ -66,63 +64,6 @@ int lookup_old(struct file_reader *reader, const struct layout *layout, struct b
             r = find_in_file(reader, file, &wanted, hash, found);
     }
     return r == 0 && found->row.record.modify_revision > revision ? ERROR_NOT_FOUND : r;
-}
-
-static int compare_id(const void *wanted, const void *entry) {
-    const struct file *file = ((const struct file_entry *)entry)->file;
-    uint64_t id = *(const uint64_t *)wanted;
-
-    return (id > file->last.key.number) - (id < file->first.key.number);
-}
-
-struct file_entry *lookup_value_file(const struct layout *layout, uint64_t id) {
-    const struct file_list *values = &layout->values;
-
-    if (values->count == 0)
-        return NULL;
-    return bsearch(&id, values->items, values->count, sizeof *values->items, compare_id);
-}
-
-void owner_encode(const struct row *row, struct buffer *to) {
-    uint8_t numbers[4 * VARINT_SIZE_MAX];
-    uint8_t *end = varint_put(varint_put(numbers, row->value_id), row->record.modify_revision);
-
-    end = varint_put(varint_put(end, row->record.value_size), row->key.bytes.size);
-    buffer_append(to, numbers, (size_t)(end - numbers));
-    buffer_append(to, row->key.bytes.data, row->key.bytes.size);
-}
-
-bool owner_decode(struct bytes *rest, struct row *ret) {
-    uint64_t value_size, size;
-
-    *ret = (struct row){0};
-    if (!varint_take(rest, &ret->value_id) || !varint_take(rest, &ret->record.modify_revision) ||
-        !varint_take(rest, &value_size) || !varint_take(rest, &size) || size > rest->size)
-        return false;
-    ret->key = (struct row_key){SPACE_KEYS, {rest->data, size}, ROW_CURRENT};
-    ret->record.value_size = value_size;
-    *rest = (struct bytes){rest->data + size, rest->size - size};
-    return true;
-}
-
-int lookup_value(struct file_cursor *cursor, const struct layout *layout, struct row *row) {
-    const struct file_entry *entry = lookup_value_file(layout, row->value_id);
-    int r;
-
-    if (!entry)
-        return -EIO;
-    if (cursor->blocks[LEVEL_ROOT] &&
-        cursor->blocks[LEVEL_ROOT]->file_number != entry->file->number)
-        file_cursor_deinit(cursor);
-    cursor->file = entry->file;
-    r = file_cursor_seek(cursor, &(struct row_key){SPACE_VALUES, .number = row->value_id}, false);
-    if (r < 0)
-        return r;
-    if (r != 0 || file_cursor_key(cursor).number != row->value_id ||
-        file_cursor_payload(cursor).size != row->record.value_size)
-        return pages_damaged(cursor->reader->pages, entry->file, "a value is missing");
-    row->record.value = file_cursor_payload(cursor).data;
-    return 0;
 }
 
 int history_bytes_after(struct file_reader *reader, const struct file *file, uint64_t revision,

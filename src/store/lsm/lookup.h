@@ -19,17 +19,6 @@ int lookup_current(struct file_reader *reader, const struct layout *layout,
 int lookup_old(struct file_reader *reader, const struct layout *layout, struct bytes key,
                uint64_t revision, struct found_row *found);
 
-/* The entry of the value file that covers an id; NULL: none does. */
-struct file_entry *lookup_value_file(const struct layout *layout, uint64_t id);
-/* Sets row->record.value, which is valid while the cursor stays where it is. */
-int lookup_value(struct file_cursor *cursor, const struct layout *layout, struct row *row);
-
-/* A value file ends with the owner of each value: its key, modify revision and size. With them,
- * garbage collection finds the values in use without reading the others. This appends one. */
-void owner_encode(const struct row *row, struct buffer *to);
-/* Consumes one from `rest`. False: it is invalid. */
-bool owner_decode(struct bytes *rest, struct row *ret);
-
 /* The sum of version_bytes() over the versions in a history file that end after a revision. The
  * file has that sum for each end, in SPACE_SIZES. A damaged file counts in full until it expires.
  */

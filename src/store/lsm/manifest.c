@@ -12,6 +12,7 @@
 #include "store/fs/sync.h"
 
 enum { MANIFEST_SIZE_MAX = 1024 * 1024 * 1024, CHECKSUM_SIZE = 4 };
+enum { VALUES_UNCOUNTED = 1, VALUES_BY_KEY = 2 };
 
 /* The uint64_t members that are stored, in their order on disk. */
 static const size_t layout_fields[] = {
@@ -70,6 +71,16 @@ static void put_key(struct buffer *out, const struct row_key *key) {
     put_number(out, key->number + 1);
 }
 
+static void put_value_fields(struct buffer *out, const struct file_entry *entry) {
+    const struct file *file = entry->file;
+
+    put_number(out, (entry->uncounted ? VALUES_UNCOUNTED : 0) | (file->by_key ? VALUES_BY_KEY : 0));
+    if (!file->by_key)
+        return;
+    put_number(out, file->first_id);
+    put_number(out, file->last_id);
+}
+
 static void put_files(struct buffer *out, const struct file_list *list) {
     put_number(out, list->count);
     for (size_t i = 0; i < list->count; i++) {
@@ -78,7 +89,10 @@ static void put_files(struct buffer *out, const struct file_list *list) {
         uint8_t root[BLOCK_ADDRESS_MAX];
 
         put_fields(out, file, file_fields);
-        put_number(out, file->kind == FILE_VALUES ? list->items[i].uncounted : file->large_values);
+        if (file->kind == FILE_VALUES)
+            put_value_fields(out, &list->items[i]);
+        else
+            put_number(out, file->large_values);
         put_bytes(out, (struct bytes){(const uint8_t *)&tag, sizeof tag});
         buffer_append(out, root, block_address_encode(&file->root, root));
         put_key(out, &file->first.key);
@@ -170,18 +184,36 @@ static bool take_key(struct bytes *rest, struct saved_key *ret) {
     return true;
 }
 
+static bool take_value_fields(struct bytes *rest, struct file_entry *entry) {
+    struct file *file = entry->file;
+    uint64_t flags;
+
+    if (!varint_take(rest, &flags))
+        return false;
+    entry->uncounted = flags & VALUES_UNCOUNTED;
+    file->by_key = flags & VALUES_BY_KEY;
+    return !file->by_key ||
+           (varint_take(rest, &file->first_id) && varint_take(rest, &file->last_id));
+}
+
 static bool take_file(struct bytes *rest, struct file_entry *entry) {
     struct file *file = entry->file;
     struct bytes tag;
 
-    if (!take_fields(rest, file, file_fields) || !varint_take(rest, &file->large_values) ||
-        !take_bytes(rest, &tag) || tag.size != sizeof file->tag || file->filter_lines == 0)
+    if (!take_fields(rest, file, file_fields) ||
+        !(file->kind == FILE_VALUES ? take_value_fields(rest, entry)
+                                    : varint_take(rest, &file->large_values)) ||
+        !take_bytes(rest, &tag) || tag.size != sizeof file->tag || file->filter_lines == 0 ||
+        !block_address_decode(rest, &file->root) || !take_key(rest, &file->first) ||
+        !take_key(rest, &file->last))
         return false;
-    entry->uncounted = file->kind == FILE_VALUES && file->large_values > 0;
     memcpy(&file->tag, tag.data, tag.size);
     file->tag = le32toh(file->tag);
-    return block_address_decode(rest, &file->root) && take_key(rest, &file->first) &&
-           take_key(rest, &file->last) && varint_take(rest, &entry->dead);
+    if (file->kind == FILE_VALUES && !file->by_key) {
+        file->first_id = file->first.key.number;
+        file->last_id = file->last.key.number;
+    }
+    return varint_take(rest, &entry->dead);
 }
 
 static bool take_files(struct bytes *rest, enum file_kind kind, struct file_list *list) {

@@ -14,6 +14,8 @@ enum {
     PROBES_MAX = 8,
     /* New nodes join the skip list in batches, during which it stays in the CPU's cache. */
     UNSORTED_MAX = 2048,
+    /* A value file repeats the key, so a large value has at least this many times its size. */
+    LARGE_VALUE_KEYS = 8,
 };
 
 struct version {
@@ -292,9 +294,9 @@ uint64_t table_add_version(struct table *table, struct table_node *node,
         version.record = *record;
     if (previous)
         version.since = MAX(revision, previous->since);
-    /* A value file repeats the key. */
     if (node->key.space == SPACE_KEYS &&
-        version.record.value_size >= MAX(table->large_value, 2 * node->key.bytes.size))
+        version.record.value_size >=
+            MAX(table->large_value, LARGE_VALUE_KEYS * node->key.bytes.size))
         version.value_id = table_next_value_id(table);
     append(table, node, &version);
     if (!previous)

@@ -2,6 +2,7 @@
 #include "store/state/state_internal.h"
 
 #include "base/defect.h"
+#include "store/lsm/value_file.h"
 
 int state_check_revision(const struct state *state, uint64_t revision) {
     if (state->layout && revision != 0 && revision < state_lower_to_pin(state, state->header.floor))

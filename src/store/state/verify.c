@@ -165,7 +165,7 @@ static int count_rows(struct state *state, struct file_entry *history, struct re
         lsm_cursor_add_run(&cursor, &state->layout->runs[i]);
     for (r = lsm_cursor_seek(&cursor, &cursor.low); r == 0; r = lsm_cursor_next(&cursor)) {
         if (row->value_id)
-            recount->value_weight += weight_of(row->key.bytes.size, row->record.value_size);
+            recount->value_weight += value_weight(row);
         if (history && row->key.number > state->header.floor)
             recount->header.history_bytes +=
                 version_bytes(row->key.bytes.size, row->record.value_size);

@@ -27,7 +27,7 @@ def alarm(node):
     return {a.name: a.message for a in node.status().alarms}.get("file-damaged", "")
 
 
-def start(make_node, settings=(), rounds=4, keys=50, size=500):
+def start(make_node, settings=(), rounds=4, keys=50, size=800):
     """A sole voter whose keys were each written several times. Returns it and their values."""
     node = make_node(bootstrap=True, settings=settings)
     node.start()

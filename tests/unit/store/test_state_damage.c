@@ -138,7 +138,7 @@ static void make_small_files(const char *directory) {
     struct state *state = open_state_with(
         &(struct state_options){.directory = directory, .file_size = 1024, .merges_later = true});
 
-    assert_int_equal(model_apply(state, 10, 40), 0);
+    assert_int_equal(model_apply(state, 10, 50), 0);
     state_close(state);
 }
 
@@ -161,7 +161,7 @@ static void assert_no_wrong_data(const char *directory) {
     uint64_t hash;
 
     if (state_hash(state, &hash) != -EIO)
-        model_verify(state, 40);
+        model_verify(state, 50);
     state_close(state);
 }
 
@@ -273,7 +273,7 @@ static void a_damaged_page_is_an_error_and_no_crash(void **fixture) {
     state_last_message(state, message, sizeof message);
     assert_non_null(strstr(message, "checksum"));
     assert_non_null(strstr(message, keys));
-    assert_int_equal(model_apply(state, 10, 40), -EIO);
+    assert_int_equal(model_apply(state, 10, 50), -EIO);
     assert_null(state_close(state));
 }
 
@@ -306,9 +306,9 @@ static uint64_t size_after_expiry(const char *parent, long page) {
         overwrite(path, page * PAGE + 100, "damage", 6);
     state = open_state_with(&options);
     expire_history(state, 60);
-    assert_int_equal(model_apply(state, 5, 40), 0);
+    assert_int_equal(model_apply(state, 5, 50), 0);
     expire_history(state, 150);
-    assert_int_equal(model_verify(state, 40), 150);
+    assert_int_equal(model_verify(state, 50), 150);
     assert_int_equal(state_get_stats(state, &stats), 0);
     state_close(state);
     assert_state_is_sound(directory);

@@ -4,10 +4,12 @@
 
 #include <stdio.h>
 
+#include "base/limits.h"
 #include "store/state/loader.h"
 #include "store/state/maintenance.h"
 
 enum { KEYS = 120, NAMES = 8, ROUNDS = 500, VERSIONS_MAX = 8192, VALUE_MAX = 700 };
+enum { FORMAT_6_FROM = 300 }; /* a revision */
 
 struct version {
     uint64_t key, modify, end, size;
@@ -253,6 +255,8 @@ static void check_floor_for_bytes(void) {
 
 static void transact(void) {
     assert_int_equal(state_begin(test.state), 0);
+    if (test.now.applied > FORMAT_6_FROM)
+        state_set_protocol(test.state, PROTOCOL_V6);
     for (uint64_t i = 1 + below(6); i > 0; i--)
         write_revision(++test.now.applied);
     if (below(8) == 0)

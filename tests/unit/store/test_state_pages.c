@@ -26,7 +26,7 @@ static struct file *begin_file(struct pages *pages, uint64_t number, unsigned pa
     struct file *file = file_new(FILE_KEYS);
 
     file->number = number;
-    assert_int_equal(pages_create(pages, file, PAGE_SIZE_MAX), 0);
+    assert_int_equal(pages_create(pages, file, PAGE_SIZE_MAX, PAGE_SIZE_MAX), 0);
     for (unsigned i = 0; i < page_count; i++)
         assert_int_equal(
             pages_append(pages, (struct bytes){content, page_content_size(PAGE_SIZE_MAX)}), 0);

@@ -12,7 +12,7 @@
 #include "store/state/damaged.h"
 #include "store/state/history.h"
 
-enum { KEYS = 3000, PAGE = 512, FILE_SIZE = 8192, LARGE = 40, KEYS_OF_A_PAGE_MAX = 100 };
+enum { KEYS = 3000, PAGE = 512, FILE_SIZE = 8192, LARGE = 64, KEYS_OF_A_PAGE_MAX = 100 };
 
 /* The modify revision of each key; 0: it does not exist. */
 static uint64_t revisions[KEYS];

@@ -30,8 +30,7 @@ struct file *file_unref(struct file *file) {
 }
 
 void file_mark_dead(struct file *file, uint64_t id) {
-    uint64_t span = file->last.key.number - file->first.key.number,
-             bit = id - file->first.key.number;
+    uint64_t span = file->last_id - file->first_id, bit = id - file->first_id;
 
     if (span >= MARKED_IDS_MAX)
         return;
@@ -41,9 +40,9 @@ void file_mark_dead(struct file *file, uint64_t id) {
 }
 
 bool file_is_marked_dead(const struct file *file, uint64_t id) {
-    uint64_t bit = id - file->first.key.number;
+    uint64_t bit = id - file->first_id;
 
-    return file->dead_marks && id >= file->first.key.number && id <= file->last.key.number &&
+    return file->dead_marks && id >= file->first_id && id <= file->last_id &&
            file->dead_marks[bit / 8] & 1U << bit % 8;
 }
 

@@ -28,7 +28,11 @@ struct file {
     uint64_t version_bytes;
     uint64_t large_values; /* versions that refer to one */
 
-    uint8_t *dead_marks; /* of a value file, see file_mark_dead(); only steps use it */
+    /* Of a value file: */
+    uint64_t first_id, last_id;
+    bool by_key;         /* or ordered by id alone */
+    uint8_t *dead_marks; /* see file_mark_dead(); only steps use it */
+
     atomic_bool damaged; /* a read has failed, for a reason that will not pass */
 };
 

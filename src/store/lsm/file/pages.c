@@ -47,7 +47,7 @@ struct pages {
         DB *database;
         struct gather gather;
         uint8_t *record;
-        size_t page_size, content_size, filled;
+        size_t page_size, content_size, batch_pages, filled;
         db_recno_t records;
     } output;
 };
@@ -318,7 +318,7 @@ int pages_read(struct pages *pages, const struct file *file, uint64_t offset, ui
 
 /* ---- writing ---- */
 
-int pages_create(struct pages *pages, struct file *file, size_t page_size) {
+int pages_create(struct pages *pages, struct file *file, size_t page_size, size_t usual_page_size) {
     _cleanup_free_ char *path = file_path(file, pages->directory);
     struct page_output *output = &pages->output;
     int r;
@@ -329,6 +329,7 @@ int pages_create(struct pages *pages, struct file *file, size_t page_size) {
         .record = xmalloc(page_size),
         .page_size = page_size,
         .content_size = page_content_size(page_size),
+        .batch_pages = BATCH_PAGES * usual_page_size / page_size,
     };
     output->descriptor = store_open(path, O_WRONLY | O_CREAT | O_TRUNC, 0600);
     if (output->descriptor < 0)
@@ -358,7 +359,7 @@ static int put_record(struct pages *pages) {
         return write_dirty_pages(pages) ?: -ENOSPC;
     if (r != 0)
         return write_failed(pages, r);
-    if ((record + 1) % BATCH_PAGES != 0) /* page 0 holds no record */
+    if ((record + 1) % output->batch_pages != 0) /* page 0 holds no record */
         return 0;
     r = write_dirty_pages(pages);
     if (r == 0)

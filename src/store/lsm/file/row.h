@@ -10,8 +10,8 @@ enum row_space {
     SPACE_SHARED,  /* bytes: the name of a shared record */
     SPACE_CHANGES, /* bytes: a revision, big-endian; number: the place within it */
     SPACE_SIZES,   /* number: a revision; see history_bytes_after() */
-    SPACE_VALUES,  /* number: the id of a large value */
-    SPACE_OWNERS,  /* the same; see owner_encode() */
+    SPACE_VALUES,  /* bytes: the user's key if the file is `by_key`; number: a value's id */
+    SPACE_OWNERS,  /* the same; see value_file.h */
 };
 
 /* The number of a key's current version, and of a shared record. */
@@ -72,6 +72,11 @@ static inline uint64_t weight_of(size_t key_size, size_t value_size) {
 
 static inline uint64_t row_weight(const struct row *row) {
     return weight_of(row->key.bytes.size, row_inline_value(row).size);
+}
+
+/* Of a row's value in a value file. */
+static inline uint64_t value_weight(const struct row *row) {
+    return weight_of(row->key.bytes.size, row->record.value_size);
 }
 
 /* What an old version adds to the size of the history, with the change that ended it. */

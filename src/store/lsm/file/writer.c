@@ -1,11 +1,17 @@
 #include "store/lsm/file/writer.h"
 
+#include <sys/param.h>
 #include <sys/random.h>
 
 #include "base/check.h"
 #include "store/lsm/file/filter.h"
+#include "store/lsm/file/page_format.h"
 
-enum { INDEX_ENTRIES_MIN = 32 }; /* keeps the root small with long keys */
+enum {
+    INDEX_ENTRIES_MIN = 32, /* keeps the root small with long keys */
+    PAYLOADS_PER_PAGE = 2,
+    PAGE_SHRINK_MAX = 8, /* headers take 5% of a page of 1 KiB */
+};
 
 void file_writer_init(struct file_writer *writer, struct pages *pages, enum file_kind kind,
                       uint64_t number, size_t page_size) {
@@ -14,7 +20,16 @@ void file_writer_init(struct file_writer *writer, struct pages *pages, enum file
     file->number = number;
     if (getrandom(&file->tag, sizeof file->tag, GRND_NONBLOCK) < 0)
         file->tag = (uint32_t)number * 0x9e3779b9U;
-    *writer = (struct file_writer){.pages = pages, .file = file, .page_size = page_size};
+    *writer = (struct file_writer){
+        .pages = pages, .file = file, .page_size = page_size, .usual_page_size = page_size};
+}
+
+void file_writer_fit_pages(struct file_writer *writer, size_t payload_size) {
+    size_t least = MAX(writer->usual_page_size / PAGE_SHRINK_MAX, PAGE_SIZE_MIN);
+
+    check(writer->file->rows == 0);
+    while (writer->page_size > least && writer->page_size > PAYLOADS_PER_PAGE * payload_size)
+        writer->page_size /= 2;
 }
 
 void file_writer_deinit(struct file_writer *writer) {
@@ -29,9 +44,8 @@ void file_writer_deinit(struct file_writer *writer) {
     *writer = (struct file_writer){0};
 }
 
-static bool is_full(const struct file_writer *writer, const struct block_builder *block,
-                    size_t more) {
-    return block->data.size + block->key_bytes + more >= writer->page_size / 2;
+static bool is_full(const struct block_builder *block, size_t more, size_t page_size) {
+    return block->data.size + block->key_bytes + more >= page_size / 2;
 }
 
 /* The index repeats the last key of each block, which must not double the size of long keys. */
@@ -69,9 +83,12 @@ static int write_child(struct file_writer *writer, struct block_builder *block, 
 }
 
 static int write_data(struct file_writer *writer, struct bytes tail) {
+    /* A scan may need few values of a file, but all of its index, and each block costs a page. */
+    size_t index_pages = writer->file->kind == FILE_VALUES ? 2 : 1;
     int r = write_child(writer, &writer->data, tail, &writer->index);
 
-    if (r != 0 || writer->index.count < INDEX_ENTRIES_MIN || !is_full(writer, &writer->index, 0))
+    if (r != 0 || writer->index.count < INDEX_ENTRIES_MIN ||
+        !is_full(&writer->index, 0, index_pages * writer->usual_page_size))
         return r;
     return write_child(writer, &writer->index, (struct bytes){0}, &writer->root);
 }
@@ -82,7 +99,7 @@ int file_writer_add(struct file_writer *writer, const struct row_key *key, struc
 
     if (writer->file->rows++ == 0) {
         saved_key_set(&writer->file->first, key);
-        r = pages_create(writer->pages, writer->file, writer->page_size);
+        r = pages_create(writer->pages, writer->file, writer->page_size, writer->usual_page_size);
     } else {
         check(row_key_compare(&writer->data.last.key, key) < 0);
     }
@@ -93,7 +110,8 @@ int file_writer_add(struct file_writer *writer, const struct row_key *key, struc
         return r;
     block_builder_add(&writer->data, key, header.size + value.size);
     buffer_append(&writer->data.data, header.data, header.size);
-    if (is_full(writer, &writer->data, value.size) && outweighs_key(&writer->data, value.size))
+    if (is_full(&writer->data, value.size, writer->page_size) &&
+        outweighs_key(&writer->data, value.size))
         return write_data(writer, value);
     buffer_append(&writer->data.data, value.data, value.size);
     return 0;

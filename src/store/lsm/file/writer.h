@@ -6,7 +6,7 @@
 struct file_writer {
     struct pages *pages;
     struct file *file; /* created on disk with the first row */
-    size_t page_size;
+    size_t page_size, usual_page_size;
     uint64_t offset; /* bytes of content written */
     struct block_builder data, index, root;
     struct buffer hashes; /* for the filter */
@@ -14,6 +14,9 @@ struct file_writer {
 
 void file_writer_init(struct file_writer *writer, struct pages *pages, enum file_kind kind,
                       uint64_t number, size_t page_size);
+/* Before the first row: makes pages smaller if payloads have this average size, so that reading
+ * one payload reads little else. */
+void file_writer_fit_pages(struct file_writer *writer, size_t payload_size);
 /* Removes the file unless it was finished. Does nothing for a zero-initialized writer. */
 void file_writer_deinit(struct file_writer *writer);
 

@@ -2,21 +2,20 @@
 #include "store/lsm/merge/merge.h"
 
 static int flush_values(struct merge_step *step, const struct table *table) {
+    _cleanup_(buffer_deinit) struct buffer rows = BUFFER_NULL;
     struct layout *layout = step->layout;
     struct row row;
-    int r = 0;
 
     for (size_t i = 0; table_inherited_value(table, i, &row); i++)
         if (row.key.number <= step->floor)
             step_release_value(step, &row);
     layout->next_value_id = table_next_value_id(table);
-    step_begin_file(step, FILE_VALUES);
-    for (uint64_t id = table_first_value_id(table); r == 0 && id < layout->next_value_id; id++) {
+    for (uint64_t id = table_first_value_id(table); id < layout->next_value_id; id++) {
         table_large_value(table, id, &row);
         if (row.key.number > step->floor)
-            r = step_add_value(step, &row);
+            buffer_append(&rows, &row, sizeof row);
     }
-    return r != 0 ? r : step_finish_file(step, &layout->values, layout->values.count);
+    return step_write_values(step, &rows, layout->values.count);
 }
 
 static int flush_rows(struct merge_step *step, const struct table *table, enum file_kind kind,

@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "store/lsm/file/page_format.h"
-#include "store/lsm/lookup.h"
+#include "store/lsm/value_file.h"
 
 enum {
     FILE_SIZE_DEFAULT = 8 * 1024 * 1024,
@@ -19,7 +19,7 @@ struct lsm_sizes lsm_sizes_for(size_t file_size) {
 
     while (sizes.page > PAGE_SIZE_MIN && sizes.page > sizes.file / 16)
         sizes.page /= 2;
-    sizes.large_value = sizes.page * 5 / 128;
+    sizes.large_value = sizes.page * 3 / 32;
     sizes.tombstones_per_seek = sizes.page / 256;
     return sizes;
 }
@@ -85,17 +85,6 @@ int step_add_history(struct merge_step *step, const struct row *row) {
     return file_writer_add_row(&step->writer, row);
 }
 
-int step_add_value(struct merge_step *step, const struct row *row) {
-    uint64_t weight = weight_of(row->key.bytes.size, row->record.value_size);
-
-    step->writer.file->weight += weight;
-    step_count_progress(step, weight);
-    owner_encode(row, &step->buffer);
-    return file_writer_add(&step->writer, &(struct row_key){SPACE_VALUES, .number = row->value_id},
-                           (struct bytes){0},
-                           (struct bytes){row->record.value, row->record.value_size});
-}
-
 /* A radix sort by the distance from the file's first end, which usually has two bytes. */
 static void sort_by_end(struct ended_version *ended, size_t count, const struct file *file) {
     _cleanup_free_ struct ended_version *sorted = xcalloc(count, sizeof *ended);
@@ -134,28 +123,10 @@ static int add_sizes(struct merge_step *step) {
     return r;
 }
 
-static int add_owners(struct merge_step *step) {
-    struct bytes rest = buffer_bytes(&step->buffer);
-    int r = 0;
-
-    while (r == 0 && rest.size > 0) {
-        struct bytes owner = rest;
-        struct row row;
-
-        check(owner_decode(&rest, &row));
-        owner.size -= rest.size;
-        r = file_writer_add(&step->writer, &(struct row_key){SPACE_OWNERS, .number = row.value_id},
-                            owner, (struct bytes){0});
-    }
-    return r;
-}
-
 int step_finish_file(struct merge_step *step, struct file_list *list, size_t index) {
     struct file *file = step->writer.file;
     int r = file->kind == FILE_HISTORY ? add_sizes(step) : 0;
 
-    if (file->kind == FILE_VALUES)
-        r = add_owners(step);
     if (r == 0 && file->rows > 0)
         r = file_writer_finish(&step->writer);
     if (r == 0 && file->rows > 0) {
@@ -167,6 +138,39 @@ int step_finish_file(struct merge_step *step, struct file_list *list, size_t ind
     return r;
 }
 
+static int add_values(struct merge_step *step, const struct row *rows, size_t count) {
+    _cleanup_(file_cursor_deinit) struct file_cursor cursor = {step->reader, .reads_once = true};
+    int r = 0;
+
+    for (size_t i = 0; r == 0 && i < count; i++) {
+        struct row row = rows[i];
+
+        if (!row.record.value)
+            r = lookup_value(&cursor, step->layout, &row);
+        if (r == 0)
+            r = value_file_add_value(&step->writer, &row);
+        step_count_progress(step, value_weight(&row));
+    }
+    for (size_t i = 0; r == 0 && i < count; i++)
+        r = value_file_add_owner(&step->writer, &rows[i]);
+    return r;
+}
+
+int step_write_values(struct merge_step *step, struct buffer *rows, size_t index) {
+    struct row *items = (struct row *)rows->data;
+    size_t count = rows->size / sizeof *items, bytes = 0;
+
+    if (count == 0)
+        return 0;
+    for (size_t i = 0; i < count; i++)
+        bytes += items[i].record.value_size;
+    step_begin_file(step, FILE_VALUES);
+    step->writer.file->by_key = lsm_has_format_6(&step->layout->header);
+    file_writer_fit_pages(&step->writer, bytes / count);
+    value_file_sort(step->writer.file, items, count);
+    return add_values(step, items, count) ?: step_finish_file(step, &step->layout->values, index);
+}
+
 void step_release_value(struct merge_step *step, const struct row *row) {
     struct file_entry *entry;
 
@@ -175,7 +179,7 @@ void step_release_value(struct merge_step *step, const struct row *row) {
     entry = lookup_value_file(step->layout, row->value_id);
     check(entry);
     file_mark_dead(entry->file, row->value_id);
-    entry->dead += weight_of(row->key.bytes.size, row->record.value_size);
+    entry->dead += value_weight(row);
     check(entry->dead <= entry->file->weight);
 }
 

@@ -44,13 +44,16 @@ void step_end(struct merge_step *step, bool keep);
 /* Removes files from the disk and empties the list. The next start removes what this cannot. */
 void step_unlink(const char *directory, struct file_list *files);
 
-/* One file is written at a time. Each kind has its own function to add a row. */
+/* One file is written at a time. Key and history files are written row by row. */
 void step_begin_file(struct merge_step *step, enum file_kind kind);
 int step_add_current(struct merge_step *step, const struct row *row);
 int step_add_history(struct merge_step *step, const struct row *row);
-int step_add_value(struct merge_step *step, const struct row *row);
 /* Inserts the file into a list of the layout, unless it is empty. */
 int step_finish_file(struct merge_step *step, struct file_list *list, size_t index);
+
+/* Writes a whole value file, unless `rows` is empty, and inserts it at `index`. The buffer holds
+ * struct row, and is reordered. Values that the rows lack are read from the layout. */
+int step_write_values(struct merge_step *step, struct buffer *rows, size_t index);
 
 /* For work other than adding a row. */
 void step_count_progress(struct merge_step *step, uint64_t weight);

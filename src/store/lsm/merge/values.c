@@ -1,9 +1,11 @@
 /* Garbage collection of value files. Rows refer to a value by its id, not its place, so
  * neighbouring files can be rewritten as one without touching any key. */
+#include "base/arena.h"
 #include "store/lsm/lookup.h"
 #include "store/lsm/merge/merge.h"
+#include "store/lsm/value_file.h"
 
-enum { READ_FILES_MAX = 4, INPUTS_MAX = 64 }; /* in one step */
+enum { READ_FILES_MAX = 4, INPUTS_MAX = 32 }; /* in one step */
 
 static uint64_t live_weight(const struct file_entry *entry) {
     return entry->file->weight - entry->dead;
@@ -36,23 +38,15 @@ static int find_owner(struct merge_step *step, const struct row *value) {
     return r == 0 && found.row.value_id != value->value_id ? ERROR_NOT_FOUND : r;
 }
 
-static int read_owner(const struct file_cursor *owners, struct row *ret) {
-    struct bytes owner = file_cursor_payload(owners);
-
-    if (owner_decode(&owner, ret))
-        return 0;
-    return pages_damaged(owners->reader->pages, owners->file, "the owner of a value is invalid");
-}
-
 static int count_if_live(struct merge_step *step, const struct file_cursor *owners,
                          uint64_t *weight) {
     struct row value;
-    int r = read_owner(owners, &value);
+    int r = value_file_read_owner(owners, &value);
 
     if (r == 0)
         r = find_owner(step, &value);
     if (r == 0)
-        *weight += weight_of(value.key.bytes.size, value.record.value_size);
+        *weight += value_weight(&value);
     return r < 0 ? r : 0;
 }
 
@@ -75,10 +69,17 @@ static int recount(struct merge_step *step, struct file_entry *entry) {
     return 0;
 }
 
-static int copy_if_live(struct merge_step *step, const struct file_entry *entry,
-                        const struct file_cursor *owners, struct file_cursor *values) {
+/* The rows of the values that a step copies. */
+struct live_values {
+    struct buffer rows;
+    struct arena keys;
+    uint64_t weight;
+};
+
+static int note_if_live(struct merge_step *step, const struct file_entry *entry,
+                        const struct file_cursor *owners, struct live_values *live) {
     struct row value;
-    int r = read_owner(owners, &value);
+    int r = value_file_read_owner(owners, &value);
 
     if (r != 0 || file_is_marked_dead(entry->file, value.value_id))
         return r;
@@ -87,26 +88,30 @@ static int copy_if_live(struct merge_step *step, const struct file_entry *entry,
         step_count_progress(step, value.record.value_size / READ_FILES_MAX);
         return 0;
     }
-    if (r == 0)
-        r = lookup_value(values, step->layout, &value);
-    return r != 0 ? r : step_add_value(step, &value);
+    if (r != 0)
+        return r;
+    value.key.bytes.data = memcpy(arena_take(&live->keys, value.key.bytes.size),
+                                  value.key.bytes.data, value.key.bytes.size);
+    buffer_append(&live->rows, &value, sizeof value);
+    live->weight += value_weight(&value);
+    return 0;
 }
 
-static int copy_live_values(struct merge_step *step, const struct file_entry *entry) {
+static int find_live_values(struct merge_step *step, const struct file_entry *entry,
+                            struct live_values *live) {
     _cleanup_(file_cursor_deinit) struct file_cursor owners = {step->reader, entry->file,
                                                                .reads_once = true};
-    _cleanup_(file_cursor_deinit) struct file_cursor values = owners;
-    uint64_t expected = step->writer.file->weight + live_weight(entry);
+    uint64_t expected = live->weight + live_weight(entry);
     int r = file_cursor_seek(&owners, &(struct row_key){.space = SPACE_OWNERS}, false);
 
     while (r == 0) {
-        r = copy_if_live(step, entry, &owners, &values);
+        r = note_if_live(step, entry, &owners, live);
         if (r == 0)
             r = file_cursor_step(&owners, false);
     }
     if (r < 0)
         return r;
-    if (step->writer.file->weight != expected)
+    if (live->weight != expected)
         return pages_damaged(step->reader->pages, entry->file,
                              "its values in use differ from the manifest");
     return 0;
@@ -114,16 +119,19 @@ static int copy_live_values(struct merge_step *step, const struct file_entry *en
 
 static int rewrite(struct merge_step *step, size_t first, size_t count) {
     struct file_list *values = &step->layout->values;
+    struct live_values live = {0};
+    int r = 0;
 
-    step_begin_file(step, FILE_VALUES);
-    while (count-- > 0) {
-        int r = copy_live_values(step, &values->items[first]);
-
-        if (r != 0)
-            return r;
+    for (size_t i = first; r == 0 && i < first + count; i++)
+        r = find_live_values(step, &values->items[i], &live);
+    if (r == 0)
+        r = step_write_values(step, &live.rows, first + count);
+    for (size_t i = 0; r == 0 && i < count; i++)
         file_list_remove(values, first);
-    }
-    return step_finish_file(step, values, first);
+    step->changed = true;
+    buffer_deinit(&live.rows);
+    arena_deinit(&live.keys);
+    return r;
 }
 
 struct selection {

@@ -1,0 +1,24 @@
+/*
+ * value_file: the entries of a value file. It has the values, followed by the owner of each: its
+ * key, modify revision and size. With them, garbage collection finds the values in use without
+ * reading the others. Functions return as those of file/reader.h.
+ */
+#pragma once
+
+#include "store/lsm/file/reader.h"
+#include "store/lsm/file/writer.h"
+#include "store/lsm/layout.h"
+
+/* Sorts rows that have a value_id into the order of the file. */
+void value_file_sort(const struct file *file, struct row *rows, size_t count);
+/* Add all values in that order, then all owners. */
+int value_file_add_value(struct file_writer *writer, const struct row *row);
+int value_file_add_owner(struct file_writer *writer, const struct row *row);
+
+/* Decodes the cursor's entry in SPACE_OWNERS. The row is valid until the cursor moves. */
+int value_file_read_owner(const struct file_cursor *cursor, struct row *ret);
+
+/* The entry of the value file that covers an id; NULL: none does. */
+struct file_entry *lookup_value_file(const struct layout *layout, uint64_t id);
+/* Sets row->record.value, which is valid while the cursor stays where it is. */
+int lookup_value(struct file_cursor *cursor, const struct layout *layout, struct row *row);

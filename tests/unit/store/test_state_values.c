@@ -1,0 +1,148 @@
+/* What it costs to read all values in key order after they were written in random order. */
+#include "tests/support/store/state_fixture.h"
+
+#include <stdio.h>
+
+#include "base/limits.h"
+#include "store/state/history.h"
+#include "store/state/maintenance.h"
+#include "tests/support/store/system_calls.h"
+
+enum { FILE_SIZE = 1024 * 1024, DATA_SIZE = 5 * FILE_SIZE, VALUE_MAX = 5000, SHUFFLE = 104729 };
+
+static struct {
+    char *directory;
+    struct state_options options;
+    struct state *state;
+    uint32_t protocol;
+    uint64_t revision, bytes_read;
+    unsigned random;
+} test;
+
+static int setup(void **fixture) {
+    (void)fixture;
+    memset(&test, 0, sizeof test);
+    test.directory = make_directory_in_memory();
+    test.options = (struct state_options){test.directory, FILE_SIZE, FILE_SIZE, true};
+    test.state = open_state_with(&test.options);
+    test.protocol = PROTOCOL_V6;
+    return 0;
+}
+
+static int teardown(void **fixture) {
+    (void)fixture;
+    system_call_hook = NULL;
+    state_close(test.state);
+    assert_state_is_sound(test.directory);
+    remove_directory(test.directory);
+    return 0;
+}
+
+static void settle(enum merge_mode mode) {
+    const struct state_step_options options = {.mode = mode, .scratch = UINT64_MAX};
+
+    assert_int_equal(state_flush(test.state), 0);
+    do
+        assert_int_equal(state_take_step(test.state, &options), 0);
+    while (state_wants_merge(test.state));
+}
+
+static void put(uint64_t number, size_t size) {
+    static uint8_t value[VALUE_MAX];
+    struct state_record record = {1, ++test.revision, 1, 0, value, size};
+    char key[32];
+    size_t key_size = (size_t)snprintf(key, sizeof key, "k/%010u", (unsigned)number);
+
+    memcpy(value, key, key_size);
+    assert_int_equal(state_begin(test.state), 0);
+    state_set_protocol(test.state, test.protocol);
+    assert_int_equal(state_put(test.state, key, key_size, &record), 0);
+    assert_int_equal(state_commit(test.state, test.revision, 1), 0);
+    if (state_weight(test.state) >= FILE_SIZE)
+        settle(MERGE_BUSY);
+}
+
+static void load(size_t size) {
+    for (uint64_t i = 0; i < DATA_SIZE / size; i++)
+        put(i * SHUFFLE % (DATA_SIZE / size), size);
+    settle(MERGE_QUIET);
+}
+
+static void overwrite_at_random(size_t size, size_t bytes) {
+    for (size_t i = 0; i < bytes / size; i++)
+        put((size_t)rand_r(&test.random) % (DATA_SIZE / size), size);
+    settle(MERGE_QUIET);
+}
+
+static int count_reads(const struct system_call *call) {
+    if (strstr(call->name, "read"))
+        test.bytes_read += call->size;
+    return SYSTEM_CALL_IS_MADE;
+}
+
+static bool add_size(void *bytes, const uint8_t *key, size_t size,
+                     const struct state_record *record) {
+    assert_memory_equal(record->value, key, size);
+    *(uint64_t *)bytes += size + record->value_size;
+    return true;
+}
+
+/* With an empty cache. */
+static uint64_t percent_read_by_list(void) {
+    uint64_t listed = 0;
+
+    state_close(test.state);
+    test.state = open_state_with(&test.options);
+    test.bytes_read = 0;
+    system_call_hook = count_reads;
+    assert_int_equal(state_walk(test.state, NULL, 0, add_size, &listed), 0);
+    system_call_hook = NULL;
+    assert_true(listed >= DATA_SIZE - VALUE_MAX);
+    return 100 * test.bytes_read / (listed ?: 1);
+}
+
+static void check_list(size_t size) {
+    load(size);
+    overwrite_at_random(size, DATA_SIZE);
+    assert_in_range(percent_read_by_list(), 95, 200);
+}
+
+static void a_list_of_values_of_400_bytes_reads_at_most_twice_its_size(void **fixture) {
+    (void)fixture;
+    check_list(400);
+}
+
+static void a_list_of_values_of_1_kib_reads_at_most_twice_its_size(void **fixture) {
+    (void)fixture;
+    check_list(1024);
+}
+
+static void a_list_of_values_of_4_kib_reads_at_most_twice_its_size(void **fixture) {
+    (void)fixture;
+    check_list(4096);
+}
+
+static void files_of_format_5_are_sorted_when_they_are_rewritten(void **fixture) {
+    (void)fixture;
+    test.protocol = PROTOCOL_V5;
+    load(4096);
+    assert_true(percent_read_by_list() > 200);
+    test.protocol = PROTOCOL_V6;
+    overwrite_at_random(4096, DATA_SIZE);
+    assert_int_equal(state_set_floor(test.state, test.revision), 0);
+    settle(MERGE_TIGHT);
+    assert_in_range(percent_read_by_list(), 95, 130);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(a_list_of_values_of_400_bytes_reads_at_most_twice_its_size),
+        TEST(a_list_of_values_of_1_kib_reads_at_most_twice_its_size),
+        TEST(a_list_of_values_of_4_kib_reads_at_most_twice_its_size),
+        TEST(files_of_format_5_are_sorted_when_they_are_rewritten),
+    };
+
+    return cmocka_run_group_tests_name("state_values", tests, NULL, NULL);
+}
