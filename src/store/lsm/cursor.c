@@ -234,8 +234,10 @@ struct file *lsm_cursor_whole_file(const struct lsm_cursor *cursor) {
     struct file *file = source->files.items[source->file_index].file;
     size_t next;
 
-    if (source->in_file.positions[LEVEL_DATA] != 0 || cursor->row.fresh != source->row.fresh ||
-        row_key_compare(&cursor->row.key, &file->first.key) != 0)
+    for (size_t level = 0; level < FILE_LEVELS; level++)
+        if (source->in_file.positions[level] != 0)
+            return NULL;
+    if (cursor->row.fresh != source->row.fresh)
         return NULL;
     next = first_child(cursor, 0);
     if (next != 0 && row_key_compare(&cursor->heap[next]->row.key, &file->last.key) <= 0)

@@ -20,10 +20,10 @@ struct lsm_header {
     uint64_t live_weight;  /* of the current rows; the rest of the runs' weight is garbage */
 };
 
-/* Whether value files are written in key order. Release 0.2.0 cannot read that, and may open the
- * state again until it has the protocol of 0.3.0. */
-static inline bool lsm_has_format_6(const struct lsm_header *header) {
-    return header->protocol >= PROTOCOL_V6;
+/* Whether value files are written in key order, and the manifest with short keys. Release 0.2.0
+ * cannot read either, and may open the state again until it has the protocol of 0.3.0. */
+static inline bool lsm_has_format_6(uint64_t protocol) {
+    return protocol >= PROTOCOL_V6;
 }
 
 /* Adds a current row to the totals, or with sign -1 removes it. */

@@ -10,9 +10,11 @@
 #include "base/crc32c.h"
 #include "store/fs/space.h"
 #include "store/fs/sync.h"
+#include "store/lsm/file/bounds.h"
 
 enum { MANIFEST_SIZE_MAX = 1024 * 1024 * 1024, CHECKSUM_SIZE = 4 };
 enum { VALUES_UNCOUNTED = 1, VALUES_BY_KEY = 2 };
+enum { SPACE_BITS = 3 }; /* of the number that starts a key; the others count the shared bytes */
 
 /* The uint64_t members that are stored, in their order on disk. */
 static const size_t layout_fields[] = {
@@ -49,6 +51,11 @@ static const size_t file_fields[] = {
 
 /* ---- writing ---- */
 
+struct key_encoder {
+    bool shortens;
+    struct saved_key previous; /* the last key that was not empty */
+};
+
 static void put_number(struct buffer *out, uint64_t number) {
     uint8_t *at = buffer_reserve(out, VARINT_SIZE_MAX);
 
@@ -65,10 +72,40 @@ static void put_bytes(struct buffer *out, struct bytes bytes) {
     buffer_append(out, bytes.data, bytes.size);
 }
 
-static void put_key(struct buffer *out, const struct row_key *key) {
-    put_number(out, key->space);
-    put_bytes(out, key->bytes);
+static void put_key(struct buffer *out, struct key_encoder *keys, const struct row_key *key) {
+    struct bytes rest = key->bytes;
+    size_t shared = keys->shortens ? key_common_prefix(keys->previous.key.bytes, rest) : 0;
+
+    if (rest.size > 0) {
+        saved_key_set(&keys->previous, key);
+        rest = (struct bytes){rest.data + shared, rest.size - shared};
+    }
+    put_number(out, shared << SPACE_BITS | key->space);
+    put_bytes(out, rest);
     put_number(out, key->number + 1);
+}
+
+/* `end` is where a merge will continue the list, or NULL. */
+static void put_bounds(struct buffer *out, struct key_encoder *keys, const struct file_list *list,
+                       size_t index, const struct row_key *end) {
+    const struct file_entry *entry = &list->items[index];
+    const struct row_key *before = NULL, *after = end;
+    _cleanup_(saved_key_deinit) struct saved_key last = {0};
+    struct row_key first;
+
+    if (!keys->shortens) {
+        put_key(out, keys, &entry->file->first.key);
+        put_key(out, keys, &entry->file->last.key);
+        return;
+    }
+    if (entry->file->kind == FILE_KEYS && index > 0)
+        before = &entry[-1].file->last.key;
+    if (entry->file->kind == FILE_KEYS && index + 1 < list->count)
+        after = &entry[1].file->first.key;
+    first = file_lower_bound(entry->file, before);
+    file_upper_bound(entry->file, after, &last);
+    put_key(out, keys, &first);
+    put_key(out, keys, &last.key);
 }
 
 static void put_value_fields(struct buffer *out, const struct file_entry *entry) {
@@ -81,7 +118,8 @@ static void put_value_fields(struct buffer *out, const struct file_entry *entry)
     put_number(out, file->last_id);
 }
 
-static void put_files(struct buffer *out, const struct file_list *list) {
+static void put_files(struct buffer *out, struct key_encoder *keys, const struct file_list *list,
+                      const struct row_key *end) {
     put_number(out, list->count);
     for (size_t i = 0; i < list->count; i++) {
         const struct file *file = list->items[i].file;
@@ -95,8 +133,7 @@ static void put_files(struct buffer *out, const struct file_list *list) {
             put_number(out, file->large_values);
         put_bytes(out, (struct bytes){(const uint8_t *)&tag, sizeof tag});
         buffer_append(out, root, block_address_encode(&file->root, root));
-        put_key(out, &file->first.key);
-        put_key(out, &file->last.key);
+        put_bounds(out, keys, list, i, end);
         put_number(out, list->items[i].dead);
     }
 }
@@ -106,6 +143,7 @@ static uint32_t checksum_of(const uint8_t *data, size_t size) {
 }
 
 static void encode(const struct layout *layout, struct buffer *out) {
+    struct key_encoder keys = {.shortens = lsm_has_format_6(layout->header.protocol)};
     uint32_t checksum = 0;
 
     buffer_append(out, &checksum, CHECKSUM_SIZE);
@@ -113,12 +151,15 @@ static void encode(const struct layout *layout, struct buffer *out) {
     put_bytes(out, buffer_bytes(&layout->configuration));
     put_number(out, layout->run_count);
     for (size_t i = 0; i < layout->run_count; i++) {
-        put_number(out, layout->runs[i].inputs);
-        put_key(out, &layout->runs[i].start.key);
-        put_files(out, &layout->runs[i].files);
+        const struct sorted_run *run = &layout->runs[i];
+
+        put_number(out, run->inputs);
+        put_key(out, &keys, &run->start.key);
+        put_files(out, &keys, &run->files, run->inputs > 0 ? &run[1].start.key : NULL);
     }
-    put_files(out, &layout->history);
-    put_files(out, &layout->values);
+    put_files(out, &keys, &layout->history, NULL);
+    put_files(out, &keys, &layout->values, NULL);
+    saved_key_deinit(&keys.previous);
     checksum = checksum_of(out->data, out->size);
     memcpy(out->data, &checksum, CHECKSUM_SIZE);
 }
@@ -174,13 +215,22 @@ static bool take_bytes(struct bytes *rest, struct bytes *ret) {
     return true;
 }
 
-static bool take_key(struct bytes *rest, struct saved_key *ret) {
-    uint64_t space, number;
+/* `previous` holds the bytes of the last key that was not empty. */
+static bool take_key(struct bytes *rest, struct buffer *previous, struct saved_key *ret) {
+    uint64_t start, shared, number;
     struct bytes bytes;
 
-    if (!varint_take(rest, &space) || !take_bytes(rest, &bytes) || !varint_take(rest, &number))
+    if (!varint_take(rest, &start) || !take_bytes(rest, &bytes) || !varint_take(rest, &number))
         return false;
-    saved_key_set(ret, &(struct row_key){(uint8_t)space, bytes, number - 1});
+    shared = start >> SPACE_BITS;
+    if (shared > previous->size)
+        return false;
+    if (shared + bytes.size > 0) {
+        previous->size = shared;
+        buffer_append(previous, bytes.data, bytes.size);
+        bytes = buffer_bytes(previous);
+    }
+    saved_key_set(ret, &(struct row_key){start % (1U << SPACE_BITS), bytes, number - 1});
     return true;
 }
 
@@ -196,7 +246,7 @@ static bool take_value_fields(struct bytes *rest, struct file_entry *entry) {
            (varint_take(rest, &file->first_id) && varint_take(rest, &file->last_id));
 }
 
-static bool take_file(struct bytes *rest, struct file_entry *entry) {
+static bool take_file(struct bytes *rest, struct buffer *previous, struct file_entry *entry) {
     struct file *file = entry->file;
     struct bytes tag;
 
@@ -204,8 +254,8 @@ static bool take_file(struct bytes *rest, struct file_entry *entry) {
         !(file->kind == FILE_VALUES ? take_value_fields(rest, entry)
                                     : varint_take(rest, &file->large_values)) ||
         !take_bytes(rest, &tag) || tag.size != sizeof file->tag || file->filter_lines == 0 ||
-        !block_address_decode(rest, &file->root) || !take_key(rest, &file->first) ||
-        !take_key(rest, &file->last))
+        !block_address_decode(rest, &file->root) || !take_key(rest, previous, &file->first) ||
+        !take_key(rest, previous, &file->last))
         return false;
     memcpy(&file->tag, tag.data, tag.size);
     file->tag = le32toh(file->tag);
@@ -216,7 +266,8 @@ static bool take_file(struct bytes *rest, struct file_entry *entry) {
     return varint_take(rest, &entry->dead);
 }
 
-static bool take_files(struct bytes *rest, enum file_kind kind, struct file_list *list) {
+static bool take_files(struct bytes *rest, struct buffer *previous, enum file_kind kind,
+                       struct file_list *list) {
     uint64_t count;
 
     if (!varint_take(rest, &count))
@@ -226,13 +277,14 @@ static bool take_files(struct bytes *rest, enum file_kind kind, struct file_list
 
         file_list_append(list, file);
         file_unref(file);
-        if (!take_file(rest, &list->items[i]))
+        if (!take_file(rest, previous, &list->items[i]))
             return false;
     }
     return true;
 }
 
 static bool decode(struct bytes rest, struct layout *layout) {
+    _cleanup_(buffer_deinit) struct buffer previous = BUFFER_NULL;
     struct bytes configuration;
     uint64_t count;
 
@@ -244,11 +296,12 @@ static bool decode(struct bytes rest, struct layout *layout) {
         struct sorted_run *run = layout_insert_run(layout, i);
 
         if (!varint_take(&rest, &run->inputs) || run->inputs >= count - i ||
-            !take_key(&rest, &run->start) || !take_files(&rest, FILE_KEYS, &run->files))
+            !take_key(&rest, &previous, &run->start) ||
+            !take_files(&rest, &previous, FILE_KEYS, &run->files))
             return false;
     }
-    return take_files(&rest, FILE_HISTORY, &layout->history) &&
-           take_files(&rest, FILE_VALUES, &layout->values) && rest.size == 0;
+    return take_files(&rest, &previous, FILE_HISTORY, &layout->history) &&
+           take_files(&rest, &previous, FILE_VALUES, &layout->values) && rest.size == 0;
 }
 
 int manifest_read(const char *directory, struct layout **ret) {

@@ -9,7 +9,6 @@
 
 #include "base/cleanup.h"
 #include "base/journal.h"
-#include "base/limits.h"
 #include "store/fs/files.h"
 #include "store/fs/sync.h"
 
@@ -70,7 +69,7 @@ int state_read_current(const char *directory, char **ret_name, struct failure *f
 }
 
 int state_format_of(uint64_t protocol) {
-    return protocol >= PROTOCOL_V6 ? FORMAT_OF_TIMES : FORMAT_OF_FILES;
+    return lsm_has_format_6(protocol) ? FORMAT_OF_TIMES : FORMAT_OF_FILES;
 }
 
 int state_write_current(const char *directory, const char *name, uint64_t protocol) {

@@ -121,7 +121,7 @@ static int check_file(struct file_reader *reader, const struct file *file) {
         r = file_may_have(reader, file, UINT32_MAX); /* the last page */
     if (r < 0)
         return r;
-    if (rows != file->rows || row_key_compare(&last.key, &file->last.key) != 0)
+    if (rows != file->rows || row_key_compare(&last.key, &file->last.key) > 0)
         return pages_damaged(reader->pages, file, "its rows differ from the manifest");
     return 0;
 }

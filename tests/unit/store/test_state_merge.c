@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 
 #include "base/crc32c.h"
+#include "base/limits.h"
 #include "store/state/history.h"
 #include "store/state/maintenance.h"
 #include "tests/support/store/system_calls.h"
@@ -344,6 +345,49 @@ static void small_flushes_do_not_pile_up_files(void **fixture) {
     assert_true(stats().files < 25);
 }
 
+static void put_long_key(unsigned number, size_t number_at) {
+    struct state_record record = {1, ++test.revision, 1, 0, (const uint8_t *)"v", 1};
+    uint32_t digits = htobe32(number);
+    uint8_t key[KEY_SIZE_MAX];
+
+    memset(key, 'k', sizeof key);
+    memcpy(key + number_at, &digits, sizeof digits);
+    assert_int_equal(state_begin(test.state), 0);
+    state_set_protocol(test.state, PROTOCOL_V6);
+    assert_int_equal(state_put(test.state, key, sizeof key, &record), 0);
+    assert_int_equal(state_commit(test.state, test.revision, 1), 0);
+    if (state_weight(test.state) >= FILE_SIZE)
+        settle(MERGE_BUSY);
+}
+
+static void check_manifest_with_long_keys(size_t number_at) {
+    enum { KEYS = 1000 };
+    _cleanup_free_ char *path = xasprintf("%s/state-1/manifest", test.directory);
+    struct stat status;
+
+    for (unsigned i = 0; i < KEYS; i++) {
+        put_long_key(i * SHUFFLE % KEYS, number_at);
+        if (i % 100 != 99)
+            continue;
+        state_close(test.state);
+        test.state = open_state_with(&test.options);
+    }
+    assert_int_equal(count_keys(test.state, (struct state_scan){0}), KEYS);
+    assert_true(stats().files > 25);
+    assert_int_equal(stat(path, &status), 0);
+    assert_in_range(status.st_size, 1, KEY_SIZE_MAX + 200 * stats().files);
+}
+
+static void the_manifest_omits_the_long_ends_of_keys(void **fixture) {
+    (void)fixture;
+    check_manifest_with_long_keys(0);
+}
+
+static void the_manifest_stores_a_long_common_prefix_once(void **fixture) {
+    (void)fixture;
+    check_manifest_with_long_keys(KEY_SIZE_MAX / 2);
+}
+
 static size_t count_descriptors(void) {
     glob_t names;
     size_t count;
@@ -472,6 +516,8 @@ int main(void) {
         TEST(reading_a_queue_at_a_revision_does_not_rewrite_other_keys),
         TEST(a_key_that_returns_to_a_deleted_range_is_found),
         TEST(small_flushes_do_not_pile_up_files),
+        TEST(the_manifest_omits_the_long_ends_of_keys),
+        TEST(the_manifest_stores_a_long_common_prefix_once),
         TEST(open_files_are_limited),
         TEST(each_step_can_run_out_of_space_at_each_call),
         TEST(a_flush_writes_its_pages_together),

@@ -42,11 +42,13 @@ static void copy_model(struct model *to, const struct model *from) {
     memcpy(to, from, offsetof(struct model, versions) + from->count * sizeof *from->versions);
 }
 
+/* Some keys are long enough for the manifest to shorten them. */
 static struct bytes key_of(uint64_t key) {
-    static char names[KEYS + 1][8];
+    static char names[KEYS + 1][32];
 
-    snprintf(names[key], sizeof names[key], "k/%03u", (unsigned)key % 1000);
-    return (struct bytes){(const uint8_t *)names[key], 5};
+    snprintf(names[key], sizeof names[key], "k/%03u/with/a/long/\xff\xff/end",
+             (unsigned)key % 1000);
+    return (struct bytes){(const uint8_t *)names[key], key % 3 ? strlen(names[key]) : 5};
 }
 
 static const uint8_t *value_of(const struct version *version) {
@@ -72,10 +74,10 @@ static void write_key(uint64_t key, uint64_t revision) {
     if (below(3) == 0) {
         if (old && below(4) == 0)
             revision -= below(revision - old->modify + 1);
-        assert_int_equal(state_delete(test.state, key_of(key).data, 5, revision),
+        assert_int_equal(state_delete(test.state, key_of(key).data, key_of(key).size, revision),
                          old ? 0 : ERROR_NOT_FOUND);
     } else {
-        assert_int_equal(state_put(test.state, key_of(key).data, 5, &record), 0);
+        assert_int_equal(state_put(test.state, key_of(key).data, key_of(key).size, &record), 0);
         assert_true(test.now.count < VERSIONS_MAX);
         memmove(next + 1, next, (size_t)(first + test.now.count++ - next) * sizeof *next);
         *next = added;
@@ -220,7 +222,7 @@ static uint64_t history_bytes(const struct model *model, uint64_t floor) {
     uint64_t bytes = 0;
 
     for (const struct version *v = model->versions; v < model->versions + model->count; v++)
-        bytes += is_old(v, floor) ? state_version_bytes(5, v->size) : 0;
+        bytes += is_old(v, floor) ? state_version_bytes(key_of(v->key).size, v->size) : 0;
     return bytes;
 }
 

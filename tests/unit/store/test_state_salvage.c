@@ -8,6 +8,7 @@
 #include <sys/param.h>
 
 #include "base/cleanup.h"
+#include "base/limits.h"
 #include "store/log/log_salvage.h"
 #include "store/state/damaged.h"
 #include "store/state/history.h"
@@ -152,6 +153,30 @@ static void a_damaged_page_costs_only_its_own_keys(void **fixture) {
     assert_in_range(damage_pages(*fixture, ".values"), 1, PAGE / LARGE + 1);
 }
 
+static void shortened_keys_in_the_manifest_cause_no_gap_when_an_index_is_lost(void **fixture) {
+    const struct state_record record = {1, 1, 1, 0, (const uint8_t *)"v", 1};
+    struct state *state = open_state_with(&(struct state_options){
+        .directory = *fixture, .file_size = FILE_SIZE, .merges_later = true});
+    _cleanup_free_ char *path = NULL;
+    struct damaged_state *damaged;
+    struct gaps gaps = {0};
+    uint8_t key[210] = {0};
+
+    /* The rows end on the first page of content, and the root block on the second. */
+    assert_int_equal(state_begin(state), 0);
+    state_set_protocol(state, PROTOCOL_V6);
+    for (key[0] = 1; key[0] <= 2; key[0]++)
+        assert_int_equal(state_put(state, key, sizeof key, &record), 0);
+    assert_int_equal(state_commit(state, 1, 1), 0);
+    state_close(state);
+    path = find_file(*fixture, "state-1/*.keys");
+    flip(path, 2 * PAGE + 100);
+    assert_int_equal(damaged_state_open(&damaged, *fixture, &gaps, NULL), 0);
+    assert_true(damaged_state_is_whole(damaged));
+    damaged_state_close(damaged);
+    gaps_deinit(&gaps);
+}
+
 static void without_history_older_versions_in_a_gap_are_doubtful(void **fixture) {
     _cleanup_free_ char *newest = NULL;
 
@@ -219,6 +244,9 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_damaged_page_costs_only_its_own_keys, setup,
                                         directory_teardown),
+        cmocka_unit_test_setup_teardown(
+            shortened_keys_in_the_manifest_cause_no_gap_when_an_index_is_lost, setup,
+            directory_teardown),
         cmocka_unit_test_setup_teardown(without_history_older_versions_in_a_gap_are_doubtful, setup,
                                         directory_teardown),
         cmocka_unit_test_setup_teardown(damaged_history_proves_nothing, setup, directory_teardown),

@@ -1,7 +1,5 @@
 #include "store/lsm/file/block.h"
 
-#include <sys/param.h>
-
 #include "base/check.h"
 
 enum { BLOCK_SIZE_MAX = 64 * 1024 * 1024 };
@@ -20,19 +18,9 @@ bool block_address_decode(struct bytes *rest, struct block_address *ret) {
            ret->count <= ret->size / 4;
 }
 
-static size_t common_prefix(struct bytes a, struct bytes b) {
-    size_t size = 0, limit = MIN(a.size, b.size);
-
-    while (size + 8 <= limit && memcmp(a.data + size, b.data + size, 8) == 0)
-        size += 8;
-    while (size < limit && a.data[size] == b.data[size])
-        size++;
-    return size;
-}
-
 void block_builder_add(struct block_builder *builder, const struct row_key *key,
                        size_t payload_size) {
-    size_t shared = builder->count > 0 ? common_prefix(builder->last.key.bytes, key->bytes) : 0;
+    size_t shared = builder->count > 0 ? key_common_prefix(builder->last.key.bytes, key->bytes) : 0;
     size_t suffix = key->bytes.size - shared;
     uint8_t *at = buffer_reserve(&builder->data, 1 + 4 * VARINT_SIZE_MAX + suffix);
 

@@ -20,7 +20,7 @@ struct file {
     struct block_address root;
     uint64_t filter_offset, filter_lines;
     uint64_t rows, weight;
-    struct saved_key first, last;
+    struct saved_key first, last; /* after a restart, possibly only bounds; see bounds.h */
 
     /* Of a history file: */
     uint64_t first_end, last_end; /* the range of row_end() */

@@ -10,6 +10,7 @@ struct rescue {
     rescue_visit_gap visit;
     void *data;
     struct block_builder all, readable; /* indexes of the data blocks, with and without the gaps */
+    uint64_t rows;                      /* in the readable blocks */
     bool has_gap, lacks_index;
 };
 
@@ -37,6 +38,7 @@ static void add_block(struct rescue *rescue, const struct row_key *last,
                       const struct block_address *address) {
     add_address(&rescue->all, last, address);
     add_address(&rescue->readable, last, address);
+    rescue->rows += address->count;
 }
 
 static void add_gap(struct rescue *rescue, const struct row_key *last) {
@@ -114,7 +116,9 @@ static void parse_stretch(struct rescue *rescue, uint64_t offset, uint64_t end,
         block.size += size - parser.rest.size - at;
         block.key_bytes += parser.key.bytes.size;
         saved_key_set(&latest, &parser.key);
-        reached = row_key_compare(&parser.key, last) >= 0;
+        /* The last key in the manifest may be only a bound. */
+        reached = row_key_compare(&parser.key, last) >= 0 ||
+                  rescue->rows + block.count == rescue->file->rows;
     }
     if (block.count > 0)
         add_block(rescue, &latest.key, &block);

@@ -1,6 +1,7 @@
 #include "store/lsm/file/row.h"
 
 #include <endian.h>
+#include <sys/param.h>
 
 #include "base/crc32c.h"
 #include "base/varint.h"
@@ -11,6 +12,16 @@ uint32_t row_key_hash(const struct row_key *key) {
     uint64_t sum = crc32c(key->space, key->bytes.data, key->bytes.size);
 
     return (uint32_t)(sum * 0x9e3779b97f4a7c15ULL >> 32);
+}
+
+size_t key_common_prefix(struct bytes a, struct bytes b) {
+    size_t size = 0, limit = MIN(a.size, b.size);
+
+    while (size + 8 <= limit && memcmp(a.data + size, b.data + size, 8) == 0)
+        size += 8;
+    while (size < limit && a.data[size] == b.data[size])
+        size++;
+    return size;
 }
 
 void saved_key_set(struct saved_key *saved, const struct row_key *key) {

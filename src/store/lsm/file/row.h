@@ -33,6 +33,9 @@ static inline int row_key_compare(const struct row_key *a, const struct row_key 
 /* Ignores the number, so that all versions of a key have one hash. Part of the disk format. */
 uint32_t row_key_hash(const struct row_key *key);
 
+/* How many leading bytes are equal. */
+size_t key_common_prefix(struct bytes a, struct bytes b);
+
 /* A key that owns its bytes. Zero-initialized is the lowest key. */
 struct saved_key {
     struct row_key key;

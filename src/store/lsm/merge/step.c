@@ -165,7 +165,7 @@ int step_write_values(struct merge_step *step, struct buffer *rows, size_t index
     for (size_t i = 0; i < count; i++)
         bytes += items[i].record.value_size;
     step_begin_file(step, FILE_VALUES);
-    step->writer.file->by_key = lsm_has_format_6(&step->layout->header);
+    step->writer.file->by_key = lsm_has_format_6(step->layout->header.protocol);
     file_writer_fit_pages(&step->writer, bytes / count);
     value_file_sort(step->writer.file, items, count);
     return add_values(step, items, count) ?: step_finish_file(step, &step->layout->values, index);
