@@ -60,6 +60,7 @@ lib_store = static_library(
     'state/maintenance.c',
     'state/scan.c',
     'state/snapshot.c',
+    'state/spool.c',
     'state/stage.c',
     'state/state.c',
     'state/stats.c',

@@ -1,5 +1,13 @@
-/* Items gather in a table, which is flushed like that of a state. The manifest comes last. */
+/*
+ * Items gather in a table, which is flushed like that of a state. The manifest comes last.
+ *
+ * Old versions first wait in the spool of their period: a part of the history's revisions. Periods
+ * are released to the table in order, when their changes arrive. A spool that could fill a file is
+ * written at once, which bounds the extra disk space and the work of the last call.
+ */
 #include "store/state/loader.h"
+
+#include <sys/param.h>
 
 #include "base/check.h"
 #include "base/defect.h"
@@ -7,9 +15,18 @@
 #include "store/fs/sync.h"
 #include "store/lsm/manifest.h"
 #include "store/state/current.h"
+#include "store/state/spool.h"
 #include "store/state/state_internal.h"
 
 enum { OPEN_FILES_MAX = 16, CACHE_SIZE = 64 * 1024, MERGE_STEPS_PER_FLUSH = 3 };
+enum { PERIODS = 32, SPOOL_BLOCKS_PER_FILE = 128 };
+
+struct period {
+    struct spool spool;
+    /* Joins the layout when the period is released, because each key's versions must be in order
+     * across the history files. */
+    struct file_list history;
+};
 
 struct loader {
     char *directory, *name, *path;
@@ -18,6 +35,10 @@ struct loader {
     struct file_reader reader;
     struct layout *layout;
     struct table *table;
+    struct period periods[PERIODS];
+    uint64_t first_end, period_length; /* in revisions; length 0: nothing was announced */
+    size_t released;                   /* periods */
+    struct period *writing;            /* the unreleased period whose versions are in the table */
     bool finished;
     bool current; /* `current` may name it */
 };
@@ -51,6 +72,10 @@ struct loader *loader_free(struct loader *loader) {
     pthread_mutex_destroy(&loader->error.lock);
     layout_unref(loader->layout);
     table_unref(loader->table);
+    for (size_t i = 0; i < PERIODS; i++) {
+        spool_deinit(&loader->periods[i].spool);
+        file_list_deinit(&loader->periods[i].history);
+    }
     if (!loader->current)
         (void)store_remove_directory(loader->path); /* or the next start does */
     free(loader->directory);
@@ -62,6 +87,18 @@ struct loader *loader_free(struct loader *loader) {
 
 const char *loader_path(const struct loader *loader) {
     return loader->path;
+}
+
+void loader_announce(struct loader *loader, uint32_t protocol, uint64_t first, uint64_t last) {
+    check(loader->period_length == 0);
+    loader->layout->header.protocol = protocol;
+    loader->first_end = first;
+    loader->period_length = (last - MIN(first, last)) / PERIODS + 1;
+    for (size_t i = 0; i < PERIODS; i++)
+        loader->periods[i].spool = (struct spool){
+            .path = xasprintf("%s/spool-%zu", loader->path, i),
+            .block_size = MAX(loader->sizes.file / SPOOL_BLOCKS_PER_FILE, loader->sizes.page),
+        };
 }
 
 static int take_step(struct loader *loader, bool flushes) {
@@ -86,8 +123,13 @@ static int take_step(struct loader *loader, bool flushes) {
 }
 
 static int flush(struct loader *loader) {
+    size_t known = loader->layout->history.count;
     int r = take_step(loader, true);
 
+    if (loader->writing && loader->layout->history.count > known) {
+        file_list_append(&loader->writing->history, loader->layout->history.items[known].file);
+        file_list_remove(&loader->layout->history, known);
+    }
     table_unref(loader->table);
     loader->table = table_create(loader->layout->next_value_id, loader->sizes.large_value);
     for (size_t i = 0; r == 0 && i < MERGE_STEPS_PER_FLUSH; i++)
@@ -111,11 +153,60 @@ static int add(struct loader *loader, const struct row_key *key,
     return table_bytes(loader->table) >= loader->sizes.file ? flush(loader) : 0;
 }
 
+static int add_row(void *loader, const struct row *row) {
+    return add(loader, &row->key, &row->record);
+}
+
+static int flush_unless_empty(struct loader *loader) {
+    return table_keys(loader->table) > 0 ? flush(loader) : 0;
+}
+
+static size_t period_of(const struct loader *loader, uint64_t end) {
+    return MIN((end - MIN(end, loader->first_end)) / loader->period_length, PERIODS - 1);
+}
+
+static int write_period(struct loader *loader, struct period *period) {
+    int r = flush_unless_empty(loader);
+
+    loader->writing = period;
+    if (r == 0)
+        r = spool_drain(&period->spool, add_row, loader);
+    if (r == 0)
+        r = flush_unless_empty(loader);
+    loader->writing = NULL;
+    return r;
+}
+
+/* Up to the period that has this revision. */
+static int release_periods(struct loader *loader, uint64_t revision) {
+    int r = 0;
+
+    while (r == 0 && loader->period_length > 0 && loader->released <= period_of(loader, revision)) {
+        struct period *period = &loader->periods[loader->released++];
+
+        if (period->history.count > 0)
+            r = flush_unless_empty(loader);
+        file_list_append_all(&loader->layout->history, &period->history);
+        if (r == 0)
+            r = spool_drain(&period->spool, add_row, loader);
+    }
+    return r;
+}
+
 int loader_add_version(struct loader *loader, struct bytes key, const struct state_record *record,
                        uint64_t end) {
+    const struct row row = {.key = {SPACE_KEYS, key, end}, .record = *record};
+    struct period *period;
+    int r;
+
     if (end <= record->modify_revision)
         return 0;
-    return add(loader, &(struct row_key){SPACE_KEYS, key, end}, record);
+    if (end == STATE_CURRENT || loader->period_length == 0 ||
+        period_of(loader, end) < loader->released)
+        return add(loader, &row.key, record);
+    period = &loader->periods[period_of(loader, end)];
+    r = spool_add(&period->spool, &row);
+    return r == 0 && period->spool.weight >= loader->sizes.file ? write_period(loader, period) : r;
 }
 
 int loader_add_shared(struct loader *loader, struct bytes name, struct bytes data) {
@@ -127,19 +218,20 @@ int loader_add_changes(struct loader *loader, struct change_place last, struct b
     uint64_t memory;
     struct row_key key = row_key_of_changes(last.revision, last.number, &memory);
 
-    return add(loader, &key,
-               &(struct state_record){.value = changes.data, .value_size = changes.size});
+    return release_periods(loader, last.revision)
+               ?: add(loader, &key,
+                      &(struct state_record){.value = changes.data, .value_size = changes.size});
 }
 
 int loader_finish(struct loader *loader, const struct loader_summary *summary) {
-    int r = flush(loader);
+    int r = release_periods(loader, UINT64_MAX) ?: flush(loader);
     struct lsm_header *header = &loader->layout->header;
 
     header->applied_index = summary->applied_index;
     header->applied_term = summary->applied_term;
     header->installed_index = summary->installed_index;
     header->configuration_index = summary->configuration_index;
-    header->protocol = summary->protocol;
+    header->protocol = MAX(header->protocol, summary->protocol);
     header->floor = summary->floor;
     header->complete_from = summary->complete_from;
     copy_configuration(&loader->layout->configuration, summary->configuration);

@@ -19,6 +19,13 @@ struct loader *loader_free(struct loader *loader);
 const char *loader_path(const struct loader *loader);
 
 /*
+ * Optional, before the first item: announces the state's protocol, and that old versions end at
+ * revisions from `first` to `last`. They are then grouped by their end, so that their files expire
+ * one after the other, although they are added in key order.
+ */
+void loader_announce(struct loader *loader, uint32_t protocol, uint64_t first, uint64_t last);
+
+/*
  * These can be mixed in any order, but each item is added once, and the old versions of one key
  * oldest first. Current versions (end STATE_CURRENT) in key order, followed by shared records in
  * name order, need no merging.

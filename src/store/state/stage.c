@@ -82,6 +82,8 @@ int stage_put_chunk(struct stage *stage, const void *data, size_t size, struct f
     r = snapshot_reader_decode(&stage->reader, data, size, &chunk, failure);
     if (r < 0)
         return r;
+    if (stage->reader.chunks == 0)
+        loader_announce(stage->loader, chunk.protocol, chunk.history.from, stage->header.index);
     r = load_chunk(stage->loader, &chunk);
     if (r == 0)
         snapshot_reader_accept(&stage->reader, &chunk);

@@ -313,6 +313,8 @@ static void replace_by_a_copy(void) {
     struct loader *loader;
 
     assert_int_equal(loader_open(&loader, &test.options), 0);
+    if (below(4) > 0)
+        loader_announce(loader, state_protocol(test.state), first.revision, test.now.applied);
     assert_int_equal(state_scan_versions(test.state, &(struct state_scan){0}, load_version, loader),
                      0);
     assert_int_equal(state_walk_shared(test.state, (struct bytes){0}, load_shared, loader), 0);

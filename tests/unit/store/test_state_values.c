@@ -1,4 +1,4 @@
-/* What it costs to read all values in key order after they were written in random order. */
+/* What it costs to list and to expire values that were written in random order. */
 #include "tests/support/store/state_fixture.h"
 
 #include <stdio.h>
@@ -6,6 +6,7 @@
 #include "base/limits.h"
 #include "store/state/history.h"
 #include "store/state/maintenance.h"
+#include "store/state/stage.h"
 #include "tests/support/store/system_calls.h"
 
 enum { FILE_SIZE = 1024 * 1024, DATA_SIZE = 5 * FILE_SIZE, VALUE_MAX = 5000, SHUFFLE = 104729 };
@@ -134,6 +135,51 @@ static void files_of_format_5_are_sorted_when_they_are_rewritten(void **fixture)
     assert_in_range(percent_read_by_list(), 95, 130);
 }
 
+static void replace_by_a_received_copy(void) {
+    struct snapshot *snapshot;
+    struct stage *stage;
+
+    assert_int_equal(snapshot_open(&snapshot, test.state), 0);
+    snapshot_include_history(snapshot);
+    assert_int_equal(stage_open(&stage, &test.options, snapshot_header(snapshot)), 0);
+    for (bool last = false; !last;) {
+        _cleanup_(buffer_deinit) struct buffer chunk = BUFFER_NULL;
+
+        assert_int_equal(snapshot_next(snapshot, FILE_SIZE / 4, &chunk, &last), 0);
+        assert_int_equal(stage_put_chunk(stage, chunk.data, chunk.size, NULL), 0);
+    }
+    snapshot_close(snapshot);
+    assert_int_equal(stage_finish(stage, NULL), 0);
+    assert_int_equal(state_switch(test.state, stage, NULL), 0);
+    stage_discard(stage);
+    settle(MERGE_QUIET);
+}
+
+static uint64_t merged_bytes(void) {
+    struct state_stats stats;
+
+    assert_int_equal(state_get_stats(test.state, &stats), 0);
+    return stats.merged_bytes;
+}
+
+static void the_history_of_a_received_state_expires_file_by_file(void **fixture) {
+    enum { KEYS = 1000, SIZE = 4096, ROUNDS = 6, COMPACTIONS = 10 };
+    uint64_t history, merged;
+
+    (void)fixture;
+    for (uint64_t i = 0; i < (uint64_t)ROUNDS * KEYS; i++)
+        put(i * SHUFFLE % KEYS, SIZE);
+    replace_by_a_received_copy();
+    history = state_history_bytes(test.state);
+    assert_true(history > (uint64_t)(ROUNDS - 1) * KEYS * SIZE);
+    merged = merged_bytes();
+    for (uint64_t i = 1; i <= COMPACTIONS; i++) {
+        assert_int_equal(state_set_floor(test.state, test.revision * i / COMPACTIONS), 0);
+        settle(MERGE_QUIET);
+    }
+    assert_in_range(merged_bytes() - merged, 0, history / 4);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
@@ -142,6 +188,7 @@ int main(void) {
         TEST(a_list_of_values_of_1_kib_reads_at_most_twice_its_size),
         TEST(a_list_of_values_of_4_kib_reads_at_most_twice_its_size),
         TEST(files_of_format_5_are_sorted_when_they_are_rewritten),
+        TEST(the_history_of_a_received_state_expires_file_by_file),
     };
 
     return cmocka_run_group_tests_name("state_values", tests, NULL, NULL);
