@@ -123,11 +123,26 @@ static void a_list_of_values_of_4_kib_reads_at_most_twice_its_size(void **fixtur
     check_list(4096);
 }
 
+static void a_list_of_many_value_files_reads_each_page_once(void **fixture) {
+    enum { FILES = 84, KEYS = 33 * FILES, SIZE = 4096 };
+
+    (void)fixture;
+    state_close(test.state);
+    test.options.cache_size = 0;
+    test.state = open_state_with(&test.options);
+    for (uint64_t i = 1; i <= KEYS; i++) {
+        put((uint64_t)rand_r(&test.random), SIZE);
+        if (i % (KEYS / FILES) == 0)
+            settle(MERGE_BUSY);
+    }
+    assert_in_range(percent_read_by_list(), 95, 140);
+}
+
 static void files_of_format_5_are_sorted_when_they_are_rewritten(void **fixture) {
     (void)fixture;
     test.protocol = PROTOCOL_V5;
     load(4096);
-    assert_true(percent_read_by_list() > 200);
+    assert_in_range(percent_read_by_list(), 150, 400);
     test.protocol = PROTOCOL_V6;
     overwrite_at_random(4096, DATA_SIZE);
     assert_int_equal(state_set_floor(test.state, test.revision), 0);
@@ -187,6 +202,7 @@ int main(void) {
         TEST(a_list_of_values_of_400_bytes_reads_at_most_twice_its_size),
         TEST(a_list_of_values_of_1_kib_reads_at_most_twice_its_size),
         TEST(a_list_of_values_of_4_kib_reads_at_most_twice_its_size),
+        TEST(a_list_of_many_value_files_reads_each_page_once),
         TEST(files_of_format_5_are_sorted_when_they_are_rewritten),
         TEST(the_history_of_a_received_state_expires_file_by_file),
     };

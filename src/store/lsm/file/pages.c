@@ -27,6 +27,7 @@ enum {
 struct open_file {
     uint64_t number;
     DB *database;
+    void *first_page;       /* pinned in the pool, because Berkeley DB needs it for every record */
     size_t content_size;    /* of one record */
     db_recno_t record;      /* the one read last; 0: none */
     const uint8_t *content; /* of that record; owned by the handle */
@@ -122,13 +123,14 @@ static void ignore_message(const DB_ENV *environment, const char *prefix, const 
 
 /* Berkeley DB panics at a wrong checksum. Immutable files need no recovery, so that is ignored. */
 static int open_environment(struct pages *pages) {
+    size_t pool_size = MAX(POOL_SIZE, pages->open_max * PAGE_SIZE_MAX + POOL_SIZE / 2);
     DB_ENV *environment;
     int r = db_env_create(&environment, 0);
 
     if (r != 0)
         return r;
     environment->set_errcall(environment, ignore_message);
-    r = environment->set_cachesize(environment, 0, POOL_SIZE, 1);
+    r = environment->set_cachesize(environment, 0, (uint32_t)pool_size, 1);
     if (r == 0)
         r = environment->set_flags(environment, DB_NOPANIC | DB_NOMMAP, 1);
     if (r == 0)
@@ -142,6 +144,9 @@ static int open_environment(struct pages *pages) {
 }
 
 static void close_file(struct pages *pages, struct open_file *open) {
+    DB_MPOOLFILE *pool = open->database->get_mpf(open->database);
+
+    pool->put(pool, open->first_page, DB_PRIORITY_VERY_LOW, 0);
     open->database->close(open->database, DB_NOSYNC);
     *open = pages->open[--pages->open_count];
 }
@@ -237,9 +242,16 @@ static struct open_file *choose_victim(struct pages *pages) {
     return &pages->open[(uint64_t)fraction * pages->open_count >> 32];
 }
 
+static int pin_first_page(DB *database, void **ret) {
+    DB_MPOOLFILE *pool = database->get_mpf(database);
+
+    return pool->get(pool, &(db_pgno_t){0}, NULL, 0, ret);
+}
+
 static int find_or_open(struct pages *pages, const struct file *file, struct open_file **ret) {
     uint32_t record_size = 0;
     DB *database = NULL;
+    void *first_page = NULL;
     int r;
 
     for (size_t i = 0; i < pages->open_count; i++) {
@@ -253,13 +265,18 @@ static int find_or_open(struct pages *pages, const struct file *file, struct ope
     r = open_database(pages, file, 0, &database);
     if (r != 0)
         return read_failed(pages, file, r);
-    if (database->get_re_len(database, &record_size) != 0 || record_size <= PAGE_CHECKSUM_SIZE) {
+    if (database->get_re_len(database, &record_size) != 0 || record_size <= PAGE_CHECKSUM_SIZE)
+        r = EINVAL;
+    else
+        r = pin_first_page(database, &first_page);
+    if (r != 0) {
         database->close(database, DB_NOSYNC);
-        return read_failed(pages, file, EINVAL);
+        return read_failed(pages, file, r);
     }
     *ret = &pages->open[pages->open_count++];
     **ret = (struct open_file){.number = file->number,
                                .database = database,
+                               .first_page = first_page,
                                .content_size = record_size - PAGE_CHECKSUM_SIZE};
     return 0;
 }
