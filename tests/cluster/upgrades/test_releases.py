@@ -230,14 +230,16 @@ def test_released_and_current_nodes_send_each_other_snapshots(make_cluster, rele
 def test_times_are_recorded_only_after_the_last_upgrade_which_makes_it_final(released_cluster):
     cluster = released_cluster(LATEST, 2)
     first, last = cluster.nodes
+    numbers = iter(range(4))
 
     def restart_and_write(node, program):
         node.stop()
         node.program = program
         node.start()
         cluster.wait_until_all_have_met()
-        cluster.put(cluster.leader(), b"key", b"value")
+        cluster.put(cluster.leader(), b"large/%d/" % next(numbers) + b"k" * 50, bytes(1000))
         cluster.wait_until_all_are_equal()
+        assert first.contents() == last.contents()
 
     for program in RAFTKVD, daemon_of(LATEST), RAFTKVD:
         restart_and_write(first, program)
