@@ -226,10 +226,6 @@ static bool add_piece(void *data, struct change_place last, const uint8_t *chang
     return true;
 }
 
-void kv_pin_events(struct state *state, uint64_t revision) {
-    state_pin_changes(state, revision);
-}
-
 int kv_read_events(struct state *state, struct kv_position from, struct kv_interest *interests,
                    size_t count, struct kv_event_slice *result) {
     struct slice slice = {

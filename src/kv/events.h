@@ -9,12 +9,8 @@ struct kv_interest {
     unsigned parts; /* enum kv_event_part */
 };
 
-/* Retains the events after this revision for slices `with_pinned`, even if they are compacted.
- * 0 releases them. */
-void kv_pin_events(struct state *state, uint64_t revision);
-
 struct kv_event_slice {
-    bool with_pinned; /* in */
+    bool with_pinned; /* in: include compacted events that a pin retains */
     struct kv_changes events;
     /* Where the next slice starts: within a revision only if that one is large. */
     struct kv_position next;

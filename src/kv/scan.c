@@ -31,7 +31,7 @@ int kv_slice_rewind(struct kv_slice *slice, uint64_t revision, bool logged) {
     return 0;
 }
 
-void kv_pin(struct state *state, uint64_t revision) {
+void kv_retain_from(struct state *state, uint64_t revision) {
     state_pin(state, revision);
 }
 

@@ -18,7 +18,7 @@ struct kv_slice {
     struct state *state;
     uint64_t revision;
     bool latest; /* nothing after `revision` has been written, not even in an open transaction */
-    bool pinned; /* may go back to a compacted revision that kv_pin() retains */
+    bool pinned; /* may go back to a compacted revision that a pin retains */
     /* The remaining work: 1 for each row and each 256 bytes. It depends on the layout of the
      * state, so commands use UINT64_MAX. Any amount above 0 ensures progress. */
     uint64_t work;
@@ -40,9 +40,10 @@ struct kv_slice kv_slice_latest(struct state *state);
  */
 int kv_slice_rewind(struct kv_slice *slice, uint64_t revision, bool logged);
 
-/* Keeps this revision and later ones readable for slices when the floor rises; 0 releases it. */
-void kv_pin(struct state *state, uint64_t revision);
-/* Changes when another member's state replaces this one, which also releases the pin. */
+/* Keeps this revision and later ones readable when the floor rises, for slices that are `pinned`
+ * and for events `with_pinned`; 0 releases it. It replaces the previous revision (kv/pins.h). */
+void kv_retain_from(struct state *state, uint64_t revision);
+/* Changes when another member's state replaces this one, which then retains nothing. */
 uint64_t kv_generation(const struct state *state);
 
 /* Reads one key; ERROR_NOT_FOUND if it is missing. The value is valid until the next read. With

@@ -33,6 +33,7 @@ lib_service = static_library(
     'core/known_roles.c',
     'core/long_reads.c',
     'core/operations.c',
+    'core/pinning.c',
     'core/protocol.c',
     'core/quotas.c',
     'core/read.c',

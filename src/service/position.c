@@ -12,7 +12,6 @@ struct service_position service_position(const struct service *service) {
         .term = view.term,
         .leader = view.leader,
         .applied = view.applied_index,
-        .free_mib = member_capacity(service->member),
         .readable = view.readable,
         .avoids_own_state = service_avoids_own_state(&view),
     };

@@ -8,7 +8,6 @@ struct service_position {
     uint64_t term;
     uint64_t leader; /* its ID; 0: none is known */
     uint64_t applied;
-    unsigned free_mib;     /* of its disk, left for writes; at most UINT16_MAX */
     bool readable;         /* the node has caught up with what it showed before its restart */
     bool avoids_own_state; /* its disk hangs or its data differs, so it refuses watches */
 };

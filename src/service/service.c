@@ -41,6 +41,7 @@ struct service *service_new(const struct service_options *options) {
     list_init(&service->reads_ready);
     list_init(&service->behind);
     long_reads_init(&service->long_reads, options->read_slice_work);
+    kv_pins_init(&service->pinning.pins);
     quotas_init(&service->quotas);
     write_queue_init(&service->write_queue);
     flow_control_init(&service->flow_control);
@@ -73,6 +74,7 @@ struct service *service_free(struct service *service) {
     FEATURES_CALL(service, deinit);
     read_index_deinit(service);
     read_deinit(service);
+    kv_pins_deinit(&service->pinning.pins);
     forward_answers_deinit(&service->forward_answers);
     deadlines_deinit(&service->deadlines);
     operations_deinit(service);
@@ -122,6 +124,8 @@ uint64_t service_next_deadline(const struct service *service) {
         next = service->retry_at;
     if (roles_deadline(service) < next)
         next = roles_deadline(service);
+    if (pinning_deadline(service) < next)
+        next = pinning_deadline(service);
     if (slow_deadline(service) < next)
         next = slow_deadline(service);
     if (operations_deadline(service) < next)
@@ -147,6 +151,7 @@ void service_tick(struct service *service) {
         route_waiting(service);
     }
     roles_tick(service);
+    pinning_tick(service);
     operations_tick(service);
     FEATURES_CALL(service, tick);
     if (service->observe_at <= now) {

@@ -16,6 +16,7 @@
 #include "base/host.h"
 #include "base/join_policy.h"
 #include "base/list.h"
+#include "kv/pins.h"
 #include "proto/unpack.h"
 #include "raft/member.h"
 #include "service/flow.h"
@@ -66,7 +67,7 @@ struct service_caller {
     const char *door; /* "TCP", "D-Bus": for the list of operations; static */
     struct asker asker;
     struct service_client *client; /* its connection (core/clients.h); may be NULL */
-    bool holds_revision;           /* the revision that it reads, by service_hold_revision() */
+    bool holds_revision;           /* the revision that it reads, by service_pin() */
     struct flow *flow;             /* NULL: the caller takes responses of any size at any time */
     service_reply reply;           /* the one answer */
     service_reply progress; /* NULL, or called before that with progress, if the request wants it */
@@ -82,17 +83,15 @@ struct call *service_handle_for(struct service *service, Raftkv__V1__Request *re
 /* The caller is gone: reply will not be called. What was begun goes on. */
 void service_cancel(struct service *service, struct call *call);
 
-/* Embed it, zeroed. Release it before service_free(). */
-struct revision_hold {
-    struct list link;
-    uint64_t revision; /* 0: none */
-};
+enum { RESPONSE_PIN_MS = 30 * 1000 };
 /*
  * Keeps a revision readable on this node despite compaction, for the reads of callers with
- * `holds_revision`. A revision that is already compacted is ignored, and installing a snapshot
- * removes it despite the hold. Revision 0 releases the hold.
+ * `holds_revision`. A pin that is already held only moves to an older revision. It expires after
+ * RESPONSE_PIN_MS, or when half of the free disk space has been used up; kv_pin_release() ends it
+ * sooner. A revision that is already compacted is ignored, and installing a snapshot may remove a
+ * revision despite its pin.
  */
-void service_hold_revision(struct service *service, struct revision_hold *hold, uint64_t revision);
+void service_pin(struct service *service, struct kv_pin *pin, uint64_t revision);
 
 /* The local node's status, without asking anyone; free with ..._member_status_free_unpacked
  * semantics: strings are owned by the message. */
@@ -224,6 +223,10 @@ void service_member_begins(struct service *service, uint64_t member);
  * *ret what becomes of it. */
 void service_join(struct service *service, const struct identity *newcomer, enum join_policy policy,
                   struct announce_reply *ret);
+
+/* The revision that the caller must pass to kv_retain_from() in its next job on the state lane,
+ * before that applies anything. */
+uint64_t service_take_oldest_pin(struct service *service);
 
 /* Entries that were applied: for watches and leases. */
 struct service_batch {

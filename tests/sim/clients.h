@@ -23,7 +23,7 @@ struct machine *clients_choose_machine(void);
  * request. */
 void clients_ask(struct machine *machine, Raftkv__V1__Request *message, uint64_t timeout,
                  void (*told)(void *data, const Raftkv__V1__Response *response), void *data);
-/* The same for a read of a revision that the caller holds (service_hold_revision()). */
+/* The same for a read of a revision that the caller holds (service_pin()). */
 void clients_ask_held(struct machine *machine, Raftkv__V1__Request *message, uint64_t timeout,
                       void (*told)(void *data, const Raftkv__V1__Response *response), void *data);
 /* The same on a connection, and as the asker. Follow it with machine_turn(). */

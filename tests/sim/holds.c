@@ -5,8 +5,8 @@
 #include "answers.h"
 #include "clients.h"
 #include "node/parts.h"
+#include "service/core/core.h"
 #include "service/position.h"
-#include "service/service.h"
 #include "store/state/state_internal.h"
 
 enum { HOLDERS = 3, READS_MAX = 12 };
@@ -14,7 +14,8 @@ enum { HOLDERS = 3, READS_MAX = 12 };
 struct holder {
     struct happening happening;
     struct machine *machine; /* NULL: it holds nothing */
-    struct revision_hold hold;
+    struct kv_pin pin;
+    bool was_pinned;
     uint64_t installed; /* the index of the node's last snapshot when the hold began */
     uint64_t reads_left;
     bool accepted; /* a read has succeeded, so the hold came before any compaction */
@@ -29,7 +30,7 @@ static struct {
 } all;
 
 static void release(struct holder *holder) {
-    service_hold_revision(node_service(holder->machine->node), &holder->hold, 0);
+    kv_pin_release(&holder->pin);
     holder->machine = NULL;
 }
 
@@ -51,11 +52,13 @@ static void acquire(struct holder *holder) {
     holder->list.stale = true;
     holder->request.body_case = RAFTKV__V1__REQUEST__BODY_LIST;
     holder->request.list = &holder->list;
-    service_hold_revision(node_service(machine->node), &holder->hold, revision);
+    service_pin(node_service(machine->node), &holder->pin, revision);
+    holder->was_pinned = holder->pin.revision != 0;
 }
 
 static void check_response(struct holder *holder, const Raftkv__V1__Response *response) {
     const struct state *state = holder->machine->node->state;
+    bool has_expired = holder->was_pinned && holder->pin.revision == 0;
     uint64_t rest;
 
     if (!response->error) {
@@ -63,7 +66,7 @@ static void check_response(struct holder *holder, const Raftkv__V1__Response *re
         holder->accepted = true;
         all.count += holder->list.revision < state_floor(state);
     } else if (response->error->code == RAFTKV__V1__ERROR_CODE__ERROR_CODE_COMPACTED) {
-        must(!holder->accepted || state_installed_index(state) != holder->installed,
+        must(!holder->accepted || has_expired || state_installed_index(state) != holder->installed,
              "%s has compacted revision %" PRIu64 ", which is held", holder->machine->name,
              holder->list.revision);
         holder->reads_left = 0;
@@ -119,9 +122,17 @@ void holds_lose(struct machine *machine) {
             release(&all.holders[i]);
 }
 
+/* Watches always pin the latest revision. */
+static bool has_old_pin(const struct node *node) {
+    uint64_t oldest = kv_pins_oldest(&node->service->pinning.pins);
+
+    return (oldest != 0 && oldest < service_position(node->service).applied) ||
+           state_lower_to_pin(node->state, state_floor(node->state)) < state_floor(node->state);
+}
+
 bool holds_remain(void) {
     for (unsigned i = 1; i <= machine_count; i++)
-        if (machine_up(&machines[i]) && machines[i].node->state->pinned != 0)
+        if (machine_up(&machines[i]) && has_old_pin(machines[i].node))
             return true;
     return false;
 }

@@ -10,7 +10,7 @@ void holds_start(uint64_t seed);
 void holds_stop(void);
 /* Releases the holds on a machine that has died. */
 void holds_lose(struct machine *machine);
-/* Whether a node still pins a revision for a read. */
+/* Whether a node still pins a past revision. */
 bool holds_remain(void);
 /* The number of successful reads of a revision that had been compacted. */
 uint64_t holds_count(void);

@@ -57,7 +57,7 @@ foreach name : [
   'node/peers/second_cluster', 'node/storage/compaction', 'node/storage/storage', 'node/transfer/snapshot_streams',
   'raft/apply', 'raft/codec', 'raft/entries', 'raft/failover', 'raft/guard', 'raft/member', 'raft/send', 'raft/withdrawal',
   'raft/write',
-  'service/core/flow_control', 'service/core/forward', 'service/core/known_roles', 'service/core/long_reads',
+  'service/core/flow_control', 'service/core/forward', 'service/core/known_roles', 'service/core/pinning',
   'service/core/read', 'service/core/read_index', 'service/core/write_queue', 'service/inspect/hash',
   'service/lease/checkpoints', 'service/lease/execute_leases', 'service/lease/leases', 'service/monitor/collect',
   'service/watch/watch_feed', 'service/watch/watch_history', 'service/watch/watch_progress', 'service/watch/watches',

@@ -219,10 +219,10 @@ static void converge(uint64_t seed) {
     must(run_while(not_written, limit), "no write succeeds after all faults have stopped");
     must(run_while(verifier_urls_missing, limit), "a member does not publish its etcd URL");
     must(run_while(disagree, limit), "the nodes do not come to the same state");
-    must(run_while(holds_remain, limit), "a revision stays pinned after all reads have ended");
     must(run_while(bursts_leave_work, limit), "a leader still counts writes that have ended");
     watchers_stop();
     must(run_while(watchers_behind, limit), "a watch is not sent the last changes");
+    must(run_while(holds_remain, limit), "a revision stays pinned after all reads have ended");
     handicaps_check(seed);
     clients_check();
     rot_converge();

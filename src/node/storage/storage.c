@@ -86,7 +86,7 @@ static void run_apply(struct job *job) {
     struct storage *storage = container_of(job, struct storage, apply_job);
     struct node *node = storage->node;
 
-    kv_pin_events(node->state, storage->apply_pin);
+    kv_retain_from(node->state, storage->apply_pin);
     storage->apply_result = kv_apply_some(
         node->state, storage->apply_first + storage->apply_done,
         storage->apply_entries + storage->apply_done, storage->apply_count - storage->apply_done,
@@ -183,7 +183,7 @@ static void submit_apply(struct node *node) {
     kv_changes_deinit(&storage->apply_changes);
     storage->apply_wants_changes =
         node->service && service_wants_changes(node->service, &storage->apply_changes.wanted);
-    storage->apply_pin = node->service ? service_pin_events(node->service) : 0;
+    storage->apply_pin = node->service ? service_take_oldest_pin(node->service) : 0;
     node->host->submit(node->host, LANE_STATE, &storage->apply_job);
 }
 

@@ -159,7 +159,7 @@ struct storage {
     struct space_look apply_look;
     struct kv_changes apply_changes; /* of this part, for watches */
     bool apply_wants_changes;
-    uint64_t apply_pin; /* for kv_pin_events() */
+    uint64_t apply_pin; /* for kv_retain_from() */
     int apply_result;
     bool apply_held; /* while a merge is behind */
     /* Used in turn: the next batch may start while the results of the last are delivered. */

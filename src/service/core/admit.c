@@ -173,6 +173,4 @@ void service_flush(struct service *service) {
     if (service->write_queue.count > 0)
         write_queue_resume(service);
     read_index_flush(service);
-    if (service->long_reads.holds_changed)
-        read_submit(service);
 }

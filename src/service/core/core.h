@@ -12,6 +12,7 @@
 #include "service/core/forward_answers.h"
 #include "service/core/known_roles.h"
 #include "service/core/long_reads.h"
+#include "service/core/pinning.h"
 #include "service/core/read_index.h"
 #include "service/core/slow.h"
 #include "service/core/write_queue.h"
@@ -23,6 +24,7 @@ struct service {
     struct kv_access *access;           /* users and roles, as last applied on this node */
     Raftkv__V1__StoredMembers *members; /* the same for kv/members.h; may be NULL */
     uint64_t compacted_revision;
+    struct pinning pinning;
     struct known_roles roles;
     struct tenants tenants;
     struct quotas quotas;

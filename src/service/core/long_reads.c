@@ -1,8 +1,5 @@
 #include "service/core/long_reads.h"
 
-#include <sys/param.h>
-
-#include "base/defect.h"
 #include "service/core/core.h"
 #include "service/core/read.h"
 
@@ -16,27 +13,6 @@ enum {
 void long_reads_init(struct long_reads *reads, uint32_t slice_work) {
     *reads = (struct long_reads){.slice_work = slice_work ?: KV_SLICE_WORK};
     list_init(&reads->waiting);
-    list_init(&reads->holds);
-}
-
-void service_hold_revision(struct service *service, struct revision_hold *hold, uint64_t revision) {
-    /* Overlapping holds on a compacted revision could keep an old pin in place indefinitely. */
-    if (revision == hold->revision || (revision != 0 && revision + 1 < service->compacted_revision))
-        return;
-    if (hold->revision != 0)
-        list_remove(&hold->link);
-    hold->revision = revision;
-    if (revision != 0)
-        list_append(&service->long_reads.holds, &hold->link);
-    service->long_reads.holds_changed = true;
-}
-
-static uint64_t oldest_held(const struct long_reads *reads) {
-    uint64_t oldest = UINT64_MAX;
-
-    for (struct list *each = reads->holds.next; each != &reads->holds; each = each->next)
-        oldest = MIN(oldest, container_of(each, struct revision_hold, link)->revision);
-    return oldest;
 }
 
 static void release_data(struct read *read) {
@@ -47,21 +23,25 @@ static void release_data(struct read *read) {
 void read_release(struct read *read) {
     release_data(read);
     free(read->refused);
+    kv_pin_release(&read->pin);
     call_release(read->call);
 }
 
-void long_reads_add(struct long_reads *reads, const struct read *read, bool first) {
+void long_reads_add(struct long_reads *reads, struct read *read, bool first) {
     size_t size = read->call->handler->reader->size;
     struct read *kept = xmalloc(sizeof *kept + size);
     struct tenant *tenant = read->call->tenant;
     bool is_full = reads->bytes > HELD_BYTES_MAX || tenant->long_read_bytes > TENANT_HELD_BYTES_MAX;
 
+    kv_pin_release(&read->pin);
     *kept = *read;
     kept->data = memcpy(kept + 1, read->data, size);
     if (!kept->started || (first && is_full)) {
         release_data(kept);
         *kept = (struct read){.call = read->call, .data = memset(kept + 1, 0, size)};
     }
+    kv_pin_set(&read->call->service->pinning.pins, &kept->pin, kept->slice.revision,
+               KV_PIN_UNLIMITED);
     if (tenant->long_read_turn == 0)
         tenant->long_read_turn = ++reads->turns;
     tenant->long_read_bytes += kept->bytes;
@@ -100,19 +80,15 @@ static bool overtakes(const struct long_reads *reads, const struct read *read,
     return tenant->long_read_bytes > TENANT_HELD_BYTES_MAX && read->bytes > older->bytes;
 }
 
-struct read *long_reads_next(struct long_reads *reads, uint64_t *ret_pin) {
+struct read *long_reads_next(struct long_reads *reads) {
     struct read *chosen = NULL;
 
     drop_ended(reads);
-    *ret_pin = DEFECT(HOLD_IGNORED) ? UINT64_MAX : oldest_held(reads);
-    reads->holds_changed = false;
     for (struct list *each = reads->waiting.next; each != &reads->waiting; each = each->next) {
         struct read *read = container_of(each, struct read, link);
 
         if (!chosen || overtakes(reads, read, chosen))
             chosen = read;
-        if (read->started)
-            *ret_pin = MIN(*ret_pin, read->slice.revision);
     }
     if (!chosen)
         return NULL;

@@ -38,8 +38,8 @@ struct read_batch {
     int result;               /* of reading them */
     const struct authorizer *authorizer;
     uint64_t slice_work;
-    uint64_t pin;           /* the oldest revision that unfinished reads need; UINT64_MAX: none */
-    uint64_t pinned;        /* as given to kv_pin() */
+    struct kv_pin pin;      /* covers the revisions at which reads may start */
+    uint64_t retained;      /* for kv_retain_from() */
     struct read *long_read; /* gets one slice after the others; may be NULL */
     size_t count;
     struct read reads[]; /* followed by the data of their readers */
@@ -92,10 +92,8 @@ static uint64_t run_slice(struct read_batch *batch, struct read *read,
     read->slice.work = work;
     read->bytes = 0;
     read->result = read->call->handler->reader->step(read, &read->bytes);
-    if (read->result == KV_AGAIN) {
+    if (read->result == KV_AGAIN)
         read->generation = kv_generation(read->state);
-        batch->pin = MIN(batch->pin, read->slice.revision);
-    }
     return read->slice.work;
 }
 
@@ -107,6 +105,7 @@ static void run_batch(struct job *job) {
     uint64_t unsliced = 0;
     size_t bytes = 0;
 
+    kv_retain_from(batch->state, batch->retained);
     batch->result = kv_get_access(batch->state, &batch->access);
     for (size_t i = 0; i < batch->count && bytes < READ_BATCH_BYTES_MAX; i++) {
         work = run_slice(batch, &batch->reads[i], &latest, MAX(work, least));
@@ -117,10 +116,6 @@ static void run_batch(struct job *job) {
     }
     if (batch->long_read)
         run_slice(batch, batch->long_read, &latest, batch->slice_work);
-    if (batch->pinned == 0 && batch->pin == UINT64_MAX)
-        return;
-    batch->pinned = batch->pin == UINT64_MAX ? 0 : batch->pin;
-    kv_pin(batch->state, batch->pinned);
 }
 
 /* Without space to make room in its cache the state can be read again later. Otherwise its disk
@@ -217,7 +212,6 @@ static void batch_done(struct job *job) {
 
     if (service) {
         service->read_batch = NULL;
-        service->long_reads.pinned = batch->pinned;
         requeue_rest(batch);
         keep_unfinished(service, batch->long_read, false);
         for (size_t i = 0; i < batch->count; i++)
@@ -227,6 +221,7 @@ static void batch_done(struct job *job) {
     for (size_t i = 0; i < batch->count; i++)
         finish_read(&batch->reads[i]);
     finish_read(batch->long_read);
+    kv_pin_release(&batch->pin);
     free(batch->long_read);
     kv_access_unref(batch->access);
     free(batch);
@@ -242,10 +237,10 @@ static void prepare(struct read *read) {
         read->call->handler->reader->prepare(read);
 }
 
-static struct read *next_long_read(struct service *service, uint64_t *ret_pin) {
+static struct read *next_long_read(struct service *service) {
     struct read *read;
 
-    while ((read = long_reads_next(&service->long_reads, ret_pin)) && !read->started) {
+    while ((read = long_reads_next(&service->long_reads)) && !read->started) {
         if (!read->call->flow || !flow_control_delays(read->call)) {
             prepare(read);
             break;
@@ -256,20 +251,36 @@ static struct read *next_long_read(struct service *service, uint64_t *ret_pin) {
     return read;
 }
 
+static uint64_t lower_to_call(uint64_t revision, const struct call *call) {
+    bool is_older = call->revision > 0 && call->revision < revision;
+
+    return is_older && !pinning_is_compacted(call->service, call->revision) ? call->revision
+                                                                            : revision;
+}
+
+/* A read that continues gets its own pin when the job completes. Entries may be applied earlier. */
+static void pin_batch(struct service *service, struct read_batch *batch) {
+    uint64_t revision = MAX(service->seen.applied_index, 1);
+
+    for (size_t i = 0; i < batch->count; i++)
+        revision = lower_to_call(revision, batch->reads[i].call);
+    if (batch->long_read)
+        revision = lower_to_call(revision, batch->long_read->call);
+    kv_pin_set(&service->pinning.pins, &batch->pin, revision, KV_PIN_UNLIMITED);
+    batch->retained = service_take_oldest_pin(service);
+}
+
 void read_submit(struct service *service) {
     struct read_batch *batch;
     struct list taken, *element;
     size_t count = 0, size = 0;
     struct read *long_read;
-    uint64_t pin;
     char *data;
 
     if (service->read_batch)
         return;
-    long_read = next_long_read(service, &pin);
-    /* A job without reads still moves the pin. */
-    if (!long_read && list_empty(&service->reads_ready) &&
-        service->long_reads.pinned == (pin == UINT64_MAX ? 0 : pin))
+    long_read = next_long_read(service);
+    if (!long_read && list_empty(&service->reads_ready))
         return;
     list_init(&taken);
     while (count < READ_BATCH_MAX && (element = rotation_take(&service->reads_ready))) {
@@ -285,8 +296,6 @@ void read_submit(struct service *service) {
     batch->authorizer = service->authorizer;
     batch->count = count;
     batch->slice_work = service->long_reads.slice_work;
-    batch->pinned = service->long_reads.pinned;
-    batch->pin = pin;
     batch->long_read = long_read;
     for (size_t i = 0; i < count; i++) {
         struct call *call = container_of(list_pop(&taken), struct call, link);
@@ -298,6 +307,7 @@ void read_submit(struct service *service) {
         data += data_size(call);
         prepare(&batch->reads[i]);
     }
+    pin_batch(service, batch);
     service->read_batch = batch;
     service->host->submit(service->host, LANE_STATE, &batch->job);
 }

@@ -22,7 +22,6 @@ static void init(struct service *service, const struct service_options *options)
     list_init(&watches->early);
     list_init(&watches->behind);
     list_init(&watches->in_gap);
-    list_init(&watches->in_grace);
     list_init(&watches->suspended);
     list_init(&watches->deferred);
     list_init(&watches->live);
@@ -140,7 +139,6 @@ static void tick(struct service *service) {
         watches_expire_early(service, now);
     watches_expire_suspended(service);
     watches_expire_deferred(service);
-    watch_grace_tick(service);
     watch_progress_answer(service);
     if (!list_empty(&watches->ended))
         watches_sweep(watches, SWEEP_RANGES);
@@ -150,9 +148,7 @@ static void tick(struct service *service) {
 static uint64_t deadline(const struct service *service) {
     const struct watches *watches = service->watches;
     uint64_t time = watches->count > 0 ? watches->leader_check_at : UINT64_MAX;
-    uint64_t grace = watch_grace_deadline(service);
 
-    time = MIN(time, grace);
     if (!list_empty(&watches->early))
         time = MIN(time, watches->early_expiry);
     if (!list_empty(&watches->ended)) {
@@ -225,6 +221,7 @@ static void applied(struct service *service, const struct service_batch *batch) 
         leave_behind(service, batch->first_index, true);
     else if (batch->changes->count > 0)
         watch_feed_give(service, &feed);
+    watch_grace_follow(service);
     watches_settle_early(service);
     watch_history_advance(service);
 }
@@ -234,6 +231,7 @@ static void state_replaced(struct service *service, uint64_t index) {
     uint64_t first_skipped = service->watches->newest + 1;
 
     service->watches->newest = index;
+    watch_grace_follow(service);
     leave_behind(service, first_skipped, false);
     watches_settle_early(service);
     watch_history_advance(service);

@@ -52,6 +52,3 @@ struct watcher *watcher_free(struct watcher *watcher);
 
 /* Whether service_applied() needs the changes, and which parts of them (enum kv_event_part). */
 bool service_wants_changes(const struct service *service, unsigned *ret_parts);
-/* The revision that the caller must pass to kv_pin_events() in its next job on the state lane,
- * before that applies anything. */
-uint64_t service_pin_events(struct service *service);

@@ -78,7 +78,7 @@ void watch_move_to(struct watch *watch, enum watch_phase phase) {
     }
     list_remove(&watch->link);
     if (phase == WATCH_LIVE || phase == WATCH_ENDED)
-        list_remove(&watch->grace.link);
+        kv_pin_release(&watch->grace);
     watch->watcher->live -= watch->phase == WATCH_LIVE;
     watch->watcher->live += phase == WATCH_LIVE;
     watch->phase = phase;
@@ -158,12 +158,12 @@ void watch_add(struct watch *watch) {
     if (!tsearch(watch, &watcher->by_id, compare_ids))
         abort(); /* no memory */
     list_init(&watch->link);
-    list_init(&watch->grace.link);
     list_append(&watcher->watches, &watch->of_watcher);
     watcher->count++;
     if (watcher->options.client)
         watcher->options.client->watches++;
-    watches->count++;
+    if (watches->count++ == 0)
+        watch_grace_follow(watcher->service);
     watches->with_values += !!(watch->parts & KV_VALUE);
     watches->with_previous += !!(watch->parts & KV_PREVIOUS_VALUE);
     watches->bytes += watch->bytes;
@@ -183,6 +183,7 @@ void watch_remove(struct watch *watch) {
     if (--watches->count == 0) { /* nothing keeps these up to date from now on */
         watches->no_leader = false;
         watches->no_leader_at = 0;
+        watch_grace_follow(watcher->service);
     }
     watches->with_values -= !!(watch->parts & KV_VALUE);
     watches->with_previous -= !!(watch->parts & KV_PREVIOUS_VALUE);

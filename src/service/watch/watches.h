@@ -76,11 +76,7 @@ struct watch {
     uint64_t suspended_until; /* WATCH_SUSPENDED, WATCH_DEFERRED: host time at which it fails */
     struct kv_gap *gap;       /* WATCH_IN_GAP: in the job that checks it; NULL: in none yet */
 
-    struct {
-        struct list link;  /* in watches->in_grace, or empty */
-        uint64_t revision; /* the events after it are retained, */
-        uint64_t until;    /* until this host time */
-    } grace;
+    struct kv_pin grace; /* see watch_grace.c */
 
     /* Used while a feed is delivered (watch_feed.c): */
     uint32_t first_match, last_match; /* from 1; 0: none */
@@ -151,10 +147,8 @@ struct watches {
     struct gap_job *gap_job; /* in flight; NULL: none */
 
     /* watch_grace.c */
-    struct list in_grace;  /* oldest first */
-    uint64_t before_batch; /* the revision before the latest batch */
-    uint64_t pinned;       /* as last given to kv_pin_events() */
-    uint64_t pin_check_at; /* host time */
+    struct kv_pin next_batch; /* at `newest`, while there are watches */
+    uint64_t before_batch;    /* the revision before the latest batch */
 };
 
 /* watch_defer.c */
@@ -224,11 +218,11 @@ void watch_gap_advance(struct service *service);
 void watch_gap_deinit(struct service *service);
 
 /* watch_grace.c */
+/* Call it when `newest` changes, and when the first watch starts or the last one ends. */
+void watch_grace_follow(struct service *service);
 /* For a live watch that has to read the batch being delivered from the history. */
 void watch_grace_begin(struct watch *watch);
 bool watch_is_in_grace(const struct watch *watch);
-void watch_grace_tick(struct service *service);
-uint64_t watch_grace_deadline(const struct service *service);
 
 /* watch_suspend.c */
 /* The watch gets nothing, and is not authorized, until the node knows the roles. */

@@ -66,20 +66,12 @@ int state_floor_for_bytes(struct state *state, uint64_t bytes, uint64_t *ret_flo
     return 0;
 }
 
-static void set_pin(struct state *state, uint64_t *pin, uint64_t revision) {
+void state_pin(struct state *state, uint64_t revision) {
     uint64_t readable = state_lower_to_pin(state, state->header.floor);
 
-    *pin = revision != 0 ? MAX(revision, readable) : 0;
+    state->pinned = revision != 0 ? MAX(revision, readable) : 0;
     if (state_lower_to_pin(state, state->header.floor) > readable)
         state->maintenance.wants_merge = true;
-}
-
-void state_pin(struct state *state, uint64_t revision) {
-    set_pin(state, &state->pinned, revision);
-}
-
-void state_pin_changes(struct state *state, uint64_t revision) {
-    set_pin(state, &state->pinned_changes, revision);
 }
 
 /* The last revision of the file that ends first among those that reach `revision`. Walking up to
@@ -128,7 +120,7 @@ int state_walk_changes(struct state *state, struct change_place from, state_visi
 
     if (r != 0)
         return r;
-    if (from.revision <= lower_to(state->pinned_changes, state->header.floor))
+    if (from.revision <= state_lower_to_pin(state, state->header.floor))
         return ERROR_COMPACTED;
     for (;;) {
         uint64_t end = window_end(&state->layout->history, from.revision);

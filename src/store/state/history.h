@@ -26,12 +26,10 @@ uint64_t state_history_bytes(const struct state *state);
 /* The lowest floor, from the present one to the applied index, that leaves at most `bytes`. */
 int state_floor_for_bytes(struct state *state, uint64_t bytes, uint64_t *ret_floor);
 
-/* Keeps keys readable from this revision on after the floor has passed it; 0: no longer. It
- * replaces the previous pin, cannot bring back a revision, and ends when the state is replaced.
- * Unlike a view it holds no memory. */
+/* Keeps this revision and the changes after it readable once the floor has passed it; 0: no
+ * longer. It replaces the previous pin, cannot bring back a revision, and ends when the state is
+ * replaced. Unlike a view it holds no memory. */
 void state_pin(struct state *state, uint64_t revision);
-/* A second, independent pin. state_walk_changes() also accepts the revisions after it. */
-void state_pin_changes(struct state *state, uint64_t revision);
 
 /* A state that was converted from an earlier format lacks some versions below this revision. The
  * state only stores the number; callers must not present such a revision as complete. */
@@ -97,7 +95,7 @@ struct change_place {
 void state_add_changes(struct state *state, struct change_place last, const void *data,
                        size_t size);
 /* Visits the pieces with last >= from in order, until the callback returns false. The callback may
- * read the state. ERROR_COMPACTED: from.revision is not above the floor. */
+ * read the state. ERROR_COMPACTED: from.revision is above neither the floor nor the pin. */
 typedef bool (*state_visit_changes)(void *data, struct change_place last, const uint8_t *changes,
                                     size_t size);
 int state_walk_changes(struct state *state, struct change_place from, state_visit_changes visit,

@@ -102,7 +102,7 @@ void state_unload(struct state *state) {
     free(TAKE(state->path));
     state->has_commits = false;
     state->error.damaged_file = 0;
-    state->pinned = state->pinned_changes = 0;
+    state->pinned = 0;
     saved_key_deinit(&state->absent);
     deleted_ranges_clear(&state->deleted);
 }

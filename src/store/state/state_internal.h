@@ -66,7 +66,7 @@ struct state {
     struct deleted_ranges deleted;
     struct saved_key absent; /* not in the runs; a put of a new key follows a get of it */
     struct file_error error;
-    uint64_t pinned, pinned_changes;
+    uint64_t pinned;
 
     bool in_transaction, in_part;
     bool has_commits; /* since the last table was frozen */
@@ -89,13 +89,9 @@ static inline uint32_t state_visible_in(const struct state *state, size_t table)
     return table == STATE_ACTIVE ? state->visible : TABLE_LATEST;
 }
 
-static inline uint64_t lower_to(uint64_t pin, uint64_t floor) {
-    return pin != 0 && pin < floor ? pin : floor;
-}
-
 /* The floor, or a pinned revision if that is lower. */
 static inline uint64_t state_lower_to_pin(const struct state *state, uint64_t floor) {
-    return lower_to(state->pinned, lower_to(state->pinned_changes, floor));
+    return state->pinned != 0 && state->pinned < floor ? state->pinned : floor;
 }
 
 static inline void copy_configuration(struct buffer *to, struct bytes from) {

@@ -86,6 +86,11 @@ bool member_is_leader(const struct member *member) {
     return world.view.state == MEMBER_LEADER;
 }
 
+uint16_t member_capacity(const struct member *member) {
+    (void)member;
+    return world.free_mib;
+}
+
 void member_get_view(const struct member *member, struct member_view *ret) {
     (void)member;
     *ret = world.view;
@@ -266,10 +271,6 @@ static struct kv_item make_item(const void *key, size_t key_size) {
     return item;
 }
 
-void kv_pin_events(struct state *state, uint64_t revision) {
-    (void)state, (void)revision;
-}
-
 int kv_read_events(struct state *state, struct kv_position from, struct kv_interest *interests,
                    size_t count, struct kv_event_slice *result) {
     (void)state, (void)from, (void)interests, (void)count;
@@ -309,7 +310,7 @@ int kv_slice_rewind(struct kv_slice *slice, uint64_t revision, bool logged) {
     return 0;
 }
 
-void kv_pin(struct state *state, uint64_t revision) {
+void kv_retain_from(struct state *state, uint64_t revision) {
     (void)state;
     world.pinned = revision;
 }

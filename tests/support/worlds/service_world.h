@@ -65,6 +65,7 @@ struct world {
     bool list_unfinished; /* kv_list() asks for another slice */
     uint64_t scan_work;   /* that kv_scan() spends */
     uint64_t pinned, generation;
+    uint16_t free_mib;
     uint32_t response_limit;       /* of the last transaction */
     struct kv_list_options listed; /* of the last kv_list() */
     bool list_more;

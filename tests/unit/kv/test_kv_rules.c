@@ -125,7 +125,7 @@ static void sizes_are_exact_despite_writes_and_history_compaction_between_slices
     slice = kv_slice_latest(fixture->state);
     slice.work = 1;
     assert_int_equal(kv_scan_sizes(&slice, &scan, count_current, &count), KV_AGAIN);
-    kv_pin(fixture->state, slice.revision);
+    kv_retain_from(fixture->state, slice.revision);
     put_key(fixture, 'b');
     assert_int_equal(state_set_floor(fixture->state, fixture->next - 1), 0);
     while (kv_scan_sizes(&slice, &scan, count_current, &count) == KV_AGAIN)

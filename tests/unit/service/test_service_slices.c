@@ -54,30 +54,68 @@ static void a_list_pins_its_revision_until_it_ends(void **state) {
     ask(&callers[0], stale_list_request());
     run_jobs();
     world.view.applied_index++;
+    service_member_changed(world.service);
+    run_jobs();
     run_jobs();
     assert_int_equal(world.pinned, revision);
     finish_lists();
     assert_int_equal(callers[0].response->list->revision, revision);
-    assert_int_equal(world.pinned, 0);
+    assert_int_equal(service_take_oldest_pin(world.service), 0);
 }
 
-static uint64_t pin_after_holding(struct revision_hold *hold, uint64_t revision) {
-    service_hold_revision(world.service, hold, revision);
-    service_flush(world.service);
+static void entries_are_applied_under_the_pin_of_a_first_slice(void **state) {
+    Raftkv__V1__Request *request = stale_list_request();
+
+    (void)state;
+    request->list->revision = world.view.applied_index - 1;
+    ask(&callers[0], request);
+    assert_int_equal(service_take_oldest_pin(world.service), world.view.applied_index - 1);
+    finish_lists();
+}
+
+static uint64_t oldest_after_pinning(struct kv_pin *pin, uint64_t revision) {
+    service_pin(world.service, pin, revision);
+    return service_take_oldest_pin(world.service);
+}
+
+static void the_oldest_pin_is_retained_unless_it_came_after_its_history_compaction(void **state) {
+    struct kv_pin pins[3] = {0};
+
+    (void)state;
+    assert_int_equal(oldest_after_pinning(&pins[0], 9), 9);
+    assert_int_equal(oldest_after_pinning(&pins[1], 5), 5);
+    assert_int_equal(oldest_after_pinning(&pins[1], 6), 5);
+    world.service->compacted_revision = 8;
+    assert_int_equal(oldest_after_pinning(&pins[2], 3), 5);
+    kv_pin_release(&pins[1]);
+    assert_int_equal(service_take_oldest_pin(world.service), 9);
+    kv_pin_release(&pins[0]);
+    assert_int_equal(service_take_oldest_pin(world.service), 0);
+}
+
+static uint64_t retained_after(uint64_t ms) {
+    pass(ms);
     run_all();
     return world.pinned;
 }
 
-static void the_oldest_hold_is_pinned_unless_it_came_after_its_history_compaction(void **state) {
-    struct revision_hold holds[3] = {0};
+static void pins_expire_by_time_and_by_free_space(void **state) {
+    struct kv_pin pins[3] = {0};
 
     (void)state;
-    assert_int_equal(pin_after_holding(&holds[0], 9), 9);
-    assert_int_equal(pin_after_holding(&holds[1], 5), 5);
-    world.service->compacted_revision = 8;
-    assert_int_equal(pin_after_holding(&holds[2], 3), 5);
-    assert_int_equal(pin_after_holding(&holds[1], 0), 9);
-    assert_int_equal(pin_after_holding(&holds[0], 0), 0);
+    world.free_mib = 100;
+    world.pinned = oldest_after_pinning(&pins[0], 4);
+    pass(RESPONSE_PIN_MS / 2);
+    service_pin(world.service, &pins[1], 5);
+    world.free_mib = 60;
+    service_pin(world.service, &pins[2], 6);
+    world.service->compacted_revision = 9;
+    assert_int_equal(retained_after(RESPONSE_PIN_MS / 2 - 1000), 4);
+    assert_int_equal(retained_after(1000), 5);
+    world.free_mib = 49;
+    assert_int_equal(retained_after(1000), 6);
+    kv_pin_release(&pins[2]);
+    assert_int_equal(retained_after(1000), 0);
 }
 
 static void a_list_starts_again_on_a_replaced_state(void **state) {
@@ -99,7 +137,7 @@ static void lists_stop_when_they_are_cancelled_or_time_out(void **state) {
     pass(REQUEST_TIMEOUT_DEFAULT_MS);
     assert_error(&callers[1], ERROR_TIMEOUT);
     run_all();
-    assert_int_equal(world.pinned, 0);
+    assert_int_equal(service_take_oldest_pin(world.service), 0);
 }
 
 static void partial_results_have_bounded_memory(void **state) {
@@ -159,7 +197,9 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_get_waits_for_at_most_two_slices_of_eight_lists),
         TEST(a_list_pins_its_revision_until_it_ends),
-        TEST(the_oldest_hold_is_pinned_unless_it_came_after_its_history_compaction),
+        TEST(entries_are_applied_under_the_pin_of_a_first_slice),
+        TEST(the_oldest_pin_is_retained_unless_it_came_after_its_history_compaction),
+        TEST(pins_expire_by_time_and_by_free_space),
         TEST(a_list_starts_again_on_a_replaced_state),
         TEST(lists_stop_when_they_are_cancelled_or_time_out),
         TEST(partial_results_have_bounded_memory),

@@ -12,7 +12,6 @@
 enum {
     ETCD_TIMEOUT_MS = 7000,                /* of a native request; the same as etcd's */
     ETCD_LONG_TIMEOUT_MS = 10 * 60 * 1000, /* of one whose work grows with the number of keys */
-    ETCD_HOLD_MS = 30 * 1000, /* for which a large response keeps its revision readable */
     ETCD_TICK_MS = 500,
     ETCD_ASSEMBLY_MAX = 128 * 1024 * 1024, /* bytes of all responses that are being assembled */
 };

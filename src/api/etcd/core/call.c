@@ -18,7 +18,7 @@ static void release(struct etcd_call *call) {
     if (call->release)
         call->release(call);
     etcd_unreserve(call);
-    service_hold_revision(call->etcd->service, &call->hold, 0);
+    kv_pin_release(&call->pin);
 }
 
 void etcd_finish(struct etcd_call *call) {
@@ -82,25 +82,6 @@ void etcd_call_cancelled(struct rpc_call *rpc) {
 
 /* ---- time ---- */
 
-void etcd_hold_revision(struct etcd_call *call, uint64_t revision) {
-    bool is_older = call->hold.revision == 0 || revision < call->hold.revision;
-
-    if (!is_older || call->held_ms >= ETCD_HOLD_MS)
-        return;
-    if (call->hold.revision == 0)
-        call->free_mib = service_position(call->etcd->service).free_mib;
-    service_hold_revision(call->etcd->service, &call->hold, revision);
-}
-
-/* A hold keeps the history from shrinking, so it ends before the disk refuses writes. */
-static void age_hold(struct etcd_call *call, unsigned free_mib) {
-    if (call->hold.revision == 0)
-        return;
-    call->held_ms += free_mib < call->free_mib / 2 ? ETCD_HOLD_MS : ETCD_TICK_MS;
-    if (call->held_ms >= ETCD_HOLD_MS)
-        service_hold_revision(call->etcd->service, &call->hold, 0);
-}
-
 /* The second limit is for requests with a long timeout; the others have expired by then. */
 static bool has_waited_too_long(const struct etcd_call *call) {
     if (call->requires_leader)
@@ -125,7 +106,6 @@ static void on_tick(uv_timer_t *timer) {
         struct etcd_call *call = container_of(element, struct etcd_call, link);
 
         list_append(&etcd->calls, element);
-        age_hold(call, position.free_mib);
         call->leaderless_ms = position.leader != 0 ? 0 : call->leaderless_ms + ETCD_TICK_MS;
         if (has_waited_too_long(call))
             etcd_fail(call, RPC_UNAVAILABLE, ETCD_NO_LEADER);
@@ -235,6 +215,10 @@ void etcd_unreserve(struct etcd_call *call) {
 }
 
 /* ---- native requests ---- */
+
+void etcd_hold_revision(struct etcd_call *call, uint64_t revision) {
+    service_pin(call->etcd->service, &call->pin, revision);
+}
 
 static void on_response(void *data, const Raftkv__V1__Response *response) {
     struct etcd_call *call = data;

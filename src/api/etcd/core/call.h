@@ -41,9 +41,8 @@ struct etcd_call {
     struct call *pending;
     etcd_done done;
     bool takes_errors, pending_writes, pending_needs_leader, requires_leader;
-    uint64_t leaderless_ms, held_ms;
-    struct revision_hold hold;
-    unsigned free_mib; /* on the disk, when the hold began */
+    uint64_t leaderless_ms;
+    struct kv_pin pin;
     size_t assembly_bytes;
     bool is_too_large; /* to be assembled even if no other response were */
     Etcd__ResponseHeader header;
@@ -87,8 +86,7 @@ void *etcd_alloc(struct etcd_call *call, size_t size);
 bool etcd_reserve(struct etcd_call *call, size_t size);
 /* Releases all that the call has reserved. Its end does so too. */
 void etcd_unreserve(struct etcd_call *call);
-/* Retains this revision and later ones despite history compaction, for at most ETCD_HOLD_MS in all,
- * and only until half of the free disk space is used up. */
+/* Retains this revision and later ones until the call ends, as service_pin() does. */
 void etcd_hold_revision(struct etcd_call *call, uint64_t revision);
 
 /* A pointer to a temporary native request: NATIVE(PUT, put, &put), NATIVE(..., .timeout_ms = 9). */
