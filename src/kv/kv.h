@@ -133,6 +133,7 @@ struct kv_list {
     struct buffer next; /* the one behind it, where there are more */
     uint64_t revision;
     uint64_t total;
+    uint64_t examined;          /* keys, also those that the filters reject, and `next` */
     size_t bytes;               /* of the keys and values so far */
     struct listing *unfinished; /* private */
 };
@@ -143,6 +144,8 @@ struct kv_list {
  */
 int kv_list(struct kv_slice *slice, const struct kv_list_options *options, struct kv_list *list);
 void kv_list_deinit(struct kv_list *list);
+/* Whether a key passes the filters on its revisions. */
+bool kv_list_matches(const struct kv_list_options *options, const struct state_record *record);
 
 /* A lease as the state has it: time is the leader's business (src/service). */
 struct kv_lease {

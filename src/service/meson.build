@@ -42,6 +42,7 @@ lib_service = static_library(
     'core/response.c',
     'core/route.c',
     'core/slow.c',
+    'core/stream.c',
     'core/tenants.c',
     'core/validate.c',
     'core/write.c',

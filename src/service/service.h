@@ -16,7 +16,7 @@
 #include "base/host.h"
 #include "base/join_policy.h"
 #include "base/list.h"
-#include "kv/pins.h"
+#include "kv/reader.h"
 #include "proto/unpack.h"
 #include "raft/member.h"
 #include "service/flow.h"
@@ -62,6 +62,26 @@ struct asker {
     /* The IP address of a TCP client, for the journal; otherwise empty. */
     char address[46]; /* INET6_ADDRSTRLEN */
 };
+
+/*
+ * Receives a page of a streamed list, other than the last. `extent` is NULL except for the first
+ * page. Returns true for the next page, or false to pause until service_resume(). It may cancel the
+ * call.
+ */
+typedef bool (*service_page)(void *data, const Raftkv__V1__ListResponse *page,
+                             const struct kv_extent *extent);
+
+/*
+ * Makes a list request, other than a count, return all its pages at one revision. The request's
+ * limit and timeout apply to each page. The last page, or an error, is the call's response. The
+ * revision is pinned as by service_pin(), unless the caller `holds_revision`.
+ */
+struct service_stream {
+    uint64_t limit;         /* of the items on all pages; at least that of a page */
+    kv_item_size item_size; /* NULL: the extent is not needed */
+    service_page page;
+};
+
 /* Who asks, and how to reach them. */
 struct service_caller {
     const char *door; /* "TCP", "D-Bus": for the list of operations; static */
@@ -71,6 +91,7 @@ struct service_caller {
     struct flow *flow;             /* NULL: the caller takes responses of any size at any time */
     service_reply reply;           /* the one answer */
     service_reply progress; /* NULL, or called before that with progress, if the request wants it */
+    const struct service_stream *stream; /* only for a list; may be NULL; it is copied */
     void *data;
 };
 /*
@@ -82,6 +103,8 @@ struct call *service_handle_for(struct service *service, Raftkv__V1__Request *re
                                 const struct service_caller *caller);
 /* The caller is gone: reply will not be called. What was begun goes on. */
 void service_cancel(struct service *service, struct call *call);
+/* Continues a stream if it is paused. The call may be answered before this returns. */
+void service_resume(struct call *call);
 
 enum { RESPONSE_PIN_MS = 30 * 1000 };
 /*

@@ -50,6 +50,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_RANGE_END_INCLUDED] = "range-end-included",
     [DEFECT_SLICE_READS_LATEST] = "slice-reads-latest",
     [DEFECT_HOLD_IGNORED] = "hold-ignored",
+    [DEFECT_STREAM_NOT_PINNED] = "stream-not-pinned",
     [DEFECT_WRITES_IN_ORDER_OF_ARRIVAL] = "writes-in-order-of-arrival",
     [DEFECT_NESTED_COMPARE_AFTER_WRITES] = "nested-compare-after-writes",
     [DEFECT_LEASE_KEPT_BY_ITS_OLD_END] = "lease-kept-by-its-old-end",

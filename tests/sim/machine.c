@@ -22,6 +22,7 @@
 #include "rot.h"
 #include "scrapes.h"
 #include "second_clusters.h"
+#include "streams.h"
 #include "watchers.h"
 
 struct machine machines[MACHINES_MAX + 1];
@@ -344,6 +345,7 @@ static void bury(struct machine *machine) {
     admin_lose(machine);
     scrapes_lose(machine);
     holds_lose(machine);
+    streams_lose(machine);
     bursts_lose(machine);
     faults->log_full = faults->state_full = false;
     network_fail_askings(machine);

@@ -30,6 +30,7 @@ sim_library_sources = files(
   'second_clusters.c',
   'sessions.c',
   'strays.c',
+  'streams.c',
   'verifier.c',
   'watch_answers.c',
   'watchers.c',
@@ -58,7 +59,7 @@ foreach name : [
   'raft/apply', 'raft/codec', 'raft/entries', 'raft/failover', 'raft/guard', 'raft/member', 'raft/send', 'raft/withdrawal',
   'raft/write',
   'service/core/flow_control', 'service/core/forward', 'service/core/known_roles', 'service/core/pinning',
-  'service/core/read', 'service/core/read_index', 'service/core/write_queue', 'service/inspect/hash',
+  'service/core/read', 'service/core/read_index', 'service/core/stream', 'service/core/write_queue', 'service/inspect/hash',
   'service/lease/checkpoints', 'service/lease/execute_leases', 'service/lease/leases', 'service/monitor/collect',
   'service/watch/watch_feed', 'service/watch/watch_history', 'service/watch/watch_progress', 'service/watch/watches',
   'store/log/log_open', 'store/lsm/file/pages', 'store/lsm/merge/keys', 'store/scrub/inventory', 'store/scrub/scrub_record',
@@ -169,6 +170,8 @@ foreach defect, how : {
   'slice-reads-latest': ['100'],
   # A held revision is not pinned. Symptom: a read of that revision fails as compacted.
   'hold-ignored': ['200'],
+  # A stream does not pin its revision between pages. Symptom: a later page fails as compacted.
+  'stream-not-pinned': ['200'],
   # The leader proposes expensive writes at once. Symptom: a write waits for another connection's burst.
   'writes-in-order-of-arrival': ['100'],
   # Nested conditions see the transaction's writes. Symptom: a transaction takes the wrong branch.

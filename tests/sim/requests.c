@@ -354,6 +354,13 @@ Raftkv__V1__Request *requests_draw(const struct requests_options *options, uint6
     return request;
 }
 
+Raftkv__V1__Request *requests_list(uint64_t answered) {
+    Raftkv__V1__ListRequest *list = draw_list((unsigned)chance_below(HISTORY_GROUP), answered);
+
+    list->stale = chance_one_in(4);
+    return new_request(0, RAFTKV__V1__REQUEST__BODY_LIST, list);
+}
+
 Raftkv__V1__Request *requests_next_page(uint64_t number, const Raftkv__V1__ListRequest *list,
                                         const Raftkv__V1__ListResponse *page) {
     ProtobufCBinaryData continuation = page->continuation;

@@ -17,6 +17,7 @@ Raftkv__V1__Request *requests_draw(const struct requests_options *options, uint6
                                    uint64_t answered);
 Raftkv__V1__Request *requests_put(uint64_t number, unsigned key, size_t size);
 Raftkv__V1__Request *requests_get(uint64_t number, unsigned key);
+Raftkv__V1__Request *requests_list(uint64_t answered);
 /* The next page of a list, as large as the last one. */
 Raftkv__V1__Request *requests_next_page(uint64_t number, const Raftkv__V1__ListRequest *list,
                                         const Raftkv__V1__ListResponse *page);

@@ -26,6 +26,7 @@
 #include "store/log/log.h"
 #include "store/fs/hooks.h"
 #include "strays.h"
+#include "streams.h"
 #include "verifier.h"
 #include "watchers.h"
 
@@ -211,6 +212,7 @@ static void converge(uint64_t seed) {
     rights_stop();
     verifier_stop();
     holds_stop();
+    streams_stop();
     rot_stop();
     bursts_stop();
     must(settle_members(limit), "members can't be changed after all faults have stopped");
@@ -245,7 +247,7 @@ static void gather(struct figures *ret) {
                 [FIGURE_REFUSED] = clients->refused,
                 [FIGURE_UNKNOWN] = clients->unknown,
                 [FIGURE_READS] = clients->reads,
-                [FIGURE_HELD_READS] = holds_count(),
+                [FIGURE_HELD_READS] = holds_count() + streams_count(),
                 [FIGURE_TRANSACTIONS] = clients->transactions,
                 [FIGURE_CONDITIONS] = clients->conditions,
                 [FIGURE_LEASES] = sessions_count(),
@@ -294,6 +296,7 @@ void seed_run(uint64_t seed, unsigned seconds, bool trace, struct figures *ret) 
     begin();
     rights_start(seed);
     holds_start(seed);
+    streams_start(seed);
     bursts_start(seed);
     run_until(world_now() + seconds * (uint64_t)SECOND);
     converge(seed);

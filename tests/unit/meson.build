@@ -50,7 +50,7 @@ unit_tests = [
 
   {
     'folder': 'kv',
-    'names': ['kv', 'kv_access', 'kv_history', 'kv_lease_model', 'kv_leases', 'kv_range_deletes', 'kv_rules', 'kv_transactions'],
+    'names': ['kv', 'kv_access', 'kv_history', 'kv_lease_model', 'kv_leases', 'kv_range_deletes', 'kv_reader', 'kv_rules', 'kv_transactions'],
     'link': [support['kv'], lib_kv, store_libraries],
   },
 
@@ -118,7 +118,7 @@ unit_tests = [
       'service_backups', 'service_cluster', 'service_execute', 'service_fairness', 'service_flow', 'service_forward',
       'service_inspect', 'service_joins', 'service_leases', 'service_life', 'service_monitor', 'service_office',
       'service_operations', 'service_range_deletes', 'service_read_index', 'service_sessions', 'service_slices', 'service_stats',
-      'service_transactions', 'service_validate',
+      'service_streams', 'service_transactions', 'service_validate',
     ],
     'link': service_libraries,
   },

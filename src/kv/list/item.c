@@ -1,21 +1,5 @@
 #include "kv/list/item.h"
 
-#include "base/without_const.h"
-
-struct kv_item item_borrow(struct bytes key, const struct state_record *record, bool with_value) {
-    return (struct kv_item){
-        .key = without_const(key.data),
-        .key_size = key.size,
-        .value = with_value ? without_const(record->value) : NULL,
-        .value_size = with_value ? record->value_size : 0,
-        .omitted_size = with_value ? 0 : record->value_size,
-        .create_revision = record->create_revision,
-        .modify_revision = record->modify_revision,
-        .version = record->version,
-        .lease = record->lease,
-    };
-}
-
 struct kv_item item_copy(const struct kv_item *item) {
     struct kv_item copy = *item;
 

@@ -42,7 +42,7 @@ static bool is_within(uint64_t number, uint64_t min, uint64_t max) {
     return number >= min && (max == 0 || number <= max);
 }
 
-static bool matches(const struct kv_list_options *options, const struct state_record *record) {
+bool kv_list_matches(const struct kv_list_options *options, const struct state_record *record) {
     return is_within(record->create_revision, options->min_create_revision,
                      options->max_create_revision) &&
            is_within(record->modify_revision, options->min_modify_revision,
@@ -78,8 +78,8 @@ static bool add_in_order(void *data, const uint8_t *key, size_t key_size,
     struct kv_list *list = page->list;
     struct kv_item item;
 
-    list->total++;
-    if (!matches(options, record))
+    list->examined++;
+    if (!kv_list_matches(options, record))
         return true;
     if (options->count_only && list->count < options->limit) {
         if (++list->count == options->limit)
@@ -115,7 +115,7 @@ static int fill_in_order(struct page *page) {
         listing->scan.headers_only = true;
         kv_scan_skip(&listing->scan, buffer_bytes(&page->list->next));
     }
-    return kv_scan(page->slice, &listing->scan, add_to_total, &page->list->total);
+    return kv_scan(page->slice, &listing->scan, add_to_total, &page->list->examined);
 }
 
 /* ---- other orders ---- */
@@ -128,8 +128,8 @@ static bool add_to_heap(void *data, const uint8_t *key, size_t key_size,
     struct listing *listing = page->listing;
     struct kv_list *list = page->list;
 
-    list->total++;
-    if (!matches(options, record) ||
+    list->examined++;
+    if (!kv_list_matches(options, record) ||
         (listing->after.key && !sorts_before(options, &listing->after, &item)) ||
         (listing->before.key && !sorts_before(options, &item, &listing->before)))
         return true;
@@ -219,8 +219,7 @@ static void listing_free(struct listing *listing) {
 
 static void finish(const struct kv_list_options *options, struct kv_list *list) {
     listing_free(TAKE(list->unfinished));
-    if (!options->with_total)
-        list->total = 0;
+    list->total = options->with_total ? list->examined : 0;
     if (!list->items)
         return;
     buffer_append(&list->last, list->items[list->count - 1].key,

@@ -8,6 +8,7 @@
 #include "service/core/operations.h"
 #include "service/core/read.h"
 #include "service/core/route.h"
+#include "service/core/stream.h"
 #include "service/core/validate.h"
 
 enum { COMPLAIN_MS = 60 * 1000 }; /* between two warnings about full queues */
@@ -80,7 +81,6 @@ static void admit(struct call *call) {
 static void begin(struct call *call) {
     struct service *service = call->service;
     struct failure failure;
-    uint64_t timeout;
 
     call->phase = &phase_routing;
     if ((unsigned)call->request->body_case < REQUEST_BODY_LIMIT)
@@ -105,9 +105,7 @@ static void begin(struct call *call) {
         call_refuse_stopping(call);
         return;
     }
-    timeout = call->request->timeout_ms ? call->request->timeout_ms : REQUEST_TIMEOUT_DEFAULT_MS;
-    call->deadline.time = call->begun + timeout;
-    deadlines_add(&service->deadlines, &call->deadline);
+    call_start_timeout(call, call->begun);
     if (quota_admits(call))
         admit(call);
 }
@@ -142,6 +140,7 @@ struct call *service_handle_for(struct service *service, Raftkv__V1__Request *re
     call->flow = caller->flow;
     call->holds_revision = caller->holds_revision;
     call->progress = caller->progress;
+    call->stream = caller->stream ? stream_new(caller->stream) : NULL;
     call->client = caller->client;
     call->unordered = call->flow && call->flow->unordered;
     if (call->client) {

@@ -8,6 +8,7 @@
 #include "service/core/counts.h"
 #include "service/core/operations.h"
 #include "service/core/response.h"
+#include "service/core/stream.h"
 #include "proto/encode.h"
 
 const struct phase phase_routing = {.name = "routing", .nothing_begun = true};
@@ -62,6 +63,8 @@ static void free_if_unused(struct call *call) {
         tenant_release(&call->service->tenants, call->tenant);
     }
     free_request(call->request);
+    if (call->stream)
+        stream_free(call->stream);
     free(call->profile);
     raftkv__v1__password_hash__free_unpacked(call->new_password, NULL);
     free(call);
@@ -114,8 +117,7 @@ void call_end(struct call *call) {
         operation_abandoned(service, operation, unknown);
 }
 
-/* Starts the calls that reply callbacks have submitted, unless a callback is still running. */
-static void resume_arrived(struct service *service) {
+void calls_resume_arrived(struct service *service) {
     struct list *element;
 
     if (service->replying > 0 || service->beginning)
@@ -145,7 +147,7 @@ void call_answer(struct call *call, Raftkv__V1__Response *response) {
         operation_end(service, TAKE(call->operation), response);
     call_release(call);
     if (!list_empty(&service->arrived))
-        resume_arrived(service);
+        calls_resume_arrived(service);
 }
 
 /* Whether the state machine has said what became of the write, earlier tries included. */
@@ -181,6 +183,11 @@ void call_fail_with(struct call *call, enum error_code code, const char *format,
     vsnprintf(failure.message, sizeof failure.message, format, arguments);
     va_end(arguments);
     call_fail(call, &failure);
+}
+
+void call_start_timeout(struct call *call, uint64_t start) {
+    call->deadline.time = start + (call->request->timeout_ms ?: REQUEST_TIMEOUT_DEFAULT_MS);
+    deadlines_add(&call->service->deadlines, &call->deadline);
 }
 
 uint64_t call_time_allowed(const struct call *call) {

@@ -43,7 +43,8 @@ struct call {
     const struct request_handler *handler;
     bool writes, grows, needs_leader; /* of this request; see proto/requests.h */
     service_reply reply;
-    service_reply progress; /* NULL: no progress reports */
+    service_reply progress;     /* NULL: no progress reports */
+    struct call_stream *stream; /* NULL: it has one response */
     void *data;
     const char *asked_by;        /* the origin; static; NULL: another member */
     struct operation *operation; /* NULL: not an operation, or the operation has ended */
@@ -118,6 +119,8 @@ void call_end(struct call *call);
 /* Ends the call with this response, and fills in its ID. The call may have been freed
  * afterwards. */
 void call_answer(struct call *call, Raftkv__V1__Response *response);
+/* Starts the calls that callbacks have submitted, unless a callback is still running. */
+void calls_resume_arrived(struct service *service);
 void call_fail(struct call *call, const struct failure *failure);
 void call_fail_with(struct call *call, enum error_code code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
@@ -126,6 +129,8 @@ bool call_is_repeatable(const struct call *call);
 /* Whether to route the call again after an attempt failed. True if the outcome is unknown, and the
  * call is repeatable and was not forwarded to this node. */
 bool call_tries_again(struct call *call, bool outcome_unknown);
+/* Starts the request's timeout at this host time. The call must have no deadline. */
+void call_start_timeout(struct call *call, uint64_t start);
 /* The time from the call's start to its deadline, in milliseconds. */
 uint64_t call_time_allowed(const struct call *call);
 /* Ends a call whose deadline has passed. */

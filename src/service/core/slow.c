@@ -7,6 +7,7 @@
 
 #include "base/memory.h"
 #include "service/core/core.h"
+#include "service/core/stream.h"
 
 enum {
     SAMPLES_PER_THRESHOLD = 20,
@@ -39,7 +40,7 @@ static bool is_own_status_request(const struct call *call) {
 static bool is_expected_to_be_slow(const struct call *call) {
     return !call->kind || (call->kind->flags & REQUEST_OPERATION) ||
            request_awaits(call->request) || request_has_password(call->request) ||
-           is_own_status_request(call);
+           is_own_status_request(call) || stream_has_begun(call->stream);
 }
 
 static struct call_profile *profile_of(struct call *call) {

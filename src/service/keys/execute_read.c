@@ -1,4 +1,6 @@
 /* The handlers of get and list. */
+#include <sys/param.h>
+
 #include "base/check.h"
 #include "base/memory.h"
 #include "proto/reason.h"
@@ -6,6 +8,7 @@
 #include "service/core/core.h"
 #include "service/core/read.h"
 #include "service/core/response.h"
+#include "service/core/stream.h"
 #include "service/keys/continuation.h"
 #include "service/keys/keys.h"
 #include "service/keys/totals.h"
@@ -64,53 +67,64 @@ static void execute_get(struct call *call) {
 
 struct list_read {
     struct kv_list_options options;
-    struct kv_list list;
+    struct kv_page page;  /* without a stream, only its list is used */
     uint64_t known_total; /* 0: not known */
 };
+
+static bool wants_total(const struct call *call) {
+    return call->request->list->with_total && !stream_has_begun(call->stream);
+}
 
 /* execute_list() has validated the continuation. */
 static void prepare_list(struct read *read) {
     const Raftkv__V1__ListRequest *list = read->call->request->list;
-    struct list_read *page = read->data;
+    struct list_read *data = read->data;
     struct failure failure;
 
-    page->options = kv_list_options_of(list);
+    data->options = kv_list_options_of(list);
     if (list->continuation.len > 0)
         check(continuation_read(read->call->service->identity->cluster_id, true,
-                                bytes_of(list->continuation), &page->options, &failure) == 0);
-    if (list->with_total)
-        page->known_total =
-            totals_find(read->call->service->totals, &page->options, list->revision);
-    if (page->known_total > 0)
-        page->options.with_total = false;
+                                bytes_of(list->continuation), &data->options, &failure) == 0);
+    if (wants_total(read->call))
+        data->known_total =
+            totals_find(read->call->service->totals, &data->options, list->revision);
+    if (data->known_total > 0)
+        data->options.with_total = false;
 }
 
 /* A continuation can move the start of the range, so the request alone is not enough. */
 static int authorize_list(const struct read *read, struct failure *failure) {
-    const struct list_read *page = read->data;
+    const struct list_read *data = read->data;
 
-    return rights_check_reading(read->access, &read->call->asker, &page->options.range, failure);
+    return rights_check_reading(read->access, &read->call->asker, &data->options.range, failure);
+}
+
+static size_t memory_of(const struct kv_list *list) {
+    return list->bytes + (list->items ? list->count * sizeof *list->items : 0);
 }
 
 static int step_list(struct read *read, size_t *bytes) {
-    struct list_read *page = read->data;
-    struct kv_list *list = &page->list;
-    int r = kv_list(&read->slice, &page->options, list);
+    const struct call_stream *stream = read->call->stream;
+    struct list_read *data = read->data;
+    struct kv_page *page = &data->page;
+    int r = stream ? kv_reader_read(&stream->reader, &read->slice, &data->options, page)
+                   : kv_list(&read->slice, &data->options, &page->list);
 
-    if (r == 0 && page->known_total > 0)
-        list->total = page->known_total;
-    *bytes += list->bytes + (list->items ? list->count * sizeof *list->items : 0);
+    if (r == 0 && data->known_total > 0)
+        page->list.total = data->known_total;
+    *bytes += memory_of(&page->list) + memory_of(&page->sizes);
     return r;
 }
 
 static void answer_list(struct read *read) {
-    const struct list_read *page = read->data;
+    const struct list_read *data = read->data;
+    const struct kv_list *found = &data->page.list;
     struct call *call = read->call;
     _cleanup_free_ Raftkv__V1__KeyValue *items = NULL;
     _cleanup_free_ Raftkv__V1__KeyValue **pointers = NULL;
     Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
     Raftkv__V1__ListResponse list = RAFTKV__V1__LIST_RESPONSE__INIT;
-    size_t count = page->list.items ? page->list.count : 0;
+    size_t count = found->items ? found->count : 0;
     struct buffer continuation = BUFFER_NULL;
 
     if (read->result != 0) {
@@ -119,37 +133,39 @@ static void answer_list(struct read *read) {
                        "of the previous page.");
         return;
     }
-    if (call->request->list->with_total)
-        totals_remember(call->service->totals, &page->options, &page->list);
+    if (wants_total(call))
+        totals_remember(call->service->totals, &data->options, found);
     items = xmalloc(count * sizeof *items);
     pointers = xmalloc(count * sizeof *pointers);
     for (size_t i = 0; i < count; i++) {
-        items[i] = response_item(&page->list.items[i]);
+        items[i] = response_item(&found->items[i]);
         pointers[i] = &items[i];
     }
     list.n_items = count;
     list.items = pointers;
-    if (page->list.more)
+    if (found->more)
         continuation = continuation_make(
             call->service->identity->cluster_id, !service_members_speak(call->service, PROTOCOL_V2),
-            &page->options, (struct bytes){page->list.last.data, page->list.last.size},
-            (struct bytes){page->list.next.data, page->list.next.size});
-    list.next = (ProtobufCBinaryData){page->list.next.size, page->list.next.data};
+            &data->options, buffer_bytes(&found->last), buffer_bytes(&found->next));
+    list.next = (ProtobufCBinaryData){found->next.size, found->next.data};
     list.continuation = (ProtobufCBinaryData){continuation.size, continuation.data};
-    list.count = page->options.count_only ? page->list.count : 0;
-    list.revision = page->list.revision;
+    list.count = data->options.count_only ? found->count : 0;
+    list.revision = found->revision;
     list.current_revision = call->revision > 0 ? read->current_revision : 0;
-    list.total = page->list.total;
+    list.total = found->total;
     response.body_case = RAFTKV__V1__RESPONSE__BODY_LIST;
     response.list = &list;
-    call_answer(call, &response);
+    if (call->stream && !data->page.is_last)
+        stream_send(call, &response, &data->page);
+    else
+        call_answer(call, &response);
     buffer_deinit(&continuation);
 }
 
 static void release_list(struct read *read) {
-    struct list_read *page = read->data;
+    struct list_read *data = read->data;
 
-    kv_list_deinit(&page->list);
+    kv_page_deinit(&data->page);
 }
 
 static const struct reader list_reader = {
@@ -180,7 +196,24 @@ static void execute_list(struct call *call) {
         call_fail(call, &failure);
         return;
     }
-    read_start_at(call, list->stale, list->min_revision, list->revision);
+    if (!call->stream || !call->stream->is_local)
+        read_start_at(call, list->stale, list->min_revision, list->revision);
+    else
+        stream_read(call);
+}
+
+/* Between members a list has only one page. */
+static void relay_list(struct call *call, const Raftkv__V1__Response *response) {
+    const Raftkv__V1__ListResponse *page = response->list;
+    Raftkv__V1__Response answer = *response;
+
+    if (!call->stream || page->continuation.len == 0 ||
+        page->n_items >= call->stream->reader.remaining) {
+        call_answer(call, &answer);
+        return;
+    }
+    call->revision = call->request->list->revision;
+    stream_restart_locally(call, MAX(page->revision, page->current_revision));
 }
 
 /* ---- handlers ---- */
@@ -210,6 +243,7 @@ const struct request_handler read_handlers[] = {
         .execute = execute_list,
         .reads_state = true,
         .reader = &list_reader,
+        .relay = relay_list,
     },
     {0},
 };

@@ -351,6 +351,11 @@ int kv_list(struct kv_slice *slice, const struct kv_list_options *options, struc
     return 0;
 }
 
+bool kv_list_matches(const struct kv_list_options *options, const struct state_record *record) {
+    (void)options, (void)record;
+    return true;
+}
+
 int kv_get_access(struct state *state, struct kv_access **ret) {
     (void)state;
     *ret = kv_access_ref(world.access);

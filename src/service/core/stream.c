@@ -1,0 +1,94 @@
+#include "service/core/stream.h"
+
+#include "base/defect.h"
+#include "base/memory.h"
+#include "service/core/core.h"
+#include "service/core/read.h"
+#include "service/core/route.h"
+
+static const struct phase phase_paused = {.name = "waiting for the client to read"};
+
+struct call_stream *stream_new(const struct service_stream *options) {
+    struct call_stream *stream = xmalloc(sizeof *stream);
+
+    *stream = (struct call_stream){
+        .reader = {.remaining = options->limit, .item_size = options->item_size},
+        .page = options->page,
+    };
+    return stream;
+}
+
+void stream_free(struct call_stream *stream) {
+    kv_reader_close(&stream->reader);
+    free(stream);
+}
+
+static void make_local(struct call *call) {
+    call->stream->is_local = true;
+    call->needs_leader = false;
+    call->read_index = 0;
+}
+
+void stream_read(struct call *call) {
+    struct member_view view;
+    struct failure failure;
+
+    member_get_view(call->service->member, &view);
+    if (!service_avoids_own_state(&view)) {
+        read_enqueue(call);
+        read_submit(call->service);
+        return;
+    }
+    service_explain_avoided_state(call->service, &view, &failure);
+    call_fail(call, &failure);
+}
+
+void stream_restart_locally(struct call *call, uint64_t revision) {
+    make_local(call);
+    call->phase = &phase_routing;
+    call->min_revision = revision;
+    call_execute(call);
+}
+
+static void fix_revision(struct call *call, uint64_t revision) {
+    if (!call->holds_revision && !DEFECT(STREAM_NOT_PINNED))
+        pinning_set_expiring(call->service, &call->stream->reader.pin, revision, RESPONSE_PIN_MS);
+    call->holds_revision = true;
+    call->revision = revision;
+    make_local(call);
+}
+
+void stream_send(struct call *call, const Raftkv__V1__Response *response,
+                 const struct kv_page *page) {
+    struct service *service = call->service;
+    struct call_stream *stream = call->stream;
+    bool is_first = !stream_has_begun(stream), continues;
+
+    if (call->flow && flow_control_defers(call, response))
+        return;
+    if (call->reserved > 0) {
+        flow_control_release_flow(call);
+        flow_control_release_node(call);
+    }
+    if (is_first)
+        fix_revision(call, page->list.revision);
+    kv_reader_advance(&stream->reader, page);
+    deadlines_remove(&service->deadlines, &call->deadline);
+    call_start_timeout(call, service->host->now(service->host));
+    call->phase = &phase_paused;
+
+    service->replying++;
+    continues = stream->page(call->data, response->list, is_first ? &page->extent : NULL);
+    service->replying--;
+    if (continues && !call->ended) /* the read still holds the call */
+        service_resume(call);
+    calls_resume_arrived(service);
+}
+
+void service_resume(struct call *call) {
+    if (call->phase != &phase_paused)
+        return;
+    call->phase = &phase_routing;
+    if (!call->flow || !flow_control_delays(call))
+        call_execute(call);
+}

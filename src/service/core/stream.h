@@ -1,0 +1,32 @@
+/*
+ * A stream is a call that is answered in pages (docs/internals/backpressure.md). It is admitted
+ * once. Each page is then a read of its own, so it is authorized, sliced and held back like any
+ * other, and a stream that waits for its caller keeps only its position and its pin.
+ */
+#pragma once
+
+#include "service/core/call.h"
+
+struct call_stream {
+    struct kv_reader reader;
+    service_page page;
+    bool is_local; /* only this node's state may answer, and no read index is needed */
+};
+
+struct call_stream *stream_new(const struct service_stream *options);
+void stream_free(struct call_stream *stream);
+
+/* Whether the caller has received a page. */
+static inline bool stream_has_begun(const struct call_stream *stream) {
+    return stream && stream->reader.revision != 0;
+}
+
+/* Reads the next page of a local stream. Takes the place of read_start(). */
+void stream_read(struct call *call);
+/* The leader has answered a forwarded stream with a page that is not the last. Drops that page,
+ * and starts again on this node's state once that has applied `revision`. */
+void stream_restart_locally(struct call *call, uint64_t revision);
+/* Passes on a page that is not the last, or drops it if the flow is full. The handler's execute()
+ * is called again for the next page. */
+void stream_send(struct call *call, const Raftkv__V1__Response *response,
+                 const struct kv_page *page);
