@@ -7,6 +7,7 @@ import signal
 
 import pytest
 
+from admin_client import READWRITE, fast_password
 from etcd_client import EtcdError, Json, fill, prefix, state_bytes
 from lib.small_disks import needs_mounts, own_disk
 from lib.waiting import PATIENT, wait_until
@@ -48,6 +49,35 @@ def test_a_compaction_spares_a_response_that_is_being_sent(node, connect, method
     assert [base64.b64decode(item["key"]) for item in items] == keys
     assert {base64.b64decode(item["value"]) for item in items} == {VALUE}
     wait_until("the space has returned", lambda: state_bytes(node) < 4 * MIB)
+
+
+def lists_answered(node):
+    with node.client() as native:
+        return sum(s.number for s in native.call("stats").statistics if s.name == "requests.answered.list.OK")
+
+
+def test_a_large_range_is_one_native_request(node, connect, transport):
+    keys = fill(connect(node), b"big/", 100, VALUE)
+    before = lists_answered(node)
+    assert [kv.key for kv in connect(node, transport).call("Range", **prefix(b"big/")).kvs] == keys
+    assert lists_answered(node) == before + 1
+
+
+def test_a_response_breaks_off_when_the_user_loses_the_permission(node, connect):
+    client, password = connect(node), fast_password(1)
+    fill(client, b"big/", 600, VALUE)
+    client.call("RoleAdd", name="app")
+    client.call("RoleGrantPermission", name="app", perm=dict(prefix(b"big/"), permType=READWRITE))
+    for name in "root", "app":
+        client.call("UserAdd", name=name, password=password)
+        client.call("UserGrantRole", user=name, role=name)
+    client.call("AuthEnable")
+    root, app = (client.call("Authenticate", name=name, password=password).token for name in ("root", "app"))
+    response = begin(connect(node, Json, token=app), "Range")
+    assert response.status == 200
+    connect(node, token=root).call("UserRevokeRole", name="app", role="app")
+    with pytest.raises((http.client.IncompleteRead, ConnectionError)):
+        response.read()
 
 
 def test_a_client_that_does_not_read_keeps_compacted_history_only_for_a_while(node, connect):

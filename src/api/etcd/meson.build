@@ -17,7 +17,7 @@ lib_etcd = static_library(
     'core/messages.c',
     'etcd.c',
     'kv/kv.c',
-    'kv/large_range.c',
+    'kv/ranges.c',
     'kv/requests.c',
     'kv/responses.c',
     'kv/txn_reply.c',

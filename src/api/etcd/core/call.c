@@ -44,6 +44,16 @@ void etcd_reply_header(struct etcd_call *call, uint64_t revision) {
     etcd_reply(call, &response.base);
 }
 
+bool etcd_begin_pieces(struct etcd_call *call, uint64_t size) {
+    if (size <= INT32_MAX) {
+        rpc_begin_pieces(call->rpc, size);
+        return true;
+    }
+    etcd_fail(call, RPC_RESOURCE_EXHAUSTED,
+              "The response exceeds 2 GiB, the most that a protobuf message holds. Set a limit.");
+    return false;
+}
+
 void etcd_fail(struct etcd_call *call, enum rpc_code code, const char *text) {
     _cleanup_free_ char *message = NULL;
 
@@ -190,7 +200,9 @@ void etcd_call_refuse(struct rpc_call *rpc, const ProtobufCMessage *request) {
 void etcd_call_writable(struct rpc_call *rpc) {
     struct etcd_call *call = rpc_data(rpc);
 
-    if (call->writable)
+    if (call->pending && call->page)
+        service_resume(call->pending);
+    else if (call->writable)
         call->writable(call);
 }
 
@@ -224,13 +236,23 @@ static void on_response(void *data, const Raftkv__V1__Response *response) {
     struct etcd_call *call = data;
 
     call->pending = NULL;
+    call->page = NULL;
     if (response->error && !call->takes_errors)
         etcd_fail_native(call, response->error);
     else
         call->done(call, response);
 }
 
-static void submit(struct etcd_call *call, const Raftkv__V1__Request *request, etcd_done done) {
+static bool on_page(void *data, const Raftkv__V1__ListResponse *page,
+                    const struct kv_extent *extent) {
+    struct etcd_call *call = data;
+
+    call->pending_needs_leader = false;
+    return call->page(call, page, extent);
+}
+
+static void submit(struct etcd_call *call, const Raftkv__V1__Request *request,
+                   const struct service_stream *stream, etcd_done done) {
     const struct service_caller caller = {
         .door = ETCD_DOOR,
         .asker = call->asker,
@@ -238,6 +260,7 @@ static void submit(struct etcd_call *call, const Raftkv__V1__Request *request, e
         .holds_revision = call->reads_held,
         .flow = rpc_flow(call->rpc),
         .reply = on_response,
+        .stream = stream,
         .data = call,
     };
     Raftkv__V1__Request *copy = etcd_copy_request(request);
@@ -256,12 +279,21 @@ static void submit(struct etcd_call *call, const Raftkv__V1__Request *request, e
 
 void etcd_submit(struct etcd_call *call, const Raftkv__V1__Request *request, etcd_done done) {
     call->takes_errors = false;
-    submit(call, request, done);
+    submit(call, request, NULL, done);
 }
 
 void etcd_try(struct etcd_call *call, const Raftkv__V1__Request *request, etcd_done done) {
     call->takes_errors = true;
-    submit(call, request, done);
+    submit(call, request, NULL, done);
+}
+
+void etcd_list(struct etcd_call *call, Raftkv__V1__ListRequest *list,
+               const struct etcd_list_stream *stream, etcd_done done) {
+    call->takes_errors = false;
+    call->page = stream ? stream->page : NULL;
+    submit(call, NATIVE(LIST, list, list, .timeout_ms = ETCD_LONG_TIMEOUT_MS),
+           stream ? &(struct service_stream){stream->limit, stream->item_size, on_page} : NULL,
+           done);
 }
 
 struct watcher *etcd_start_watcher(struct etcd_call *call, Raftkv__V1__WatchRequest *request,

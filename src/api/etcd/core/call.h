@@ -16,6 +16,9 @@ struct etcd_call;
 typedef void (*etcd_handler)(struct etcd_call *call);
 /* The response is valid until this returns. */
 typedef void (*etcd_done)(struct etcd_call *call, const Raftkv__V1__Response *response);
+/* As service_page. If it ends the call, it returns false. */
+typedef bool (*etcd_page)(struct etcd_call *call, const Raftkv__V1__ListResponse *page,
+                          const struct kv_extent *extent);
 
 struct etcd_call {
     struct etcd *etcd;
@@ -40,6 +43,7 @@ struct etcd_call {
     struct list link; /* in etcd->calls */
     struct call *pending;
     etcd_done done;
+    etcd_page page;
     bool takes_errors, pending_writes, pending_needs_leader, requires_leader;
     uint64_t leaderless_ms;
     struct kv_pin pin;
@@ -104,6 +108,17 @@ void etcd_submit(struct etcd_call *call, const Raftkv__V1__Request *request, etc
 /* The same, but `done` also gets errors. */
 void etcd_try(struct etcd_call *call, const Raftkv__V1__Request *request, etcd_done done);
 
+/* As struct service_stream. A stream that has paused continues when the call is writable again. */
+struct etcd_list_stream {
+    uint64_t limit;
+    kv_item_size item_size;
+    etcd_page page;
+};
+/* Submits a list with ETCD_LONG_TIMEOUT_MS, as etcd_submit() does. With a stream, which may be
+ * NULL, `done` gets the last page. */
+void etcd_list(struct etcd_call *call, Raftkv__V1__ListRequest *list,
+               const struct etcd_list_stream *stream, etcd_done done);
+
 /* Returns a new watcher with one native watch; see watcher_options. `send` may run before this
  * returns. Free the watcher before the call ends. */
 struct watcher *etcd_start_watcher(struct etcd_call *call, Raftkv__V1__WatchRequest *request,
@@ -115,6 +130,8 @@ Etcd__ResponseHeader *etcd_header(struct etcd_call *call, uint64_t revision);
 void etcd_reply(struct etcd_call *call, const ProtobufCMessage *response);
 /* Replies with a HeaderResponse. */
 void etcd_reply_header(struct etcd_call *call, uint64_t revision);
+/* Calls rpc_begin_pieces(), or ends the call and returns false if the message is too large. */
+bool etcd_begin_pieces(struct etcd_call *call, uint64_t size);
 /* Ends a stream successfully. */
 void etcd_finish(struct etcd_call *call);
 void etcd_fail(struct etcd_call *call, enum rpc_code code, const char *text);

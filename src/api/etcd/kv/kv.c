@@ -1,6 +1,6 @@
 #include "api/etcd/kv/kv.h"
 
-#include "api/etcd/kv/large_range.h"
+#include "api/etcd/kv/ranges.h"
 #include "api/etcd/kv/requests.h"
 #include "api/etcd/kv/responses.h"
 #include "api/etcd/kv/txn_reply.h"
@@ -43,31 +43,6 @@ static void on_get(struct etcd_call *call, const Raftkv__V1__Response *native) {
     etcd_reply(call, &response->base);
 }
 
-static void on_list(struct etcd_call *call, const Raftkv__V1__Response *native) {
-    ARENA_ON_STACK(arena, SCRATCH_SIZE);
-    const Etcd__RangeRequest *request = call->request;
-    const Raftkv__V1__ListResponse *page = native->list;
-    uint64_t latest = MAX(page->revision, page->current_revision);
-    Etcd__RangeResponse *response;
-
-    if (etcd_list_is_partial(request, page)) {
-        const struct etcd_large_range range = {
-            .list = etcd_native_list(rpc_arena(call->rpc), request),
-            .limit = etcd_range_limit(request),
-            .header_revision = latest,
-            .count = page->total,
-            .was_latest = request->revision <= 0,
-        };
-
-        range.list->revision = page->revision;
-        etcd_send_large_range(call, &range);
-        return;
-    }
-    response = etcd_list_response(&arena, page);
-    response->header = etcd_header(call, latest);
-    etcd_reply(call, &response->base);
-}
-
 static void handle_range(struct etcd_call *call) {
     ARENA_ON_STACK(arena, SCRATCH_SIZE);
     const Etcd__RangeRequest *request = call->request;
@@ -87,8 +62,7 @@ static void handle_range(struct etcd_call *call) {
 
         list->stale = request->serializable;
         list->min_revision = min_revision;
-        etcd_hold_revision(call, list->revision ?: service_position(call->etcd->service).applied);
-        etcd_submit(call, NATIVE(LIST, list, list, .timeout_ms = ETCD_LONG_TIMEOUT_MS), on_list);
+        etcd_send_range(call, list);
     }
 }
 
@@ -118,22 +92,8 @@ static void handle_put(struct etcd_call *call) {
 
 static void reply_deleted(struct etcd_call *call, const Raftkv__V1__DeleteResponse *deleted) {
     ARENA_ON_STACK(arena, SCRATCH_SIZE);
-    const Etcd__DeleteRangeRequest *request = call->request;
-    Etcd__DeleteRangeResponse *response;
+    Etcd__DeleteRangeResponse *response = etcd_delete_response(&arena, deleted);
 
-    if (request->prev_kv && deleted->n_previous < deleted->deleted) {
-        const struct etcd_large_range range = {
-            .list = etcd_native_deleted(rpc_arena(call->rpc), request, deleted->revision),
-            .limit = UINT64_MAX,
-            .header_revision = deleted->revision,
-            .count = deleted->deleted,
-            .is_delete = true,
-        };
-
-        etcd_send_large_range(call, &range);
-        return;
-    }
-    response = etcd_delete_response(&arena, deleted);
     response->header = etcd_header(call, deleted->revision);
     etcd_reply(call, &response->base);
 }
@@ -148,16 +108,20 @@ static void on_counted(struct etcd_call *call, const Raftkv__V1__Response *nativ
 
 static void on_deleted(struct etcd_call *call, const Raftkv__V1__Response *native) {
     ARENA_ON_STACK(arena, SCRATCH_SIZE);
-    Raftkv__V1__ListRequest *list;
+    const Etcd__DeleteRangeRequest *request = call->request;
+    const Raftkv__V1__DeleteResponse *deleted = native->delete_;
 
     call->has_written = call->reads_held = true;
-    if (!native->delete_->at_least) {
-        reply_deleted(call, native->delete_);
-        return;
+    if (request->prev_kv && (deleted->at_least || deleted->n_previous < deleted->deleted)) {
+        etcd_send_deleted(call, deleted->revision);
+    } else if (deleted->at_least) {
+        Raftkv__V1__ListRequest *list = etcd_native_deleted(&arena, request, deleted->revision);
+
+        list->count_only = true;
+        etcd_list(call, list, NULL, on_counted);
+    } else {
+        reply_deleted(call, deleted);
     }
-    list = etcd_native_deleted(&arena, call->request, native->delete_->revision);
-    list->count_only = true;
-    etcd_submit(call, NATIVE(LIST, list, list, .timeout_ms = ETCD_LONG_TIMEOUT_MS), on_counted);
 }
 
 /* Previous items that do not fit into a native response are read from the history instead. */

@@ -1,6 +1,7 @@
 #include "api/etcd/kv/responses.h"
 
 #include "api/etcd/kv/requests.h"
+#include "proto/encode.h"
 
 Etcd__RangeResponse *etcd_get_response(struct arena *arena, const Raftkv__V1__GetResponse *get) {
     Etcd__RangeResponse *response = ETCD_NEW(arena, range_response);
@@ -28,6 +29,25 @@ Etcd__RangeResponse *etcd_list_response(struct arena *arena, const Raftkv__V1__L
     response->more = has_more(list);
     response->count = (int64_t)list->total;
     return response;
+}
+
+/* The items of both responses have a tag of one byte. Measuring does not read the value. */
+size_t etcd_item_size(const Raftkv__V1__KeyValue *item) {
+    ARENA_ON_STACK(arena, 256);
+    Etcd__RangeResponse response = ETCD__RANGE_RESPONSE__INIT;
+    Etcd__KeyValue *kv = etcd_item(&arena, item);
+
+    kv->value.len = item->value_size;
+    response.n_kvs = 1;
+    response.kvs = &kv;
+    return encoded_size(&response.base);
+}
+
+uint64_t etcd_extent_size(const struct kv_extent *extent) {
+    Etcd__RangeResponse response = ETCD__RANGE_RESPONSE__INIT;
+
+    response.more = extent->more;
+    return extent->bytes + encoded_size(&response.base);
 }
 
 Etcd__PutResponse *etcd_put_response(struct arena *arena, const Raftkv__V1__PutResponse *put) {

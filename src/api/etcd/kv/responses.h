@@ -3,6 +3,7 @@
 #pragma once
 
 #include "api/etcd/core/messages.h"
+#include "service/service.h"
 
 Etcd__RangeResponse *etcd_get_response(struct arena *arena, const Raftkv__V1__GetResponse *get);
 Etcd__RangeResponse *etcd_list_response(struct arena *arena, const Raftkv__V1__ListResponse *list);
@@ -12,6 +13,11 @@ Etcd__DeleteRangeResponse *etcd_delete_response(struct arena *arena,
 /* The nested responses get their headers here. */
 Etcd__TxnResponse *etcd_txn_response(struct arena *arena,
                                      const Raftkv__V1__TransactionResponse *transaction);
+
+/* The encoded size of an item in a RangeResponse or a DeleteRangeResponse; a kv_item_size. */
+size_t etcd_item_size(const Raftkv__V1__KeyValue *item);
+/* The encoded size of the items of a list that was measured in that way, and of `more`. */
+uint64_t etcd_extent_size(const struct kv_extent *extent);
 
 /* Whether the request asks for more items than this page has. */
 bool etcd_list_is_partial(const Etcd__RangeRequest *range, const Raftkv__V1__ListResponse *list);

@@ -1,0 +1,98 @@
+/* Each page of a streamed list becomes a piece of the message. gRPC puts the message's length
+ * before it, which the extent of the list gives. */
+#include "api/etcd/kv/ranges.h"
+
+#include "api/etcd/kv/requests.h"
+#include "api/etcd/kv/responses.h"
+#include "proto/encode.h"
+
+struct transfer {
+    uint64_t deleted_at; /* the revision of a DeleteRange; 0 for a Range */
+    uint64_t count;
+    bool has_begun;
+};
+
+/* `more` and the count go into the last piece, where JSON has them too. */
+static ProtobufCMessage *make_piece(struct arena *arena, struct etcd_call *call,
+                                    const Raftkv__V1__ListResponse *page, bool is_last) {
+    const struct transfer *transfer = call->data;
+    uint64_t revision = transfer->deleted_at ?: MAX(page->revision, page->current_revision);
+    Etcd__ResponseHeader *header = transfer->has_begun ? NULL : etcd_header(call, revision);
+    Etcd__DeleteRangeResponse *deleted;
+
+    if (transfer->deleted_at == 0) {
+        Etcd__RangeResponse *range = etcd_list_response(arena, page);
+
+        range->header = header;
+        range->more &= is_last;
+        range->count = is_last ? (int64_t)transfer->count : 0;
+        return &range->base;
+    }
+    deleted = ETCD_NEW(arena, delete_range_response);
+    deleted->header = header;
+    deleted->deleted = header ? (int64_t)transfer->count : 0;
+    deleted->n_prev_kvs = page->n_items;
+    deleted->prev_kvs = etcd_items(arena, page->items, page->n_items);
+    return &deleted->base;
+}
+
+static uint64_t message_size(struct etcd_call *call, const Raftkv__V1__ListResponse *first,
+                             const struct kv_extent *extent) {
+    ARENA_ON_STACK(arena, 256);
+    Raftkv__V1__ListResponse without_items = *first;
+
+    without_items.n_items = 0;
+    return encoded_size(make_piece(&arena, call, &without_items, true)) + etcd_extent_size(extent);
+}
+
+static bool on_page(struct etcd_call *call, const Raftkv__V1__ListResponse *page,
+                    const struct kv_extent *extent) {
+    ARENA_ON_STACK(arena, 1024);
+    struct transfer *transfer = call->data;
+
+    if (extent) {
+        transfer->count = page->total;
+        if (!etcd_begin_pieces(call, message_size(call, page, extent)))
+            return false;
+    }
+    rpc_send_piece(call->rpc, make_piece(&arena, call, page, false), false);
+    transfer->has_begun = true;
+    return rpc_has_capacity(call->rpc);
+}
+
+static void on_last_page(struct etcd_call *call, const Raftkv__V1__Response *response) {
+    ARENA_ON_STACK(arena, 1024);
+    struct transfer *transfer = call->data;
+
+    if (transfer->has_begun) {
+        rpc_send_piece(call->rpc, make_piece(&arena, call, response->list, true), true);
+        etcd_finish(call);
+        return;
+    }
+    transfer->count = response->list->total;
+    etcd_reply(call, make_piece(&arena, call, response->list, true));
+}
+
+static void send_list(struct etcd_call *call, Raftkv__V1__ListRequest *list, uint64_t limit,
+                      uint64_t deleted_at) {
+    const struct etcd_list_stream stream = {
+        .limit = limit,
+        .item_size = rpc_is_json(call->rpc) ? NULL : etcd_item_size,
+        .page = on_page,
+    };
+    struct transfer *transfer = etcd_alloc(call, sizeof *transfer);
+
+    transfer->deleted_at = deleted_at;
+    call->data = transfer;
+    etcd_list(call, list, list->count_only ? NULL : &stream, on_last_page);
+}
+
+void etcd_send_range(struct etcd_call *call, Raftkv__V1__ListRequest *list) {
+    send_list(call, list, etcd_range_limit(call->request), 0);
+}
+
+void etcd_send_deleted(struct etcd_call *call, uint64_t revision) {
+    ARENA_ON_STACK(arena, 512);
+
+    send_list(call, etcd_native_deleted(&arena, call->request, revision), UINT64_MAX, revision);
+}

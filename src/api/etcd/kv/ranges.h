@@ -1,0 +1,9 @@
+/* Responses that consist of one list, of any length. They are never in memory as a whole. */
+#pragma once
+
+#include "api/etcd/core/call.h"
+
+/* Answers a Range call with this list, which has `with_total`. */
+void etcd_send_range(struct etcd_call *call, Raftkv__V1__ListRequest *list);
+/* Answers a DeleteRange call with the items that the delete at this revision has removed. */
+void etcd_send_deleted(struct etcd_call *call, uint64_t revision);
