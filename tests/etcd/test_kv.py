@@ -51,6 +51,21 @@ def test_a_transaction_returns_large_ranges_as_it_saw_them(etcd):
     assert etcd.call("DeleteRange", **prefix(b"many/")).deleted == len(keys) + 2
 
 
+def test_large_ranges_in_nested_transactions_equal_plain_ones(cluster, etcd, connect, transport):
+    fill(etcd, b"nest/", 24, b"v" * 300_000)
+    client, whole = connect(cluster.followers()[0], transport), prefix(b"nest/")
+    backwards = dict(whole, limit=23, sort_order="DESCEND")
+    ranges = [whole, backwards, dict(key=b"k"), dict(whole, limit=9, sort_target="MOD")]
+    first, *inner, last = (dict(request_range=fields) for fields in ranges)
+    nested = [dict(request_txn=dict(success=inner)), dict(request_txn={})]
+    first, nested, empty, last = client.call("Txn", success=[first, *nested, last]).responses
+    assert empty.response_txn.succeeded and nested.response_txn.succeeded
+    for got, fields in zip([first, *nested.response_txn.responses, last], ranges, strict=True):
+        got, wanted = got.response_range, etcd.call("Range", **fields)
+        assert (got.kvs == wanted.kvs, got.count, got.more) == (True, wanted.count, wanted.more)
+    etcd.call("DeleteRange", **whole)
+
+
 def test_a_transaction_returns_many_ranges_of_large_values(etcd):
     keys = fill(etcd, b"heavy/", 8, b"v" * MIB)
     whole = prefix(b"heavy/")

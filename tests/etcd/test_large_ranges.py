@@ -9,8 +9,9 @@ import pytest
 
 from admin_client import READWRITE, fast_password
 from etcd_client import EtcdError, Json, fill, prefix, state_bytes
+from lib.figures import Peak
 from lib.small_disks import needs_mounts, own_disk
-from lib.waiting import PATIENT, wait_until
+from lib.waiting import PATIENT, deferred_to_plain_build, wait_until
 
 MIB = 1024 * 1024
 VALUE = b"v" * 100_000
@@ -49,6 +50,21 @@ def test_a_compaction_spares_a_response_that_is_being_sent(node, connect, method
     assert [base64.b64decode(item["key"]) for item in items] == keys
     assert {base64.b64decode(item["value"]) for item in items} == {VALUE}
     wait_until("the space has returned", lambda: state_bytes(node) < 4 * MIB)
+
+
+def test_a_transaction_streams_its_ranges_beside_a_compaction(node, connect):
+    client = connect(node)
+    keys = fill(client, b"big/", 600, VALUE)
+    reads = [dict(request_range=dict(prefix(b"big/"), **fields)) for fields in ({}, dict(limit=100))]
+    peak = Peak(node)
+    response = connect(node, Json).stream("Txn", dict(success=reads)).connection.getresponse()
+    assert deferred_to_plain_build() or peak.growth() < 50 * MIB
+    compact_everything(client)
+    with node.client() as native:
+        native.call("snapshot")
+
+    ranges = [each["response_range"]["kvs"] for each in json.load(response)["responses"]]
+    assert [[base64.b64decode(item["key"]) for item in items] for items in ranges] == [keys, keys[:100]]
 
 
 def lists_answered(node):

@@ -20,6 +20,7 @@ lib_etcd = static_library(
     'kv/ranges.c',
     'kv/requests.c',
     'kv/responses.c',
+    'kv/txn_pieces.c',
     'kv/txn_reply.c',
     'kv/validate.c',
     'lease/keep_alive.c',

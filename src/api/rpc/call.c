@@ -126,3 +126,14 @@ void rpc_send_piece(struct rpc_call *call, const ProtobufCMessage *piece, bool l
     call->in_pieces = !last;
     call->encoding->send_piece(call, piece, last);
 }
+
+void rpc_enter_field(struct rpc_call *call, const ProtobufCFieldDescriptor *field, size_t size) {
+    check(call->stream && call->in_pieces && field->type == PROTOBUF_C_TYPE_MESSAGE);
+    call->encoding->enter_field(call, field, size);
+}
+
+void rpc_leave_field(struct rpc_call *call, const ProtobufCFieldDescriptor *field) {
+    check(call->stream && call->in_pieces);
+    if (call->encoding->leave_field)
+        call->encoding->leave_field(call, field);
+}

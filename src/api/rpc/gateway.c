@@ -94,6 +94,21 @@ static void send_piece(struct rpc_call *call, const ProtobufCMessage *piece, boo
     send_chunk(call, 200, &text);
 }
 
+static void enter_field(struct rpc_call *call, const ProtobufCFieldDescriptor *field, size_t size) {
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
+
+    (void)size;
+    json_enter_field(&text, &call->writer, field);
+    send_chunk(call, 200, &text);
+}
+
+static void leave_field(struct rpc_call *call, const ProtobufCFieldDescriptor *field) {
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
+
+    json_leave_field(&text, &call->writer, field);
+    send_chunk(call, 200, &text);
+}
+
 static void send_message(struct rpc_call *call, const ProtobufCMessage *message) {
     begin_pieces(call, 0);
     send_piece(call, message, true);
@@ -165,5 +180,7 @@ const struct rpc_encoding gateway_encoding = {
     .reply = reply,
     .begin_pieces = begin_pieces,
     .send_piece = send_piece,
+    .enter_field = enter_field,
+    .leave_field = leave_field,
     .end = end,
 };

@@ -7,6 +7,7 @@
 #include "api/rpc/limits.h"
 #include "api/rpc/private.h"
 #include "base/check.h"
+#include "base/varint.h"
 #include "proto/encode.h"
 
 enum { PREFIX_SIZE = 5, COMPRESSED = 1, STATUS_TEXT_MAX = 2048 };
@@ -162,6 +163,16 @@ static void send_piece(struct rpc_call *call, const ProtobufCMessage *piece, boo
         encode_into(piece, http_append(call->stream, size), size);
 }
 
+static void enter_field(struct rpc_call *call, const ProtobufCFieldDescriptor *field, size_t size) {
+    uint64_t tag = (uint64_t)field->id << 3 | PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED;
+    uint8_t start[2 * VARINT_SIZE_MAX];
+    size_t start_size = (size_t)(varint_put(varint_put(start, tag), size) - start);
+
+    check(start_size + size <= call->piece_bytes_left);
+    call->piece_bytes_left -= start_size;
+    memcpy(http_append(call->stream, start_size), start, start_size);
+}
+
 static void percent_encode(const char *text, char ret[static STATUS_TEXT_MAX]) {
     size_t size = 0;
 
@@ -216,5 +227,6 @@ const struct rpc_encoding grpc_encoding = {
     .reply = reply,
     .begin_pieces = begin_pieces,
     .send_piece = send_piece,
+    .enter_field = enter_field,
     .end = end,
 };

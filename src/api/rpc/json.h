@@ -39,6 +39,11 @@ void json_put_message(struct buffer *to, const ProtobufCMessage *message);
 /* For the pieces of rpc_send_piece(). */
 void json_put_piece(struct buffer *to, struct json_writer *writer, const ProtobufCMessage *piece,
                     bool last);
+/* For rpc_enter_field() and rpc_leave_field(). */
+void json_enter_field(struct buffer *to, struct json_writer *writer,
+                      const ProtobufCFieldDescriptor *field);
+void json_leave_field(struct buffer *to, struct json_writer *writer,
+                      const ProtobufCFieldDescriptor *field);
 /* Bytes that are not UTF-8 become U+FFFD. */
 void json_put_string(struct buffer *to, const char *text);
 void json_put_number(struct buffer *to, uint64_t number);

@@ -112,6 +112,18 @@ static void begin_member(struct buffer *to, struct json_writer *writer, const ch
     writer->has_members = true;
 }
 
+static void begin_element(struct buffer *to, struct json_writer *writer,
+                          const ProtobufCFieldDescriptor *field) {
+    if (writer->open_array != field)
+        begin_member(to, writer, field->name);
+    json_put(to, writer->open_array ? "," : "[");
+    writer->open_array = field;
+}
+
+static void end_object(struct buffer *to, const struct json_writer *writer) {
+    json_put(to, writer->open_array ? "]}" : "}");
+}
+
 /* Leaves an array open, so that the next piece can continue it. */
 static void put_field(struct buffer *to, struct json_writer *writer,
                       const ProtobufCMessage *message, const ProtobufCFieldDescriptor *field) {
@@ -126,10 +138,7 @@ static void put_field(struct buffer *to, struct json_writer *writer,
         return;
     }
     for (size_t i = 0; i < *(const size_t *)quantifier; i++) {
-        if (writer->open_array != field)
-            begin_member(to, writer, field->name);
-        json_put(to, writer->open_array ? "," : "[");
-        writer->open_array = field;
+        begin_element(to, writer, field);
         put_value(to, field, *(const char *const *)place + i * field_type_size(field->type));
     }
 }
@@ -143,11 +152,11 @@ static void put_fields(struct buffer *to, struct json_writer *writer, const Prot
 
 void json_put_piece(struct buffer *to, struct json_writer *writer, const ProtobufCMessage *piece,
                     bool last) {
-    bool first = !writer->begun;
+    bool first = !writer->has_members;
 
-    writer->begun = true;
-    if (first)
+    if (!writer->begun)
         json_put(to, "{");
+    writer->begun = true;
     if (first && last) {
         for (unsigned i = 0; i < piece->descriptor->n_fields; i++)
             put_field(to, writer, piece, &piece->descriptor->fields[i]);
@@ -156,7 +165,24 @@ void json_put_piece(struct buffer *to, struct json_writer *writer, const Protobu
         put_fields(to, writer, piece, first);
     }
     if (last)
-        json_put(to, writer->open_array ? "]}" : "}");
+        end_object(to, writer);
+}
+
+void json_enter_field(struct buffer *to, struct json_writer *writer,
+                      const ProtobufCFieldDescriptor *field) {
+    if (field->label == PROTOBUF_C_LABEL_REPEATED)
+        begin_element(to, writer, field);
+    else
+        begin_member(to, writer, field->name);
+    json_put(to, "{");
+    *writer = (struct json_writer){.begun = true};
+}
+
+void json_leave_field(struct buffer *to, struct json_writer *writer,
+                      const ProtobufCFieldDescriptor *field) {
+    end_object(to, writer);
+    writer->has_members = true;
+    writer->open_array = field->label == PROTOBUF_C_LABEL_REPEATED ? field : NULL;
 }
 
 void json_put_message(struct buffer *to, const ProtobufCMessage *message) {

@@ -70,6 +70,8 @@ struct rpc_encoding {
     void (*reply)(struct rpc_call *call, const ProtobufCMessage *message);
     void (*begin_pieces)(struct rpc_call *call, size_t size);
     void (*send_piece)(struct rpc_call *call, const ProtobufCMessage *piece, bool last);
+    void (*enter_field)(struct rpc_call *call, const ProtobufCFieldDescriptor *field, size_t size);
+    void (*leave_field)(struct rpc_call *call, const ProtobufCFieldDescriptor *field); /* or NULL */
     void (*end)(struct rpc_call *call, enum rpc_code code, const char *text);
 };
 

@@ -143,3 +143,8 @@ void rpc_fail(struct rpc_call *call, enum rpc_code code, const char *text);
  */
 void rpc_begin_pieces(struct rpc_call *call, size_t size);
 void rpc_send_piece(struct rpc_call *call, const ProtobufCMessage *piece, bool last);
+/* After the first piece: starts a message of `size` bytes in this field. Until rpc_leave_field(),
+ * pieces and fields are those of that message, and no piece is `last`. The size of the enclosing
+ * message includes the field's tag and length. */
+void rpc_enter_field(struct rpc_call *call, const ProtobufCFieldDescriptor *field, size_t size);
+void rpc_leave_field(struct rpc_call *call, const ProtobufCFieldDescriptor *field);

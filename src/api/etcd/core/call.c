@@ -11,10 +11,15 @@
 
 /* ---- ending ---- */
 
-static void release(struct etcd_call *call) {
-    list_remove(&call->link);
+void etcd_cancel(struct etcd_call *call) {
+    call->page = NULL;
     if (call->pending)
         service_cancel(call->etcd->service, TAKE(call->pending));
+}
+
+static void release(struct etcd_call *call) {
+    list_remove(&call->link);
+    etcd_cancel(call);
     if (call->release)
         call->release(call);
     etcd_unreserve(call);

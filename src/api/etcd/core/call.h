@@ -118,6 +118,8 @@ struct etcd_list_stream {
  * NULL, `done` gets the last page. */
 void etcd_list(struct etcd_call *call, Raftkv__V1__ListRequest *list,
                const struct etcd_list_stream *stream, etcd_done done);
+/* Cancels the native request that is in flight, if there is one. */
+void etcd_cancel(struct etcd_call *call);
 
 /* Returns a new watcher with one native watch; see watcher_options. `send` may run before this
  * returns. Free the watcher before the call ends. */

@@ -6,6 +6,7 @@
 #include "api/etcd/kv/txn_reply.h"
 #include "api/etcd/kv/validate.h"
 #include "proto/reason.h"
+#include "proto/transactions.h"
 
 enum { SCRATCH_SIZE = 1024 }; /* enough for common requests and responses */
 
@@ -200,11 +201,28 @@ static void on_txn(struct etcd_call *call, const Raftkv__V1__Response *native) {
     finish_txn(call, native, false);
 }
 
+/* The rest of a range may have to be read from the history. */
+static bool hold_range(const Raftkv__V1__TransactionOperation *operation, void *data) {
+    bool is_list = operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_LIST;
+    bool is_delete = operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE;
+    struct etcd_call *call = data;
+
+    if (is_list || (is_delete && operation->delete_->range))
+        etcd_hold_revision(call, service_position(call->etcd->service).applied);
+    if (is_list)
+        etcd_hold_revision(call, operation->list->revision);
+    return false;
+}
+
 static void handle_txn(struct etcd_call *call) {
     ARENA_ON_STACK(arena, SCRATCH_SIZE);
+    Raftkv__V1__TransactionRequest *transaction;
 
-    if (!refuses(call, etcd_validate_txn(call->request)))
-        etcd_try(call, NATIVE(TRANSACTION, transaction, native_txn(&arena, call)), on_txn);
+    if (refuses(call, etcd_validate_txn(call->request)))
+        return;
+    transaction = native_txn(&arena, call);
+    transaction_any(transaction, hold_range, call);
+    etcd_try(call, NATIVE(TRANSACTION, transaction, transaction), on_txn);
 }
 
 /* ---- Compact ---- */
