@@ -82,6 +82,7 @@ struct call {
     uint64_t forward_id;
     uint64_t min_revision;     /* a read waits until this is applied */
     uint64_t revision;         /* at which to read; 0: the latest */
+    uint64_t inner_revision;   /* the oldest that a part of the request reads at; 0: none */
     bool holds_revision;       /* as in struct service_caller */
     uint64_t read_index;       /* of the leader, for a read on another member; 0: none */
     uint64_t read_index_since; /* host time */

@@ -40,8 +40,7 @@ void long_reads_add(struct long_reads *reads, struct read *read, bool first) {
         release_data(kept);
         *kept = (struct read){.call = read->call, .data = memset(kept + 1, 0, size)};
     }
-    kv_pin_set(&read->call->service->pinning.pins, &kept->pin, kept->slice.revision,
-               KV_PIN_UNLIMITED);
+    kv_pin_set(&read->call->service->pinning.pins, &kept->pin, kept->oldest, KV_PIN_UNLIMITED);
     if (tenant->long_read_turn == 0)
         tenant->long_read_turn = ++reads->turns;
     tenant->long_read_bytes += kept->bytes;

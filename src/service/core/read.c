@@ -58,6 +58,17 @@ static bool is_refused(const struct read_batch *batch, struct read *read) {
     return r != 0;
 }
 
+/* A revision that is readable now stays so in later slices. Otherwise the reader meets the error,
+ * if it gets there. */
+static void accept_inner_revision(struct read *read) {
+    struct kv_slice inner = read->slice;
+
+    if (kv_slice_rewind(&inner, read->call->inner_revision, false) != 0)
+        return;
+    read->oldest = inner.revision;
+    read->slice.pinned = true;
+}
+
 /* Authorizes the read and fixes its revision. Returns whether it can run. */
 static bool start_read(const struct read_batch *batch, struct read *read,
                        const struct kv_slice *latest) {
@@ -69,6 +80,9 @@ static bool start_read(const struct read_batch *batch, struct read *read,
     read->slice.pinned = read->call->holds_revision;
     if (read->call->revision > 0)
         read->result = kv_slice_rewind(&read->slice, read->call->revision, false);
+    read->oldest = read->slice.revision;
+    if (read->call->inner_revision > 0)
+        accept_inner_revision(read);
     return read->result == 0 && read->call->handler->reader->step;
 }
 
@@ -252,10 +266,11 @@ static struct read *next_long_read(struct service *service) {
 }
 
 static uint64_t lower_to_call(uint64_t revision, const struct call *call) {
-    bool is_older = call->revision > 0 && call->revision < revision;
+    uint64_t named = call->revision ?: call->inner_revision;
 
-    return is_older && !pinning_is_compacted(call->service, call->revision) ? call->revision
-                                                                            : revision;
+    if (named == 0 || named >= revision || pinning_is_compacted(call->service, named))
+        return revision;
+    return named;
 }
 
 /* A read that continues gets its own pin when the job completes. Entries may be applied earlier. */

@@ -19,6 +19,7 @@ struct read {
     /* Private to the core: */
     bool started;
     uint64_t generation; /* kv_generation() at the first slice */
+    uint64_t oldest;     /* the revision that it may go back to */
     struct kv_pin pin;   /* of a long read */
     size_t bytes;
     struct list link;

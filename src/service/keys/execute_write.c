@@ -156,6 +156,7 @@ static void execute_transaction(struct call *call) {
     transaction_any(transaction, extend_span, &span);
     if (call->writes && span.oldest > 0 && !history_is_common(call, span.oldest))
         return;
+    call->inner_revision = span.oldest;
     if (call->writes)
         transaction_propose(call);
     else if (!read_needs_catching_up(call, span.newest))

@@ -528,6 +528,8 @@ int kv_read_transaction(struct kv_slice *slice, const Raftkv__V1__TransactionReq
                         struct kv_transaction *transaction) {
     (void)request;
     world.reads++;
+    if (world.list_unfinished)
+        return KV_AGAIN;
     transaction->response = xmalloc(sizeof *transaction->response);
     raftkv__v1__transaction_response__init(transaction->response);
     transaction->response->revision = slice->revision;

@@ -62,7 +62,7 @@ struct world {
     size_t reads; /* kv_get() and kv_list() calls */
     size_t value_size;
     int read_error;
-    bool list_unfinished; /* kv_list() asks for another slice */
+    bool list_unfinished; /* lists and transactions ask for another slice */
     uint64_t scan_work;   /* that kv_scan() spends */
     uint64_t pinned, generation;
     uint16_t free_mib;

@@ -73,6 +73,28 @@ static void entries_are_applied_under_the_pin_of_a_first_slice(void **state) {
     finish_lists();
 }
 
+static void a_transaction_pins_the_revision_that_it_names(void **state) {
+    Raftkv__V1__TransactionRequest transaction = RAFTKV__V1__TRANSACTION_REQUEST__INIT;
+    Raftkv__V1__TransactionOperation operation = RAFTKV__V1__TRANSACTION_OPERATION__INIT;
+    Raftkv__V1__TransactionOperation *operations[] = {&operation};
+    Raftkv__V1__ListRequest list = RAFTKV__V1__LIST_REQUEST__INIT;
+
+    (void)state;
+    list.revision = world.view.applied_index - 1;
+    operation.body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_LIST;
+    operation.list = &list;
+    transaction.n_operations = 1;
+    transaction.operations = operations;
+    transaction.stale = true;
+    ask(&callers[0], new_request(RAFTKV__V1__REQUEST__BODY_TRANSACTION, &transaction.base));
+    run_jobs();
+    world.service->compacted_revision = world.view.applied_index + 1;
+    run_jobs();
+    assert_int_equal(world.pinned, list.revision);
+    finish_lists();
+    assert_body(&callers[0], RAFTKV__V1__RESPONSE__BODY_TRANSACTION);
+}
+
 static uint64_t oldest_after_pinning(struct kv_pin *pin, uint64_t revision) {
     service_pin(world.service, pin, revision);
     return service_take_oldest_pin(world.service);
@@ -199,6 +221,7 @@ int main(void) {
         TEST(a_list_pins_its_revision_until_it_ends),
         TEST(entries_are_applied_under_the_pin_of_a_first_slice),
         TEST(the_oldest_pin_is_retained_unless_it_came_after_its_history_compaction),
+        TEST(a_transaction_pins_the_revision_that_it_names),
         TEST(pins_expire_by_time_and_by_free_space),
         TEST(a_list_starts_again_on_a_replaced_state),
         TEST(lists_stop_when_they_are_cancelled_or_time_out),
