@@ -19,7 +19,7 @@ enum shared_kind {
     SHARED_PUT = 'P',     /* a range delete's revision, and a key put in its range since: empty */
     SHARED_ROLE = 'R',    /* with the id 0, and its name: AccessRole */
     SHARED_USER = 'U',    /* with the id 0, and its name: StoredUser */
-    SHARED_TIME = 'W',    /* with the id 0: the time of revisions (kv/times.c) */
+    SHARED_TIME = 'W',    /* with the id 0: the time of revisions (kv/mvcc/times.c) */
 };
 
 /* Builds a name. The result points into `memory`. */

@@ -1,6 +1,6 @@
 #include "kv/backup.h"
 
-#include "kv/shared.h"
+#include "kv/core/shared.h"
 
 bool kv_backup_omits(struct bytes name) {
     return name.data[0] == SHARED_HISTORY || name.data[0] == SHARED_MEMBERS ||

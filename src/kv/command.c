@@ -3,9 +3,9 @@
 
 #include "base/memory.h"
 #include "base/varint.h"
-#include "kv/history.h"
+#include "kv/mvcc/history.h"
 #include "kv/kv.h"
-#include "kv/times.h"
+#include "kv/mvcc/times.h"
 #include "proto/bytes.h"
 #include "proto/encode.h"
 #include "proto/wire.h"

@@ -5,7 +5,7 @@
 #include "base/error.h"
 #include "base/limits.h"
 #include "kv/command.h"
-#include "kv/shared.h"
+#include "kv/core/shared.h"
 #include "base/entry.h"
 
 static struct bytes record_name(struct buffer *memory) {

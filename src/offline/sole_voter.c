@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "kv/history.h"
+#include "kv/mvcc/history.h"
 #include "raft/configuration.h"
 
 static void close_state(struct state **state) {

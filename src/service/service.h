@@ -16,7 +16,7 @@
 #include "base/host.h"
 #include "base/join_policy.h"
 #include "base/list.h"
-#include "kv/reader.h"
+#include "kv/mvcc/reader.h"
 #include "proto/unpack.h"
 #include "raft/member.h"
 #include "service/flow.h"

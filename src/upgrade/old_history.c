@@ -11,7 +11,7 @@
 #include <errno.h>
 #include <inttypes.h>
 
-#include "kv/changes.h"
+#include "kv/mvcc/changes.h"
 #include "proto/unpack.h"
 #include "upgrade/old_records.h"
 

@@ -52,7 +52,7 @@ raftkv_sim = executable(
 # over those in the libraries of src. A test that needs one defect extracts the object of that file.
 defect_sources = []
 foreach name : [
-  'kv/access_write', 'kv/delete_range', 'kv/gaps', 'kv/range', 'kv/times', 'kv/transaction/transaction',
+  'kv/access/access_write', 'kv/write/delete_range', 'kv/mvcc/gaps', 'kv/core/range', 'kv/mvcc/times', 'kv/transaction/transaction',
   'net/frame',
   'node/messages', 'node/open', 'node/peers/admission', 'node/peers/copies', 'node/peers/incarnations',
   'node/peers/second_cluster', 'node/storage/compaction', 'node/storage/storage', 'node/transfer/snapshot_streams',

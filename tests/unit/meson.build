@@ -182,6 +182,7 @@ foreach name, row : {
   'bus-introspection': ['api', [bus_introspection, bus_interfaces]],
   'documents': ['project', root],
   'function-names': ['project', root],
+  'kv-layers': ['kv', root / 'src/kv'],
   'library-symbols': ['library', [root, libraftkv]],
   'pages': ['project', [root, raftkvd, raftkvctl, raftkv_bench]],
   'service-layers': ['service', root / 'src/service'],

@@ -141,7 +141,7 @@ static bool is_in_range(struct bytes key, const Raftkv__V1__KeyRange *range) {
            (range->to.len == 0 || bytes_compare(key, bytes_in(range->to)) < 0);
 }
 
-/* The rule of src/kv/deletes.h: a key that was put again after the delete is visible. */
+/* The rule of src/kv/mvcc/deletes.h: a key that was put again after the delete is visible. */
 static bool is_hidden(const struct backup_keys *keys, const struct snapshot_record *record) {
     for (size_t i = 0; i < keys->tombstones_count; i++)
         if (record->record.modify_revision < keys->tombstones[i]->revision &&

@@ -1,5 +1,5 @@
 /* The conditions of transactions. */
-#include "kv/list/item.h"
+#include "kv/mvcc/item.h"
 #include "kv/transaction/execution.h"
 
 #define SIGN_BIT (UINT64_C(1) << 63)

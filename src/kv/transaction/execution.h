@@ -1,9 +1,9 @@
 /* One slice of a transaction; a transaction in the log has only one. Private to this folder. */
 #pragma once
 
-#include "kv/delete_range.h"
-#include "kv/kv.h"
-#include "kv/write.h"
+#include "kv/write/delete_range.h"
+#include "kv/transaction/read.h"
+#include "kv/write/write.h"
 
 struct execution {
     struct kv_transaction *transaction;

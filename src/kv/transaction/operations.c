@@ -1,6 +1,6 @@
 /* The gets, lists, puts and deletes of a transaction, and their results. */
 #include "base/limits.h"
-#include "kv/list/item.h"
+#include "kv/mvcc/item.h"
 #include "kv/transaction/execution.h"
 
 /* The encoded size of an item in a response, without its key and value. */

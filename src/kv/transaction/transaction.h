@@ -1,7 +1,7 @@
 /* Executing transactions. Private to src/kv. */
 #pragma once
 
-#include "kv/write.h"
+#include "kv/write/write.h"
 #include "proto/unpack.h"
 
 /*

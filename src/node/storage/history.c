@@ -2,7 +2,7 @@
 
 #include <sys/param.h>
 
-#include "kv/compacted_deletes.h"
+#include "kv/mvcc/compacted_deletes.h"
 #include "metrics/statistics.h"
 #include "node/storage/storage.h"
 #include "service/history/history.h"

@@ -4,8 +4,8 @@
  */
 #pragma once
 
-#include "kv/history.h"
-#include "kv/times.h"
+#include "kv/mvcc/history.h"
+#include "kv/mvcc/times.h"
 #include "node/storage/timeline.h"
 #include "service/service.h"
 #include "store/state/maintenance.h"

@@ -3,7 +3,7 @@
 #include <errno.h>
 
 #include "base/defect.h"
-#include "kv/events.h"
+#include "kv/mvcc/events.h"
 #include "node/peers/peers.h"
 #include "node/storage/storage.h"
 

@@ -1,11 +1,11 @@
 /*
  * wall_time: the node's use of the wall clock. As leader it records the time of revisions
- * (kv/times.h). Those times give the age of the changes from before this start. Later changes are
- * aged by the monotonic clock (timeline.h), so a wall clock that jumps expires nothing.
+ * (kv/mvcc/times.h). Those times give the age of the changes from before this start. Later changes
+ * are aged by the monotonic clock (timeline.h), so a wall clock that jumps expires nothing.
  */
 #pragma once
 
-#include "kv/times.h"
+#include "kv/mvcc/times.h"
 #include "raft/member.h"
 
 struct node;

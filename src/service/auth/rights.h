@@ -10,7 +10,7 @@
  */
 #pragma once
 
-#include "kv/access.h"
+#include "kv/access/access.h"
 #include "service/core/feature.h"
 
 /* Returns 0, or fills in the failure and returns ERROR_UNAUTHENTICATED, ERROR_PERMISSION_DENIED, or

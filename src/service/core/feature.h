@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "kv/access.h"
+#include "kv/access/access.h"
 #include "kv/kv.h"
 #include "service/service.h"
 

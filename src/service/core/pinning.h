@@ -1,11 +1,11 @@
 /*
- * Passes the oldest of the node's pins (kv/pins.h) to the state, and lets pins expire. Each job
- * that reads or applies takes the oldest pin with it, so a job of its own is only needed when the
- * state retains compacted history that is no longer pinned.
+ * Passes the oldest of the node's pins (kv/mvcc/pins.h) to the state, and lets pins expire. Each
+ * job that reads or applies takes the oldest pin with it, so a job of its own is only needed when
+ * the state retains compacted history that is no longer pinned.
  */
 #pragma once
 
-#include "kv/pins.h"
+#include "kv/mvcc/pins.h"
 #include "service/service.h"
 
 struct pinning {

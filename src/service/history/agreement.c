@@ -10,7 +10,7 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
-#include "kv/history.h"
+#include "kv/mvcc/history.h"
 #include "service/core/core.h"
 #include "service/core/protocol.h"
 #include "service/core/route.h"

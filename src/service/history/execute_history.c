@@ -2,8 +2,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "kv/events.h"
-#include "kv/history.h"
+#include "kv/mvcc/events.h"
+#include "kv/mvcc/history.h"
 #include "proto/reason.h"
 #include "service/auth/audit.h"
 #include "service/auth/rights.h"

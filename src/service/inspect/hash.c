@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "base/defect.h"
-#include "kv/history.h"
+#include "kv/mvcc/history.h"
 #include "service/core/core.h"
 #include "service/core/read.h"
 #include "service/inspect/inspect.h"

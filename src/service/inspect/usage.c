@@ -1,6 +1,6 @@
 /* Adds up keys and their history by prefix. It reads no value. */
 #include "base/check.h"
-#include "kv/sizes.h"
+#include "kv/mvcc/sizes.h"
 #include "service/core/core.h"
 #include "service/core/read.h"
 #include "service/core/validate.h"

@@ -1,8 +1,8 @@
 /* A range delete takes effect with one entry, which removes only the first keys
- * (src/kv/delete_range.h). The serving leader proposes further entries for the rest, one at a time,
- * so that other requests can proceed in between. When it starts to serve, it reads the unfinished
- * deletes of earlier leaders from the state. The call waits on the member that proposed the delete,
- * until all keys are removed and counted. */
+ * (src/kv/write/delete_range.h). The serving leader proposes further entries for the rest, one at a
+ * time, so that other requests can proceed in between. When it starts to serve, it reads the
+ * unfinished deletes of earlier leaders from the state. The call waits on the member that proposed
+ * the delete, until all keys are removed and counted. */
 #pragma once
 
 #include <stdbool.h>

@@ -1,10 +1,10 @@
 /*
  * A client resumes a watch after its last event, which for quiet keys may have left the history
- * long ago. Such a watch goes on from the start of the history if kv/gaps.h finds that it has
+ * long ago. Such a watch goes on from the start of the history if kv/mvcc/gaps.h finds that it has
  * missed nothing, and otherwise ends with Compacted.
  */
 #include "base/memory.h"
-#include "kv/gaps.h"
+#include "kv/mvcc/gaps.h"
 #include "service/core/core.h"
 #include "service/core/response.h"
 #include "service/watch/watches.h"

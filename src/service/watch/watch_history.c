@@ -11,7 +11,7 @@
 
 #include "base/defect.h"
 #include "base/memory.h"
-#include "kv/events.h"
+#include "kv/mvcc/events.h"
 #include "service/core/core.h"
 #include "service/watch/watches.h"
 

@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "kv/range.h"
+#include "kv/core/range.h"
 
 /* The keys from `first` up to but excluding `end`; an empty `end` means no bound. The caller owns
  * the memory, which must not change while it is in an index. */

@@ -26,7 +26,7 @@
  */
 #pragma once
 
-#include "kv/gaps.h"
+#include "kv/mvcc/gaps.h"
 #include "base/list.h"
 #include "service/core/quotas.h"
 #include "service/watch/watch_index.h"

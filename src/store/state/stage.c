@@ -41,7 +41,7 @@ static int load_record(struct loader *loader, const struct snapshot_record *item
 }
 
 static int load_shared(struct loader *loader, const struct snapshot_shared *item) {
-    /* As src/kv/shared.h names them. */
+    /* As src/kv/core/shared.h names them. */
     if (DEFECT(ANSWERS_NOT_IN_SNAPSHOTS) && item->name.data[0] == 'A')
         return 0;
     return loader_add_shared(loader, item->name, item->data);

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "kv/events.h"
+#include "kv/mvcc/events.h"
 #include "kv/kv.h"
 #include "proto/bytes.h"
 #include "store/state/stage.h"

@@ -7,7 +7,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "kv/kv.h"
-#include "kv/shared.h"
+#include "kv/core/shared.h"
 #include "proto/bytes.h"
 
 static enum error_code code_of(struct kv_result result) {

@@ -7,8 +7,8 @@
 
 #include "base/limits.h"
 #include "base/memory.h"
-#include "kv/events.h"
-#include "kv/history.h"
+#include "kv/mvcc/events.h"
+#include "kv/mvcc/history.h"
 #include "proto/bytes.h"
 
 enum { KEYS = 10, STEP = 3 };

@@ -1,7 +1,7 @@
 /* A reader's pages, compared with the same list on one page. */
 #include "tests/support/store/kv_fixture.h"
 
-#include "kv/reader.h"
+#include "kv/mvcc/reader.h"
 
 enum { KEYS = 30 };
 

@@ -1,7 +1,7 @@
 /* Chosen lease IDs, the rules that a transaction in the log carries, and sliced sizes. */
 #include "tests/support/store/kv_fixture.h"
 
-#include "kv/sizes.h"
+#include "kv/mvcc/sizes.h"
 #include "tests/support/store/latest.h"
 #include "proto/bytes.h"
 

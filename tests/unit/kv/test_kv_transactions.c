@@ -11,9 +11,9 @@
 
 #include "base/limits.h"
 #include "base/memory.h"
-#include "kv/delete_range.h"
+#include "kv/write/delete_range.h"
 #include "kv/kv.h"
-#include "kv/write.h"
+#include "kv/write/write.h"
 
 enum { KEYS = 30, SEEDS = 40, STEPS = 60, OPERATIONS = 5, VALUE_SIZE = 4, DELETES = 6 };
 

@@ -8,7 +8,7 @@
 
 #include "base/limits.h"
 #include "base/without_const.h"
-#include "kv/access_write.h"
+#include "kv/access/access_write.h"
 #include "proto/bytes.h"
 #include "proto/requests.h"
 #include "service/auth/ticket.h"

@@ -1,0 +1,397 @@
+#include "kv/access/access.h"
+
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/limits.h"
+#include "base/memory.h"
+#include "kv/access/access_write.h"
+
+struct kv_role {
+    Raftkv__V1__AccessRole *stored;
+    struct kv_span *spans; /* of its permissions */
+    uint8_t **memory;      /* the ends that range_end() allocated for them */
+};
+
+struct kv_access {
+    atomic_uint references;
+    uint64_t version; /* the last revision that changed it */
+    size_t bytes;     /* of the messages, encoded */
+    bool disabled;
+    struct kv_role **roles;
+    size_t role_count;
+    struct kv_user **users; /* in the order of their names */
+    struct kv_user **by_id, **by_account;
+    size_t user_count;
+};
+
+/* ---- creating and freeing ---- */
+
+struct kv_access *access_new(uint64_t version) {
+    struct kv_access *access = xcalloc(1, sizeof *access);
+
+    access->references = 1;
+    access->version = version;
+    return access;
+}
+
+void access_disable(struct kv_access *access) {
+    access->disabled = true;
+}
+
+uint64_t kv_access_version(const struct kv_access *access) {
+    return access ? access->version : 0;
+}
+
+/* Doubles the array when it is full, which is when `count` is a power of two. */
+static void *grow(void *pointers, size_t count) {
+    return (count & (count - 1)) == 0 ? xrealloc(pointers, (count ? 2 * count : 1) * sizeof(void *))
+                                      : pointers;
+}
+
+void access_add_role(struct kv_access *access, Raftkv__V1__AccessRole *stored) {
+    struct kv_role *role = xcalloc(1, sizeof *role);
+
+    role->stored = stored;
+    role->spans = xcalloc(stored->n_permissions, sizeof *role->spans);
+    role->memory = xcalloc(stored->n_permissions, sizeof *role->memory);
+    for (size_t i = 0; i < stored->n_permissions; i++) {
+        Raftkv__V1__KeyRange all = RAFTKV__V1__KEY_RANGE__INIT;
+        const Raftkv__V1__KeyRange *given = stored->permissions[i]->range;
+        struct kv_range range = kv_range_of(given ? given : &all);
+
+        role->spans[i].first = range_first(&range);
+        role->spans[i].end = range_end(&range, &role->memory[i]);
+    }
+    access->roles = grow(access->roles, access->role_count);
+    access->roles[access->role_count++] = role;
+    access->bytes += raftkv__v1__access_role__get_packed_size(stored);
+}
+
+static int compare_role(const void *name, const void *role) {
+    return strcmp(name, (*(struct kv_role *const *)role)->stored->name);
+}
+
+static struct kv_role *find_role(const struct kv_access *access, const char *name) {
+    struct kv_role **found = NULL;
+
+    if (access->role_count > 0)
+        found =
+            bsearch(name, access->roles, access->role_count, sizeof *access->roles, compare_role);
+    return found ? *found : NULL;
+}
+
+void access_add_user(struct kv_access *access, Raftkv__V1__StoredUser *stored) {
+    struct kv_user *user = xcalloc(1, sizeof *user);
+
+    user->stored = stored;
+    user->roles = xcalloc(stored->user->n_roles, sizeof *user->roles);
+    for (size_t i = 0; i < stored->user->n_roles; i++) {
+        struct kv_role *role = find_role(access, stored->user->roles[i]);
+
+        if (!role)
+            continue;
+        user->roles[user->role_count++] = role;
+        user->administers |= role->stored->administer;
+    }
+    access->users = grow(access->users, access->user_count);
+    access->users[access->user_count++] = user;
+    access->bytes += raftkv__v1__stored_user__get_packed_size(stored);
+}
+
+static uint32_t account_of(const struct kv_user *user) {
+    return user->stored->user->account;
+}
+
+static int order_by_id(const void *a, const void *b) {
+    uint64_t left = (*(struct kv_user *const *)a)->stored->id;
+    uint64_t right = (*(struct kv_user *const *)b)->stored->id;
+
+    return (left > right) - (left < right);
+}
+
+static int order_by_account(const void *a, const void *b) {
+    uint32_t left = account_of(*(struct kv_user *const *)a);
+    uint32_t right = account_of(*(struct kv_user *const *)b);
+
+    return (left > right) - (left < right);
+}
+
+static struct kv_user **sort_users(const struct kv_access *access,
+                                   int (*order)(const void *a, const void *b)) {
+    struct kv_user **sorted = xcalloc(access->user_count, sizeof *sorted);
+
+    for (size_t i = 0; i < access->user_count; i++)
+        sorted[i] = access->users[i];
+    qsort(sorted, access->user_count, sizeof *sorted, order);
+    return sorted;
+}
+
+void access_complete(struct kv_access *access) {
+    access->by_id = sort_users(access, order_by_id);
+    access->by_account = sort_users(access, order_by_account);
+}
+
+struct kv_access *kv_access_ref(struct kv_access *access) {
+    if (access)
+        atomic_fetch_add(&access->references, 1);
+    return access;
+}
+
+static void free_role(struct kv_role *role) {
+    for (size_t i = 0; i < role->stored->n_permissions; i++)
+        free(role->memory[i]);
+    free(role->memory);
+    free(role->spans);
+    raftkv__v1__access_role__free_unpacked(role->stored, NULL);
+    free(role);
+}
+
+static void free_user(struct kv_user *user) {
+    free(user->roles);
+    raftkv__v1__stored_user__free_unpacked(user->stored, NULL);
+    free(user);
+}
+
+struct kv_access *kv_access_unref(struct kv_access *access) {
+    if (!access || atomic_fetch_sub(&access->references, 1) > 1)
+        return NULL;
+    for (size_t i = 0; i < access->user_count; i++)
+        free_user(access->users[i]);
+    for (size_t i = 0; i < access->role_count; i++)
+        free_role(access->roles[i]);
+    free(access->by_account);
+    free(access->by_id);
+    free(access->users);
+    free(access->roles);
+    free(access);
+    return NULL;
+}
+
+/* ---- invariants ---- */
+
+/* Certificates do not count, because the state does not know whether the nodes accept them. */
+static bool can_enter(const struct kv_user *user) {
+    return user->stored->password || account_of(user) > 0;
+}
+
+static bool has_administrator(const struct kv_access *access) {
+    for (size_t i = 0; i < access->user_count; i++)
+        if (access->users[i]->administers && can_enter(access->users[i]))
+            return true;
+    return false;
+}
+
+int access_check(const struct kv_access *access) {
+    if (access->role_count > ROLES_MAX || access->user_count > USERS_MAX ||
+        access->bytes > ACCESS_BYTES_MAX)
+        return ERROR_TOO_LARGE;
+    for (size_t i = 1; i < access->user_count; i++) {
+        uint32_t account = account_of(access->by_account[i]);
+
+        if (account > 0 && account == account_of(access->by_account[i - 1]))
+            return ERROR_ALREADY_EXISTS;
+    }
+    return kv_access_is_open(access) || has_administrator(access) ? 0 : ERROR_COMPARE_FAILED;
+}
+
+/* ---- lookups ---- */
+
+bool kv_access_is_open(const struct kv_access *access) {
+    return !access || access->role_count == 0 || access->disabled;
+}
+
+bool kv_access_is_disabled(const struct kv_access *access) {
+    return access && access->role_count > 0 && access->disabled;
+}
+
+const Raftkv__V1__AccessRole *kv_find_role(const struct kv_access *access, const char *name) {
+    const struct kv_role *role = access ? find_role(access, name) : NULL;
+
+    return role ? role->stored : NULL;
+}
+
+const Raftkv__V1__AccessRole *kv_role_at(const struct kv_access *access, size_t index) {
+    return access && index < access->role_count ? access->roles[index]->stored : NULL;
+}
+
+const Raftkv__V1__StoredUser *kv_user_at(const struct kv_access *access, size_t index) {
+    return access && index < access->user_count ? access->users[index]->stored : NULL;
+}
+
+static int compare_user(const void *name, const void *user) {
+    return strcmp(name, (*(struct kv_user *const *)user)->stored->user->name);
+}
+
+static int compare_account(const void *account, const void *user) {
+    uint32_t wanted = *(const uint32_t *)account, has = account_of(*(struct kv_user *const *)user);
+
+    return (wanted > has) - (wanted < has);
+}
+
+static int compare_id(const void *id, const void *user) {
+    uint64_t wanted = *(const uint64_t *)id, has = (*(struct kv_user *const *)user)->stored->id;
+
+    return (wanted > has) - (wanted < has);
+}
+
+static const struct kv_user *find(struct kv_user *const *users, size_t count, const void *key,
+                                  int (*compare)(const void *key, const void *user)) {
+    struct kv_user *const *found =
+        count > 0 ? bsearch(key, users, count, sizeof *users, compare) : NULL;
+
+    return found ? *found : NULL;
+}
+
+const struct kv_user *kv_find_user(const struct kv_access *access, const char *name) {
+    return access ? find(access->users, access->user_count, name, compare_user) : NULL;
+}
+
+const struct kv_user *kv_find_account(const struct kv_access *access, uint32_t account) {
+    return access && account > 0
+               ? find(access->by_account, access->user_count, &account, compare_account)
+               : NULL;
+}
+
+const struct kv_user *kv_find_user_id(const struct kv_access *access, uint64_t id) {
+    return access ? find(access->by_id, access->user_count, &id, compare_id) : NULL;
+}
+
+const char *kv_role_name(const struct kv_role *role) {
+    return role->stored->name;
+}
+
+bool kv_exceeds_role_count(const struct kv_access *access, const char *name) {
+    return access && access->role_count >= ROLES_MAX && !find_role(access, name);
+}
+
+bool kv_exceeds_user_count(const struct kv_access *access, const char *name) {
+    return access && access->user_count >= USERS_MAX && !kv_find_user(access, name);
+}
+
+/* ---- permissions ---- */
+
+static bool ends_before(struct bytes a, struct bytes b) {
+    return a.size > 0 && (b.size == 0 || bytes_compare(a, b) < 0);
+}
+
+/* Finds the highest end among the user's permissions that cover the key. False if none does. */
+static bool reach(const struct kv_user *user, enum kv_right right, struct bytes key,
+                  struct bytes *ret_end) {
+    bool found = false;
+
+    for (size_t i = 0; i < user->role_count; i++) {
+        const struct kv_role *role = user->roles[i];
+
+        for (size_t j = 0; j < role->stored->n_permissions; j++) {
+            const Raftkv__V1__Permission *permission = role->stored->permissions[j];
+            const struct kv_span *span = &role->spans[j];
+
+            if (!(right == KV_READ ? permission->read : permission->write) ||
+                bytes_compare(span->first, key) > 0 ||
+                (span->end.size > 0 && bytes_compare(span->end, key) <= 0))
+                continue;
+            if (!found || ends_before(*ret_end, span->end))
+                *ret_end = span->end;
+            found = true;
+        }
+    }
+    return found;
+}
+
+/* The end of the permitted keys that start at `key`, across adjacent permissions. */
+static struct bytes reach_on(const struct kv_user *user, enum kv_right right, struct bytes key) {
+    struct bytes end = {0}, next;
+
+    if (!reach(user, right, key, &end))
+        return key;
+    while (end.size > 0 && reach(user, right, end, &next))
+        end = next;
+    return end;
+}
+
+/* The first key after `key` at which a permission starts. */
+static bool next_beginning(const struct kv_user *user, enum kv_right right, struct bytes key,
+                           struct bytes *ret) {
+    bool found = false;
+
+    for (size_t i = 0; i < user->role_count; i++) {
+        const struct kv_role *role = user->roles[i];
+
+        for (size_t j = 0; j < role->stored->n_permissions; j++) {
+            const Raftkv__V1__Permission *permission = role->stored->permissions[j];
+            struct bytes first = role->spans[j].first, end = role->spans[j].end;
+
+            if (!(right == KV_READ ? permission->read : permission->write) ||
+                bytes_compare(first, key) <= 0 ||
+                (end.size > 0 && bytes_compare(end, first) <= 0) ||
+                (found && bytes_compare(first, *ret) >= 0))
+                continue;
+            *ret = first;
+            found = true;
+        }
+    }
+    return found;
+}
+
+bool kv_user_may(const struct kv_user *user, enum kv_right right, const struct kv_span *wanted,
+                 bool *ret_partly, struct kv_span *ret_allowed) {
+    struct bytes first = wanted->first, end;
+
+    *ret_partly = false;
+    if (user->administers)
+        return true;
+    if (!reach(user, right, first, &end)) {
+        if (!next_beginning(user, right, first, &first) ||
+            (wanted->end.size > 0 && bytes_compare(first, wanted->end) >= 0))
+            return false;
+    }
+    end = reach_on(user, right, first);
+    if (!ends_before(end, wanted->end)) {
+        end = wanted->end;
+        if (bytes_compare(first, wanted->first) == 0)
+            return true;
+    }
+    *ret_partly = true;
+    *ret_allowed = (struct kv_span){first, end};
+    return false;
+}
+
+bool kv_may_write(const struct kv_access *access, uint64_t id, struct bytes key) {
+    const struct kv_user *user = kv_find_user_id(access, id);
+    struct bytes end;
+
+    return kv_access_is_open(access) ||
+           (user && (user->administers || reach(user, KV_WRITE, key, &end)));
+}
+
+/* ---- listing ---- */
+
+void kv_access_list(const struct kv_access *access, Raftkv__V1__AccessResponse *ret) {
+    Raftkv__V1__AccessResponse list = RAFTKV__V1__ACCESS_RESPONSE__INIT;
+
+    if (access) {
+        list.disabled = kv_access_is_disabled(access);
+        list.revision = access->version;
+        list.roles = xcalloc(access->role_count, sizeof *list.roles);
+        list.users = xcalloc(access->user_count, sizeof *list.users);
+        for (; list.n_roles < access->role_count; list.n_roles++)
+            list.roles[list.n_roles] = access->roles[list.n_roles]->stored;
+        for (; list.n_users < access->user_count; list.n_users++) {
+            Raftkv__V1__User *user = xmalloc(sizeof *user);
+
+            *user = *access->users[list.n_users]->stored->user;
+            user->has_password = access->users[list.n_users]->stored->password != NULL;
+            list.users[list.n_users] = user;
+        }
+    }
+    *ret = list;
+}
+
+void kv_access_list_deinit(Raftkv__V1__AccessResponse *list) {
+    for (size_t i = 0; i < list->n_users; i++)
+        free(list->users[i]);
+    free(list->users);
+    free(list->roles);
+}

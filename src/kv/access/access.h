@@ -1,0 +1,78 @@
+/*
+ * kv/access: users and roles. It never decides what a request needs; the service does. May use
+ * kv/core.
+ *
+ * A kv_access has the users, roles and permissions of one revision. It is created on the state lane
+ * and is immutable, so any thread may read it. It is reference-counted. NULL means that there are
+ * no users or roles.
+ */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "kv/core/range.h"
+#include "proto/unpack.h"
+
+struct state;
+struct kv_access;
+
+/* Takes NULL; returns its argument. */
+struct kv_access *kv_access_ref(struct kv_access *access);
+/* Takes NULL; returns NULL. */
+struct kv_access *kv_access_unref(struct kv_access *access);
+
+/* On the state lane. *ret is a new reference. */
+int kv_get_access(struct state *state, struct kv_access **ret);
+
+/* The last revision that changed users or roles, or 0. */
+uint64_t kv_access_version(const struct kv_access *access);
+/* No role exists, or none is enforced, so everyone may do everything. */
+bool kv_access_is_open(const struct kv_access *access);
+/* Roles exist, but are not enforced. */
+bool kv_access_is_disabled(const struct kv_access *access);
+
+/* In the order of their names; NULL after the last. */
+const Raftkv__V1__AccessRole *kv_role_at(const struct kv_access *access, size_t index);
+const Raftkv__V1__StoredUser *kv_user_at(const struct kv_access *access, size_t index);
+
+struct kv_role;
+struct kv_user {
+    Raftkv__V1__StoredUser *stored;
+    struct kv_role **roles; /* without roles that no longer exist */
+    size_t role_count;
+    bool administers;
+};
+/* These return NULL if there is no match. */
+const struct kv_user *kv_find_user(const struct kv_access *access, const char *name);
+const Raftkv__V1__AccessRole *kv_find_role(const struct kv_access *access, const char *name);
+const struct kv_user *kv_find_account(const struct kv_access *access, uint32_t account);
+/* By StoredUser.id. */
+const struct kv_user *kv_find_user_id(const struct kv_access *access, uint64_t id);
+const char *kv_role_name(const struct kv_role *role);
+/* Whether setting the role or user of this name would exceed ROLES_MAX or USERS_MAX. */
+bool kv_exceeds_role_count(const struct kv_access *access, const char *name);
+bool kv_exceeds_user_count(const struct kv_access *access, const char *name);
+
+enum kv_right { KV_READ, KV_WRITE };
+
+/* first <= key < end; an empty `end` is no bound. */
+struct kv_span {
+    struct bytes first, end;
+};
+
+/*
+ * Whether the user has the right for all wanted keys. If only for some, sets *ret_partly, and
+ * *ret_allowed to the first permitted part, which points into `wanted` or the user's roles.
+ */
+bool kv_user_may(const struct kv_user *user, enum kv_right right, const struct kv_span *wanted,
+                 bool *ret_partly, struct kv_span *ret_allowed);
+
+/* Whether the user with this ID (Command.user) may write the key. A removed user may not. Without
+ * access control, the result is always true. */
+bool kv_may_write(const struct kv_access *access, uint64_t user, struct bytes key);
+
+/* Lists all users and roles, without passwords. The list points into `access`. Free it with
+ * kv_access_list_deinit(). */
+void kv_access_list(const struct kv_access *access, Raftkv__V1__AccessResponse *ret);
+void kv_access_list_deinit(Raftkv__V1__AccessResponse *list);

@@ -1,0 +1,40 @@
+/* Changing users and roles. Private to src/kv. */
+#pragma once
+
+#include "kv/access/access.h"
+#include "kv/core/shared.h"
+#include "kv/core/writer.h"
+
+/*
+ * Applies a command that changes users or roles, and returns a reference to the result. After an
+ * error the caller undoes the command. ERROR_NOT_FOUND: the user or role does not exist.
+ * ERROR_ALREADY_EXISTS: the name or account is in use. ERROR_TOO_LARGE: a limit is exceeded.
+ * ERROR_COMPARE_FAILED: roles would be enforced without an administrator who can authenticate.
+ */
+int access_write(const struct writer *writer, const Raftkv__V1__Command *command,
+                 struct kv_access **ret);
+
+/* Returns ERROR_PERMISSION_DENIED if users or roles have changed since `version` (Command.access).
+ * Version 0 skips the check. */
+int access_check_unchanged(struct state *state, uint64_t version);
+
+/* ---- the steps of access_write(), for access_edit.c ---- */
+
+int access_put(struct state *state, enum shared_kind kind, const char *name,
+               const ProtobufCMessage *message);
+int access_remove(struct state *state, enum shared_kind kind, const char *name);
+int access_put_disabled(struct state *state, bool disabled);
+/* Reloads and checks users and roles. Returns what access_write() does. */
+int access_finish(const struct writer *writer, struct kv_access **ret);
+
+/* ---- building a kv_access from the stored records ---- */
+
+struct kv_access *access_new(uint64_t version);
+void access_disable(struct kv_access *access);
+/* These take ownership of the message. Add all roles and then all users, each sorted by name. */
+void access_add_role(struct kv_access *access, Raftkv__V1__AccessRole *role);
+void access_add_user(struct kv_access *access, Raftkv__V1__StoredUser *user);
+/* Builds the indexes, after the last user was added. */
+void access_complete(struct kv_access *access);
+/* Returns ERROR_TOO_LARGE, ERROR_ALREADY_EXISTS or ERROR_COMPARE_FAILED; see access_write(). */
+int access_check(const struct kv_access *access);

@@ -1,0 +1,43 @@
+/* Ranges of keys in byte order, in which a key sorts before all keys that it is a prefix of. */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/memory.h"
+#include "proto/unpack.h"
+
+static inline struct bytes bytes_of(ProtobufCBinaryData field) {
+    return (struct bytes){field.data, field.len};
+}
+
+/* The keys with the prefix that are >= from and < to; an empty field is no bound. */
+struct kv_range {
+    struct bytes prefix, from, to;
+};
+
+/* The range points into the message. */
+struct kv_range kv_range_of(const Raftkv__V1__KeyRange *range);
+
+bool bytes_begin_with(struct bytes whole, struct bytes beginning);
+
+/* Whether a key is before the exclusive end of a range; an empty end is after all keys. */
+static inline bool key_is_below(struct bytes key, struct bytes end) {
+    return end.size == 0 || bytes_compare(key, end) < 0;
+}
+
+/* The key is not below the range. */
+bool range_has_begun(const struct kv_range *range, struct bytes key);
+/* The key is above the range. */
+bool range_has_ended(const struct kv_range *range, struct bytes key);
+static inline bool range_holds(const struct kv_range *range, struct bytes key) {
+    return range_has_begun(range, key) && !range_has_ended(range, key);
+}
+/* The smallest key that the range may hold. */
+struct bytes range_first(const struct kv_range *range);
+/* The smallest key above the range; empty if there is none. It may point into *ret_memory, which
+ * the caller initializes to NULL and frees. */
+struct bytes range_end(const struct kv_range *range, uint8_t **ret_memory);
+/* Whether no key can be in both. */
+bool ranges_are_apart(const struct kv_range *a, const struct kv_range *b);

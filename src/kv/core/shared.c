@@ -1,0 +1,66 @@
+#include "kv/core/shared.h"
+
+#include <endian.h>
+#include <errno.h>
+#include <string.h>
+
+#include "base/memory.h"
+
+/* Each name is preceded by its size. */
+static bool add_name(void *data, struct bytes name, struct bytes content) {
+    struct buffer *names = data;
+    uint32_t size = (uint32_t)name.size;
+
+    (void)content;
+    buffer_append(names, &size, sizeof size);
+    buffer_append(names, name.data, name.size);
+    return true;
+}
+
+int shared_find(struct state *state, enum shared_kind kind, uint64_t lease, struct buffer *ret) {
+    _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
+
+    return state_walk_shared_prefix(state, shared_name(kind, lease, (struct bytes){0}, &memory),
+                                    add_name, ret);
+}
+
+bool shared_next_name(struct bytes *names, struct bytes *ret) {
+    uint32_t size;
+
+    if (names->size == 0)
+        return false;
+    memcpy(&size, names->data, sizeof size);
+    *ret = (struct bytes){names->data + sizeof size, size};
+    names->data += sizeof size + size;
+    names->size -= sizeof size + size;
+    return true;
+}
+
+int shared_delete(struct state *state, struct bytes names) {
+    struct bytes name;
+    int r = 0;
+
+    while (r >= 0 && shared_next_name(&names, &name))
+        r = state_delete_shared(state, name);
+    return r < 0 ? r : 0;
+}
+
+int shared_put_number(struct state *state, struct bytes name, uint64_t number) {
+    uint64_t data = htole64(number);
+
+    return state_put_shared(state, name, (struct bytes){(const uint8_t *)&data, sizeof data});
+}
+
+int shared_get_number(struct state *state, struct bytes name, uint64_t *ret) {
+    struct bytes data;
+    uint64_t number;
+    int r = state_get_shared(state, name, &data);
+
+    if (r != 0)
+        return r;
+    if (data.size != sizeof number)
+        return -EIO;
+    memcpy(&number, data.data, sizeof number);
+    *ret = le64toh(number);
+    return 0;
+}

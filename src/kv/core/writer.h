@@ -1,0 +1,21 @@
+/* Private to src/kv. */
+#pragma once
+
+#include "kv/core/result.h"
+#include "store/state/state.h"
+
+struct recorder;
+
+/* The context of the command being applied. */
+struct writer {
+    struct state *state;
+    struct recorder *recorder;
+    size_t *answered;         /* transactions add the bytes of their results; may be NULL */
+    struct kv_result *result; /* of the entry */
+    uint64_t revision;
+    uint64_t user; /* as in Command; decides which leases may be used */
+    /* The features and limits of protocol 5 apply. An older leader copies fields that it does not
+     * know into the log, where all members must ignore them. */
+    bool extended;
+    uint32_t response_limit; /* as in Command */
+};

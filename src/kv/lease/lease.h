@@ -1,0 +1,44 @@
+/* Leases and their lists of keys, in shared records. Private to src/kv. */
+#pragma once
+
+#include "kv/core/shared.h"
+#include "proto/unpack.h"
+
+/* ERROR_NOT_FOUND if the lease does not exist. */
+int lease_read(struct state *state, uint64_t lease, Raftkv__V1__StoredLease *ret);
+/* The same, but KV_FOREIGN_LEASE if it belongs to another user. `user` is that of Command; 0 may
+ * use all leases. */
+int lease_read_for(struct state *state, uint64_t user, uint64_t lease,
+                   Raftkv__V1__StoredLease *ret);
+int lease_write(struct state *state, uint64_t lease, const Raftkv__V1__StoredLease *stored);
+
+/* Like lease_read(), but only if it was granted at that revision; 0 matches any. */
+int lease_read_granted(struct state *state, uint64_t lease, uint64_t granted,
+                       Raftkv__V1__StoredLease *ret);
+/* Before protocol 5: KV_LIMIT_LEASE_KEYS if the lease has more than LEASE_KEYS_MAX keys. */
+int lease_check_old_limit(struct state *state, uint64_t lease);
+
+/* *ret_lease is as in struct kv_result. ERROR_BUSY: there are LEASES_MAX already.
+ * ERROR_ALREADY_EXISTS: the chosen ID is in use. */
+int lease_grant(struct state *state, uint64_t user, uint64_t revision,
+                const Raftkv__V1__GrantLeaseCommand *grant, uint64_t *ret_lease);
+/* Removes an existing lease, its list of keys, and the answers of its session, but not the keys
+ * themselves. `key_names` is that list, as shared_find() returned it. */
+int lease_remove(struct state *state, uint64_t lease, struct bytes key_names);
+
+/*
+ * Moves a key from its old lease to its new one. They may be equal, and 0 is no lease. `bytes` is
+ * the size of the key and its new value. Returns ERROR_NOT_FOUND if the new lease does not exist,
+ * or a kv_limit if it would have too many keys or bytes. The caller then undoes the write.
+ */
+int lease_move_key(struct state *state, struct bytes key, uint64_t from, uint64_t to,
+                   uint64_t bytes);
+
+/* Detaches many deleted keys of known size. Consecutive keys of one lease share one update of its
+ * record; lease_drop_end() writes the last one. */
+struct lease_dropping {
+    uint64_t lease, keys, bytes; /* not yet subtracted from the lease */
+};
+int lease_drop_key(struct state *state, struct lease_dropping *dropping, uint64_t lease,
+                   struct bytes key, uint64_t bytes);
+int lease_drop_end(struct state *state, struct lease_dropping *dropping);

@@ -1,0 +1,100 @@
+/*
+ * changes: what revisions did to keys. The history stores changes without values; an event is a
+ * change with the values that watches want.
+ */
+#pragma once
+
+#include "base/arena.h"
+#include "base/memory.h"
+#include "format/state_record.h"
+
+/* No key is changed twice in one revision. */
+struct kv_change {
+    uint64_t revision;
+    uint32_t number;    /* of earlier changes in the revision */
+    uint32_t operation; /* only from earlier releases: see src/upgrade */
+    uint64_t time;      /* as recorded; 0: none. Read it with the functions of kv/mvcc/times.h */
+    bool deleted;
+    /* Deletes all keys from `key` to `range_end` that existed at the previous revision. */
+    bool is_range;
+    /* A put of a key whose range delete, without Command.whole_ranges, was not reported yet. */
+    bool replaces_deleted;
+    struct bytes key;
+    struct bytes range_end;   /* exclusive; empty: none */
+    uint64_t create_revision; /* for a delete, this and the version are those of the deleted key */
+    uint64_t version;
+    uint64_t previous_revision; /* 0: the key did not exist */
+    uint64_t lease; /* put: the key's lease; delete: the lease whose end caused it; 0: none */
+};
+
+static inline struct kv_change kv_change_of_delete(uint64_t revision, struct bytes key,
+                                                   const struct state_record *old) {
+    return (struct kv_change){
+        .revision = revision,
+        .deleted = true,
+        .key = key,
+        .create_revision = old->create_revision,
+        .version = old->version,
+        .previous_revision = old->modify_revision,
+    };
+}
+
+enum { CHANGE_OVERHEAD = 91 }; /* the maximum encoded size of a change without its keys */
+
+void changes_encode(const struct kv_change *change, struct buffer *ret);
+/* Consumes the first change, whose keys point into the bytes. False if it is missing or invalid. */
+bool kv_next_change(struct bytes *changes, struct kv_change *ret);
+
+/* The parts of an event that are not in its change. */
+enum kv_event_part {
+    KV_VALUE = 1 << 0,
+    KV_PREVIOUS_LEASE = 1 << 1,
+    KV_PREVIOUS_VALUE = 1 << 2,
+};
+
+struct kv_event {
+    struct kv_change change;
+    unsigned missing;   /* the parts that exist, but were not loaded */
+    bool in_range;      /* one key of a range change, whose number it has */
+    bool previous_lost; /* an earlier release did not retain the previous version */
+    struct bytes value, previous;
+    uint64_t previous_lease;
+};
+
+/* Orders events. The key is empty except within a range change. */
+struct kv_position {
+    uint64_t revision;
+    uint32_t number;
+    struct bytes key;
+};
+
+static inline struct kv_position kv_position_of(const struct kv_event *event) {
+    return (struct kv_position){event->change.revision, event->change.number,
+                                event->in_range ? event->change.key : (struct bytes){0}};
+}
+
+static inline bool kv_is_before(struct kv_position a, struct kv_position b) {
+    if (a.revision != b.revision)
+        return a.revision < b.revision;
+    return a.number != b.number ? a.number < b.number : bytes_compare(a.key, b.key) < 0;
+}
+
+/* A list of events that owns their keys and values. Zero-initialized is empty. */
+struct kv_changes {
+    struct kv_event *events;
+    size_t count, capacity;
+    struct arena memory;
+    size_t bytes; /* of the events and their memory */
+
+    /* For kv_apply_some(): */
+    unsigned wanted; /* in: the parts to load, as far as memory allows */
+    bool too_many;   /* out: the list is incomplete; use kv_read_events() */
+};
+
+/* Appends an event with a copy of the change, and all parts missing. Valid until the next one. */
+struct kv_event *kv_changes_add(struct kv_changes *changes, const struct kv_change *change);
+struct bytes kv_changes_copy(struct kv_changes *changes, struct bytes bytes);
+void kv_event_set_value(struct kv_changes *changes, struct kv_event *event, struct bytes value);
+void kv_event_set_previous(struct kv_changes *changes, struct kv_event *event,
+                           const struct state_record *previous, bool with_value);
+void kv_changes_deinit(struct kv_changes *changes);

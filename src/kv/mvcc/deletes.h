@@ -1,0 +1,49 @@
+/*
+ * deletes: range deletes that have taken effect, but have not yet removed all their keys. Private
+ * to src/kv.
+ *
+ * Readers do not see the keys of such a range whose modify revision is below the delete's
+ * (src/kv/mvcc/keys.h). Shared records hold a StoredDelete for each delete, and a marker for each
+ * key that was put into its range later. A scan skips from a deleted key to the next marker.
+ */
+#pragma once
+
+#include "kv/mvcc/list.h"
+
+struct deletes {
+    size_t count;
+    Raftkv__V1__StoredDelete *items[RANGE_DELETES_MAX]; /* the oldest first */
+};
+
+/* Returns the cached list, which is loaded on first use. Valid until a write is undone. */
+int deletes_get(struct state *state, struct deletes **ret);
+
+/* The delete that hides a key with this modify revision, among those with a revision below
+ * `before`. NULL if the key is visible. */
+Raftkv__V1__StoredDelete *deletes_find(const struct deletes *deletes, struct bytes key,
+                                       uint64_t modify_revision, uint64_t before);
+/* NULL if that revision has no unfinished delete. */
+Raftkv__V1__StoredDelete *deletes_of_revision(const struct deletes *deletes, uint64_t revision);
+
+/* Takes ownership of `stored`. There must be fewer than RANGE_DELETES_MAX deletes. */
+int deletes_add(struct state *state, struct deletes *deletes, Raftkv__V1__StoredDelete *stored);
+/* Stores a delete again after it was modified. */
+int deletes_write(struct state *state, const Raftkv__V1__StoredDelete *stored);
+int deletes_end(struct state *state, struct deletes *deletes, Raftkv__V1__StoredDelete *stored);
+/* Raises the start of the remaining range to this key. */
+void deletes_advance(Raftkv__V1__StoredDelete *stored, struct bytes from);
+
+/* Adds the markers for a put. `old_revision` is the key's previous modify revision, or 0. */
+int deletes_note_put(struct state *state, const struct deletes *deletes, struct bytes key,
+                     uint64_t old_revision);
+/* Removes the markers of a key with this modify revision, which is being deleted. */
+int deletes_note_removal(struct state *state, const struct deletes *deletes, struct bytes key,
+                         uint64_t modify_revision);
+/* Removes the marker of a key that the delete has passed. */
+int deletes_pass(struct state *state, const Raftkv__V1__StoredDelete *stored, struct bytes key);
+
+/* The first marked key after `key`, or the last one before it. ERROR_NOT_FOUND if there is none. */
+int deletes_next_put(struct state *state, const Raftkv__V1__StoredDelete *stored, struct bytes key,
+                     struct buffer *ret);
+int deletes_last_put(struct state *state, const Raftkv__V1__StoredDelete *stored, struct bytes key,
+                     struct buffer *ret);

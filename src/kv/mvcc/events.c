@@ -1,0 +1,255 @@
+#include "kv/mvcc/events.h"
+
+#include <errno.h>
+#include <sys/param.h>
+
+#include "kv/mvcc/deletes.h"
+
+/* Work is counted in bytes of events, plus these equivalents. A slice takes a few milliseconds. */
+enum {
+    CHANGE_WORK = 32, /* for each change that is examined */
+    SCAN_WORK = 128,  /* for each unit of a state_budget */
+    LOOKUP_WORK = 512,
+    SLICE_WORK = 1024 * 1024,        /* ends a slice at the next revision */
+    SLICE_WORK_MAX = 2 * SLICE_WORK, /* ends it within a revision */
+};
+
+struct slice {
+    struct state *state;
+    struct deletes *deletes;
+    const struct kv_interest *interests, *interests_end;
+    struct kv_changes *events;
+    struct kv_position from, next;
+    uint64_t floor;    /* the oldest revision that the slice reads */
+    uint64_t revision; /* of the last change */
+    size_t work;
+    bool ended; /* at `next` */
+    int result;
+};
+
+static size_t work_done(const struct slice *slice) {
+    return slice->work + slice->events->bytes;
+}
+
+static void end_at(struct slice *slice, const struct kv_change *change, struct bytes key) {
+    slice->ended = true;
+    slice->next =
+        (struct kv_position){change->revision, change->number, kv_changes_copy(slice->events, key)};
+}
+
+/* ---- interests ---- */
+
+static bool ends_before(struct bytes end, struct bytes other) {
+    return end.size > 0 && key_is_below(end, other);
+}
+
+static struct bytes later_key(struct bytes a, struct bytes b) {
+    return bytes_compare(a, b) > 0 ? a : b;
+}
+
+static int compare_interests(const void *a, const void *b) {
+    return bytes_compare(((const struct kv_interest *)a)->first,
+                         ((const struct kv_interest *)b)->first);
+}
+
+/* Returns how many are left. */
+static size_t merge_interests(struct kv_interest *interests, size_t count) {
+    size_t merged = 0;
+
+    qsort(interests, count, sizeof *interests, compare_interests);
+    for (size_t i = 0; i < count; i++) {
+        struct kv_interest *last = merged > 0 ? &interests[merged - 1] : NULL;
+
+        if (!key_is_below(interests[i].first, interests[i].end))
+            continue;
+        if (!last || !key_is_below(interests[i].first, last->end)) {
+            interests[merged++] = interests[i];
+            continue;
+        }
+        last->parts |= interests[i].parts;
+        if (ends_before(last->end, interests[i].end))
+            last->end = interests[i].end;
+    }
+    return merged;
+}
+
+/* The first one that ends after the key. */
+static const struct kv_interest *find_interest(const struct slice *slice, struct bytes key) {
+    const struct kv_interest *low = slice->interests, *high = slice->interests_end;
+
+    while (low < high) {
+        const struct kv_interest *middle = low + (high - low) / 2;
+
+        if (key_is_below(key, middle->end))
+            high = middle;
+        else
+            low = middle + 1;
+    }
+    return low;
+}
+
+/* ---- single keys ---- */
+
+/* Reads the version that a revision wrote. */
+static int get_version(struct slice *slice, struct bytes key, uint64_t revision, bool with_value,
+                       struct state_record *ret) {
+    int r = state_get_at(slice->state, key, MAX(revision, slice->floor), !with_value, ret);
+
+    slice->work += LOOKUP_WORK;
+    return r == 0 && ret->modify_revision != revision ? ERROR_NOT_FOUND : r;
+}
+
+static int add_key(struct slice *slice, const struct kv_change *change) {
+    const struct kv_interest *interest = find_interest(slice, change->key);
+    struct state_record record;
+    struct kv_event *event;
+    unsigned parts;
+    int r;
+
+    if (interest == slice->interests_end || bytes_compare(change->key, interest->first) < 0)
+        return 0;
+    event = kv_changes_add(slice->events, change);
+    parts = interest->parts & event->missing;
+    if (parts & KV_VALUE) {
+        r = get_version(slice, change->key, change->revision, true, &record);
+        if (r != 0)
+            return r < 0 ? r : -EIO;
+        kv_event_set_value(slice->events, event, (struct bytes){record.value, record.value_size});
+    }
+    if (!(parts & (KV_PREVIOUS_LEASE | KV_PREVIOUS_VALUE)))
+        return 0;
+    r = get_version(slice, change->key, change->previous_revision, parts & KV_PREVIOUS_VALUE,
+                    &record);
+    if (r < 0)
+        return r;
+    event->previous_lost = r > 0;
+    if (event->previous_lost)
+        record = (struct state_record){0};
+    kv_event_set_previous(slice->events, event, &record, parts & KV_PREVIOUS_VALUE);
+    return 0;
+}
+
+/* ---- ranges ---- */
+
+struct expansion {
+    struct slice *slice;
+    const struct kv_change *range;
+    bool with_values;
+};
+
+static bool add_deleted(void *data, const uint8_t *key, size_t key_size,
+                        const struct state_record *record) {
+    const struct expansion *expansion = data;
+    struct slice *slice = expansion->slice;
+    struct kv_change change =
+        kv_change_of_delete(expansion->range->revision, (struct bytes){key, key_size}, record);
+    struct kv_event *event;
+
+    if (deletes_find(slice->deletes, change.key, record->modify_revision, change.revision))
+        return true;
+    if (work_done(slice) >= SLICE_WORK_MAX) {
+        end_at(slice, expansion->range, change.key);
+        return false;
+    }
+    change.number = expansion->range->number;
+    event = kv_changes_add(slice->events, &change);
+    event->in_range = true;
+    kv_event_set_previous(slice->events, event, record, expansion->with_values);
+    return true;
+}
+
+/* Adds the keys that are in both the range and the interest, starting at `from`. */
+static int expand(struct slice *slice, const struct kv_change *range,
+                  const struct kv_interest *interest, struct bytes from) {
+    struct expansion expansion = {slice, range, interest->parts & KV_PREVIOUS_VALUE};
+    struct state_budget budget = {.work = SLICE_WORK / SCAN_WORK};
+    const struct state_scan scan = {
+        .from = from,
+        .before = ends_before(interest->end, range->range_end) ? interest->end : range->range_end,
+        .revision = range->revision - 1,
+        .headers_only = !expansion.with_values,
+        .budget = &budget,
+    };
+    int r = state_scan(slice->state, &scan, add_deleted, &expansion);
+
+    slice->work += LOOKUP_WORK + SLICE_WORK - budget.work * SCAN_WORK;
+    if (r == 0 && !slice->ended && budget.exhausted)
+        end_at(slice, range, buffer_bytes(&budget.resume));
+    buffer_deinit(&budget.resume);
+    return r;
+}
+
+static int add_range(struct slice *slice, const struct kv_change *range) {
+    bool resumes = range->revision == slice->from.revision && range->number == slice->from.number;
+    struct bytes from = resumes ? later_key(range->key, slice->from.key) : range->key;
+    const struct kv_interest *interest = find_interest(slice, from);
+    int r = 0;
+
+    for (; r == 0 && !slice->ended && interest < slice->interests_end; interest++) {
+        from = later_key(from, interest->first);
+        if (!key_is_below(from, range->range_end))
+            break;
+        if (work_done(slice) >= SLICE_WORK_MAX)
+            end_at(slice, range, from);
+        else
+            r = expand(slice, range, interest, from);
+    }
+    return r;
+}
+
+/* ---- slices ---- */
+
+static int add_change(struct slice *slice, const struct kv_change *change) {
+    if (change->revision < slice->from.revision ||
+        (change->revision == slice->from.revision && change->number < slice->from.number))
+        return 0;
+    if (work_done(slice) >= (change->revision == slice->revision ? SLICE_WORK_MAX : SLICE_WORK)) {
+        end_at(slice, change, (struct bytes){0});
+        return 0;
+    }
+    slice->revision = change->revision;
+    slice->work += CHANGE_WORK + change->key.size / 8;
+    return change->is_range ? add_range(slice, change) : add_key(slice, change);
+}
+
+static bool add_piece(void *data, struct change_place last, const uint8_t *changes, size_t size) {
+    struct slice *slice = data;
+    struct bytes rest = {changes, size};
+    struct kv_change change;
+
+    (void)last;
+    while (rest.size > 0) {
+        slice->result = kv_next_change(&rest, &change) ? add_change(slice, &change) : -EIO;
+        if (slice->result != 0 || slice->ended)
+            return false;
+    }
+    return true;
+}
+
+int kv_read_events(struct state *state, struct kv_position from, struct kv_interest *interests,
+                   size_t count, struct kv_event_slice *result) {
+    struct slice slice = {
+        .state = state,
+        .interests = interests,
+        .interests_end = interests + merge_interests(interests, count),
+        .events = &result->events,
+        .from = from,
+        .floor = MIN(state_floor(state), from.revision - 1),
+    };
+    uint64_t term;
+    int r;
+
+    state_applied(state, &result->applied, &term);
+    r = deletes_get(state, &slice.deletes);
+    if (r != 0)
+        return r;
+    if (from.revision <= state_floor(state) && !result->with_pinned)
+        r = ERROR_COMPACTED;
+    else
+        r = state_walk_changes(state, (struct change_place){from.revision, from.number}, add_piece,
+                               &slice);
+    if (!slice.ended)
+        slice.next.revision = (r == ERROR_COMPACTED ? state_floor(state) : result->applied) + 1;
+    result->next = slice.next;
+    return r != 0 ? r : slice.result;
+}

@@ -1,0 +1,30 @@
+/*
+ * gaps: decides whether a watch that starts before the history has missed anything. It has not if
+ * none of its keys was put or deleted in the gap. The state at the floor shows the puts, and
+ * kv/mvcc/compacted_deletes.h the deletes. On the state lane.
+ */
+#pragma once
+
+#include "kv/mvcc/events.h"
+
+struct kv_gap {
+    uint64_t from; /* the first revision that the watch wants */
+    const struct kv_interest *interests;
+    size_t count;
+    /* Changes at `from` itself do not count as missed. They are rebuilt from the state, without
+     * their previous versions and in no particular order. */
+    bool rebuilds_first;
+
+    /* The result: */
+    bool empty;               /* nothing was missed; false if that is not certain */
+    struct kv_changes events; /* at `from`; the caller frees them */
+};
+
+struct kv_gap_result {
+    size_t checked;   /* the work is bounded, so later gaps need another call; at least 1 */
+    uint64_t floor;   /* where the gaps end */
+    uint64_t applied; /* the state's revision */
+};
+
+/* A gap is not empty if a client has compacted it, or if the state cannot be read. */
+struct kv_gap_result kv_check_gaps(struct state *state, struct kv_gap *gaps, size_t count);

@@ -1,0 +1,49 @@
+/*
+ * history: how far back the state can be read, and the command that changes that. See
+ * docs/internals/history.md. Functions that take a state run on the state lane.
+ */
+#pragma once
+
+#include "kv/mvcc/list.h"
+#include "kv/core/result.h"
+#include "kv/mvcc/changes.h"
+
+/* The oldest revision that this member can read and watch from. */
+uint64_t kv_compacted_revision(const struct state *state);
+/*
+ * Returns ERROR_COMPACTED if the revision can no longer be read. `logged`: the read is part of a
+ * command, so the result must be the same on all members.
+ */
+int kv_check_revision(struct state *state, uint64_t revision, bool logged);
+
+struct kv_history {
+    uint64_t floor; /* changes after this revision are retained */
+    uint64_t compacted_revision;
+    uint64_t bytes;
+};
+/* Does no I/O. */
+struct kv_history kv_get_history(const struct state *state);
+/* *ret is NULL before the first CompactCommand. Free it with kv_stored_history_free(). */
+int kv_read_stored_history(struct state *state, Raftkv__V1__StoredHistory **ret);
+void kv_stored_history_free(Raftkv__V1__StoredHistory **stored);
+/* Whether any change after this revision, which must not be below the floor, is retained. */
+int kv_changed_since(struct state *state, uint64_t revision, bool *ret);
+/* Visits the retained changes after a revision in order, until visit() returns false. */
+typedef bool (*kv_visit_change)(void *data, const struct kv_change *change);
+int kv_walk_changes(struct state *state, uint64_t revision, kv_visit_change visit, void *data);
+
+/* The newest part of the history: this many changes, or this many bytes of them if that is less. */
+struct kv_tail {
+    uint64_t changes, bytes;
+};
+/* Lowers a proposed floor until it leaves the tail, at most to the present floor. */
+int kv_keep_tail(struct state *state, struct kv_tail tail, uint64_t *floor);
+
+/* Raises the floor on this member only. Does nothing once a CompactCommand was applied. */
+int kv_trim_history(struct state *state, uint64_t floor);
+/* In an open transaction: discards the history, for a new cluster that starts at this revision. */
+int kv_restart_history(struct state *state, uint64_t revision);
+
+/* ERROR_INVALID_ARGUMENT and ERROR_COMPACTED as for CompactRequest. */
+int kv_apply_compact(struct state *state, const Raftkv__V1__CompactCommand *command,
+                     struct kv_result *result);

@@ -1,0 +1,21 @@
+/*
+ * keys: wrappers around the state's functions for keys (src/store/state/state.h). They hide the
+ * keys that a range delete has deleted but not yet removed, and maintain its markers
+ * (src/kv/mvcc/deletes.h). Private to src/kv, which writes keys only through them.
+ */
+#pragma once
+
+#include "store/state/history.h"
+
+int keys_get_header(struct state *state, const void *key, size_t key_size,
+                    struct state_record *ret);
+
+/* Scans the current revision, skipping the keys of range deletes before `deletes_before`. */
+int keys_scan(struct state *state, const struct state_scan *scan, uint64_t deletes_before,
+              state_visit visit, void *data);
+
+/* If a range delete hides an old record of the key, remove that first. */
+int keys_put(struct state *state, const void *key, size_t key_size,
+             const struct state_record *record);
+/* Ends the existing record, which has this modify revision, at `revision`. */
+int keys_delete(struct state *state, struct bytes key, uint64_t modify_revision, uint64_t revision);

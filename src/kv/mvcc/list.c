@@ -1,0 +1,254 @@
+/*
+ * Pages of lists.
+ *
+ * In key order, the scan stops when the page is full, and counts the rest only for a total. In any
+ * other order it covers the whole range and keeps the first items in a heap. Their values are read
+ * afterwards, unless they decide the order.
+ */
+#include <sys/param.h>
+
+#include "kv/mvcc/heap.h"
+#include "kv/mvcc/item.h"
+
+enum { HEAP_WORK = 4 }; /* of one insertion or removal */
+
+struct listing {
+    struct kv_scan scan;
+    size_t capacity;
+    bool selected; /* the keys of the page are known */
+    /* For a sorted list: the page lies between these two items; a NULL key is no bound. */
+    struct kv_item after, before;
+    size_t unsorted;
+};
+
+struct page {
+    struct kv_slice *slice;
+    const struct kv_list_options *options;
+    struct kv_list *list;
+    struct listing *listing;
+};
+
+static bool is_sorted(const struct kv_list_options *options) {
+    return options->sort != RAFTKV__V1__SORT_TARGET__SORT_TARGET_KEY;
+}
+
+static bool scans_values(const struct kv_list_options *options) {
+    if (is_sorted(options))
+        return options->sort == RAFTKV__V1__SORT_TARGET__SORT_TARGET_VALUE;
+    return !options->keys_only && !options->count_only;
+}
+
+static bool is_within(uint64_t number, uint64_t min, uint64_t max) {
+    return number >= min && (max == 0 || number <= max);
+}
+
+bool kv_list_matches(const struct kv_list_options *options, const struct state_record *record) {
+    return is_within(record->create_revision, options->min_create_revision,
+                     options->max_create_revision) &&
+           is_within(record->modify_revision, options->min_modify_revision,
+                     options->max_modify_revision);
+}
+
+static size_t page_bytes(const struct kv_list_options *options, const struct kv_item *item) {
+    return item->key_size + item->value_size + (options->keys_only ? 0 : item->omitted_size);
+}
+
+static void append(const struct page *page, const struct kv_item *item) {
+    struct kv_list *list = page->list;
+
+    if (list->count == page->listing->capacity) {
+        page->listing->capacity = MAX(2 * list->count, 8);
+        list->items = xrealloc(list->items, page->listing->capacity * sizeof *list->items);
+    }
+    list->items[list->count++] = item_copy(item);
+    list->bytes += page_bytes(page->options, item);
+}
+
+static void set_next(struct kv_list *list, struct bytes key) {
+    list->more = true;
+    buffer_append(&list->next, key.data, key.size);
+}
+
+/* ---- key order ---- */
+
+static bool add_in_order(void *data, const uint8_t *key, size_t key_size,
+                         const struct state_record *record) {
+    const struct page *page = data;
+    const struct kv_list_options *options = page->options;
+    struct kv_list *list = page->list;
+    struct kv_item item;
+
+    list->examined++;
+    if (!kv_list_matches(options, record))
+        return true;
+    if (options->count_only && list->count < options->limit) {
+        if (++list->count == options->limit)
+            buffer_append(&list->last, key, key_size);
+        return true;
+    }
+    item = item_borrow((struct bytes){key, key_size}, record, scans_values(options));
+    if (list->count == options->limit ||
+        (list->count > 0 && list->bytes + page_bytes(options, &item) > options->max_bytes)) {
+        set_next(list, item_key(&item));
+        return false;
+    }
+    append(page, &item);
+    return true;
+}
+
+static bool add_to_total(void *data, const uint8_t *key, size_t key_size,
+                         const struct state_record *record) {
+    (void)key, (void)key_size, (void)record;
+    ++*(uint64_t *)data;
+    return true;
+}
+
+static int fill_in_order(struct page *page) {
+    struct listing *listing = page->listing;
+
+    if (!listing->selected) {
+        int r = kv_scan(page->slice, &listing->scan, add_in_order, page);
+
+        if (r != 0 || !page->list->more || !page->options->with_total)
+            return r;
+        listing->selected = true;
+        listing->scan.headers_only = true;
+        kv_scan_skip(&listing->scan, buffer_bytes(&page->list->next));
+    }
+    return kv_scan(page->slice, &listing->scan, add_to_total, &page->list->examined);
+}
+
+/* ---- other orders ---- */
+
+static bool add_to_heap(void *data, const uint8_t *key, size_t key_size,
+                        const struct state_record *record) {
+    const struct page *page = data;
+    const struct kv_list_options *options = page->options;
+    struct kv_item item = item_borrow((struct bytes){key, key_size}, record, scans_values(options));
+    struct listing *listing = page->listing;
+    struct kv_list *list = page->list;
+
+    list->examined++;
+    if (!kv_list_matches(options, record) ||
+        (listing->after.key && !sorts_before(options, &listing->after, &item)) ||
+        (listing->before.key && !sorts_before(options, &item, &listing->before)))
+        return true;
+    append(page, &item);
+    heap_push(options, list->items, list->count);
+    while (list->count > options->limit || (list->count > 1 && list->bytes > options->max_bytes)) {
+        heap_pop(options, list->items, list->count);
+        kv_item_deinit(&listing->before);
+        listing->before = list->items[--list->count];
+        list->bytes -= page_bytes(options, &listing->before);
+    }
+    return true;
+}
+
+/* Moves one item from the heap to its final place, and reads its value. */
+static int place_item(const struct page *page) {
+    struct kv_item *item = &page->list->items[page->listing->unsorted - 1], whole;
+    int r;
+
+    heap_pop(page->options, page->list->items, page->listing->unsorted--);
+    page->slice->work -= MIN(page->slice->work, HEAP_WORK);
+    if (page->options->keys_only || item->omitted_size == 0)
+        return 0;
+    r = kv_get(page->slice, item_key(item), &whole);
+    if (r != 0)
+        return r;
+    kv_item_deinit(item);
+    *item = whole;
+    return 0;
+}
+
+static int fill_sorted(struct page *page) {
+    struct listing *listing = page->listing;
+    int r = 0;
+
+    if (!listing->selected) {
+        r = kv_scan(page->slice, &listing->scan, add_to_heap, page);
+        if (r != 0)
+            return r;
+        listing->selected = true;
+        listing->unsorted = page->list->count;
+        if (listing->before.key)
+            set_next(page->list, item_key(&listing->before));
+    }
+    while (r == 0 && listing->unsorted > 0) {
+        r = place_item(page);
+        if (r == 0 && page->slice->work == 0)
+            r = KV_AGAIN;
+    }
+    return r;
+}
+
+/* ---- pages ---- */
+
+static int start(struct kv_slice *slice, const struct kv_list_options *options,
+                 struct kv_list *list) {
+    struct listing *listing = xmalloc(sizeof *listing);
+    int r;
+
+    *listing = (struct listing){0};
+    listing->scan.range = options->range;
+    listing->scan.reverse = options->reverse;
+    listing->scan.headers_only = !scans_values(options);
+    list->unfinished = listing;
+    list->revision = slice->revision;
+    if (options->behind.size == 0)
+        return 0;
+    if (!is_sorted(options)) {
+        kv_scan_skip(&listing->scan, options->behind);
+        return 0;
+    }
+    /* The caller is authorized only for the range. */
+    if (!range_holds(&options->range, options->behind))
+        return ERROR_INVALID_ARGUMENT;
+    r = kv_get(slice, options->behind, &listing->after);
+    return r == ERROR_NOT_FOUND ? ERROR_INVALID_ARGUMENT : r;
+}
+
+static void listing_free(struct listing *listing) {
+    if (!listing)
+        return;
+    buffer_deinit(&listing->scan.resume);
+    kv_item_deinit(&listing->after);
+    kv_item_deinit(&listing->before);
+    free(listing);
+}
+
+static void finish(const struct kv_list_options *options, struct kv_list *list) {
+    listing_free(TAKE(list->unfinished));
+    list->total = options->with_total ? list->examined : 0;
+    if (!list->items)
+        return;
+    buffer_append(&list->last, list->items[list->count - 1].key,
+                  list->items[list->count - 1].key_size);
+    for (size_t i = 0; options->keys_only && i < list->count; i++) {
+        struct kv_item *item = &list->items[i];
+
+        item->omitted_size = options->with_sizes ? item->omitted_size + item->value_size : 0;
+        item->value_size = 0;
+    }
+}
+
+int kv_list(struct kv_slice *slice, const struct kv_list_options *options, struct kv_list *list) {
+    int r = list->unfinished ? 0 : start(slice, options, list);
+    struct page page = {slice, options, list, list->unfinished};
+
+    if (r == 0)
+        r = is_sorted(options) ? fill_sorted(&page) : fill_in_order(&page);
+    if (r == 0)
+        finish(options, list);
+    return r;
+}
+
+void kv_list_deinit(struct kv_list *list) {
+    for (size_t i = 0; list->items && i < list->count; i++)
+        kv_item_deinit(&list->items[i]);
+    free(list->items);
+    buffer_deinit(&list->last);
+    buffer_deinit(&list->next);
+    listing_free(list->unfinished);
+    *list = (struct kv_list){0};
+}

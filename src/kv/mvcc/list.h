@@ -1,0 +1,66 @@
+/*
+ * kv/mvcc: keys and their history. It reads them at a revision, records their changes, and decides
+ * which revisions are readable. It knows nothing of leases, users or transactions. May use kv/core.
+ *
+ * This header has single keys and single pages. See also reader.h, events.h, history.h and pins.h.
+ */
+#pragma once
+
+#include "base/limits.h"
+#include "kv/mvcc/scan.h"
+#include "store/state/history.h"
+
+struct kv_item {
+    uint8_t *key; /* key and value are one allocation, at `key` */
+    size_t key_size;
+    uint8_t *value;
+    size_t value_size;
+    uint64_t create_revision;
+    uint64_t modify_revision;
+    uint64_t version;
+    uint64_t lease;      /* 0: none */
+    size_t omitted_size; /* of the value, in a list with `with_sizes` */
+};
+void kv_item_deinit(struct kv_item *item);
+
+/* Copies a key and its value. ERROR_NOT_FOUND if it is missing. */
+int kv_get(struct kv_slice *slice, struct bytes key, struct kv_item *ret);
+
+struct kv_list_options {
+    struct kv_range range;
+    struct bytes behind; /* go on behind this key, which the last page ended with; size 0: begin */
+    bool reverse;        /* the last keys first */
+    uint32_t limit;      /* items, 1 to LIST_ITEMS_MAX; with count_only keys, to COUNT_KEYS_MAX */
+    uint64_t max_bytes;  /* of keys and values; the first item is always given */
+    bool keys_only;
+    bool count_only;
+    bool with_sizes, with_total; /* these and the following are as in ListRequest */
+    Raftkv__V1__SortTarget sort;
+    uint64_t min_create_revision, max_create_revision, min_modify_revision, max_modify_revision;
+};
+
+/* As a validated request says them; the bytes stay the request's. What continues a list is left
+ * out. */
+struct kv_list_options kv_list_options_of(const Raftkv__V1__ListRequest *request);
+
+struct kv_list {
+    struct kv_item *items;
+    size_t count;       /* of items, or, with count_only, of keys */
+    bool more;          /* there are further keys: ask again from behind the last one */
+    struct buffer last; /* the last key, unless there was none */
+    struct buffer next; /* the one behind it, where there are more */
+    uint64_t revision;
+    uint64_t total;
+    uint64_t examined;          /* keys, also those that the filters reject, and `next` */
+    size_t bytes;               /* of the keys and values so far */
+    struct listing *unfinished; /* private */
+};
+/*
+ * Fills a page, which starts zeroed and must be deinitialized whatever the result. Returns as
+ * kv_scan() does, or ERROR_INVALID_ARGUMENT if a sorted list continues after a key that is not in
+ * it. Needs no more memory than the page and two items.
+ */
+int kv_list(struct kv_slice *slice, const struct kv_list_options *options, struct kv_list *list);
+void kv_list_deinit(struct kv_list *list);
+/* Whether a key passes the filters on its revisions. */
+bool kv_list_matches(const struct kv_list_options *options, const struct state_record *record);

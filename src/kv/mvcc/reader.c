@@ -1,0 +1,178 @@
+#include "kv/mvcc/reader.h"
+
+#include <sys/param.h>
+
+#include "base/check.h"
+#include "base/limits.h"
+#include "kv/mvcc/item.h"
+
+struct reading {
+    const struct kv_reader *reader;
+    const struct kv_list_options *options;
+    struct kv_page *page;
+};
+
+static bool is_in_key_order(const struct kv_list_options *options) {
+    return options->sort == RAFTKV__V1__SORT_TARGET__SORT_TARGET_KEY;
+}
+
+static void assign(struct buffer *to, const struct buffer *from) {
+    to->size = 0;
+    buffer_append(to, from->data, from->size);
+}
+
+/* ---- measuring ---- */
+
+static bool is_measuring(const struct reading *reading) {
+    return reading->reader->item_size && !reading->page->is_last && !reading->page->extent.more;
+}
+
+static bool has_sizes(const struct kv_list_options *options) {
+    return !options->keys_only || options->with_sizes;
+}
+
+static void measure_item(const struct reading *reading, const struct kv_item *item) {
+    Raftkv__V1__KeyValue header = RAFTKV__V1__KEY_VALUE__INIT;
+    struct kv_page *page = reading->page;
+
+    if (page->measured == reading->reader->remaining) {
+        page->extent.more = true;
+        return;
+    }
+    header.key = (ProtobufCBinaryData){item->key_size, item->key};
+    header.value_size = has_sizes(reading->options) ? item->value_size + item->omitted_size : 0;
+    header.create_revision = item->create_revision;
+    header.modify_revision = item->modify_revision;
+    header.version = item->version;
+    header.lease = item->lease;
+    page->extent.bytes += reading->reader->item_size(&header);
+    page->measured++;
+}
+
+static void measure_list(const struct reading *reading, const struct kv_list *list) {
+    for (size_t i = 0; i < list->count && is_measuring(reading); i++)
+        measure_item(reading, &list->items[i]);
+}
+
+/* ---- the keys after the first page ---- */
+
+static bool visit_rest(void *data, const uint8_t *key, size_t key_size,
+                       const struct state_record *record) {
+    const struct reading *reading = data;
+
+    reading->page->list.total += reading->options->with_total;
+    if (is_measuring(reading) && kv_list_matches(reading->options, record)) {
+        struct kv_item item = item_borrow((struct bytes){key, key_size}, record, false);
+
+        measure_item(reading, &item);
+    }
+    return reading->options->with_total || is_measuring(reading);
+}
+
+/* The scan starts at the first key of the next page, which the first page has examined too. */
+static void start_rest(const struct kv_list_options *options, struct kv_page *page) {
+    struct kv_list *list = &page->list;
+
+    list->total = options->with_total ? list->examined - list->more : 0;
+    page->rest.range = options->range;
+    page->rest.reverse = options->reverse;
+    page->rest.headers_only = true;
+    assign(&page->rest.resume, &list->next);
+    if (list->more && options->reverse)
+        buffer_append(&page->rest.resume, "", 1);
+}
+
+static int scan_rest(struct reading *reading, struct kv_slice *slice) {
+    if (!reading->page->list.more || !(reading->options->with_total || is_measuring(reading)))
+        return 0;
+    return kv_scan(slice, &reading->page->rest, visit_rest, reading);
+}
+
+/* Only sorting shows which items are within the limit. `rest.resume` is the last key so far. */
+static int sort_rest(const struct reading *reading, struct kv_slice *slice) {
+    struct kv_list_options options = *reading->options;
+    struct kv_page *page = reading->page;
+
+    options.with_sizes = has_sizes(&options);
+    options.keys_only = true;
+    options.with_total = false;
+    for (bool more = true; more && is_measuring(reading);) {
+        int r;
+
+        options.behind = buffer_bytes(&page->rest.resume);
+        r = kv_list(slice, &options, &page->sizes);
+        if (r != 0)
+            return r;
+        measure_list(reading, &page->sizes);
+        more = page->sizes.more;
+        assign(&page->rest.resume, &page->sizes.last);
+        kv_list_deinit(&page->sizes);
+    }
+    return 0;
+}
+
+/* ---- pages ---- */
+
+static struct kv_list_options page_options(const struct reading *reading) {
+    const struct kv_reader *reader = reading->reader;
+    struct kv_list_options options = *reading->options;
+
+    options.limit = (uint32_t)MIN(options.limit, reader->remaining);
+    options.with_total &= reader->revision == 0 && !is_in_key_order(&options);
+    if (reader->revision == 0)
+        return options;
+    options.behind = buffer_bytes(&reader->last);
+    /* Small pages save memory, but in other orders each page costs a scan of the whole range. */
+    if (is_in_key_order(&options))
+        options.max_bytes = MIN(options.max_bytes, LIST_BYTES_DEFAULT);
+    return options;
+}
+
+static int list_page(const struct reading *reading, struct kv_slice *slice) {
+    const struct kv_list_options options = page_options(reading);
+    struct kv_page *page = reading->page;
+    int r = kv_list(slice, &options, &page->list);
+
+    if (r != 0)
+        return r;
+    page->is_listed = true;
+    page->is_last = !page->list.more || page->list.count == reading->reader->remaining;
+    if (reading->reader->revision != 0)
+        return 0;
+    measure_list(reading, &page->list);
+    if (is_in_key_order(&options))
+        start_rest(reading->options, page);
+    else
+        assign(&page->rest.resume, &page->list.last);
+    return 0;
+}
+
+int kv_reader_read(const struct kv_reader *reader, struct kv_slice *slice,
+                   const struct kv_list_options *options, struct kv_page *page) {
+    struct reading reading = {reader, options, page};
+    int r;
+
+    check(!options->count_only && reader->remaining > 0);
+    r = page->is_listed ? 0 : list_page(&reading, slice);
+    if (r != 0 || reader->revision != 0)
+        return r;
+    return is_in_key_order(options) ? scan_rest(&reading, slice) : sort_rest(&reading, slice);
+}
+
+void kv_page_deinit(struct kv_page *page) {
+    kv_list_deinit(&page->list);
+    kv_list_deinit(&page->sizes);
+    buffer_deinit(&page->rest.resume);
+    *page = (struct kv_page){0};
+}
+
+void kv_reader_advance(struct kv_reader *reader, const struct kv_page *page) {
+    reader->revision = page->list.revision;
+    reader->remaining -= page->list.count;
+    assign(&reader->last, &page->list.last);
+}
+
+void kv_reader_close(struct kv_reader *reader) {
+    kv_pin_release(&reader->pin);
+    buffer_deinit(&reader->last);
+}

@@ -1,0 +1,58 @@
+/*
+ * reader: reads a list of any length at one revision, page by page. Each value is read once.
+ *
+ * A reader is only a position. It refers to nothing in the state, and reading a page does not
+ * change it. So a page can be dropped and read again, also from another state with that revision.
+ */
+#pragma once
+
+#include "kv/mvcc/list.h"
+#include "kv/mvcc/pins.h"
+
+/* The size of an item in the caller's encoding. The item has `value_size` instead of its value.
+ * Runs on the lane that reads. */
+typedef size_t (*kv_item_size)(const Raftkv__V1__KeyValue *item);
+
+/* Starts zeroed, except for the first two fields. */
+struct kv_reader {
+    uint64_t remaining;     /* the most items on all further pages; at least 1 */
+    kv_item_size item_size; /* NULL: the list is not measured */
+    uint64_t revision;      /* 0 until the reader has advanced */
+    struct buffer last;     /* the last key so far */
+    struct kv_pin pin;      /* for the owner to set; released on closing */
+};
+
+/* Of all pages of a list together. */
+struct kv_extent {
+    uint64_t bytes; /* the sum of item_size() */
+    bool more;      /* the reader's limit leaves items out */
+};
+
+/* Starts zeroed, and may be moved between slices. */
+struct kv_page {
+    struct kv_list list; /* only the first page has a total */
+    bool is_last;
+    struct kv_extent extent; /* only on a first page that is not the last, with item_size */
+
+    /* Private: the pass over the keys that follow the first page. */
+    bool is_listed;
+    uint64_t measured; /* items */
+    struct kv_scan rest;
+    struct kv_list sizes;
+};
+
+/*
+ * Reads the next page. After the first one, the slice must be at the reader's revision. `options`
+ * describe the first page, without count_only. Returns as kv_list() does.
+ *
+ * The total and the extent come from one pass over the remaining keys, which reads no values. A
+ * list that is not in key order takes one such pass for each page.
+ */
+int kv_reader_read(const struct kv_reader *reader, struct kv_slice *slice,
+                   const struct kv_list_options *options, struct kv_page *page);
+void kv_page_deinit(struct kv_page *page);
+
+/* Moves past a page that is not the last. This and closing are for the loop thread, while no page
+ * is being read. */
+void kv_reader_advance(struct kv_reader *reader, const struct kv_page *page);
+void kv_reader_close(struct kv_reader *reader);

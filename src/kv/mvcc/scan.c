@@ -1,0 +1,142 @@
+#include "kv/mvcc/scan.h"
+
+#include "base/limits.h"
+#include "kv/mvcc/deletes.h"
+#include "kv/mvcc/history.h"
+#include "kv/mvcc/keys.h"
+
+struct kv_slice kv_slice_latest(struct state *state) {
+    struct kv_slice slice = {.state = state, .latest = true, .work = UINT64_MAX};
+    uint64_t term;
+
+    state_applied(state, &slice.revision, &term);
+    return slice;
+}
+
+int kv_slice_rewind(struct kv_slice *slice, uint64_t revision, bool logged) {
+    int r;
+
+    if (revision > slice->revision - logged)
+        return KV_FUTURE_REVISION;
+    if (revision == slice->revision)
+        return 0;
+    if (slice->pinned) /* the store refuses what the pin does not cover */
+        r = revision >= state_complete_from(slice->state) ? 0 : ERROR_COMPACTED;
+    else
+        r = kv_check_revision(slice->state, revision, logged);
+    if (r != 0)
+        return r;
+    slice->revision = revision;
+    slice->latest = false;
+    return 0;
+}
+
+void kv_retain_from(struct state *state, uint64_t revision) {
+    state_pin(state, revision);
+}
+
+uint64_t kv_generation(const struct state *state) {
+    return state_installed_index(state);
+}
+
+static int count_key(struct kv_slice *slice, size_t bytes) {
+    if (!slice->limited)
+        return 0;
+    slice->bytes += bytes;
+    if (++slice->keys > TRANSACTION_SCAN_KEYS_MAX)
+        return KV_LIMIT_SCANNED_KEYS;
+    return slice->bytes > TRANSACTION_SCAN_BYTES_MAX ? KV_LIMIT_SCANNED_BYTES : 0;
+}
+
+int kv_lookup(struct kv_slice *slice, struct bytes key, bool headers_only,
+              struct state_record *ret) {
+    struct state_record record;
+    struct deletes *deletes;
+    size_t bytes;
+    int r = deletes_get(slice->state, &deletes);
+
+    kv_slice_spend(slice, KV_KEY_WORK);
+    /* Revision 0 is the empty state here, but the latest one to the store. */
+    if (r == 0 && slice->revision == 0)
+        return ERROR_NOT_FOUND;
+    if (r == 0)
+        r = state_get_at(slice->state, key, slice->latest ? 0 : slice->revision, headers_only,
+                         &record);
+    if (r != 0)
+        return r;
+    if (deletes_find(deletes, key, record.modify_revision, slice->revision + 1))
+        return ERROR_NOT_FOUND;
+    bytes = key.size + (headers_only ? 0 : record.value_size);
+    kv_slice_spend(slice, bytes / KV_BYTES_PER_WORK);
+    *ret = record;
+    return count_key(slice, bytes);
+}
+
+void kv_scan_skip(struct kv_scan *scan, struct bytes key) {
+    scan->resume.size = 0;
+    buffer_append(&scan->resume, key.data, key.size);
+    if (!scan->reverse)
+        buffer_append(&scan->resume, "", 1);
+}
+
+struct walk {
+    struct kv_slice *slice;
+    bool headers_only;
+    struct deletes *deletes; /* whose keys are to be hidden; NULL: keys_scan() skips them */
+    state_visit visit;
+    void *data;
+    int result;
+};
+
+static bool visit_visible(void *data, const uint8_t *key, size_t key_size,
+                          const struct state_record *record) {
+    struct walk *walk = data;
+
+    if (walk->deletes && deletes_find(walk->deletes, (struct bytes){key, key_size},
+                                      record->modify_revision, walk->slice->revision + 1))
+        return true;
+    walk->result = count_key(walk->slice, key_size + (walk->headers_only ? 0 : record->value_size));
+    return walk->result == 0 && walk->visit(walk->data, key, key_size, record);
+}
+
+/* Only at the latest revision can a deleted range be skipped without reading its keys. */
+static int scan_state(struct walk *walk, struct state_scan *scan) {
+    struct state *state = walk->slice->state;
+    int r;
+
+    if (walk->slice->latest)
+        return keys_scan(state, scan, UINT64_MAX, visit_visible, walk);
+    scan->revision = walk->slice->revision;
+    r = deletes_get(state, &walk->deletes);
+    return r != 0 ? r : state_scan(state, scan, visit_visible, walk);
+}
+
+int kv_scan(struct kv_slice *slice, struct kv_scan *scan, state_visit visit, void *data) {
+    struct walk walk = {slice, scan->headers_only, .visit = visit, .data = data};
+    struct state_budget budget = {.work = slice->work};
+    struct bytes resume = buffer_bytes(&scan->resume);
+    _cleanup_free_ uint8_t *memory = NULL;
+    struct state_scan rest = {
+        .from = range_first(&scan->range),
+        .before = range_end(&scan->range, &memory),
+        .backwards = scan->reverse,
+        .headers_only = scan->headers_only,
+        .budget = &budget,
+    };
+    int r;
+
+    if (!scan->reverse && bytes_compare(resume, rest.from) > 0)
+        rest.from = resume;
+    if (scan->reverse && resume.size > 0 &&
+        (rest.before.size == 0 || bytes_compare(resume, rest.before) < 0))
+        rest.before = resume;
+    if (slice->revision == 0 ||
+        (rest.before.size > 0 && bytes_compare(rest.from, rest.before) >= 0))
+        return 0;
+    r = scan_state(&walk, &rest) ?: walk.result;
+    slice->work = budget.work;
+    kv_slice_spend(slice, KV_KEY_WORK);
+    buffer_deinit(&scan->resume);
+    scan->resume = budget.resume;
+    return r == 0 && budget.exhausted ? KV_AGAIN : r;
+}

@@ -1,0 +1,68 @@
+/*
+ * scan: reads keys at one revision, in slices of bounded work. Entries may be applied between two
+ * slices. Keys that a range delete has deleted but not yet removed are hidden. On the state lane.
+ */
+#pragma once
+
+#include "kv/core/limit.h"
+#include "kv/core/range.h"
+#include "store/state/state.h"
+
+enum {
+    KV_BYTES_PER_WORK = 256,
+    KV_KEY_WORK = 16,     /* to look up or write one key */
+    KV_SLICE_WORK = 4096, /* about a millisecond */
+};
+
+struct kv_slice {
+    struct state *state;
+    uint64_t revision;
+    bool latest; /* nothing after `revision` has been written, not even in an open transaction */
+    bool pinned; /* may go back to a compacted revision that a pin retains */
+    /* The remaining work: 1 for each row and each 256 bytes. It depends on the layout of the
+     * state, so commands use UINT64_MAX. Any amount above 0 ensures progress. */
+    uint64_t work;
+    /* Enforce TRANSACTION_SCAN_KEYS_MAX and TRANSACTION_SCAN_BYTES_MAX on these two counts, which
+     * are the same on all members. */
+    bool limited;
+    uint64_t keys, bytes;
+};
+
+static inline void kv_slice_spend(struct kv_slice *slice, uint64_t work) {
+    slice->work -= work < slice->work ? work : slice->work;
+}
+
+/* An unlimited slice at the applied index. */
+struct kv_slice kv_slice_latest(struct state *state);
+/*
+ * Moves a slice back to `revision`. Returns 0, ERROR_COMPACTED or KV_FUTURE_REVISION. `logged`
+ * means that the slice belongs to the command being applied, whose own revision is in the future.
+ */
+int kv_slice_rewind(struct kv_slice *slice, uint64_t revision, bool logged);
+
+/* Keeps this revision and later ones readable when the floor rises, for slices that are `pinned`
+ * and for events `with_pinned`; 0 releases it. It replaces the previous revision (kv/mvcc/pins.h).
+ */
+void kv_retain_from(struct state *state, uint64_t revision);
+/* Changes when another member's state replaces this one, which then retains nothing. */
+uint64_t kv_generation(const struct state *state);
+
+/* Reads one key; ERROR_NOT_FOUND if it is missing. The value is valid until the next read. With
+ * `headers_only`, only the size of the value is valid. */
+int kv_lookup(struct kv_slice *slice, struct bytes key, bool headers_only,
+              struct state_record *ret);
+
+struct kv_scan {
+    struct kv_range range;
+    bool reverse;
+    bool headers_only; /* as for kv_lookup() */
+    /* If not empty, the scan continues at this key, or in reverse before it. The caller frees it.
+     */
+    struct buffer resume;
+};
+
+/* Makes the scan continue with the key that follows `key` in its direction. */
+void kv_scan_skip(struct kv_scan *scan, struct bytes key);
+/* Visits keys until the range ends or visit() returns false (0), or the work is used up
+ * (KV_AGAIN). May also return ERROR_COMPACTED, or a kv_limit if the slice is limited. */
+int kv_scan(struct kv_slice *slice, struct kv_scan *scan, state_visit visit, void *data);

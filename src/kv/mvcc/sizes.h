@@ -1,0 +1,16 @@
+/* Reads the sizes of all retained versions of a range, in slices. On the state lane. */
+#pragma once
+
+#include "kv/mvcc/scan.h"
+#include "store/state/history.h"
+
+struct kv_size_scan {
+    struct kv_range range;
+    struct state_budget position; /* starts as zero; the caller frees its buffer */
+};
+
+/* A current version counts with its key and value, and an old one as for HistoryBytes=. */
+typedef void (*kv_visit_size)(void *data, struct bytes key, bool is_current, uint64_t bytes);
+/* Visits, in key order, the versions written up to the slice's revision. Returns as kv_scan(). */
+int kv_scan_sizes(struct kv_slice *slice, struct kv_size_scan *scan, kv_visit_size visit,
+                  void *data);

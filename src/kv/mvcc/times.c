@@ -1,0 +1,147 @@
+#include "kv/mvcc/times.h"
+
+#include <errno.h>
+#include <sys/param.h>
+
+#include "base/defect.h"
+#include "base/varint.h"
+#include "kv/mvcc/history.h"
+#include "kv/core/shared.h"
+
+/* A leader that is behind by less than this waits for its clock to catch up. */
+enum { RESET_SEC = 3600 };
+
+static const uint8_t name_bytes[1 + sizeof(uint64_t)] = {SHARED_TIME};
+static const struct bytes name = {name_bytes, sizeof name_bytes};
+
+/* The shared record, which holds these numbers in this order. */
+struct stored_time {
+    uint64_t first_revision;  /* of the first command with a time */
+    struct kv_moment current; /* when the time last changed */
+    struct kv_moment reset;   /* when it was last set back; earlier changes count as that old */
+};
+
+static int read_time(struct state *state, struct stored_time *ret) {
+    struct bytes data;
+    int r = state_get_shared(state, name, &data);
+
+    *ret = (struct stored_time){0};
+    if (r != 0)
+        return r == ERROR_NOT_FOUND ? 0 : r;
+    if (!varint_take(&data, &ret->first_revision) || !varint_take(&data, &ret->current.revision) ||
+        !varint_take(&data, &ret->current.time) || !varint_take(&data, &ret->reset.revision) ||
+        !varint_take(&data, &ret->reset.time))
+        return -EIO;
+    return 0;
+}
+
+static int write_time(struct state *state, const struct stored_time *stored) {
+    uint8_t data[5 * VARINT_SIZE_MAX], *end = data;
+
+    end = varint_put(end, stored->first_revision);
+    end = varint_put(end, stored->current.revision);
+    end = varint_put(end, stored->current.time);
+    end = varint_put(end, stored->reset.revision);
+    end = varint_put(end, stored->reset.time);
+    return state_put_shared(state, name, (struct bytes){data, (size_t)(end - data)});
+}
+
+/* ---- applying ---- */
+
+int kv_current_time(struct state *state, uint64_t *ret) {
+    struct stored_time stored;
+    int r = read_time(state, &stored);
+
+    if (r == 0)
+        *ret = stored.current.time;
+    return r;
+}
+
+/* One leader with a clock far in the future must not stop the time until then. Once the revision
+ * that set it has left the history, no retained change depends on it. */
+static int may_reset(struct state *state, const struct stored_time *stored, uint64_t time,
+                     bool *ret) {
+    _cleanup_(kv_stored_history_free) Raftkv__V1__StoredHistory *history = NULL;
+    int r = 0;
+
+    if (stored->current.time - time > RESET_SEC)
+        r = kv_read_stored_history(state, &history);
+    *ret = history && history->compacted_revision > stored->current.revision;
+    return r;
+}
+
+int kv_advance_time(struct state *state, uint64_t revision, uint64_t time, uint64_t *ret) {
+    struct stored_time stored;
+    bool reset = false;
+    int r = read_time(state, &stored);
+
+    if (r == 0 && time < stored.current.time)
+        r = may_reset(state, &stored, time, &reset);
+    if (r != 0)
+        return r;
+    if (time <= stored.current.time && !reset && !DEFECT(TIME_RUNS_BACKWARDS)) {
+        *ret = stored.current.time;
+        return 0;
+    }
+    stored.first_revision = stored.first_revision ?: revision;
+    stored.current = (struct kv_moment){revision, time};
+    if (reset)
+        stored.reset = stored.current;
+    state_set_protocol(state, PROTOCOL_V6);
+    *ret = time;
+    return write_time(state, &stored);
+}
+
+int kv_restart_time(struct state *state) {
+    int r = state_delete_shared(state, name);
+
+    return r < 0 ? r : 0;
+}
+
+/* ---- reading ---- */
+
+static bool take_first(void *data, const struct kv_change *change) {
+    *(struct kv_moment *)data = (struct kv_moment){change->revision, change->time};
+    return false;
+}
+
+static int moment_after(struct state *state, const struct stored_time *stored, uint64_t revision,
+                        struct kv_moment *ret) {
+    struct kv_moment moment = {0};
+    int r = 0;
+
+    if (stored->first_revision > 0)
+        r = kv_walk_changes(state, MAX(revision, stored->first_revision - 1), take_first, &moment);
+    if (moment.revision < stored->reset.revision)
+        moment.time = MIN(moment.time, stored->reset.time);
+    if (r == 0)
+        *ret = moment;
+    return r;
+}
+
+int kv_moment_after(struct state *state, uint64_t revision, struct kv_moment *ret) {
+    struct stored_time stored;
+
+    return read_time(state, &stored) ?: moment_after(state, &stored, revision, ret);
+}
+
+int kv_revision_at(struct state *state, uint64_t time, uint64_t *ret) {
+    uint64_t found = 0, low = state_floor(state), high, term;
+    struct stored_time stored;
+    int r = read_time(state, &stored);
+
+    state_applied(state, &high, &term);
+    while (r == 0 && low < high) {
+        uint64_t middle = low + (high - low) / 2;
+        struct kv_moment moment = {0};
+
+        r = moment_after(state, &stored, middle, &moment);
+        if (moment.revision > 0 && moment.time <= time)
+            low = found = moment.revision;
+        else
+            high = middle;
+    }
+    if (r == 0)
+        *ret = found;
+    return r;
+}

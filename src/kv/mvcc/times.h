@@ -1,0 +1,24 @@
+/*
+ * times: when revisions were written, in seconds since the epoch. The leader puts its time into the
+ * first command of each second, and each change in the history has the time of its command. Among
+ * the retained changes, time never decreases. See docs/internals/history.md. Functions that
+ * take a state run on the state lane, and return a negative errno if it cannot be read.
+ */
+#pragma once
+
+#include "kv/mvcc/list.h"
+
+/* The time of the last command; 0 if none has had one. */
+int kv_current_time(struct state *state, uint64_t *ret);
+/* In an open transaction: applies Command.time, and returns the time that the command gets. */
+int kv_advance_time(struct state *state, uint64_t revision, uint64_t time, uint64_t *ret);
+/* In an open transaction: forgets the time, for a new cluster. */
+int kv_restart_time(struct state *state);
+
+struct kv_moment {
+    uint64_t revision, time;
+};
+/* The first retained change after a revision that has a time. All zero if there is none. */
+int kv_moment_after(struct state *state, uint64_t revision, struct kv_moment *ret);
+/* The last retained change whose time is at most this one; 0 if there is none. */
+int kv_revision_at(struct state *state, uint64_t time, uint64_t *ret);

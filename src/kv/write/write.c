@@ -1,0 +1,180 @@
+#include "kv/write/write.h"
+
+#include "kv/access/access.h"
+#include "kv/mvcc/deletes.h"
+#include "kv/mvcc/keys.h"
+#include "kv/lease/lease.h"
+#include "kv/core/limit.h"
+
+void write_record_delete(const struct writer *writer, struct bytes key,
+                         const struct state_record *old, uint64_t ended_lease) {
+    struct kv_change change = kv_change_of_delete(writer->revision, key, old);
+
+    change.lease = ended_lease;
+    recorder_add(writer->recorder, &change, (struct bytes){0}, old);
+}
+
+/* Reads the value only if a watch wants it. */
+static int get_old(const struct writer *writer, struct bytes key, struct state_record *ret) {
+    return state_get_at(writer->state, key, 0, !recorder_wants_previous(writer->recorder), ret);
+}
+
+/* The key's record, and the range delete that has deleted but not yet removed it, or NULL. */
+static int find_old(const struct writer *writer, struct bytes key, struct state_record *ret,
+                    Raftkv__V1__StoredDelete **ret_deleted_by) {
+    struct deletes *deletes;
+    int r = deletes_get(writer->state, &deletes);
+
+    if (r == 0)
+        r = get_old(writer, key, ret);
+    if (r == 0)
+        *ret_deleted_by = deletes_find(deletes, key, ret->modify_revision, UINT64_MAX);
+    return r;
+}
+
+/* Removes a record ahead of its range delete, because the key is put or its lease ends. */
+static int remove_deleted(const struct writer *writer, struct bytes key,
+                          const struct state_record *old, Raftkv__V1__StoredDelete *deleted_by) {
+    int r = old->lease ? lease_move_key(writer->state, key, old->lease, 0, 0) : 0;
+
+    if (r == 0)
+        r = keys_delete(writer->state, key, old->modify_revision, deleted_by->revision);
+    deleted_by->deleted++;
+    return r != 0 ? r : deletes_write(writer->state, deleted_by);
+}
+
+/* Checks that the writer may use the lease. An administrator may use any, even with a key that the
+ * owner may not write; the result then reports the lease. */
+static int check_lease(const struct writer *writer, struct bytes key, uint64_t lease) {
+    Raftkv__V1__StoredLease stored;
+    struct kv_access *access;
+    int r = lease_read_for(writer->state, writer->user, lease, &stored);
+
+    if (r != 0 || stored.user == writer->user)
+        return r;
+    r = kv_get_access(writer->state, &access);
+    if (r != 0)
+        return r;
+    if (!kv_may_write(access, stored.user, key)) {
+        struct kv_result *result = writer->result;
+
+        result->barred_others |= result->barred_lease != 0 && result->barred_lease != lease;
+        result->barred_lease = lease;
+    }
+    kv_access_unref(access);
+    return 0;
+}
+
+int write_put(const struct writer *writer, struct bytes key, struct bytes value, uint64_t lease,
+              bool *ret_existed) {
+    struct state_record old = {0}, record;
+    struct kv_change change;
+    Raftkv__V1__StoredDelete *deleted_by = NULL;
+    int r = lease > 0 ? check_lease(writer, key, lease) : 0;
+
+    if (r != 0)
+        return r;
+    r = find_old(writer, key, &old, &deleted_by);
+    if (deleted_by) {
+        r = remove_deleted(writer, key, &old, deleted_by);
+        old = (struct state_record){0};
+    }
+    if (r < 0)
+        return r;
+    *ret_existed = r == 0 && !deleted_by;
+    record = (struct state_record){
+        .create_revision = *ret_existed ? old.create_revision : writer->revision,
+        .modify_revision = writer->revision,
+        .version = *ret_existed ? old.version + 1 : 1,
+        .lease = lease,
+        .value = value.data,
+        .value_size = value.size,
+    };
+    change = (struct kv_change){
+        .revision = writer->revision,
+        .key = key,
+        .create_revision = record.create_revision,
+        .version = record.version,
+        .previous_revision = old.modify_revision,
+        .replaces_deleted = deleted_by && !deleted_by->whole_range,
+        .lease = lease,
+    };
+    /* This comes first, because the next access to the state invalidates the old value. */
+    recorder_add(writer->recorder, &change, value, &old);
+    r = old.lease || lease
+            ? lease_move_key(writer->state, key, old.lease, lease, key.size + value.size)
+            : 0;
+    return r != 0 ? r : keys_put(writer->state, key.data, key.size, &record);
+}
+
+/* ERROR_NOT_FOUND if the key does not exist. The caller removes an ended lease's list of keys. */
+static int delete_key(const struct writer *writer, struct bytes key, uint64_t ended_lease) {
+    Raftkv__V1__StoredDelete *deleted_by = NULL;
+    struct state_record old;
+    int r = find_old(writer, key, &old, &deleted_by);
+
+    if (r != 0)
+        return r;
+    if (deleted_by && ended_lease) {
+        if (!deleted_by->whole_range)
+            write_record_delete(writer, key, &old, 0);
+        r = remove_deleted(writer, key, &old, deleted_by);
+    }
+    if (deleted_by)
+        return r < 0 ? r : ERROR_NOT_FOUND;
+    write_record_delete(writer, key, &old, ended_lease);
+    if (old.lease && !ended_lease)
+        r = lease_move_key(writer->state, key, old.lease, 0, 0);
+    return r != 0 ? r : keys_delete(writer->state, key, old.modify_revision, writer->revision);
+}
+
+int write_delete(const struct writer *writer, struct bytes key, bool *ret_existed) {
+    int r = delete_key(writer, key, 0);
+
+    if (r < 0)
+        return r;
+    *ret_existed = r == 0;
+    return 0;
+}
+
+/* The user may have lost the permission to write a key since attaching it to the lease. */
+static int check_keys_of_lease(const struct writer *writer, struct bytes names) {
+    struct kv_access *access;
+    struct bytes name;
+    int r = kv_get_access(writer->state, &access);
+
+    if (r != 0)
+        return r;
+    while (r == 0 && shared_next_name(&names, &name))
+        if (!kv_may_write(access, writer->user, shared_key_of(name)))
+            r = ERROR_PERMISSION_DENIED;
+    kv_access_unref(access);
+    return r;
+}
+
+int write_end_lease(const struct writer *writer, uint64_t lease, uint64_t *ret_deleted) {
+    _cleanup_(buffer_deinit) struct buffer names = BUFFER_NULL;
+    Raftkv__V1__StoredLease stored;
+    struct bytes rest, name;
+    uint64_t deleted = 0;
+    int r = lease_read_for(writer->state, writer->user, lease, &stored);
+
+    if (r == 0 && stored.keys > 0)
+        r = shared_find(writer->state, SHARED_KEY, lease, &names);
+    if (r == 0 && writer->user > 0)
+        r = check_keys_of_lease(writer, (struct bytes){names.data, names.size});
+    if (r != 0)
+        return r;
+    rest = (struct bytes){names.data, names.size};
+    while (r == 0 && shared_next_name(&rest, &name)) {
+        r = delete_key(writer, shared_key_of(name), lease);
+        deleted += r == 0;
+        if (r == ERROR_NOT_FOUND)
+            r = 0;
+    }
+    if (r == 0)
+        r = lease_remove(writer->state, lease, buffer_bytes(&names));
+    if (r == 0)
+        *ret_deleted = deleted;
+    return r;
+}
