@@ -62,10 +62,15 @@ static void note_stall(struct node *node, uint64_t stall, uint64_t now) {
 
     disk->stalled_at = now;
     disk->probed_at = 0;
-    if (!disk->slow || stall >= disk->worst || now - disk->worst_at > 2 * PROBE_AFTER_MS) {
+    if (!disk->slow || stall >= disk->worst) {
         disk->worst = stall;
         disk->worst_at = now;
+    } else if (stall < disk->latest && now - disk->worst_at > 2 * PROBE_AFTER_MS) {
+        /* Only a stall that has ended may lower it: this one has just started. */
+        disk->worst = disk->latest;
+        disk->worst_at = now;
     }
+    disk->latest = stall;
     if (disk->slow)
         return;
     for (enum lane lane = 0; lane < LANE_COUNT; lane++)

@@ -62,6 +62,7 @@ struct slow_disk {
     bool slow;                 /* the alarm is raised */
     uint64_t stalled_at;       /* the last check that found a stall */
     uint64_t worst, worst_at;  /* the longest recent stall */
+    uint64_t latest;           /* the stall at stalled_at */
     uint64_t probed_at;        /* 0: not since the last stall */
 };
 
