@@ -4,7 +4,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from lib.waiting import PATIENT, wait_until
+from lib.waiting import LIMIT, PATIENT, wait_until
 
 TOKEN = "raftkv-token-" + "7" * 64
 
@@ -46,9 +46,9 @@ def test_a_write_overtakes_the_range_compares_that_a_follower_forwarded(make_clu
         first = other.put(b"b/1", b"").revision
         leader.pause()
         for _ in range(200):
-            busy.send("transaction", **transaction(b"a/"))
+            busy.send("transaction", timeout_ms=LIMIT * 1000, **transaction(b"a/"))
         wait_until("the burst is forwarded", lambda: statistic(follower, "requests.under_way") > 200)
-        other.send("transaction", **transaction(b"b/"))
+        other.send("transaction", timeout_ms=LIMIT * 1000, **transaction(b"b/"))
         wait_until("the write is forwarded", lambda: statistic(follower, "requests.under_way") > 201)
         leader.resume()
         assert 0 < other.receive().transaction.revision - first < 100
