@@ -208,7 +208,7 @@ SUITES: dict[str, Callable[[Run], object]] = {
     "build-releases": build_releases,
     "lint": run_lint,
     "cost": lambda run: run_meson(run, build("build-test"), "cost"),
-    "unit": lambda run: run_meson(run, build("build-test"), "unit"),
+    "unit": lambda run: run_meson(run, build("build-test"), "plain" if run.whole else "unit"),
     "sim": run_simulator,
     "cluster": run_cluster,
     "etcd": lambda run: run_plain(run, "etcd"),

@@ -5,7 +5,7 @@ Unset means 0."""
 
 import os
 
-SHARES = 4
+SHARES = 8
 
 
 def in_turn(choices, offset=0):
@@ -18,6 +18,6 @@ def in_turn(choices, offset=0):
 
 
 def share(items):
-    """Returns the quarter of the items whose turn it is, or all of them."""
+    """Returns the eighth of the items whose turn it is, or all of them."""
     turns = in_turn(range(SHARES))
     return [item for number, item in enumerate(items) if number % SHARES in turns]

@@ -78,6 +78,7 @@ raftkv_sim_defects = executable(
   'raftkv-sim-defects',
   'defects.c',
   c_args: '-DRAFTKV_DEFECTS',
+  build_by_default: not get_option('fuzz'),
   link_whole: [lib_defects, lib_sim_main, lib_sim],
   link_args: sim_link_args,
   link_with: [node_libraries, lib_peer],
@@ -90,7 +91,7 @@ foreach first : range(1, 400, 10)
     'seeds-@0@-@1@'.format(first, first + 9),
     raftkv_sim,
     args: ['--quiet', '--seeds=@0@..@1@'.format(first, first + 9)],
-    suite: first < 40 ? ['sim', 'rotating'] : ['sim', 'rotating', 'without-sanitizers'],
+    suite: first < 80 ? ['sim', 'rotating'] : ['sim', 'rotating', 'without-sanitizers'],
     timeout: 120,
   )
 endforeach
@@ -219,6 +220,9 @@ foreach defect, how : {
   # A stopping node reports that it received no requests. Symptom: a write took effect twice, or after it was refused.
   'farewell-to-all': ['2000', '--seconds=10', '--faults=stop,break,block,heal'],
 }
+  if get_option('fuzz') # that build has sanitizers, which make a search too slow
+    continue
+  endif
   options = []
   foreach option : how
     if option.startswith('--')

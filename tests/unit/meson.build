@@ -150,6 +150,9 @@ unit_tests = [
   {'folder': 'tls', 'names': ['certificate-kinds'], 'link': [lib_certificates, lib_base]},
 ]
 
+# When all suites run, only the suite 'plain' is repeated without sanitizers, which hide what malloc() has allocated.
+measure_memory = ['client-door', 'snapshot_stage']
+
 foreach row : unit_tests
   foreach name : row['names']
     program = 'test_' + name.underscorify()
@@ -160,12 +163,13 @@ foreach row : unit_tests
         [row['folder'] / program + '.c', row.get('sources', [])],
         objects: row.get('objects', []),
         c_args: row.get('c_args', []),
+        override_options: ['optimization=0'], # halves the time to compile them
         dependencies: [test_dependencies, row.get('dependencies', [])],
         link_args: row.get('link_args', []),
         link_whole: row.get('whole', []),
         link_with: row['link'],
       ),
-      suite: row.get('suite', 'unit'),
+      suite: name in measure_memory ? ['unit', 'plain'] : row.get('suite', 'unit'),
       timeout: row.get('timeout', 120),
     )
   endforeach
@@ -189,5 +193,5 @@ foreach name, row : {
   'units': ['project', [raftkv_units, raftkv_catalog, files('../../src/base/message_ids.h'), raftkvd]],
   'unrun': ['project', [root, meson.project_build_root()]],
 }
-  test(name, find_program(row[0] / 'test_@0@.py'.format(name.underscorify())), args: row[1], suite: ['unit', 'without-sanitizers'])
+  test(name, find_program(row[0] / 'test_@0@.py'.format(name.underscorify())), args: row[1], suite: ['unit', 'plain', 'without-sanitizers'])
 endforeach
