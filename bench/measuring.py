@@ -24,6 +24,7 @@ def make_parser(description: str | None) -> argparse.ArgumentParser:
     parser.add_argument("--value-size", type=int, default=256)
     parser.add_argument("--keys", type=int, default=20000)
     parser.add_argument("--directory", type=pathlib.Path, default=pathlib.Path("/var/tmp"))
+    parser.add_argument("--idle", type=float, default=2, help="seconds without work that end background work")
     return parser
 
 
@@ -92,6 +93,10 @@ def measure(sides: list[Side], loads: list[Load | None], rounds: int) -> list[li
 
 def errors(results: list[Result]) -> int:
     return sum(sum(result["errors"].values()) for result in results)
+
+
+def cell(figure: float | None) -> str:
+    return "" if figure is None else f"{figure:,.0f}" if figure >= 100 else f"{figure:.3g}"
 
 
 def print_row(*cells: object) -> None:

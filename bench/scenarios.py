@@ -10,11 +10,10 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 
 from etcd_api import ALL_KEYS, EtcdApi
-from measuring import errors, measure, median, print_head, print_row, throughput
-from sides import SIDES, BenchSide, Load, Result, wait_until
+from measuring import cell, errors, measure, median, print_head, print_row, throughput
+from sides import SIDES, WITH_ETCD_PORT, BenchSide, Load, Result, wait_until
 
 Rows = Iterator[tuple[str, dict[str, float]]]
-WITH_ETCD_PORT = ("etcd", "raftkv")
 WITH_ANY_PORT = (*WITH_ETCD_PORT, "baseline")
 
 
@@ -50,13 +49,6 @@ def written_per_put(results: list[Result]) -> float:
 
 def peak_memory(side: BenchSide) -> float:
     return side.memory("VmHWM")[0]
-
-
-def wait_until_idle(side: BenchSide) -> None:
-    """Waits for the background work: until nothing was written for three seconds."""
-    before = -1.0
-    while before != (before := side.written_bytes()):
-        time.sleep(3)
 
 
 def retained_revisions(side: BenchSide) -> float:
@@ -105,7 +97,7 @@ def load_random_keys(side: BenchSide, count: int) -> tuple[float, float]:
         more = ["--keys=4000000000", "--warmup=0", "--seconds=0.25", f"--seed={next(side.seeds)}"]
         done += side.bench(Load("put", 64), side.endpoints, *more)["operations_in_all"]
     side.settle()
-    wait_until_idle(side)
+    side.wait_until_idle()
     return (side.written_bytes() - written) / done, (side.cpu_seconds()[0] - cpu) / done
 
 
@@ -120,7 +112,7 @@ def loading(options: Namespace) -> Rows:
 
 
 def count_milliseconds(side: BenchSide) -> float:
-    wait_until_idle(side)
+    side.wait_until_idle()
     api, before, repeats = EtcdApi(side.etcd_endpoints[0]), side.cpu_seconds()[0], 50
     for _ in range(repeats):
         if api.range(**ALL_KEYS, count_only=True).count != side.keys:
@@ -158,7 +150,7 @@ def disk_ratio(side: BenchSide) -> float:
         done += side.bench(Load("put", 64), side.endpoints, *more)["operations_in_all"]
     if side.etcd_endpoints:
         EtcdApi(side.etcd_endpoints[0]).compact()
-    wait_until_idle(side)
+    side.wait_until_idle()
     files = (side.directory / "data0" / side.state_directory).rglob("*")
     return float(sum(512 * file.stat().st_blocks for file in files) / (side.keys * side.options.value_size))
 
@@ -211,10 +203,6 @@ def huge(options: Namespace) -> Rows:
 
 
 ALL = {f.__name__: f for f in (small, sizes, kubernetes, loading, counting, space, failover, start, huge)}
-
-
-def cell(figure: float | None) -> str:
-    return "" if figure is None else f"{figure:,.0f}" if figure >= 100 else f"{figure:.3g}"
 
 
 def run(options: Namespace) -> None:

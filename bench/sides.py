@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import Any, NamedTuple, Self
 
 START_LIMIT = 30  # seconds for a cluster to be ready
-TICKS = os.sysconf("SC_CLK_TCK")
+IDLE_SHARE = 0.04  # of a processor: more than a node needs for its heartbeats
 
 Result = dict[str, Any]  # as raftkv-bench prints it, with node_cpu_seconds and written_bytes
 
@@ -41,6 +41,11 @@ def free_ports(count: int) -> list[int]:
     for s in sockets:
         s.close()
     return ports
+
+
+def cpu_clock(pid: int) -> int:
+    """What clock_getcpuclockid(3) returns on Linux. /proc has the same time only in steps of 10 ms."""
+    return ~pid << 3 | 2
 
 
 def wait_until(what: str, condition: Callable[[], object]) -> None:
@@ -67,13 +72,18 @@ class Side:
         self.endpoints: list[str] = []  # for the load
         self.etcd_endpoints: list[str] = []
         self.seeds = itertools.count(1)  # or each round would find the keys of the last one in the cache
+        self.settings: list[str] = []  # further lines for raftkv's configuration
+        self.saved: Path | None = None  # what save() wrote, to start from a copy of it
 
     def __enter__(self) -> Self:
         self.directory = Path(tempfile.mkdtemp(prefix="raftkv-bench-", dir=self.options.directory))
         try:
+            if self.saved:
+                shutil.copytree(self.saved, self.directory, dirs_exist_ok=True)
             self.start()
-            self.load()
-            self.settle()
+            if self.keys:
+                self.load()
+                self.settle()
         except BaseException:
             self.__exit__()
             raise
@@ -96,6 +106,31 @@ class Side:
     def settle(self) -> None:
         """Does the work that writes have left for later: it counts for this side, and disturbs no other."""
 
+    def wait_until_idle(self) -> float:
+        """Waits until the processes write nothing and hardly run for --idle seconds.
+
+        Returns the CPU seconds that they had used together when that period began."""
+        while True:
+            written, cpu = self.written_bytes(), sum(self.cpu_seconds())
+            time.sleep(self.options.idle)
+            allowed = IDLE_SHARE * self.options.idle * len(self.processes)
+            if self.written_bytes() == written and sum(self.cpu_seconds()) - cpu < allowed:
+                return cpu
+
+    def save(self, place: Path) -> None:
+        """Copies the data while the processes are stopped."""
+        self.stop(signal.SIGTERM)
+        os.rename(shutil.copytree(self.directory, f"{place}.partial"), place)
+        self.saved = place
+        self.start()
+
+    def addresses(self, count: int) -> list[str]:
+        """Free ones at first, and then always the same, because the data records them."""
+        file = self.directory / "addresses"
+        if not file.exists():
+            file.write_text(" ".join(f"127.0.0.1:{port}" for port in free_ports(count)))
+        return file.read_text().split()
+
     def spawn(self, name: str, command: list[str]) -> None:
         with open(self.directory / f"{name}.log", "wb") as log:
             self.processes.append(subprocess.Popen(command, stdout=log, stderr=log))
@@ -115,8 +150,7 @@ class Side:
 
     def cpu_seconds(self) -> list[float]:
         """Of each process."""
-        lines = [Path(f"/proc/{process.pid}/stat").read_text() for process in self.processes]
-        return [sum(map(int, line.rsplit(")", 1)[1].split()[11:13])) / TICKS for line in lines]
+        return [time.clock_gettime(cpu_clock(process.pid)) for process in self.processes]
 
     def memory(self, name: str) -> list[float]:
         """MiB of each process, the largest first; name is a line of /proc/PID/status."""
@@ -221,7 +255,7 @@ class Etcd(BenchSide):
     state_directory = "member/snap"
 
     def start(self) -> None:
-        addresses = [f"127.0.0.1:{port}" for port in free_ports(2 * self.nodes)]
+        addresses = self.addresses(2 * self.nodes)
         urls = [("https://" if self.tls else "http://") + address for address in addresses]
         clients, peers = urls[: self.nodes], urls[self.nodes :]
         members = ",".join(f"n{i}={peer}" for i, peer in enumerate(peers))
@@ -267,7 +301,7 @@ class Raftkv(BenchSide):
     baseline = False
 
     def start(self) -> None:
-        addresses = [f"127.0.0.1:{port}" for port in free_ports(3 * self.nodes)]
+        addresses = self.addresses(3 * self.nodes)
         self.native_endpoints, peers = addresses[0::3], addresses[1::3]
         self.etcd_endpoints = [] if self.baseline else addresses[2::3]
         self.endpoints = self.etcd_endpoints if self.program == "etcd-bench" else self.native_endpoints
@@ -279,9 +313,10 @@ class Raftkv(BenchSide):
                 f"DataDirectory={self.directory}/data{i}\nBootstrap={'yes' if i == 0 else 'no'}\n"
                 + (f"StateCacheBytes={self.cache}\n" if self.cache else "")
                 + (f"ListenEtcd={self.etcd_endpoints[i]}\n" if self.etcd_endpoints else "")
+                + "".join(f"{line}\n" for line in self.settings)
             )
         self.launch()
-        for i in range(1, self.nodes):
+        for i in () if self.saved else range(1, self.nodes):
             wait_until("adding a voter", partial(self.control, "add-voter", f"n{i}", peers[i]))
 
     def launch(self) -> None:
@@ -377,3 +412,4 @@ SIDES: dict[str, type[Side]] = {
     "raftkv-grpc": RaftkvWithGrpc,
     "raftkv-tls": RaftkvWithTls,
 }
+WITH_ETCD_PORT = ("etcd", "raftkv")

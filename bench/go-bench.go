@@ -1,0 +1,295 @@
+// Does a fixed amount of one kind of work through etcd's Go client, for bench/compare. It checks
+// every response, and exits with status 1 if one is wrong. The result is printed as JSON.
+//
+//	go-bench --endpoints=HOST:PORT,... [--objects=N] [--value-size=BYTES] [--old-revision=N] WORK
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"log"
+	"math/rand"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+)
+
+const (
+	root            = "/objects/"
+	prefixes        = 200
+	pageSize        = 500
+	transactionSize = 100
+	largeSize       = 1000000
+	receivers       = 500
+	valueOffsets    = 1 << 20
+	timeLimit       = 30 * time.Minute
+)
+
+// The versions of an object.
+const (
+	created = iota
+	overwritten
+	rewritten
+)
+
+var (
+	endpoints   = flag.String("endpoints", "", "the nodes")
+	objects     = flag.Int("objects", 40000, "a multiple of 200; it also scales the other work")
+	valueSize   = flag.Int("value-size", 3000, "the bytes of an object")
+	oldRevision = flag.Int64("old-revision", 0, "the revision that the work \"create\" printed")
+
+	ctx      = context.Background()
+	client   *clientv3.Client
+	noise    = make([]byte, valueOffsets+largeSize)
+	received int64 // bytes of the objects' keys and values
+)
+
+func require(holds bool, format string, values ...interface{}) {
+	if !holds {
+		log.Fatalf(format, values...)
+	}
+}
+
+func must[T any](result T, err error) T {
+	require(err == nil, "%v", err)
+	return result
+}
+
+// connect returns once the connections are established, which takes a request to each node.
+func connect() *clientv3.Client {
+	nodes := strings.Split(*endpoints, ",")
+	connected := must(clientv3.New(clientv3.Config{Endpoints: nodes}))
+	for range nodes {
+		must(connected.Get(ctx, "probe"))
+	}
+	return connected
+}
+
+// parallel calls step for each number below count, from that many goroutines.
+func parallel(goroutines, count int, step func(number int)) {
+	var next int64
+	var running sync.WaitGroup
+	running.Add(goroutines)
+	for i := 0; i < goroutines; i++ {
+		go func() {
+			defer running.Done()
+			for n := atomic.AddInt64(&next, 1); n <= int64(count); n = atomic.AddInt64(&next, 1) {
+				step(int(n - 1))
+			}
+		}()
+	}
+	running.Wait()
+}
+
+func perPrefix() int { return *objects / prefixes }
+
+func prefixOf(number int) string { return fmt.Sprintf("%snamespace-%03d/", root, number) }
+
+// keyOf sorts as the numbers do.
+func keyOf(object int) string {
+	return fmt.Sprintf("%sobject-%08d", prefixOf(object/perPrefix()), object)
+}
+
+func valueOf(object, version, size int) []byte {
+	return noise[(object*7919+version*104729)%valueOffsets:][:size]
+}
+
+func shuffled(version int) []int { return rand.New(rand.NewSource(int64(version))).Perm(*objects) }
+
+func verify(key, value []byte, object, version int) {
+	require(string(key) == keyOf(object), "received %s instead of %s", key, keyOf(object))
+	require(bytes.Equal(value, valueOf(object, version, *valueSize)), "%s has a wrong value", key)
+	atomic.AddInt64(&received, int64(len(key)+len(value)))
+}
+
+func countKeys(prefix string) int {
+	return int(must(client.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithCountOnly())).Count)
+}
+
+func putObjects(version int) {
+	order := shuffled(version)
+	parallel(64, *objects, func(i int) {
+		must(client.Put(ctx, keyOf(order[i]), string(valueOf(order[i], version, *valueSize))))
+	})
+}
+
+func putInTransactions(version int) {
+	order := shuffled(version)
+	parallel(8, *objects/transactionSize, func(i int) {
+		var puts []clientv3.Op
+		for _, object := range order[i*transactionSize:][:transactionSize] {
+			puts = append(puts, clientv3.OpPut(keyOf(object), string(valueOf(object, version, *valueSize))))
+		}
+		response := must(client.Txn(ctx).Then(puts...).Commit())
+		require(len(response.Responses) == len(puts), "%d puts were done", len(response.Responses))
+	})
+}
+
+// list expects count objects from the first one on. Later pages have the revision of the first.
+func list(prefix string, first, count, version int, limit, revision int64) {
+	end, next := clientv3.WithRange(clientv3.GetPrefixRangeEnd(prefix)), first
+	for from, more := prefix, true; more; {
+		page := must(client.Get(ctx, from, end, clientv3.WithLimit(limit), clientv3.WithRev(revision)))
+		require(int(page.Count) == first+count-next, "a page from %s counts %d keys", from, page.Count)
+		for _, pair := range page.Kvs {
+			verify(pair.Key, pair.Value, next, version)
+			next++
+		}
+		if revision == 0 {
+			revision = page.Header.Revision
+		}
+		from, more = keyOf(next-1)+"\x00", page.More
+	}
+	require(next == first+count, "%s has %d objects instead of %d", prefix, next-first, count)
+}
+
+func listPrefixes() {
+	for i := 0; i < prefixes; i++ {
+		list(prefixOf(i), i*perPrefix(), perPrefix(), overwritten, 0, 0)
+	}
+}
+
+// receive expects count events, in the order of their revisions.
+func receive(watch clientv3.WatchChan, count int, check func(key, value []byte)) {
+	var last int64
+	for count > 0 {
+		response, open := <-watch
+		require(open && response.Err() == nil, "a watch has ended: %v", response.Err())
+		for _, event := range response.Events {
+			require(event.Kv.ModRevision > last, "the event of %s is out of order", event.Kv.Key)
+			last = event.Kv.ModRevision
+			check(event.Kv.Key, event.Kv.Value)
+		}
+		count -= len(response.Events)
+	}
+	require(count == 0, "a watch has received %d events too many", -count)
+}
+
+func catchUp() {
+	parallel(prefixes, prefixes, func(i int) {
+		watch := client.Watch(ctx, prefixOf(i), clientv3.WithPrefix(), clientv3.WithRev(*oldRevision+1))
+		receive(watch, perPrefix(), func(key, value []byte) {
+			object := must(strconv.Atoi(string(key[len(key)-8:])))
+			require(object/perPrefix() == i, "the watch of %s has received %s", prefixOf(i), key)
+			verify(key, value, object, overwritten)
+		})
+	})
+}
+
+func getObjects() {
+	order := shuffled(rewritten)
+	parallel(64, *objects/2, func(i int) {
+		pairs := must(client.Get(ctx, keyOf(order[i]))).Kvs
+		require(len(pairs) == 1, "%s is missing", keyOf(order[i]))
+		verify(pairs[0].Key, pairs[0].Value, order[i], overwritten)
+	})
+}
+
+func putLarge() {
+	count := *objects / 200
+	parallel(4, count, func(i int) {
+		must(client.Put(ctx, fmt.Sprint("/large/", i), string(valueOf(i, created, largeSize))))
+	})
+	last := must(client.Get(ctx, fmt.Sprint("/large/", count-1))).Kvs
+	require(len(last) == 1 && bytes.Equal(last[0].Value, valueOf(count-1, created, largeSize)), "a wrong value")
+	require(countKeys("/large/") == count, "large values are missing")
+}
+
+func deleteObjects() {
+	deleted := must(client.Delete(ctx, root, clientv3.WithPrefix())).Deleted
+	require(int(deleted) == *objects && countKeys(root) == 0, "%d objects were deleted", deleted)
+}
+
+func useLeases() {
+	parallel(16, *objects/20, func(i int) {
+		lease := must(client.Grant(ctx, 3600)).ID
+		must(client.Put(ctx, fmt.Sprint("/leased/", i), "alive", clientv3.WithLease(lease)))
+		require(must(client.KeepAliveOnce(ctx, lease)).TTL > 0, "a lease was not renewed")
+		must(client.Revoke(ctx, lease))
+	})
+	require(countKeys("/leased/") == 0, "keys have outlived their leases")
+}
+
+func useMutex() {
+	const contenders = 8
+	var holders int64
+	parallel(contenders, contenders, func(int) {
+		session := must(concurrency.NewSession(client, concurrency.WithTTL(3600)))
+		defer session.Close()
+		mutex := concurrency.NewMutex(session, "/mutex")
+		for i := 0; i < *objects/40/contenders+1; i++ {
+			require(mutex.Lock(ctx) == nil, "cannot lock")
+			require(atomic.AddInt64(&holders, 1) == 1, "the mutex has two holders")
+			must(client.Put(ctx, "/guarded", mutex.Key()))
+			atomic.AddInt64(&holders, -1)
+			require(mutex.Unlock(ctx) == nil, "cannot unlock")
+		}
+	})
+}
+
+func broadcast() {
+	const key, connections = "/broadcast", 10
+	count := *objects / 200
+	watches := make([]clientv3.WatchChan, receivers)
+	parallel(connections, connections, func(first int) {
+		watcher := connect()
+		for i := first; i < receivers; i += connections {
+			watches[i] = watcher.Watch(ctx, key, clientv3.WithCreatedNotify())
+			require((<-watches[i]).Created, "a watch was not created")
+		}
+	})
+	go func() {
+		for i := 0; i < count; i++ {
+			must(client.Put(ctx, key, string(valueOf(i, created, *valueSize))))
+		}
+	}()
+	parallel(receivers, receivers, func(i int) {
+		next := 0
+		receive(watches[i], count, func(_, value []byte) {
+			require(bytes.Equal(value, valueOf(next, created, *valueSize)), "event %d has a wrong value", next)
+			next++
+		})
+	})
+}
+
+var works = map[string]func(){
+	"create":       func() { putObjects(created) },
+	"overwrite":    func() { putObjects(overwritten) },
+	"list":         func() { list(root, 0, *objects, overwritten, 0, 0) },
+	"pages":        func() { list(root, 0, *objects, overwritten, pageSize, 0) },
+	"old-pages":    func() { list(root, 0, *objects, created, pageSize, *oldRevision) },
+	"prefixes":     listPrefixes,
+	"catch-up":     catchUp,
+	"gets":         getObjects,
+	"receivers":    broadcast,
+	"leases":       useLeases,
+	"mutex":        useMutex,
+	"transactions": func() { putInTransactions(rewritten) },
+	"large-puts":   putLarge,
+	"delete":       deleteObjects,
+}
+
+func main() {
+	flag.Parse()
+	work := works[flag.Arg(0)]
+	require(work != nil, "unknown work %q", flag.Arg(0))
+	time.AfterFunc(timeLimit, func() { log.Fatal("timed out") })
+	rand.New(rand.NewSource(1)).Read(noise)
+	client = connect()
+	begun := time.Now()
+	work()
+	json.NewEncoder(os.Stdout).Encode(map[string]interface{}{
+		"seconds":  time.Since(begun).Seconds(),
+		"bytes":    received,
+		"revision": must(client.Get(ctx, "probe")).Header.Revision,
+	})
+}

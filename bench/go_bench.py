@@ -1,0 +1,42 @@
+"""Builds and runs go-bench.go, with Debian's Go and Debian's sources of etcd's client."""
+
+import json
+import os
+import subprocess
+import sys
+from functools import cache
+from pathlib import Path
+
+from sides import Result, Side
+
+GOPATH = Path("/usr/share/gocode")
+SOURCE = Path(__file__).with_name("go-bench.go")
+
+
+@cache
+def program(build: Path) -> Path:
+    built = build / "bench/go-bench"
+    if built.exists() and built.stat().st_mtime > SOURCE.stat().st_mtime:
+        return built
+    source = SOURCE.read_text()
+    if not (GOPATH / "src/go.etcd.io/etcd/client/v3").exists():  # etcd 3.4, in Debian 12
+        source = source.replace("etcd/client/v3", "etcd/clientv3")
+    built.with_suffix(".go").write_text(source)
+    variables = {**os.environ, "GO111MODULE": "off", "GOPATH": str(GOPATH)}
+    command = ["go", "build", "-ldflags=-s -w", SOURCE.name]
+    subprocess.run(command, cwd=built.parent, env=variables, check=True)
+    return built
+
+
+def run(side: Side, work: str, *more: str) -> Result:
+    options = side.options
+    command = [
+        str(options.go_bench or program(options.build)), f"--endpoints={','.join(side.etcd_endpoints)}",
+        f"--objects={options.objects}", f"--value-size={options.object_size}", *more, work,
+    ]  # fmt: skip
+    ended = subprocess.run(command, capture_output=True, text=True)
+    side.check_alive()
+    if ended.returncode != 0:
+        sys.exit(f"compare: {work} has failed on {side.title}: {ended.stderr[-2000:]}")
+    result: Result = json.loads(ended.stdout)
+    return result

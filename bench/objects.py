@@ -1,0 +1,108 @@
+"""The rows of bench/compare that count the CPU time of fixed work on a set of objects."""
+
+import signal
+import subprocess
+import sys
+from argparse import Namespace
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+
+import go_bench
+from measuring import cell, median, print_head, print_row
+from sides import SIDES, WITH_ETCD_PORT, Result, Side
+
+# The reads come first, because they expect the objects as they were loaded.
+READS = {
+    "list": "list all objects at once",
+    "pages": "list in pages of 500",
+    "old-pages": "the same at an old revision",
+    "prefixes": "list 200 prefixes",
+    "catch-up": "200 watches catch up",
+    "gets": "random gets",
+}
+WRITES = {
+    "receivers": "a watch with 500 receivers",
+    "leases": "leases",
+    "mutex": "a mutex",
+    "transactions": "transactions of 100 puts",
+    "large-puts": "puts of 1 MB",
+    "delete": "delete all objects",
+}
+ALL = READS | WRITES
+OLD_REVISION = "old-revision"  # a file in a side's directory: the revision before the overwrites
+
+
+def load(side: Side) -> None:
+    (side.directory / OLD_REVISION).write_text(str(go_bench.run(side, "create")["revision"]))
+    go_bench.run(side, "overwrite")
+    side.settle()
+    side.wait_until_idle()
+
+
+@contextmanager
+def loaded(name: str, options: Namespace) -> Iterator[Side]:
+    side = SIDES[name](name, Namespace(**vars(options) | {"keys": 0}))
+    side.settings = ["[Raft]", "HistorySec=365d"]  # etcd, too, retains all history by default
+    kept = options.keep and options.keep / f"{name}-{options.objects}-{options.object_size}"
+    side.saved = kept if kept and kept.exists() else None
+    with side:
+        if not side.saved:
+            load(side)
+            if kept:
+                side.save(kept)
+        side.wait_until_idle()
+        yield side
+
+
+def work_on_objects(side: Side, work: str) -> Result:
+    return go_bench.run(side, work, f"--old-revision={(side.directory / OLD_REVISION).read_text()}")
+
+
+def measure(side: Side, work: str) -> Result:
+    """The CPU time includes what the nodes do afterwards, such as merges and garbage collection."""
+    before = sum(side.cpu_seconds())
+    result = work_on_objects(side, work)
+    if work in WRITES:
+        side.settle()
+    return result | {"cpu_seconds": side.wait_until_idle() - before}
+
+
+@contextmanager
+def profiled(side: Side, work: str) -> Iterator[None]:
+    if not side.options.perf:
+        yield
+        return
+    side.options.perf.mkdir(parents=True, exist_ok=True)
+    file, pids = side.options.perf / f"{work}.perf", ",".join(str(each.pid) for each in side.processes)
+    with subprocess.Popen(["perf", "record", "-q", "-g", "-F", "1999", "-o", file, "-p", pids]) as perf:
+        try:
+            yield
+        finally:
+            perf.send_signal(signal.SIGINT)
+
+
+def compare(sides: list[Side], works: list[str], rounds: int) -> None:
+    first, *others = (side.title for side in sides)
+    ratios = [f"{name} : {first}" for name in others]
+    print_head("", f"CPU s: {first}", *others, *ratios, f"elapsed s: {first}", *others, *ratios)
+    for work in works:
+        repeats = 1 if work == "delete" else rounds
+        with profiled(sides[-1], work):
+            turns = [[measure(side, work) for side in sides] for _ in range(repeats)]
+        cells: list[float] = []
+        for unit in ("cpu_seconds", "seconds"):
+            figures = [median(list(results), lambda result: result[unit]) for results in zip(*turns)]
+            cells += [*figures, *(figure / figures[0] for figure in figures[1:])]
+        print_row(ALL[work], *map(cell, cells))
+
+
+def run(options: Namespace) -> None:
+    works = [work for work in ALL if work in options.operations]
+    names = [name for name in options.sides if name in WITH_ETCD_PORT]
+    if not works or not names:
+        return
+    with ExitStack() as running:
+        sides = [running.enter_context(loaded(name, options)) for name in names]
+        for side in sides:
+            print(f"Processes of {side.title}:", *(each.pid for each in side.processes), file=sys.stderr)
+        compare(sides, works, options.rounds)
