@@ -120,7 +120,7 @@ def files_of(folder: str) -> list[str]:
 def run_plain(run: Run, folder: str) -> None:
     """A whole run leaves out the files that "sanitize-daemon" runs, unless that runs all of them."""
     files = files_of(folder)
-    others = [name for name in files if name not in rotation.share(files)]
+    others = sorted(set(files) - set(rotation.share(files)))
     run_daemon_tests(run, build("build-test"), folder, others if run.whole else [])
 
 
