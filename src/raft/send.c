@@ -380,6 +380,11 @@ static bool probe_waits_for_disk(const struct member *member, const struct sende
            (sender->loading || append->prev_log_index >= send_last_sendable(member));
 }
 
+/* libraft sends no heartbeats while it has new entries to send, even if these are withheld. */
+static bool withholding_needs_heartbeat(const struct member *member, const struct sender *sender) {
+    return sender->large_at != 0 && member_now(member) - sender->last_contact >= member->heartbeat;
+}
+
 static void send_message(struct member *member, struct raft_message *message) {
     struct raft_append_entries *append = &message->append_entries;
     uint8_t *data;
@@ -394,7 +399,8 @@ static void send_message(struct member *member, struct raft_message *message) {
         struct sender *sender = sender_for(member, message->server_id);
 
         if (append->n_entries > 0) {
-            bool waits = probe_waits_for_disk(member, sender, append);
+            bool waits = probe_waits_for_disk(member, sender, append) ||
+                         withholding_needs_heartbeat(member, sender);
 
             extend_range(member, sender, append->prev_log_index + 1,
                          append->prev_log_index + 1 + append->n_entries);

@@ -102,6 +102,20 @@ static void a_full_follower_gets_no_large_value_unless_a_majority_needs_it(void 
     assert_int_equal(full->last, last + 4);
 }
 
+static void a_full_follower_hears_its_leader_while_large_values_are_withheld(void **state) {
+    const struct member *full = world_node(other(1))->member;
+
+    (void)state;
+    fill(other(1));
+    world_pass(500);
+    for (unsigned time = 0; time < 3 * ELECTION_MS; time += HEARTBEAT_MS / 2) {
+        world_propose_large(was_leader, &proposals[2], 16 * 1024);
+        world_pass(HEARTBEAT_MS / 2);
+        assert_true(proposals[2].done && proposals[2].applied);
+        assert_int_equal(full->raft.state, RAFT_FOLLOWER);
+    }
+}
+
 static void growth_is_refused_while_a_majority_has_no_room(void **state) {
     (void)state;
     fill(other(1));
@@ -293,6 +307,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         WITH(three, a_full_follower_does_not_stop_growth),
         WITH(three, a_full_follower_gets_no_large_value_unless_a_majority_needs_it),
+        WITH(three, a_full_follower_hears_its_leader_while_large_values_are_withheld),
         WITH(three, growth_is_refused_while_a_majority_has_no_room),
         WITH(three, a_write_is_refused_before_it_takes_the_last_room),
         WITH(three, members_can_be_changed_while_growth_is_refused),
