@@ -181,13 +181,14 @@ static ssize_t check_pages(const char *path, const struct file *file, struct ite
                            size_t budget) {
     _cleanup_(buffer_deinit) struct buffer data = BUFFER_NULL;
     int r = store_read_uncached(path, 0, PAGE_SIZE_MIN, &data);
+    struct page_format format;
     size_t page_size, size;
 
     if (r < 0)
         return r;
-    page_size = data.size == PAGE_SIZE_MIN ? page_size_from_header(data.data) : 0;
-    if (page_size == 0)
+    if (data.size != PAGE_SIZE_MIN || !page_format_from_header(file, data.data, &format))
         return -EBADMSG;
+    page_size = format.page_size;
     check->offset = MIN(MAX(check->offset / page_size, 1) * page_size, file->size);
     size = MIN(roundup(budget, page_size), file->size - check->offset);
     r = store_read_uncached(path, check->offset, size, &data);
@@ -196,8 +197,7 @@ static ssize_t check_pages(const char *path, const struct file *file, struct ite
     if (data.size != size || size % page_size != 0)
         return -EBADMSG;
     for (size_t at = 0; at < size; at += page_size, check->offset += page_size)
-        if (!page_is_intact(file, (uint32_t)(check->offset / page_size), data.data + at,
-                            page_size) &&
+        if (!page_is_intact(file, (uint32_t)(check->offset / page_size), data.data + at, format) &&
             !DEFECT(SCRUB_IGNORES_PAGES))
             return -EBADMSG;
     check->finished = check->offset == file->size;

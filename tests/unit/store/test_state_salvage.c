@@ -17,10 +17,12 @@ enum { KEYS = 3000, PAGE = 512, FILE_SIZE = 8192, LARGE = 64, KEYS_OF_A_PAGE_MAX
 
 /* The modify revision of each key; 0: it does not exist. */
 static uint64_t revisions[KEYS];
+static uint32_t protocol;
 
 static int setup(void **fixture) {
     *fixture = make_directory_in_memory();
     memset(revisions, 0, sizeof revisions);
+    protocol = PROTOCOL_V6;
     return 0;
 }
 
@@ -34,6 +36,7 @@ static void add_run(struct state *state, size_t step, bool deletes) {
 
     state_applied(state, &index, &term);
     assert_int_equal(state_begin(state), 0);
+    state_set_protocol(state, protocol);
     for (size_t i = 0; i < KEYS; i += step) {
         uint8_t value[LARGE];
         struct state_record record = {1, ++index, 1, 0, value, i % 50 == 0 ? LARGE : 4};
@@ -145,11 +148,31 @@ static size_t damage_pages(const char *directory, const char *suffix) {
     return worst;
 }
 
+static bool has_library_checksum(const char *directory) {
+    enum { FLAGS_AT = 26 };
+    _cleanup_free_ char *path = find_file(directory, "state-1/*.keys");
+    _cleanup_close_ int fd = open(path, O_RDONLY | O_CLOEXEC);
+    uint8_t flags;
+
+    assert_int_equal(pread(fd, &flags, 1, FLAGS_AT), 1);
+    return flags != 0;
+}
+
 /* Also when the page holds an index, or belongs to a small run that spans all keys. */
 static void a_damaged_page_costs_only_its_own_keys(void **fixture) {
     make_state(*fixture, true);
+    assert_false(has_library_checksum(*fixture));
     assert_int_equal(salvage(*fixture), 0);
     assert_in_range(damage_pages(*fixture, ".keys"), 1, KEYS_OF_A_PAGE_MAX);
+    assert_in_range(damage_pages(*fixture, ".values"), 1, PAGE / LARGE + 1);
+}
+
+/* Release 0.2.0 may open such a state again, and its scrub requires the checksum. */
+static void format_5_keeps_the_library_checksum_and_is_salvaged_too(void **fixture) {
+    protocol = PROTOCOL_V5;
+    make_state(*fixture, true);
+    assert_true(has_library_checksum(*fixture));
+    assert_int_equal(salvage(*fixture), 0);
     assert_in_range(damage_pages(*fixture, ".values"), 1, PAGE / LARGE + 1);
 }
 
@@ -244,6 +267,8 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_damaged_page_costs_only_its_own_keys, setup,
                                         directory_teardown),
+        cmocka_unit_test_setup_teardown(format_5_keeps_the_library_checksum_and_is_salvaged_too,
+                                        setup, directory_teardown),
         cmocka_unit_test_setup_teardown(
             shortened_keys_in_the_manifest_cause_no_gap_when_an_index_is_lost, setup,
             directory_teardown),

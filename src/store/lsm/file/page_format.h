@@ -4,25 +4,39 @@
 #include "store/lsm/file/file.h"
 
 enum {
-    PAGE_SIZE_MIN = 512,
+    PAGE_SIZE_MIN = 512, /* also the used part of the first page, the file's header */
     PAGE_SIZE_MAX = 8192,
-    PAGE_OVERHEAD = 52, /* Berkeley DB's headers of a queue page with a checksum and of a record */
-    PAGE_CONTENT_AT = 49,
     PAGE_CHECKSUM_SIZE = 4, /* raftkv's own, after the content */
 };
 
-static inline size_t page_content_size(size_t page_size) {
-    return page_size - PAGE_OVERHEAD - PAGE_CHECKSUM_SIZE;
+struct page_format {
+    size_t page_size;
+    bool library_checksum; /* Berkeley DB's as well, which state format 5 requires */
+};
+
+/* The content follows Berkeley DB's headers of a queue page and of a record. */
+static inline size_t page_content_offset(struct page_format format) {
+    return format.library_checksum ? 49 : 29;
 }
 
-/* As it is stored. Berkeley DB's own checksum accepts a page from another place or file. */
+static inline size_t page_content_size(struct page_format format) {
+    size_t padding = format.library_checksum ? 3 : 0;
+
+    return format.page_size - page_content_offset(format) - PAGE_CHECKSUM_SIZE - padding;
+}
+
+/* As it is stored. A page from another place or file has a different one. */
 uint32_t page_checksum(const struct file *file, uint32_t number, struct bytes content);
 /* Whether `content` is followed by its checksum. */
 bool page_content_is_intact(const struct file *file, uint32_t number, struct bytes content);
 
-/* These two verify Berkeley DB's checksum, and overwrite it. */
+/* Stores raftkv's checksum in the header of a file that lacks Berkeley DB's. */
+void page_seal_header(const struct file *file, uint8_t *header);
 
-/* The page size, from the first PAGE_SIZE_MIN bytes of a file. 0: they are damaged. */
-size_t page_size_from_header(uint8_t *header);
+/* These two verify every byte, and overwrite the checksum in the header. */
+
+/* Takes the first PAGE_SIZE_MIN bytes of a file. False: they are damaged. */
+bool page_format_from_header(const struct file *file, uint8_t *header, struct page_format *ret);
 /* For all pages but the first. */
-bool page_is_intact(const struct file *file, uint32_t number, uint8_t *page, size_t page_size);
+bool page_is_intact(const struct file *file, uint32_t number, uint8_t *page,
+                    struct page_format format);

@@ -9,13 +9,13 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/cleanup.h"
 #include "base/defect.h"
 #include "base/without_const.h"
 #include "store/fs/gather.h"
 #include "store/fs/hooks.h"
 #include "store/fs/space.h"
 #include "store/fs/sync.h"
-#include "store/lsm/file/page_format.h"
 
 enum {
     POOL_SIZE = 1024 * 1024,
@@ -48,7 +48,8 @@ struct pages {
         DB *database;
         struct gather gather;
         uint8_t *record;
-        size_t page_size, content_size, batch_pages, filled;
+        struct page_format format;
+        size_t content_size, batch_pages, filled;
         db_recno_t records;
     } output;
 };
@@ -164,16 +165,18 @@ void pages_close_all(struct pages *pages) {
     store_skip_library_syncs(false);
 }
 
-static int set_format(DB *database, size_t page_size) {
-    int r = database->set_pagesize(database, (uint32_t)page_size);
+static int set_format(DB *database, struct page_format format) {
+    int r = database->set_pagesize(database, (uint32_t)format.page_size);
 
     if (r == 0)
-        r = database->set_re_len(database, (uint32_t)page_size - PAGE_OVERHEAD);
-    return r != 0 ? r : database->set_flags(database, DB_CHKSUM);
+        r = database->set_re_len(database,
+                                 (uint32_t)page_content_size(format) + PAGE_CHECKSUM_SIZE);
+    return r == 0 && format.library_checksum ? database->set_flags(database, DB_CHKSUM) : r;
 }
 
-/* Creates the database if a page size is given. */
-static int open_database(struct pages *pages, const struct file *file, size_t page_size, DB **ret) {
+/* Creates the database if a format is given. */
+static int open_database(struct pages *pages, const struct file *file,
+                         const struct page_format *format, DB **ret) {
     _cleanup_free_ char *path = file_path(file, pages->directory);
     int r = pages->environment ? 0 : open_environment(pages);
     DB *database;
@@ -182,10 +185,10 @@ static int open_database(struct pages *pages, const struct file *file, size_t pa
         r = db_create(&database, pages->environment, 0);
     if (r != 0)
         return r;
-    r = page_size > 0 ? set_format(database, page_size) : 0;
+    r = format ? set_format(database, *format) : 0;
     if (r == 0)
         r = database->open(database, NULL, strrchr(path, '/') + 1, NULL, DB_QUEUE,
-                           page_size > 0 ? DB_CREATE | DB_TRUNCATE : DB_RDONLY, 0600);
+                           format ? DB_CREATE | DB_TRUNCATE : DB_RDONLY, 0600);
     if (r == 0)
         *ret = database;
     else
@@ -248,6 +251,20 @@ static int pin_first_page(DB *database, void **ret) {
     return pool->get(pool, &(db_pgno_t){0}, NULL, 0, ret);
 }
 
+/* Berkeley DB trusts a header that lacks its checksum: it divides by one field, and copies as many
+ * bytes as another says. Returns what the library would: 0 or an errno. */
+static int check_header(const struct pages *pages, const struct file *file) {
+    _cleanup_free_ char *path = file_path(file, pages->directory);
+    _cleanup_close_ int fd = store_open(path, O_RDONLY, 0);
+    uint8_t header[PAGE_SIZE_MIN];
+    struct page_format format;
+    ssize_t n = fd < 0 ? -errno : store_read_at(fd, header, sizeof header, 0);
+
+    if (n < 0)
+        return (int)-n;
+    return n == sizeof header && page_format_from_header(file, header, &format) ? 0 : EINVAL;
+}
+
 static int find_or_open(struct pages *pages, const struct file *file, struct open_file **ret) {
     uint32_t record_size = 0;
     DB *database = NULL;
@@ -262,7 +279,7 @@ static int find_or_open(struct pages *pages, const struct file *file, struct ope
     }
     if (pages->open_count == pages->open_max)
         close_file(pages, choose_victim(pages));
-    r = open_database(pages, file, 0, &database);
+    r = check_header(pages, file) ?: open_database(pages, file, NULL, &database);
     if (r != 0)
         return read_failed(pages, file, r);
     if (database->get_re_len(database, &record_size) != 0 || record_size <= PAGE_CHECKSUM_SIZE)
@@ -335,7 +352,8 @@ int pages_read(struct pages *pages, const struct file *file, uint64_t offset, ui
 
 /* ---- writing ---- */
 
-int pages_create(struct pages *pages, struct file *file, size_t page_size, size_t usual_page_size) {
+int pages_create(struct pages *pages, struct file *file, struct page_format format,
+                 size_t usual_page_size) {
     _cleanup_free_ char *path = file_path(file, pages->directory);
     struct page_output *output = &pages->output;
     int r;
@@ -343,16 +361,16 @@ int pages_create(struct pages *pages, struct file *file, size_t page_size, size_
     check(!output->file);
     *output = (struct page_output){
         .file = file,
-        .record = xmalloc(page_size),
-        .page_size = page_size,
-        .content_size = page_content_size(page_size),
-        .batch_pages = BATCH_PAGES * usual_page_size / page_size,
+        .record = xmalloc(format.page_size),
+        .format = format,
+        .content_size = page_content_size(format),
+        .batch_pages = BATCH_PAGES * usual_page_size / format.page_size,
     };
     output->descriptor = store_open(path, O_WRONLY | O_CREAT | O_TRUNC, 0600);
     if (output->descriptor < 0)
         return write_failed(pages, errno);
     store_skip_library_syncs(true);
-    r = open_database(pages, file, page_size, &output->database);
+    r = open_database(pages, file, &format, &output->database);
     store_skip_library_syncs(false);
     return r == 0 ? 0 : write_failed(pages, r);
 }
@@ -380,7 +398,7 @@ static int put_record(struct pages *pages) {
         return 0;
     r = write_dirty_pages(pages);
     if (r == 0)
-        store_write_out(output->descriptor, (off_t)output->page_size);
+        store_write_out(output->descriptor, (off_t)output->format.page_size);
     return r;
 }
 
@@ -412,17 +430,31 @@ static void close_output(struct page_output *output) {
     *output = (struct page_output){0};
 }
 
+static int seal_header(struct pages *pages) {
+    DB_MPOOLFILE *pool = pages->output.database->get_mpf(pages->output.database);
+    void *header;
+    int r = pool->get(pool, &(db_pgno_t){0}, NULL, DB_MPOOL_DIRTY, &header);
+
+    if (r == 0) {
+        page_seal_header(pages->output.file, header);
+        r = pool->put(pool, header, DB_PRIORITY_UNCHANGED, 0);
+    }
+    return r == 0 ? 0 : write_failed(pages, r);
+}
+
 int pages_finish(struct pages *pages) {
     struct page_output *output = &pages->output;
     int r = output->filled > 0 ? put_record(pages) : 0;
 
+    if (r == 0 && !output->format.library_checksum)
+        r = seal_header(pages);
     if (r == 0)
         r = write_dirty_pages(pages);
     if (r != 0)
         return r;
     if (!DEFECT(MANIFEST_BEFORE_FILES))
         store_sync_data(output->descriptor);
-    output->file->size = ((uint64_t)output->records + 1) * output->page_size;
+    output->file->size = ((uint64_t)output->records + 1) * output->format.page_size;
     close_output(output);
     return 0;
 }

@@ -44,7 +44,8 @@ void pages_close_all(struct pages *pages);
 
 /* One file is written at a time, and ends with a successful pages_finish() or pages_discard().
  * Smaller pages than usual go to the disk in batches of as many bytes. */
-int pages_create(struct pages *pages, struct file *file, size_t page_size, size_t usual_page_size);
+int pages_create(struct pages *pages, struct file *file, struct page_format format,
+                 size_t usual_page_size);
 int pages_append(struct pages *pages, struct bytes data);
 /* Makes the content durable, but not the name. Sets file->size. */
 int pages_finish(struct pages *pages);

@@ -5,17 +5,16 @@
 
 #include "base/cleanup.h"
 #include "store/fs/sync.h"
-#include "store/lsm/file/page_format.h"
 
 #define MEMORY_OFFSET (UINT64_MAX / 4) /* beyond the end of every file */
 
-/* Copies from the page that holds `offset`. 0: it is not intact, or pages have another size. */
-static size_t read_page(int fd, const struct file *file, size_t page_size, uint64_t offset,
+/* Copies from the page that holds `offset`. 0: it is not intact, or pages have another format. */
+static size_t read_page(int fd, const struct file *file, struct page_format format, uint64_t offset,
                         uint8_t *data, size_t size) {
     uint8_t page[PAGE_SIZE_MAX];
-    const struct bytes content = {page + PAGE_CONTENT_AT, page_content_size(page_size)};
+    const struct bytes content = {page + page_content_offset(format), page_content_size(format)};
     uint64_t number = offset / content.size + 1;
-    size_t start = offset % content.size;
+    size_t start = offset % content.size, page_size = format.page_size;
 
     if (store_read_at(fd, page, page_size, (off_t)(number * page_size)) != (ssize_t)page_size ||
         !page_content_is_intact(file, (uint32_t)number, content))
@@ -25,15 +24,19 @@ static size_t read_page(int fd, const struct file *file, size_t page_size, uint6
     return size;
 }
 
-/* The checksum tells the right size of pages from the others. */
+/* The checksum tells the right format of pages from the others. */
 static size_t read_any_page(struct raw_pages *raw, int fd, const struct file *file, uint64_t offset,
                             uint8_t *data, size_t size) {
-    size_t n = raw->page_size > 0 ? read_page(fd, file, raw->page_size, offset, data, size) : 0;
+    size_t n = raw->format.page_size > 0 ? read_page(fd, file, raw->format, offset, data, size) : 0;
 
-    for (size_t other = PAGE_SIZE_MAX; n == 0 && other >= PAGE_SIZE_MIN; other /= 2) {
-        n = other != raw->page_size ? read_page(fd, file, other, offset, data, size) : 0;
-        if (n > 0)
-            raw->page_size = other;
+    for (size_t page_size = PAGE_SIZE_MAX; page_size >= PAGE_SIZE_MIN; page_size /= 2) {
+        for (int library_checksum = 0; n == 0 && library_checksum < 2; library_checksum++) {
+            const struct page_format format = {page_size, library_checksum};
+
+            n = read_page(fd, file, format, offset, data, size);
+            if (n > 0)
+                raw->format = format;
+        }
     }
     return n;
 }

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "store/lsm/file/file.h"
+#include "store/lsm/file/page_format.h"
 
 /* An offset at which no file can be read. */
 #define RAW_PAGES_NOWHERE (UINT64_MAX / 2)
@@ -12,7 +12,7 @@
 /* Zero-initialized is ready. */
 struct raw_pages {
     struct buffer memory;
-    size_t page_size; /* of the last intact page */
+    struct page_format format; /* of the last intact page */
 };
 
 /* Returns how many bytes it has read; fewer than `size` if a page is damaged or missing. */

@@ -5,31 +5,31 @@
 
 #include "base/check.h"
 #include "store/lsm/file/filter.h"
-#include "store/lsm/file/page_format.h"
 
 enum {
     INDEX_ENTRIES_MIN = 32, /* keeps the root small with long keys */
     PAYLOADS_PER_PAGE = 2,
-    PAGE_SHRINK_MAX = 8, /* headers take 5% of a page of 1 KiB */
+    PAGE_SHRINK_MAX = 8, /* headers take 3% of a page of 1 KiB */
 };
 
 void file_writer_init(struct file_writer *writer, struct pages *pages, enum file_kind kind,
-                      uint64_t number, size_t page_size) {
+                      uint64_t number, struct page_format format) {
     struct file *file = file_new(kind);
 
     file->number = number;
     if (getrandom(&file->tag, sizeof file->tag, GRND_NONBLOCK) < 0)
         file->tag = (uint32_t)number * 0x9e3779b9U;
     *writer = (struct file_writer){
-        .pages = pages, .file = file, .page_size = page_size, .usual_page_size = page_size};
+        .pages = pages, .file = file, .format = format, .usual_page_size = format.page_size};
 }
 
 void file_writer_fit_pages(struct file_writer *writer, size_t payload_size) {
     size_t least = MAX(writer->usual_page_size / PAGE_SHRINK_MAX, PAGE_SIZE_MIN);
 
     check(writer->file->rows == 0);
-    while (writer->page_size > least && writer->page_size > PAYLOADS_PER_PAGE * payload_size)
-        writer->page_size /= 2;
+    while (writer->format.page_size > least &&
+           writer->format.page_size > PAYLOADS_PER_PAGE * payload_size)
+        writer->format.page_size /= 2;
 }
 
 void file_writer_deinit(struct file_writer *writer) {
@@ -99,18 +99,18 @@ int file_writer_add(struct file_writer *writer, const struct row_key *key, struc
 
     if (writer->file->rows++ == 0) {
         saved_key_set(&writer->file->first, key);
-        r = pages_create(writer->pages, writer->file, writer->page_size, writer->usual_page_size);
+        r = pages_create(writer->pages, writer->file, writer->format, writer->usual_page_size);
     } else {
         check(row_key_compare(&writer->data.last.key, key) < 0);
     }
     /* A large value gets its own block, so that reading its neighbours stays cheap. */
-    if (r == 0 && value.size >= writer->page_size / 4)
+    if (r == 0 && value.size >= writer->format.page_size / 4)
         r = write_data(writer, (struct bytes){0});
     if (r != 0)
         return r;
     block_builder_add(&writer->data, key, header.size + value.size);
     buffer_append(&writer->data.data, header.data, header.size);
-    if (is_full(&writer->data, value.size, writer->page_size) &&
+    if (is_full(&writer->data, value.size, writer->format.page_size) &&
         outweighs_key(&writer->data, value.size))
         return write_data(writer, value);
     buffer_append(&writer->data.data, value.data, value.size);

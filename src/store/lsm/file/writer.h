@@ -6,14 +6,15 @@
 struct file_writer {
     struct pages *pages;
     struct file *file; /* created on disk with the first row */
-    size_t page_size, usual_page_size;
+    struct page_format format;
+    size_t usual_page_size;
     uint64_t offset; /* bytes of content written */
     struct block_builder data, index, root;
     struct buffer hashes; /* for the filter */
 };
 
 void file_writer_init(struct file_writer *writer, struct pages *pages, enum file_kind kind,
-                      uint64_t number, size_t page_size);
+                      uint64_t number, struct page_format format);
 /* Before the first row: makes pages smaller if payloads have this average size, so that reading
  * one payload reads little else. */
 void file_writer_fit_pages(struct file_writer *writer, size_t payload_size);

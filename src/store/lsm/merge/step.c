@@ -46,9 +46,14 @@ void step_end(struct merge_step *step, bool keep) {
 /* ---- writing files ---- */
 
 void step_begin_file(struct merge_step *step, enum file_kind kind) {
+    const struct page_format format = {
+        .page_size = step->sizes.page,
+        .library_checksum = !lsm_has_format_6(step->layout->header.protocol),
+    };
+
     check(!step->writer.file);
     file_writer_init(&step->writer, step->reader->pages, kind, step->layout->next_file_number,
-                     step->sizes.page);
+                     format);
     if (kind == FILE_HISTORY)
         step->writer.file->first_end = step->writer.file->first_modify = UINT64_MAX;
     step->buffer.size = 0;
