@@ -1,7 +1,7 @@
 // Does a fixed amount of one kind of work through etcd's Go client, for bench/compare. It checks
 // every response, and exits with status 1 if one is wrong. The result is printed as JSON.
 //
-//	go-bench --endpoints=HOST:PORT,... [--objects=N] [--value-size=BYTES] [--old-revision=N] WORK
+//	go-bench --endpoints=HOST:PORT,... [--objects=N] [--value-size=BYTES] [OPTION...] WORK
 package main
 
 import (
@@ -46,11 +46,13 @@ var (
 	objects     = flag.Int("objects", 40000, "a multiple of 200; it also scales the other work")
 	valueSize   = flag.Int("value-size", 3000, "the bytes of an object")
 	oldRevision = flag.Int64("old-revision", 0, "the revision that the work \"create\" printed")
+	batched     = flag.Bool("in-transactions", false, "create and overwrite the objects more quickly")
 
 	ctx      = context.Background()
 	client   *clientv3.Client
 	noise    = make([]byte, valueOffsets+largeSize)
 	received int64 // bytes of the objects' keys and values
+	items    int   // that have passed through a queue
 )
 
 func require(holds bool, format string, values ...interface{}) {
@@ -116,6 +118,10 @@ func countKeys(prefix string) int {
 }
 
 func putObjects(version int) {
+	if *batched {
+		putInTransactions(version)
+		return
+	}
 	order := shuffled(version)
 	parallel(64, *objects, func(i int) {
 		must(client.Put(ctx, keyOf(order[i]), string(valueOf(order[i], version, *valueSize))))
@@ -236,6 +242,24 @@ func useMutex() {
 	})
 }
 
+// useQueue fills a queue. For each item, a consumer then reads the first key, deletes the item,
+// and updates an object.
+func useQueue(prefix string, reads bool) {
+	items = *objects / 30
+	order, value := shuffled(overwritten), string(valueOf(0, created, *valueSize))
+	item := func(i int) string { return fmt.Sprintf("%s%08d", prefix, i) }
+	parallel(64, items, func(i int) { must(client.Put(ctx, item(i), value)) })
+	parallel(64, items, func(i int) {
+		if reads {
+			first := must(client.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithLimit(1))).Kvs
+			require(len(first) == 1 && string(first[0].Key) <= item(i), "%s was passed over", item(i))
+		}
+		require(must(client.Delete(ctx, item(i))).Deleted == 1, "%s is missing", item(i))
+		must(client.Put(ctx, keyOf(order[i]), value))
+	})
+	require(countKeys(prefix) == 0, "the queue is not empty")
+}
+
 func broadcast() {
 	const key, connections = "/broadcast", 10
 	count := *objects / 200
@@ -276,6 +300,8 @@ var works = map[string]func(){
 	"transactions": func() { putInTransactions(rewritten) },
 	"large-puts":   putLarge,
 	"delete":       deleteObjects,
+	"queue":        func() { useQueue("/queue/", true) },
+	"unread-queue": func() { useQueue("/unread-queue/", false) },
 }
 
 func main() {
@@ -290,6 +316,7 @@ func main() {
 	json.NewEncoder(os.Stdout).Encode(map[string]interface{}{
 		"seconds":  time.Since(begun).Seconds(),
 		"bytes":    received,
+		"items":    items,
 		"revision": must(client.Get(ctx, "probe")).Header.Revision,
 	})
 }

@@ -14,6 +14,9 @@ raftkv_bench = executable(
   install: true,
 )
 
+# For the scenario slow-disk of compare; not installed.
+shared_module('slow-disk', 'slow_disk.c', name_prefix: '')
+
 # The other side of the comparison; not installed.
 if get_option('etcd_bench').allowed()
   lib_etcd_bench = static_library(

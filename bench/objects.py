@@ -1,5 +1,6 @@
 """The rows of bench/compare that count the CPU time of fixed work on a set of objects."""
 
+import os
 import signal
 import subprocess
 import sys
@@ -29,12 +30,15 @@ WRITES = {
     "delete": "delete all objects",
 }
 ALL = READS | WRITES
+DEFAULT_COUNT = 40000
+PREFIXES = 200  # as in go-bench.go
 OLD_REVISION = "old-revision"  # a file in a side's directory: the revision before the overwrites
 
 
-def load(side: Side) -> None:
-    (side.directory / OLD_REVISION).write_text(str(go_bench.run(side, "create")["revision"]))
-    go_bench.run(side, "overwrite")
+def load(side: Side, *how: str, overwrite: bool = True) -> None:
+    (side.directory / OLD_REVISION).write_text(str(go_bench.run(side, "create", *how)["revision"]))
+    if overwrite:
+        go_bench.run(side, "overwrite", *how)
     side.settle()
     side.wait_until_idle()
 
@@ -42,7 +46,7 @@ def load(side: Side) -> None:
 @contextmanager
 def loaded(name: str, options: Namespace) -> Iterator[Side]:
     side = SIDES[name](name, Namespace(**vars(options) | {"keys": 0}))
-    side.settings = ["[Raft]", "HistorySec=365d"]  # etcd, too, retains all history by default
+    side.settings = ["[Raft]", "HistorySec=365d"] if name == "raftkv" else []  # as etcd by default
     kept = options.keep and options.keep / f"{name}-{options.objects}-{options.object_size}"
     side.saved = kept if kept and kept.exists() else None
     with side:
@@ -50,7 +54,9 @@ def loaded(name: str, options: Namespace) -> Iterator[Side]:
             load(side)
             if kept:
                 side.save(kept)
-        side.wait_until_idle()
+        if kept:
+            os.sync()  # writing the copy back would slow the first rows
+            side.wait_until_idle()
         yield side
 
 
@@ -58,11 +64,11 @@ def work_on_objects(side: Side, work: str) -> Result:
     return go_bench.run(side, work, f"--old-revision={(side.directory / OLD_REVISION).read_text()}")
 
 
-def measure(side: Side, work: str) -> Result:
+def measure(side: Side, work: str, writes: bool = False) -> Result:
     """The CPU time includes what the nodes do afterwards, such as merges and garbage collection."""
     before = sum(side.cpu_seconds())
     result = work_on_objects(side, work)
-    if work in WRITES:
+    if writes:
         side.settle()
     return result | {"cpu_seconds": side.wait_until_idle() - before}
 
@@ -88,7 +94,7 @@ def compare(sides: list[Side], works: list[str], rounds: int) -> None:
     for work in works:
         repeats = 1 if work == "delete" else rounds
         with profiled(sides[-1], work):
-            turns = [[measure(side, work) for side in sides] for _ in range(repeats)]
+            turns = [[measure(side, work, work in WRITES) for side in sides] for _ in range(repeats)]
         cells: list[float] = []
         for unit in ("cpu_seconds", "seconds"):
             figures = [median(list(results), lambda result: result[unit]) for results in zip(*turns)]

@@ -5,7 +5,7 @@ import sys
 import threading
 import time
 from argparse import Namespace
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 
@@ -205,8 +205,8 @@ def huge(options: Namespace) -> Rows:
 ALL = {f.__name__: f for f in (small, sizes, kubernetes, loading, counting, space, failover, start, huge)}
 
 
-def run(options: Namespace) -> None:
-    chosen = [ALL[name] for name in options.operations if name in ALL]
+def run(options: Namespace, known: Mapping[str, Callable[[Namespace], Rows]]) -> None:
+    chosen = [known[name] for name in options.operations if name in known]
     first, *others = options.sides
     if chosen:
         print_head("", *options.sides, *(f"{name} : {first}" for name in others))

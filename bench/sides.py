@@ -72,7 +72,8 @@ class Side:
         self.endpoints: list[str] = []  # for the load
         self.etcd_endpoints: list[str] = []
         self.seeds = itertools.count(1)  # or each round would find the keys of the last one in the cache
-        self.settings: list[str] = []  # further lines for raftkv's configuration
+        self.settings: list[str] = []  # further lines of raftkv's configuration, or options of etcd
+        self.launcher: list[str] = []  # a command that executes the one after it
         self.saved: Path | None = None  # what save() wrote, to start from a copy of it
 
     def __enter__(self) -> Self:
@@ -133,7 +134,7 @@ class Side:
 
     def spawn(self, name: str, command: list[str]) -> None:
         with open(self.directory / f"{name}.log", "wb") as log:
-            self.processes.append(subprocess.Popen(command, stdout=log, stderr=log))
+            self.processes.append(subprocess.Popen([*self.launcher, *command], stdout=log, stderr=log))
 
     def kill(self, number: int) -> None:
         self.processes[number].kill()
@@ -143,10 +144,14 @@ class Side:
         with open(self.directory / f"n{number}.log", "ab") as log:
             self.processes[number] = subprocess.Popen(self.processes[number].args, stdout=log, stderr=log)
 
+    def io_bytes(self, name: str) -> float:
+        """A line of /proc/PID/io, on average."""
+        texts = [Path(f"/proc/{process.pid}/io").read_text().split() for process in self.processes]
+        return sum(int(words[words.index(f"{name}:") + 1]) for words in texts) / len(texts)
+
     def written_bytes(self) -> float:
         """What a process has written to the disk, on average."""
-        texts = [Path(f"/proc/{process.pid}/io").read_text() for process in self.processes]
-        return sum(int(text.split("\nwrite_bytes:")[1].split()[0]) for text in texts) / len(texts)
+        return self.io_bytes("write_bytes")
 
     def cpu_seconds(self) -> list[float]:
         """Of each process."""
@@ -268,6 +273,7 @@ class Etcd(BenchSide):
                 "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
                 "--initial-cluster", members, "--initial-cluster-token", self.title,
                 "--logger", "zap", "--log-level", "error", "--quota-backend-bytes", str(8 << 30),
+                *self.settings,
             ]  # fmt: skip
             files = self.directory / f"n{i}"
             for port in ("--", "--peer-") if self.tls else ():

@@ -1,0 +1,138 @@
+"""The scenarios of bench/compare on what a single node reads from its files and writes to them."""
+
+import signal
+import sys
+from argparse import Namespace
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from functools import partial
+
+import cgroups
+import objects
+from measuring import errors, throughput
+from scenarios import Rows, each, running
+from sides import SIDES, WITH_ETCD_PORT, BenchSide, Load, Side
+
+MEMORY_LIMIT = 256 << 20
+
+
+def resized(options: Namespace, count: int, size: int) -> Namespace:
+    """For `count` objects with the default of --objects, and otherwise in proportion."""
+    prefix_size = max(1, count * options.objects // objects.DEFAULT_COUNT // objects.PREFIXES)
+    return Namespace(**vars(options) | {"objects": prefix_size * objects.PREFIXES, "object_size": size})
+
+
+def read_per_listed_byte(side: Side) -> float:
+    before = side.io_bytes("rchar")
+    listed = objects.work_on_objects(side, "list")["bytes"]
+    return float((side.io_bytes("rchar") - before) / listed)
+
+
+def read_per_saved_byte(side: BenchSide) -> float:
+    before, file = side.io_bytes("rchar"), side.directory / "backup"
+    words = [f"--endpoints={side.endpoints[0]}", "backup", str(file)]
+    side.call("src/client/raftkvctl", *words).check_returncode()
+    return (side.io_bytes("rchar") - before) / file.stat().st_size
+
+
+def reading(options: Namespace) -> Rows:
+    """Not etcd: the kernel does not count what a process reads from a mapped file that is cached."""
+    for count, size in ((40000, 3000), (160000, 400)):
+        with running(resized(options, count, size), 0, size, nodes=1, only=("raftkv",)) as sides:
+            for side in sides:
+                objects.load(side, "--in-transactions")
+            yield f"bytes read : bytes of a list, values of {size:,} B", each(sides, read_per_listed_byte)
+            yield f"bytes read : bytes of a backup, values of {size:,} B", each(sides, read_per_saved_byte)
+
+
+def rate(side: BenchSide, load: Load, keys: int, warmup: float, seconds: float) -> float:
+    more = [f"--keys={keys}", f"--warmup={warmup}", f"--seconds={seconds}", f"--seed={next(side.seeds)}"]
+    result = side.bench(load, side.endpoints, "--loaded", *more)
+    if errors([result]):
+        sys.exit(f"compare: errors on {side.title}: {result['errors']}")
+    return throughput(result)
+
+
+def puts_beside_gets(side: BenchSide, keys: int) -> float:
+    seconds = side.options.seconds
+    alone = rate(side, Load("put", 1), keys, seconds / 5, seconds)
+    with ThreadPoolExecutor(1) as pool:
+        gets = pool.submit(rate, side, Load("get", 64), side.keys, 0, 1.3 * seconds)
+        beside = rate(side, Load("put", 1), keys, seconds / 5, seconds)
+        gets.result()
+    return beside / max(alone, 1)
+
+
+def slow_disk(options: Namespace) -> Rows:
+    """Not etcd: it reads through page faults, which a preloaded library cannot delay."""
+    keys, seconds = resized(options, 60000, 3000).objects, options.seconds
+    with running(options, keys, 3000, nodes=1, only=("raftkv",)) as sides:
+        for side in sides:
+            side.wait_until_idle()
+            side.stop(signal.SIGTERM)
+            side.launcher = ["env", f"LD_PRELOAD={options.build}/bench/slow-disk.so"]
+            side.start()
+        many = each(sides, lambda side: rate(side, Load("get", 64), keys, seconds / 2, seconds))
+        one = each(sides, lambda side: rate(side, Load("get", 1), keys, 0, seconds))
+        yield "slow disk: gets/s of one client", one
+        yield "slow disk: gets of 64 clients : of one", {name: many[name] / max(one[name], 1) for name in one}
+        for which, count in (("one key", 1), ("random keys", keys)):
+            ratios = each(sides, lambda side: puts_beside_gets(side, count))
+            yield f"slow disk: one client's puts of {which}, beside those gets : alone", ratios
+
+
+def written_per_item(side: Side, work: str) -> float:
+    before = side.written_bytes()
+    items = objects.measure(side, work, writes=True)["items"]
+    return float((side.written_bytes() - before) / items)
+
+
+def queue(options: Namespace) -> Rows:
+    with running(resized(options, 300000, 200), 0, 200, nodes=1, only=WITH_ETCD_PORT) as sides:
+        for side in sides:
+            objects.load(side, "--in-transactions", overwrite=False)
+        yield "bytes written for an item of a queue", each(sides, partial(written_per_item, work="queue"))
+        yield "the same without the read", each(sides, partial(written_per_item, work="unread-queue"))
+
+
+def start_with_little_memory(name: str, options: Namespace, stack: ExitStack) -> Side:
+    """Loads without the limit, and restarts: etcd keeps its log since the last snapshot in memory."""
+    limit = stack.enter_context(cgroups.memory_limit(options.cgroup or cgroups.own_group()))
+    side = SIDES[name](name, Namespace(**vars(options) | {"keys": 0}), nodes=1)
+    side.launcher = cgroups.launcher(limit)
+    side.settings = ["--snapshot-count=20"] if name == "etcd" else []
+    objects.load(stack.enter_context(side), "--in-transactions")
+    side.stop(signal.SIGTERM)
+    side.start()
+    side.wait_until_idle()
+    limit.write_text(str(MEMORY_LIMIT))
+    return side
+
+
+def measure_uncached(side: Side, work: str) -> dict[str, float]:
+    before = side.io_bytes("read_bytes")
+    result = objects.measure(side, work)
+    return {
+        "CPU s": result["cpu_seconds"],
+        "elapsed s": result["seconds"],
+        "bytes from the disk : bytes received": (side.io_bytes("read_bytes") - before) / result["bytes"],
+    }
+
+
+def uncached(options: Namespace) -> Rows:
+    options = resized(options, 160000, 3000)
+    with ExitStack() as stack:
+        try:
+            names = [name for name in options.sides if name in WITH_ETCD_PORT]
+            sides = [start_with_little_memory(name, options, stack) for name in names]
+        except cgroups.Unavailable as error:
+            print(f"compare: skipping uncached: {error}; see --cgroup", file=sys.stderr)
+            return
+        for work in ("pages", "gets") if sides else ():
+            results = {side.title: measure_uncached(side, work) for side in sides}
+            for unit in results[sides[0].title]:
+                figures = {name: result[unit] for name, result in results.items()}
+                yield f"{MEMORY_LIMIT >> 20} MiB of memory: {objects.ALL[work]}, {unit}", figures
+
+
+ALL = {"reading": reading, "slow-disk": slow_disk, "queue": queue, "uncached": uncached}
