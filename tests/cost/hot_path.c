@@ -1,14 +1,16 @@
 /*
  * hot_path: fixed work on the path of a request, for counting its instructions (test_cost.py).
- * Three whole nodes run in this process and in virtual time, without threads, sockets and waiting,
- * so the same program does the same work each time.
+ * Three whole nodes run in this process and in virtual time, without threads and waiting, so the
+ * same program does the same work each time. It prints the number of requests of each work.
  *
- *   hot_path WORK     puts | gets | pages
+ *   hot_path WORK...     puts | gets | pages | etcd-puts | etcd-gets | etcd-pages
  */
 #include <stdlib.h>
 
-#include "tests/support/as_root.h"
+#include "kv.pb-c.h"
 #include "proto/bytes.h"
+#include "tests/cost/etcd_calls.h"
+#include "tests/support/as_root.h"
 #include "tests/support/worlds/node_world.h"
 
 enum {
@@ -16,9 +18,11 @@ enum {
     CLIENTS = 64, /* requests that are under way at the same time */
     KEYS = 2048,
     VALUE_SIZE = 256,
+    PAGE_KEYS = 20,
     MERGED_MS = 1500 /* after the last put, all are in the files */
 };
 
+static uint8_t value[VALUE_SIZE] = {1};
 static unsigned answers;
 
 /* Encodes the answer, as a door does. */
@@ -54,14 +58,13 @@ static void name_key(char key[static 32], unsigned number) {
 }
 
 static void ask_put(unsigned number) {
-    static const uint8_t value[VALUE_SIZE] = {1};
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
     Raftkv__V1__PutRequest put = RAFTKV__V1__PUT_REQUEST__INIT;
     char key[32];
 
     name_key(key, number);
     put.key = bytes_field_of(key);
-    put.value = (ProtobufCBinaryData){sizeof value, (uint8_t *)(uintptr_t)value};
+    put.value = (ProtobufCBinaryData){sizeof value, value};
     request.body_case = RAFTKV__V1__REQUEST__BODY_PUT;
     request.put = &put;
     ask(&request);
@@ -86,50 +89,101 @@ static void ask_page(unsigned number) {
 
     name_key(key, number);
     list.from = bytes_field_of(key);
-    list.limit = 20;
+    list.limit = PAGE_KEYS;
     request.body_case = RAFTKV__V1__REQUEST__BODY_LIST;
     request.list = &list;
     ask(&request);
 }
 
-static void do_work(void (*work)(unsigned number), unsigned first, unsigned rounds) {
-    for (unsigned round = 0; round < rounds; round++) {
-        answers = 0;
-        for (unsigned i = 0; i < CLIENTS; i++)
-            work(first + round * CLIENTS + i);
-        node_flush(world_node(world_leader()));
-        assert_true(world_run(all_answered, 30000));
-    }
+static void call_put(unsigned number) {
+    Etcd__PutRequest put = ETCD__PUT_REQUEST__INIT;
+    char key[32];
+
+    name_key(key, number);
+    put.key = bytes_field_of(key);
+    put.value = (ProtobufCBinaryData){sizeof value, value};
+    etcd_calls_start("/etcdserverpb.KV/Put", &put.base, 0);
 }
 
-void counted_work(void (*work)(unsigned number), unsigned rounds);
+static void call_range(unsigned number, const char *end, int64_t limit) {
+    Etcd__RangeRequest range = ETCD__RANGE_REQUEST__INIT;
+    char key[32];
+
+    name_key(key, number);
+    range.key = bytes_field_of(key);
+    range.range_end = bytes_field_of(end);
+    range.limit = limit;
+    etcd_calls_start("/etcdserverpb.KV/Range", &range.base, VALUE_SIZE);
+}
+
+static void call_get(unsigned number) {
+    call_range(number, "", 0);
+}
+
+/* Unlike a native page, it counts the keys up to the end of the range. */
+static void call_page(unsigned number) {
+    call_range(number, "config/service0", PAGE_KEYS);
+}
+
+static void await_answers(void) {
+    node_flush(world_node(world_leader()));
+    assert_true(world_run(all_answered, 30000));
+    answers = 0;
+}
+
+struct work {
+    const char *name;
+    void (*start)(unsigned number);
+    void (*await)(void);
+    unsigned rounds; /* of CLIENTS requests each */
+    bool writes;
+};
+
+static void do_work(const struct work *work, unsigned first) {
+    for (unsigned round = 0; round < work->rounds; round++) {
+        for (unsigned i = 0; i < CLIENTS; i++)
+            work->start(first + round * CLIENTS + i);
+        work->await();
+    }
+    if (work->writes)
+        world_pass(MERGED_MS);
+}
+
+void counted_work(const struct work *work);
 
 /* Instructions are counted within this function alone (--toggle-collect). */
-__attribute__((noinline)) void counted_work(void (*work)(unsigned number), unsigned rounds) {
-    do_work(work, KEYS, rounds);
-    if (work == ask_put)
-        world_pass(MERGED_MS);
+__attribute__((noinline)) void counted_work(const struct work *work) {
+    do_work(work, KEYS);
+    printf("%u\n", work->rounds * CLIENTS);
+}
+
+static const struct work *find_work(const char *name) {
+    static const struct work works[] = {
+        {"puts", ask_put, await_answers, 160, true},
+        {"gets", ask_get, await_answers, 32, false},
+        {"pages", ask_page, await_answers, 32, false},
+        {"etcd-puts", call_put, etcd_calls_await, 32, true},
+        {"etcd-gets", call_get, etcd_calls_await, 32, false},
+        {"etcd-pages", call_page, etcd_calls_await, 4, false},
+    };
+
+    for (size_t i = 0; i < sizeof works / sizeof *works; i++)
+        if (strcmp(name, works[i].name) == 0)
+            return &works[i];
+    fprintf(stderr, "hot_path: unknown work '%s'\n", name);
+    exit(2);
 }
 
 int main(int argc, char *argv[]) {
-    static const struct {
-        const char *name;
-        void (*work)(unsigned number);
-        unsigned rounds; /* that are counted, of CLIENTS requests each */
-    } works[] = {{"puts", ask_put, 160}, {"gets", ask_get, 32}, {"pages", ask_page, 32}};
+    static const struct work all_keys = {"", ask_put, await_answers, KEYS / CLIENTS, true};
 
-    for (size_t i = 0; i < sizeof works / sizeof *works && argc == 2; i++) {
-        if (strcmp(argv[1], works[i].name) != 0)
-            continue;
-        world_has_default_sizes = true;
-        world_start(NODES);
-        do_work(ask_put, 0, KEYS / CLIENTS); /* all keys are there */
-        world_pass(MERGED_MS);
-        counted_work(works[i].work, works[i].rounds);
-        world_stop();
-        printf("%u\n", works[i].rounds * CLIENTS);
-        return EXIT_SUCCESS;
-    }
-    fprintf(stderr, "Usage: hot_path puts | gets | pages\n");
-    return 2;
+    world_has_default_sizes = true;
+    world_start(NODES);
+    do_work(&all_keys, 0);
+    etcd_calls_open();
+    for (int i = 1; i < argc; i++)
+        counted_work(find_work(argv[i]));
+    etcd_calls_close();
+    world_stop();
+    return EXIT_SUCCESS;
 }

@@ -1,14 +1,16 @@
 # What a request costs in instructions, which a busy machine does not change.
 hot_path = executable(
   'hot_path',
-  'hot_path.c',
-  link_with: [support['node_world'], node_libraries],
-  dependencies: [cmocka, dep_proto, node_dependencies],
+  ['etcd_calls.c', 'hot_path.c'],
+  link_with: [support['node_world'], lib_etcd, node_libraries, client_libraries],
+  dependencies: [cmocka, dep_proto, dep_etcd_proto, node_dependencies, client_dependencies, libuv],
   include_directories: includes,
 )
+test_cost = find_program('test_cost.py')
+run_target('record-cost', command: [test_cost, hot_path, '--record'])
 test(
   'cost',
-  find_program('test_cost.py'),
+  test_cost,
   args: hot_path,
   suite: 'cost',
   timeout: 240,

@@ -2,7 +2,7 @@
 """Counts the instructions of a request with valgrind, and fails when they have grown by more than 5 %.
 
     test_cost.py HOT_PATH           compares with tests/cost/instructions.json
-    test_cost.py HOT_PATH --record  writes that file anew
+    test_cost.py HOT_PATH --record  writes that file anew, as `ninja -C build-test record-cost` does
 
 The counts do not depend on how busy the machine is. They do on the compiler and the libraries, so there are
 figures for each Debian release, and the test is skipped on any other system.
@@ -14,9 +14,12 @@ import platform
 import re
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 FIGURES = Path(__file__).with_name("instructions.json")
+# One process does them all. The reads come first, so that they find the keys as they were loaded.
+WORKS = ["pages", "gets", "etcd-pages", "etcd-gets", "puts", "etcd-puts"]
 ALLOWED = 1.05
 SKIPPED = 77
 # The C library chooses its copying functions by processor; these are on all of them.
@@ -28,17 +31,20 @@ def system():
     return f"{release['ID']} {release.get('VERSION_ID', '')} {platform.machine()}"
 
 
-def count(program, work):
-    """Instructions for one request."""
-    options = ["--tool=callgrind", "--callgrind-out-file=/dev/null", "--toggle-collect=counted_work"]
+def count(program, directory):
+    """The instructions for one request of each work."""
+    options = ["--tool=callgrind", f"--callgrind-out-file={directory}/part", "--dump-after=counted_work"]
+    options += ["--toggle-collect=counted_work", "--toggle-collect=uncounted_*"]
     environment = {**os.environ, "GLIBC_TUNABLES": SAME_FUNCTIONS}
     environment.pop("MALLOC_PERTURB_", None)  # meson sets it, which adds a memset to each allocation
-    command = ["valgrind", *options, program, work]
+    command = ["valgrind", *options, program, *WORKS]
     result = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=600)
-    counted = re.search(r"Collected : (\d+)", result.stderr)
-    if result.returncode != 0 or not counted:
-        sys.exit(f"{work} ended with status {result.returncode}:\n{result.stderr}")
-    return int(counted[1]) // int(result.stdout)
+    if result.returncode != 0:
+        sys.exit(f"hot_path ended with status {result.returncode}:\n{result.stderr}")
+    parts = [Path(f"{directory}/part.{i + 1}").read_text() for i in range(len(WORKS))]
+    totals = [int(re.search(r"^totals: (\d+)", part, re.MULTILINE)[1]) for part in parts]
+    requests = map(int, result.stdout.split())
+    return {work: total // n for work, total, n in zip(WORKS, totals, requests, strict=True)}
 
 
 def main():
@@ -48,12 +54,12 @@ def main():
     if options != ["--record"] and here not in recorded:
         print(f"skipped: there are no figures for {here}")
         return SKIPPED
-    works = recorded.get(here) or next(iter(recorded.values()))
-    counted = {work: count(program, work) for work in works}
+    with tempfile.TemporaryDirectory() as directory:
+        counted = count(program, directory)
     if options == ["--record"]:
         FIGURES.write_text(json.dumps({**recorded, here: counted}, indent=4) + "\n")
         return 0
-    grown = False
+    works, grown = recorded[here], False
     for work, instructions in counted.items():
         ratio = instructions / works[work]
         grown = grown or ratio > ALLOWED
