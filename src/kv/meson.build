@@ -19,6 +19,7 @@ lib_kv = static_library(
     'mvcc/gaps.c',
     'mvcc/heap.c',
     'mvcc/history.c',
+    'mvcc/interests.c',
     'mvcc/item.c',
     'mvcc/keys.c',
     'mvcc/list.c',

@@ -93,6 +93,7 @@ lib_service = static_library(
     'watch/watch_history.c',
     'watch/watch_index.c',
     'watch/watch_progress.c',
+    'watch/watch_slices.c',
     'watch/watch_suspend.c',
     'watch/watcher.c',
     'watch/watches.c',

@@ -14,6 +14,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_STALE_READ] = "stale-read",
     [DEFECT_WATCH_SKIPS_AT_THE_SWITCH] = "watch-skips-at-the-switch",
     [DEFECT_WATCH_SILENT_WITHOUT_LEADER] = "watch-silent-without-leader",
+    [DEFECT_SHARED_SLICE_LACKS_KEYS] = "shared-slice-lacks-keys",
     [DEFECT_APPLY_ABOVE_DURABLE] = "apply-above-durable",
     [DEFECT_SKIP_BARRIER] = "skip-barrier",
     [DEFECT_CHANGE_IN_THE_MIDDLE] = "change-in-the-middle",

@@ -52,7 +52,8 @@ raftkv_sim = executable(
 # over those in the libraries of src. A test that needs one defect extracts the object of that file.
 defect_sources = []
 foreach name : [
-  'kv/access/access_write', 'kv/write/delete_range', 'kv/mvcc/gaps', 'kv/core/range', 'kv/mvcc/times', 'kv/transaction/transaction',
+  'kv/access/access_write', 'kv/write/delete_range', 'kv/mvcc/gaps', 'kv/mvcc/interests', 'kv/core/range', 'kv/mvcc/times',
+  'kv/transaction/transaction',
   'net/frame',
   'node/messages', 'node/open', 'node/peers/admission', 'node/peers/copies', 'node/peers/incarnations',
   'node/peers/second_cluster', 'node/storage/compaction', 'node/storage/storage', 'node/transfer/snapshot_streams',
@@ -61,7 +62,7 @@ foreach name : [
   'service/core/flow_control', 'service/core/forward', 'service/core/known_roles', 'service/core/pinning',
   'service/core/read', 'service/core/read_index', 'service/core/stream', 'service/core/write_queue', 'service/inspect/hash',
   'service/lease/checkpoints', 'service/lease/execute_leases', 'service/lease/leases', 'service/monitor/collect',
-  'service/watch/watch_feed', 'service/watch/watch_history', 'service/watch/watch_progress', 'service/watch/watches',
+  'service/watch/watch_feed', 'service/watch/watch_progress', 'service/watch/watch_slices', 'service/watch/watches',
   'store/log/log_open', 'store/lsm/file/pages', 'store/lsm/merge/keys', 'store/scrub/inventory', 'store/scrub/scrub_record',
   'store/state/get', 'store/state/loader', 'store/state/stage', 'store/state/transaction', 'store/state/view',
 ]
@@ -183,6 +184,8 @@ foreach defect, how : {
   'write-deferred-like-a-read': ['30'],
   # A watch becomes live before it has caught up. Symptom: a missed change.
   'watch-skips-at-the-switch': ['60'],
+  # A watch uses a slice of the history that has only some of its keys. Symptom: a missed change.
+  'shared-slice-lacks-keys': ['100'],
   # A node that loses its leader sends its watches nothing. Symptom: a watch that is not told in time.
   'watch-silent-without-leader': ['60'],
   # A new leader treats the leases that it inherits as expired. Symptom: a lease that ended early.

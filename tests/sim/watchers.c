@@ -18,7 +18,8 @@ enum {
 };
 
 struct reader {
-    struct happening happening;
+    struct happening happening, late_start;
+    bool starts_late; /* `late_start` is scheduled */
     struct machine *machine;
     struct watcher *connection; /* NULL: none */
     uint64_t capacity;          /* for so many answers, until it reads again */
@@ -142,10 +143,30 @@ static void begin(struct reader *reader, struct watched *watched) {
     watcher_handle(reader->connection, requests_copy(request));
 }
 
+static void begin_late(struct happening *happening);
+
+/* Some start a little later, and find what the node has read for the others. */
 static void begin_ended(struct reader *reader) {
-    for (size_t i = 0; i < reader->count; i++)
-        if (!reader->watches[i].under_way)
-            begin(reader, &reader->watches[i]);
+    for (size_t i = 0; i < reader->count; i++) {
+        if (reader->watches[i].under_way)
+            continue;
+        begin(reader, &reader->watches[i]);
+        if (!all.stopping && !reader->starts_late && chance_one_in(2)) {
+            reader->starts_late = true;
+            world_after(chance_between(1, 30 * MS), &reader->late_start, begin_late);
+            return;
+        }
+    }
+}
+
+static void begin_late(struct happening *happening) {
+    struct reader *reader = container_of(happening, struct reader, late_start);
+
+    reader->starts_late = false;
+    if (!reader->connection || !machine_up(reader->machine))
+        return;
+    begin_ended(reader);
+    machine_turn(reader->machine);
 }
 
 /* A slow reader takes a few answers at a time. */

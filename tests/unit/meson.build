@@ -53,6 +53,7 @@ unit_tests = [
     'names': ['kv', 'kv_access', 'kv_history', 'kv_lease_model', 'kv_leases', 'kv_range_deletes', 'kv_reader', 'kv_rules', 'kv_transactions'],
     'link': [support['kv'], lib_kv, store_libraries],
   },
+  {'folder': 'kv', 'names': ['kv_interests'], 'link': [lib_kv, lib_base]},
 
   {
     'folder': 'library',
@@ -72,7 +73,7 @@ unit_tests = [
   {
     'folder': 'node',
     'names': ['node-watches'],
-    'objects': lib_defects.extract_objects('../../src/service/watch/watch_history.c'),
+    'objects': lib_defects.extract_objects('../../src/service/watch/watch_slices.c'),
     'c_args': '-DRAFTKV_DEFECTS',
     'link': [support['node_world'], node_libraries],
     'timeout': 240,

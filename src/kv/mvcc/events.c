@@ -5,25 +5,28 @@
 
 #include "kv/mvcc/deletes.h"
 
-/* Work is counted in bytes of events, plus these equivalents. A slice takes a few milliseconds. */
+/* Work is counted in bytes of events, plus these equivalents. */
 enum {
     CHANGE_WORK = 32, /* for each change that is examined */
     SCAN_WORK = 128,  /* for each unit of a state_budget */
     LOOKUP_WORK = 512,
-    SLICE_WORK = 1024 * 1024,        /* ends a slice at the next revision */
-    SLICE_WORK_MAX = 2 * SLICE_WORK, /* ends it within a revision */
+    DEFAULT_SIZE = 1024 * 1024,
+    EXPANSION_WORK = 1024 * 1024, /* of one scan of a deleted range */
+    /* A slice ends within a revision only at this much, or at its size and half of this. */
+    REVISION_WORK = 2 * 1024 * 1024,
 };
 
 struct slice {
     struct state *state;
     struct deletes *deletes;
-    const struct kv_interest *interests, *interests_end;
+    struct kv_interests interests;
     struct kv_changes *events;
     struct kv_position from, next;
     uint64_t floor;    /* the oldest revision that the slice reads */
     uint64_t revision; /* of the last change */
     size_t work;
-    bool ended; /* at `next` */
+    size_t size, size_max; /* the work that ends it at the next revision, and within one */
+    bool ended;            /* at `next` */
     int result;
 };
 
@@ -37,55 +40,12 @@ static void end_at(struct slice *slice, const struct kv_change *change, struct b
         (struct kv_position){change->revision, change->number, kv_changes_copy(slice->events, key)};
 }
 
-/* ---- interests ---- */
-
 static bool ends_before(struct bytes end, struct bytes other) {
     return end.size > 0 && key_is_below(end, other);
 }
 
 static struct bytes later_key(struct bytes a, struct bytes b) {
     return bytes_compare(a, b) > 0 ? a : b;
-}
-
-static int compare_interests(const void *a, const void *b) {
-    return bytes_compare(((const struct kv_interest *)a)->first,
-                         ((const struct kv_interest *)b)->first);
-}
-
-/* Returns how many are left. */
-static size_t merge_interests(struct kv_interest *interests, size_t count) {
-    size_t merged = 0;
-
-    qsort(interests, count, sizeof *interests, compare_interests);
-    for (size_t i = 0; i < count; i++) {
-        struct kv_interest *last = merged > 0 ? &interests[merged - 1] : NULL;
-
-        if (!key_is_below(interests[i].first, interests[i].end))
-            continue;
-        if (!last || !key_is_below(interests[i].first, last->end)) {
-            interests[merged++] = interests[i];
-            continue;
-        }
-        last->parts |= interests[i].parts;
-        if (ends_before(last->end, interests[i].end))
-            last->end = interests[i].end;
-    }
-    return merged;
-}
-
-/* The first one that ends after the key. */
-static const struct kv_interest *find_interest(const struct slice *slice, struct bytes key) {
-    const struct kv_interest *low = slice->interests, *high = slice->interests_end;
-
-    while (low < high) {
-        const struct kv_interest *middle = low + (high - low) / 2;
-
-        if (key_is_below(key, middle->end))
-            high = middle;
-        else
-            low = middle + 1;
-    }
-    return low;
 }
 
 /* ---- single keys ---- */
@@ -100,13 +60,18 @@ static int get_version(struct slice *slice, struct bytes key, uint64_t revision,
 }
 
 static int add_key(struct slice *slice, const struct kv_change *change) {
-    const struct kv_interest *interest = find_interest(slice, change->key);
+    size_t index = kv_interests_find(slice->interests, change->key);
+    const struct kv_interest *interest;
     struct state_record record;
     struct kv_event *event;
     unsigned parts;
     int r;
 
-    if (interest == slice->interests_end || bytes_compare(change->key, interest->first) < 0)
+    if (index == slice->interests.count)
+        return 0;
+    interest = &slice->interests.items[index];
+    if (change->revision < interest->from_revision ||
+        bytes_compare(change->key, interest->first) < 0)
         return 0;
     event = kv_changes_add(slice->events, change);
     parts = interest->parts & event->missing;
@@ -147,7 +112,7 @@ static bool add_deleted(void *data, const uint8_t *key, size_t key_size,
 
     if (deletes_find(slice->deletes, change.key, record->modify_revision, change.revision))
         return true;
-    if (work_done(slice) >= SLICE_WORK_MAX) {
+    if (work_done(slice) >= slice->size_max) {
         end_at(slice, expansion->range, change.key);
         return false;
     }
@@ -162,7 +127,7 @@ static bool add_deleted(void *data, const uint8_t *key, size_t key_size,
 static int expand(struct slice *slice, const struct kv_change *range,
                   const struct kv_interest *interest, struct bytes from) {
     struct expansion expansion = {slice, range, interest->parts & KV_PREVIOUS_VALUE};
-    struct state_budget budget = {.work = SLICE_WORK / SCAN_WORK};
+    struct state_budget budget = {.work = EXPANSION_WORK / SCAN_WORK};
     const struct state_scan scan = {
         .from = from,
         .before = ends_before(interest->end, range->range_end) ? interest->end : range->range_end,
@@ -172,7 +137,7 @@ static int expand(struct slice *slice, const struct kv_change *range,
     };
     int r = state_scan(slice->state, &scan, add_deleted, &expansion);
 
-    slice->work += LOOKUP_WORK + SLICE_WORK - budget.work * SCAN_WORK;
+    slice->work += LOOKUP_WORK + EXPANSION_WORK - budget.work * SCAN_WORK;
     if (r == 0 && !slice->ended && budget.exhausted)
         end_at(slice, range, buffer_bytes(&budget.resume));
     buffer_deinit(&budget.resume);
@@ -182,14 +147,19 @@ static int expand(struct slice *slice, const struct kv_change *range,
 static int add_range(struct slice *slice, const struct kv_change *range) {
     bool resumes = range->revision == slice->from.revision && range->number == slice->from.number;
     struct bytes from = resumes ? later_key(range->key, slice->from.key) : range->key;
-    const struct kv_interest *interest = find_interest(slice, from);
+    size_t index = kv_interests_find(slice->interests, from);
     int r = 0;
 
-    for (; r == 0 && !slice->ended && interest < slice->interests_end; interest++) {
+    for (; r == 0 && !slice->ended && index < slice->interests.count; index++) {
+        const struct kv_interest *interest = &slice->interests.items[index];
+
         from = later_key(from, interest->first);
         if (!key_is_below(from, range->range_end))
             break;
-        if (work_done(slice) >= SLICE_WORK_MAX)
+        slice->work += CHANGE_WORK;
+        if (range->revision < interest->from_revision)
+            continue;
+        if (work_done(slice) >= slice->size_max)
             end_at(slice, range, from);
         else
             r = expand(slice, range, interest, from);
@@ -203,7 +173,7 @@ static int add_change(struct slice *slice, const struct kv_change *change) {
     if (change->revision < slice->from.revision ||
         (change->revision == slice->from.revision && change->number < slice->from.number))
         return 0;
-    if (work_done(slice) >= (change->revision == slice->revision ? SLICE_WORK_MAX : SLICE_WORK)) {
+    if (work_done(slice) >= (change->revision == slice->revision ? slice->size_max : slice->size)) {
         end_at(slice, change, (struct bytes){0});
         return 0;
     }
@@ -226,12 +196,13 @@ static bool add_piece(void *data, struct change_place last, const uint8_t *chang
     return true;
 }
 
-int kv_read_events(struct state *state, struct kv_position from, struct kv_interest *interests,
-                   size_t count, struct kv_event_slice *result) {
+int kv_read_events(struct state *state, struct kv_position from,
+                   const struct kv_interest *interests, size_t count,
+                   struct kv_event_slice *result) {
     struct slice slice = {
         .state = state,
-        .interests = interests,
-        .interests_end = interests + merge_interests(interests, count),
+        .interests = kv_interests_combine(interests, count, &result->events.memory),
+        .size = result->size ?: DEFAULT_SIZE,
         .events = &result->events,
         .from = from,
         .floor = MIN(state_floor(state), from.revision - 1),
@@ -239,6 +210,8 @@ int kv_read_events(struct state *state, struct kv_position from, struct kv_inter
     uint64_t term;
     int r;
 
+    slice.size_max = MAX(REVISION_WORK, slice.size + REVISION_WORK / 2);
+    result->interests = slice.interests;
     state_applied(state, &result->applied, &term);
     r = deletes_get(state, &slice.deletes);
     if (r != 0)

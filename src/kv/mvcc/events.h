@@ -2,17 +2,15 @@
 #pragma once
 
 #include "kv/mvcc/list.h"
-#include "kv/mvcc/changes.h"
-
-/* The keys from `first` on and before `end` (empty: no end), and what to load for them. */
-struct kv_interest {
-    struct bytes first, end;
-    unsigned parts; /* enum kv_event_part */
-};
+#include "kv/mvcc/interests.h"
 
 struct kv_event_slice {
     bool with_pinned; /* in: include compacted events that a pin retains */
+    /* In: the slice ends with the revision in which its events, and the work of finding them, reach
+     * about this many bytes; 0: 1 MiB, which takes a few milliseconds. */
+    size_t size;
     struct kv_changes events;
+    struct kv_interests interests; /* that were read; freed with the events */
     /* Where the next slice starts: within a revision only if that one is large. */
     struct kv_position next;
     uint64_t applied; /* the state's revision; set in any case */
@@ -20,11 +18,12 @@ struct kv_event_slice {
 
 /*
  * Reads the events of these keys from a position on, with range changes expanded. The interests may
- * overlap; they are sorted and merged in place. The caller zeroes the slice and frees its events.
+ * overlap; the slice points to their keys. The caller zeroes the slice and frees its events.
  * ERROR_COMPACTED: the history starts later, at `next`.
  */
-int kv_read_events(struct state *state, struct kv_position from, struct kv_interest *interests,
-                   size_t count, struct kv_event_slice *result);
+int kv_read_events(struct state *state, struct kv_position from,
+                   const struct kv_interest *interests, size_t count,
+                   struct kv_event_slice *result);
 
 struct kv_versions {
     struct kv_changes changes;

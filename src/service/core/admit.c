@@ -172,4 +172,8 @@ void service_flush(struct service *service) {
     if (service->write_queue.count > 0)
         write_queue_resume(service);
     read_index_flush(service);
+    if (service->features_need_flush) {
+        service->features_need_flush = false;
+        FEATURES_CALL(service, flush);
+    }
 }

@@ -75,6 +75,7 @@ struct service {
     struct write_queue write_queue;
 
     const struct feature *const *features; /* ends with NULL */
+    bool features_need_flush;              /* see struct feature */
     const struct request_handler *handlers[REQUEST_BODY_LIMIT];
     const struct authorizer *authorizer;
 

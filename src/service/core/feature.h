@@ -103,6 +103,8 @@ struct feature {
     /* The host time at which tick() is due, or UINT64_MAX. It may also be called earlier. */
     uint64_t (*deadline)(const struct service *service);
     void (*tick)(struct service *service);
+    /* At the end of a turn of the loop in which service->features_need_flush was set. */
+    void (*flush)(struct service *service);
 
     /* The member's state, role, term, leader, configuration or condition has changed. */
     void (*view_changed)(struct service *service);

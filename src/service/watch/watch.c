@@ -137,6 +137,7 @@ static void tick(struct service *service) {
     }
     if (now >= watches->early_expiry)
         watches_expire_early(service, now);
+    watch_history_tick(service, now);
     watches_expire_suspended(service);
     watches_expire_deferred(service);
     watch_progress_answer(service);
@@ -147,8 +148,10 @@ static void tick(struct service *service) {
 /* Progress needs no deadline of its own: it is sent at the next check of the leader. */
 static uint64_t deadline(const struct service *service) {
     const struct watches *watches = service->watches;
-    uint64_t time = watches->count > 0 ? watches->leader_check_at : UINT64_MAX;
+    uint64_t time = watch_history_deadline(service);
 
+    if (watches->count > 0)
+        time = MIN(time, watches->leader_check_at);
     if (!list_empty(&watches->early))
         time = MIN(time, watches->early_expiry);
     if (!list_empty(&watches->ended)) {
@@ -211,7 +214,6 @@ static void leave_behind(struct service *service, uint64_t first_index, bool wit
 static void applied(struct service *service, const struct service_batch *batch) {
     struct watches *watches = service->watches;
     uint64_t last_index = batch->first_index + batch->count - 1;
-    const struct watch_feed feed = {.changes = batch->changes, .end.revision = last_index + 1};
 
     watches->before_batch = batch->first_index - 1;
     watches->newest = last_index;
@@ -220,10 +222,14 @@ static void applied(struct service *service, const struct service_batch *batch) 
     if (!batch->changes || batch->changes->too_many)
         leave_behind(service, batch->first_index, true);
     else if (batch->changes->count > 0)
-        watch_feed_give(service, &feed);
+        watch_feed_give(service, &(struct watch_feed){
+                                     .events = batch->changes->events,
+                                     .count = batch->changes->count,
+                                     .end.revision = last_index + 1,
+                                 });
     watch_grace_follow(service);
     watches_settle_early(service);
-    watch_history_advance(service);
+    watch_progress_answer(service);
 }
 
 /* The new state has the history of the revisions that this node has skipped. */
@@ -231,10 +237,11 @@ static void state_replaced(struct service *service, uint64_t index) {
     uint64_t first_skipped = service->watches->newest + 1;
 
     service->watches->newest = index;
+    watch_slices_expire(&service->watches->slices, UINT64_MAX);
     watch_grace_follow(service);
     leave_behind(service, first_skipped, false);
     watches_settle_early(service);
-    watch_history_advance(service);
+    watch_progress_answer(service);
 }
 
 static const struct request_handler *const handlers[] = {watch_handlers, NULL};
@@ -246,6 +253,7 @@ const struct feature watch_feature = {
     .deinit = deinit,
     .deadline = deadline,
     .tick = tick,
+    .flush = watch_history_advance,
     .view_changed = view_changed,
     .access_changed = watches_check_rights,
     .roles_known_changed = watches_follow_roles,

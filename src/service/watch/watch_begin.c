@@ -235,7 +235,7 @@ static void begin_watch(struct watcher *watcher, const Raftkv__V1__Request *requ
         return;
     }
     watch_start(watch);
-    watch_history_advance(service);
+    watch_history_gather(watch);
 }
 
 static void handle_unwatch(struct watcher *watcher, const Raftkv__V1__Request *request) {

@@ -39,8 +39,8 @@ struct matching {
     struct watch *first, *last; /* the watches that have matched */
 };
 
-/* A slice of the history has only the events of the watches that it was read for. */
-static bool wants(const struct watch *watch, const struct watch_feed *feed) {
+/* A slice of the history has only the events of some watches. */
+bool watch_feed_is_for(const struct watch_feed *feed, const struct watch *watch) {
     if (feed->slice == 0)
         return watch->phase == WATCH_LIVE && watch->next.revision < feed->end.revision;
     return watch->phase == WATCH_BEHIND && watch->slice == feed->slice &&
@@ -79,11 +79,11 @@ static bool has_stopped(const struct matching *matching, const struct watch *wat
 /* Returns whether the watch may want later changes of the feed. */
 static bool match(struct matching *matching, struct watch *watch) {
     struct watches *watches = matching->service->watches;
-    const struct kv_event *event = &matching->feed->changes->events[matching->at];
+    const struct kv_event *event = &matching->feed->events[matching->at];
     bool known = kv_is_before(kv_position_of(event), watch->next);
     bool needs_history = event->change.is_range || (event->missing & watch->parts);
 
-    if (has_stopped(matching, watch) || !wants(watch, matching->feed))
+    if (has_stopped(matching, watch) || !watch_feed_is_for(matching->feed, watch))
         return false;
     if (known && ++matching->skips <= SKIPS_MAX)
         return true;
@@ -124,12 +124,12 @@ static void match_in(struct matching *matching, enum watch_filter filter,
 }
 
 static void match_all(struct matching *matching) {
-    const struct kv_changes *changes = matching->feed->changes;
+    const struct watch_feed *feed = matching->feed;
 
-    for (; matching->at < changes->count; matching->at++) {
-        const struct kv_change *change = &changes->events[matching->at].change;
+    for (; matching->at < feed->count; matching->at++) {
+        const struct kv_change *change = &feed->events[matching->at].change;
 
-        matching->is_last = matching->at + 1 == changes->count;
+        matching->is_last = matching->at + 1 == feed->count;
         match_in(matching, WATCH_ALL, change);
         if (!change->deleted)
             match_in(matching, WATCH_PUTS, change);
@@ -141,7 +141,7 @@ static void match_all(struct matching *matching) {
 }
 
 static const struct kv_event *event_of(const struct matching *matching, uint32_t match) {
-    return &matching->feed->changes->events[matching->service->watches->matches[match - 1].at];
+    return &matching->feed->events[matching->service->watches->matches[match - 1].at];
 }
 
 static uint32_t next_match(const struct matching *matching, uint32_t match) {
@@ -229,7 +229,7 @@ static void answer_watch(struct matching *matching, struct watch *watch) {
         watch_settle(watch);
 }
 
-void watch_feed_give(struct service *service, const struct watch_feed *feed) {
+size_t watch_feed_give(struct service *service, const struct watch_feed *feed) {
     struct watches *watches = service->watches;
     struct matching matching = {.service = service, .feed = feed};
     struct watch *watch, *next;
@@ -243,4 +243,5 @@ void watch_feed_give(struct service *service, const struct watch_feed *feed) {
         answer_watch(&matching, watch);
     }
     free(TAKE(watches->matches));
+    return matching.bytes + EVENT_OVERHEAD * (feed->count + matching.count + matching.skips);
 }

@@ -88,7 +88,7 @@ static void finish(struct service *service, const struct gap_job *job) {
             watch->gap = NULL;
     }
     watch_gap_advance(service);
-    watch_history_advance(service);
+    watch_progress_answer(service);
 }
 
 static void check_work(struct job *base) {
@@ -112,7 +112,8 @@ static void join(struct gap_job *job, struct watch *watch) {
     struct kv_interest *interests =
         arena_take(&job->memory, watch->range_count * sizeof *interests);
 
-    watch_copy_interests(watch, &job->memory, interests);
+    for (size_t i = 0; i < watch->range_count; i++)
+        interests[i] = watch_copy_interest(watch, i, &job->memory);
     watch->gap = &job->gaps[job->count++];
     *watch->gap = (struct kv_gap){
         .from = watch->next.revision,

@@ -23,3 +23,8 @@ void watch_grace_begin(struct watch *watch) {
 bool watch_is_in_grace(const struct watch *watch) {
     return watch->grace.revision != 0;
 }
+
+bool watch_is_compacted(const struct watch *watch) {
+    return watch->next.revision < watch->watcher->service->compacted_revision &&
+           !watch_is_in_grace(watch);
+}

@@ -2,81 +2,63 @@
  * Reads the history for watches that are behind, one slice at a time:
  *
  * 1. One watch sets the start, and others that are a little ahead of it join the slice.
- * 2. The state lane reads the events of their keys, with the values that they want.
- * 3. The events are delivered like those of a batch.
+ * 2. A job reads the events of their keys, each from the position of its watch on.
+ * 3. The slice is added to those of watch_slices.c, which delivers them.
  * 4. A watch that now has everything applied becomes live, in the same turn of the loop.
  */
 #include <errno.h>
 #include <string.h>
+#include <sys/param.h>
 
-#include "base/defect.h"
 #include "base/memory.h"
-#include "kv/mvcc/events.h"
 #include "service/core/core.h"
 #include "service/watch/watches.h"
 
-/* Limits on the watches that join a slice. */
 enum {
+    /* Sizes of slices; see kv_event_slice.size. */
+    SMALL_SLICE = 512 * 1024,
+    LARGE_SLICE = 4 * 1024 * 1024,
+
+    /* Limits on the watches that join a slice. */
     SLICE_RANGES = 2048,
     SLICE_KEY_BYTES = 256 * 1024,
-    SLICE_REVISIONS = 32 * 1024, /* about as far as a slice can reach */
+    SLICE_REVISIONS = 128 * 1024, /* about as far as a slice can reach */
+
+    /* New watches wait for more of them until none has come for this long, within a limit. */
+    GATHER_MS = 20,
+    GATHER_MAX_MS = 250,
+
+    /* The turns that a read waits for the delivery of earlier slices. */
+    POSTPONED_MAX = 16,
 };
 
 struct history_job {
     struct job job;
     struct service *service; /* NULL once the service is freed */
     struct state *state;
-    struct kv_position from;
-    struct kv_interest interests[SLICE_RANGES + WATCH_KEYS_MAX];
-    size_t count;
-    struct arena keys; /* copies, because a watch may end while the job runs */
+    struct buffer interests; /* of struct kv_interest, with their keys in the slice */
     size_t key_bytes;
-    struct kv_event_slice slice;
+    struct watch_slice *slice;
     int result;
 };
 
-/* ---- delivering a slice ---- */
+/* ---- the result of a read ---- */
 
-/* Moves the watches of the current slice to a list. A first response confirms that the history
- * reaches back far enough. */
-static void take_members(struct watches *watches, struct kv_position end, struct list *members) {
-    struct list *element = watches->behind.next;
-
-    list_init(members);
-    while (element != &watches->behind) {
-        struct watch *watch = container_of(element, struct watch, link);
-
-        element = element->next;
-        if (watch->slice != watches->slices)
-            continue;
-        if (!watch->begun)
-            watch_send_progress(watch, watch->next.revision - 1);
-        watch->begun = true;
-        if (!kv_is_before(watch->next, end))
-            continue;
-        list_remove(&watch->link);
-        list_append(members, &watch->link);
-    }
-}
-
-static void give(struct service *service, const struct history_job *history) {
+static void keep_slice(struct service *service, struct watch_slice *slice) {
     struct watches *watches = service->watches;
-    const struct watch_feed feed = {&history->slice.events, history->slice.next, watches->slices};
-    struct list members, *element;
+    uint64_t end = slice->content.next.revision;
 
-    take_members(watches, feed.end, &members);
-    watch_feed_give(service, &feed);
-    /* Watches that did not accept all events have already left the list. */
-    while ((element = list_pop(&members))) {
-        struct watch *watch = container_of(element, struct watch, link);
+    for (struct list *i = watches->behind.next; i != &watches->behind; i = i->next) {
+        struct watch *watch = container_of(i, struct watch, link);
 
-        watch_set_next(watch, feed.end);
-        if (watch->more && feed.end.revision > watch->sent + 1)
-            watch_send_progress(watch, feed.end.revision - 1);
-        if (DEFECT(WATCH_SKIPS_AT_THE_SWITCH))
-            watch->next.revision = watches->newest + 2;
-        watch_settle(watch);
+        if (watch->slice == slice->number)
+            watch_confirm(watch);
     }
+    if (watches->slices.count == 0)
+        watches->history.long_before = 0;
+    if (end <= slice->content.applied)
+        watches->history.long_before = MAX(watches->history.long_before, end);
+    watch_slices_add(service, slice);
 }
 
 static void end_lost(struct service *service, const struct kv_event_slice *slice) {
@@ -108,60 +90,124 @@ static void end_unreadable(struct service *service, int error) {
     service->node->state_failed(service->node->data, error);
 }
 
-static void finish(struct service *service, const struct history_job *history) {
-    service->watches->history_job = NULL;
-    /* The slice is from a new state whose roles are not in force yet. It is read again after
-     * watches_state_replaced(). */
-    if (history->slice.applied > service->watches->newest)
+static void finish(struct service *service, struct history_job *job) {
+    struct watches *watches = service->watches;
+
+    watches->history.job = NULL;
+    /* The slice is from a new state whose roles are not in force yet. It is read again when they
+     * are. */
+    watches->history.applied = job->slice->content.applied;
+    if (watches->history.applied > watches->newest)
         return;
-    if (history->result == 0)
-        give(service, history);
-    else if (history->result == ERROR_COMPACTED)
-        end_lost(service, &history->slice);
+    if (job->result == 0)
+        keep_slice(service, TAKE(job->slice));
+    else if (job->result == ERROR_COMPACTED)
+        end_lost(service, &job->slice->content);
     else
-        end_unreadable(service, history->result);
+        end_unreadable(service, job->result);
+    watches->slices.may_serve = true;
     watch_history_advance(service);
 }
 
-/* ---- reading a slice ---- */
+/* ---- the job ---- */
 
-static void history_work(struct job *job) {
-    struct history_job *history = container_of(job, struct history_job, job);
-
-    history->result = kv_read_events(history->state, history->from, history->interests,
-                                     history->count, &history->slice);
+static size_t count_interests(const struct history_job *job) {
+    return job->interests.size / sizeof(struct kv_interest);
 }
 
-static void history_done(struct job *job) {
-    struct history_job *history = container_of(job, struct history_job, job);
+/* Uses only the job, its slice and the state. */
+static void history_work(struct job *base) {
+    struct history_job *job = container_of(base, struct history_job, job);
 
-    if (history->service)
-        finish(history->service, history);
-    kv_changes_deinit(&history->slice.events);
-    arena_deinit(&history->keys);
-    free(history);
+    job->result = kv_read_events(job->state, job->slice->from,
+                                 (const struct kv_interest *)job->interests.data,
+                                 count_interests(job), &job->slice->content);
 }
 
-static struct bytes copy_key(struct arena *memory, struct bytes key) {
-    key.data = key.size ? memcpy(arena_take(memory, key.size), key.data, key.size) : NULL;
-    return key;
+static void history_done(struct job *base) {
+    struct history_job *job = container_of(base, struct history_job, job);
+
+    if (job->service)
+        finish(job->service, job);
+    if (job->slice)
+        watch_slice_free(job->slice);
+    buffer_deinit(&job->interests);
+    free(job);
 }
 
-void watch_copy_interests(const struct watch *watch, struct arena *memory,
-                          struct kv_interest *ret) {
-    for (size_t i = 0; i < watch->range_count; i++)
-        ret[i] = (struct kv_interest){
-            .first = copy_key(memory, watch->ranges[i].range.first),
-            .end = copy_key(memory, watch->ranges[i].range.end),
-            .parts = watch->parts,
-        };
+static void join(struct history_job *job, struct watch *watch) {
+    watch->slice = job->slice->number;
+    for (size_t i = 0; i < watch->range_count; i++) {
+        const struct kv_interest interest = watch_copy_interest(watch, i, &job->slice->keys);
+
+        buffer_append(&job->interests, &interest, sizeof interest);
+    }
+    job->key_bytes += watch->bytes;
 }
 
-static void join(struct history_job *history, struct watch *watch) {
-    watch->slice = history->service->watches->slices;
-    watch_copy_interests(watch, &history->keys, &history->interests[history->count]);
-    history->count += watch->range_count;
-    history->key_bytes += watch->bytes;
+static void choose_members(struct watches *watches, struct history_job *job, struct watch *first) {
+    join(job, first);
+    for (struct list *i = watches->behind.next; i != &watches->behind; i = i->next) {
+        struct watch *watch = container_of(i, struct watch, link);
+
+        if (count_interests(job) >= SLICE_RANGES || job->key_bytes >= SLICE_KEY_BYTES)
+            break;
+        if (job->slice->content.with_pinned && watch_is_compacted(watch))
+            continue;
+        if (watch != first && !kv_is_before(watch->next, first->next) &&
+            watch->next.revision - first->next.revision < SLICE_REVISIONS)
+            join(job, watch);
+    }
+}
+
+static void start_job(struct service *service, struct watch *first, size_t size) {
+    struct watches *watches = service->watches;
+    struct history_job *job = xcalloc(1, sizeof *job);
+    struct watch_slice *slice = xcalloc(1, sizeof *slice);
+
+    slice->number = ++watches->history.reads;
+    slice->from = first->next;
+    slice->from.key = watch_copy_key(first->next.key, &slice->keys);
+    slice->content.with_pinned = watch_is_in_grace(first);
+    slice->content.size = size;
+    job->job = (struct job){.run = history_work, .done = history_done};
+    job->service = service;
+    job->state = service->state;
+    job->slice = slice;
+    choose_members(watches, job, first);
+    watches->history.job = job;
+    service->host->submit(service->host, LANE_STATE, &job->job);
+}
+
+/* ---- what is read next ---- */
+
+void watch_history_gather(struct watch *watch) {
+    struct watches *watches = watch->watcher->service->watches;
+
+    if (watch->phase != WATCH_BEHIND || watches->slices.count == 0 ||
+        watch->next.revision >= watches->history.long_before || watch_is_compacted(watch))
+        return;
+    watches->history.gather_until = watch->requested_at + GATHER_MS;
+    watch_confirm(watch); /* its client may wait for this before it starts the next one */
+}
+
+static bool waits_for_others(const struct watch_history *history, const struct watch *watch,
+                             uint64_t now) {
+    return now < history->gather_until && now < watch->requested_at + GATHER_MAX_MS &&
+           watch->next.revision <= history->long_before;
+}
+
+static struct watch *find_farthest_behind(const struct watches *watches, uint64_t now) {
+    struct watch *found = NULL;
+
+    for (struct list *i = watches->behind.next; i != &watches->behind; i = i->next) {
+        struct watch *watch = container_of(i, struct watch, link);
+
+        if ((!found || kv_is_before(watch->next, found->next)) &&
+            !waits_for_others(&watches->history, watch, now))
+            found = watch;
+    }
+    return found;
 }
 
 /* NULL for a watch without a user or a connection. */
@@ -174,80 +220,89 @@ static struct tenant *tenant_of(const struct watch *watch) {
 }
 
 /* The watch that has waited longest, of the tenant whose last turn is longest ago. */
-static struct watch *take_turn(const struct watches *watches) {
-    struct watch *first = container_of(watches->behind.next, struct watch, link);
-    struct tenant *chosen = tenant_of(first);
+static struct watch *take_turn(const struct watches *watches, uint64_t now) {
+    struct tenant *chosen = NULL;
+    struct watch *found = NULL;
 
-    if (!chosen)
-        return first;
     for (struct list *i = watches->behind.next; i != &watches->behind; i = i->next) {
         struct watch *watch = container_of(i, struct watch, link);
         struct tenant *tenant = tenant_of(watch);
 
-        if (tenant && tenant->history_slice < chosen->history_slice) {
-            first = watch;
+        if (waits_for_others(&watches->history, watch, now))
+            continue;
+        if (!found && !tenant)
+            return watch;
+        if (!found || (tenant && tenant->history_slice < chosen->history_slice)) {
+            found = watch;
             chosen = tenant;
         }
     }
-    chosen->history_slice = watches->slices;
-    return first;
+    if (chosen)
+        chosen->history_slice = watches->history.reads + 1;
+    return found;
 }
 
-/* Alternates between the watch that is farthest behind, which collects others on its way, and one
- * of the next tenant, so that neither a long catch-up nor many of them delay another's watch. */
-static struct watch *choose_first(const struct watches *watches) {
-    struct watch *first = container_of(watches->behind.next, struct watch, link);
-
-    if (watches->slices % 2 == 0)
-        return take_turn(watches);
-    for (struct list *i = watches->behind.next; i != &watches->behind; i = i->next) {
-        struct watch *watch = container_of(i, struct watch, link);
-
-        if (kv_is_before(watch->next, first->next))
-            first = watch;
-    }
-    return first;
+/* A watch that has just started is soon followed by others. One that has lost the rest of a slice
+ * is slow, and would lose most of the next one too. */
+static bool can_use_large_slice(const struct watch *watch) {
+    return watch->read_to > 0 && watch->next.revision >= watch->read_to;
 }
 
-static void choose_members(struct watches *watches, struct history_job *history) {
-    struct watch *first = choose_first(watches);
+/*
+ * Alternates between the watch that is farthest behind and one of the next tenant, so that neither
+ * a long catch-up nor many of them delay another's watch. Only the first gets large slices, so it
+ * catches up with the others, and from then on they share each slice.
+ */
+static void read_next_slice(struct service *service) {
+    struct watches *watches = service->watches;
+    uint64_t now = service->host->now(service->host);
+    struct watch *last = find_farthest_behind(watches, now), *first = last;
 
-    history->from = first->next;
-    history->from.key = copy_key(&history->keys, first->next.key);
-    history->slice.with_pinned = watch_is_in_grace(first);
-    join(history, first);
-    for (struct list *i = watches->behind.next; i != &watches->behind; i = i->next) {
-        struct watch *watch = container_of(i, struct watch, link);
-
-        if (history->count >= SLICE_RANGES || history->key_bytes >= SLICE_KEY_BYTES)
-            break;
-        if (history->slice.with_pinned && !watch_is_in_grace(watch) &&
-            watch->next.revision < history->service->compacted_revision)
-            continue;
-        if (watch != first && !kv_is_before(watch->next, first->next) &&
-            watch->next.revision - first->next.revision < SLICE_REVISIONS)
-            join(history, watch);
-    }
+    if (last && watches->history.reads % 2 == 1)
+        first = take_turn(watches, now);
+    watches->history.is_gathering = !first;
+    if (!first)
+        return;
+    start_job(service, first,
+              !kv_is_before(last->next, first->next) && can_use_large_slice(first) ? LARGE_SLICE
+                                                                                   : SMALL_SLICE);
 }
 
 void watch_history_advance(struct service *service) {
     struct watches *watches = service->watches;
-    struct history_job *history;
+    struct watch_history *history = &watches->history;
 
-    watch_progress_answer(service);
-    if (watches->history_job || list_empty(&watches->behind))
+    if (watches->slices.may_serve) {
+        history->is_gathering = false;
+        watch_slices_serve(service);
+        watch_progress_answer(service);
+    }
+    service->features_need_flush |= watches->slices.may_serve || !list_empty(&watches->behind);
+    if (history->job || history->is_gathering || list_empty(&watches->behind) ||
+        history->applied > watches->newest)
         return;
-    history = xcalloc(1, sizeof *history);
-    history->job = (struct job){.run = history_work, .done = history_done};
-    history->service = service;
-    history->state = service->state;
-    watches->slices++;
-    choose_members(watches, history);
-    watches->history_job = history;
-    service->host->submit(service->host, LANE_STATE, &history->job);
+    if (watches->slices.may_serve && ++history->postponed <= POSTPONED_MAX)
+        return;
+    history->postponed = 0;
+    read_next_slice(service);
+}
+
+uint64_t watch_history_deadline(const struct service *service) {
+    const struct watches *watches = service->watches;
+    uint64_t time = watch_slices_deadline(&watches->slices);
+
+    if (watches->slices.may_serve)
+        return service->host->now(service->host) + 1;
+    return watches->history.is_gathering ? MIN(time, watches->history.gather_until) : time;
+}
+
+void watch_history_tick(struct service *service, uint64_t now) {
+    watch_slices_expire(&service->watches->slices, now);
+    service->watches->history.is_gathering = false;
 }
 
 void watch_history_deinit(struct service *service) {
-    if (service->watches->history_job)
-        service->watches->history_job->service = NULL;
+    if (service->watches->history.job)
+        service->watches->history.job->service = NULL;
+    watch_slices_expire(&service->watches->slices, UINT64_MAX);
 }

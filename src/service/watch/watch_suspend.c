@@ -41,7 +41,7 @@ static void resume_all(struct service *service) {
     watches_check_rights(service);
     while ((watch = first_suspended(service)))
         watch_start(watch);
-    watch_history_advance(service);
+    watch_progress_answer(service);
 }
 
 void watches_follow_roles(struct service *service) {

@@ -24,7 +24,7 @@ void watcher_resume(struct watcher *watcher) {
     list_move(&held, &watcher->held);
     while ((element = list_pop(&held)))
         watch_settle(container_of(element, struct watch, link));
-    watch_history_advance(watcher->service);
+    watch_progress_answer(watcher->service);
 }
 
 struct watcher *watcher_free(struct watcher *watcher) {

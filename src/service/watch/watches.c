@@ -49,6 +49,12 @@ void watch_send_progress(struct watch *watch, uint64_t revision) {
     watch_send(watch, &response);
 }
 
+void watch_confirm(struct watch *watch) {
+    if (!watch->begun)
+        watch_send_progress(watch, watch->next.revision - 1);
+    watch->begun = true;
+}
+
 static bool takes_more(const struct watch *watch) {
     return watch->watcher->options.takes(watch->watcher->options.data);
 }
@@ -59,6 +65,31 @@ bool watch_needs_progress(const struct watch *watch) {
         watch->no_leader != watches->no_leader && !DEFECT(WATCH_SILENT_WITHOUT_LEADER);
 
     return (watch->sent < watches->newest || leader_changed) && takes_more(watch);
+}
+
+/* ---- interests ---- */
+
+struct kv_interest watch_interest(const struct watch *watch, size_t range) {
+    return (struct kv_interest){
+        .first = watch->ranges[range].range.first,
+        .end = watch->ranges[range].range.end,
+        .parts = watch->parts,
+        .from_revision = watch->next.revision,
+    };
+}
+
+struct bytes watch_copy_key(struct bytes key, struct arena *memory) {
+    key.data = key.size ? memcpy(arena_take(memory, key.size), key.data, key.size) : NULL;
+    return key;
+}
+
+struct kv_interest watch_copy_interest(const struct watch *watch, size_t range,
+                                       struct arena *memory) {
+    struct kv_interest interest = watch_interest(watch, range);
+
+    interest.first = watch_copy_key(interest.first, memory);
+    interest.end = watch_copy_key(interest.end, memory);
+    return interest;
 }
 
 /* ---- phases ---- */
@@ -76,6 +107,8 @@ void watch_move_to(struct watch *watch, enum watch_phase phase) {
         watches->early_revision = MIN(watches->early_revision, watch->next.revision);
         watches->early_expiry = MIN(watches->early_expiry, watch->expires_at);
     }
+    if (phase == WATCH_BEHIND)
+        watches->slices.may_serve = watch->watcher->service->features_need_flush = true;
     list_remove(&watch->link);
     if (phase == WATCH_LIVE || phase == WATCH_ENDED)
         kv_pin_release(&watch->grace);

@@ -9,6 +9,7 @@
  * watch_index.c    finds the watches of a key
  * watch_feed.c     delivers changes from an applied batch or from the history
  * watch_history.c  reads the history for watches that are behind
+ * watch_slices.c   keeps what was read last, and delivers it to the watches that can use it
  * watch_gap.c      resumes watches from before the history if they have missed nothing
  * watch_grace.c    retains the history for watches that a large batch has left behind
  * watch_defer.c    keeps locks moving while the node avoids its own state
@@ -72,7 +73,8 @@ struct watch {
     bool without_puts, without_deletes;
     bool of_lock;             /* see watch_is_of_lock() */
     unsigned parts;           /* enum kv_event_part */
-    uint64_t slice;           /* the last slice of the history that was read for it */
+    uint64_t slice;           /* the number of a slice of the history that has its events */
+    uint64_t read_to;         /* the revision at which the last slice that it used ends; 0: none */
     uint64_t suspended_until; /* WATCH_SUSPENDED, WATCH_DEFERRED: host time at which it fails */
     struct kv_gap *gap;       /* WATCH_IN_GAP: in the job that checks it; NULL: in none yet */
 
@@ -104,13 +106,40 @@ struct watcher {
 
 /* Events to be delivered: all that its watches want before `end`. */
 struct watch_feed {
-    const struct kv_changes *changes;
+    const struct kv_event *events;
+    size_t count;
     struct kv_position end;
     uint64_t slice; /* of the history; 0: a batch, for live watches */
 };
 
+/* A part of the history, with the events of some keys. */
+struct watch_slice {
+    uint64_t number;
+    struct kv_position from;
+    struct kv_event_slice content;
+    struct arena keys; /* of `from` and the interests; copies, because watches may end */
+    uint64_t used_at;  /* host time */
+};
+
+enum { WATCH_SLICES_MAX = 8 };
+
+struct watch_slices {
+    struct watch_slice *items[WATCH_SLICES_MAX]; /* in the order in which they were read */
+    size_t count, bytes;
+    bool may_serve; /* a watch that is behind may be able to use one */
+};
+
+struct watch_history {
+    struct history_job *job; /* in flight; NULL: none */
+    uint64_t reads;          /* started so far */
+    uint64_t applied;        /* the revision of the state that was read last */
+    unsigned postponed;      /* turns for which the next read has waited */
+    uint64_t long_before;    /* a catch-up from before this revision has taken several slices */
+    uint64_t gather_until;   /* host time; see watch_history_gather() */
+    bool is_gathering;       /* all watches that are behind wait for that time */
+};
+
 struct gap_job;
-struct history_job;
 struct watch_match;
 struct watch_answer;
 
@@ -138,9 +167,8 @@ struct watches {
     struct watch_answer *answer;
     uint64_t feeds;
 
-    /* watch_history.c */
-    struct history_job *history_job; /* in flight; NULL: none */
-    uint64_t slices;
+    struct watch_history history;
+    struct watch_slices slices;
 
     /* watch_gap.c */
     struct list in_gap;
@@ -182,6 +210,11 @@ void watcher_send_error(struct watcher *watcher, uint64_t id, const struct failu
                         uint64_t resume_revision);
 /* The first revision that has not been sent completely. */
 uint64_t watch_resume_revision(const struct watch *watch);
+/* What the watch still wants of one of its ranges. The keys are those of the watch, or copies. */
+struct kv_interest watch_interest(const struct watch *watch, size_t range);
+struct kv_interest watch_copy_interest(const struct watch *watch, size_t range,
+                                       struct arena *memory);
+struct bytes watch_copy_key(struct bytes key, struct arena *memory);
 
 void watch_move_to(struct watch *watch, enum watch_phase phase);
 void watch_send(struct watch *watch, Raftkv__V1__WatchResponse *response);
@@ -189,6 +222,8 @@ void watch_send(struct watch *watch, Raftkv__V1__WatchResponse *response);
 bool watch_needs_progress(const struct watch *watch);
 /* Reports that it has been sent everything up to a revision. */
 void watch_send_progress(struct watch *watch, uint64_t revision);
+/* Sends the first response unless it has been sent: the history reaches back far enough. */
+void watch_confirm(struct watch *watch);
 /* Copies the key. */
 void watch_set_next(struct watch *watch, struct kv_position next);
 /* Moves a watch to the phase that its `next` calls for. */
@@ -201,14 +236,30 @@ void watch_end(struct watch *watch, const struct failure *failure, uint64_t resu
 void watch_end_compacted(struct watch *watch);
 
 /* watch_feed.c */
-void watch_feed_give(struct service *service, const struct watch_feed *feed);
+bool watch_feed_is_for(const struct watch_feed *feed, const struct watch *watch);
+/* Returns the work that it took, in bytes of events. */
+size_t watch_feed_give(struct service *service, const struct watch_feed *feed);
 
 /* watch_history.c */
-/* Reads the next slice for the watches that are behind, unless one is being read. */
+/* Serves the watches that are behind, and reads the next slice if they need one. It runs at the end
+ * of each turn of the loop, so that the watches of one connection continue together. */
 void watch_history_advance(struct service *service);
+/* For a new watch. If it needs what has just been read for others, more are likely to follow, and
+ * the new watches with a long way to go wait a little for them. */
+void watch_history_gather(struct watch *watch);
+uint64_t watch_history_deadline(const struct service *service);
+void watch_history_tick(struct service *service, uint64_t now);
 void watch_history_deinit(struct service *service);
-/* Fills in one interest for each of the watch's ranges, with copies of their keys. */
-void watch_copy_interests(const struct watch *watch, struct arena *memory, struct kv_interest *ret);
+
+/* watch_slices.c */
+void watch_slice_free(struct watch_slice *slice);
+/* Takes ownership of the slice. */
+void watch_slices_add(struct service *service, struct watch_slice *slice);
+/* Delivers events to the watches that are behind. Leaves `may_serve` set if there is more to do. */
+void watch_slices_serve(struct service *service);
+uint64_t watch_slices_deadline(const struct watch_slices *slices);
+/* Drops the slices that have not been used for a while; all of them at UINT64_MAX. */
+void watch_slices_expire(struct watch_slices *slices, uint64_t now);
 
 /* watch_gap.c */
 /* For a watch whose next change has been compacted. It may end at once. */
@@ -223,6 +274,8 @@ void watch_grace_follow(struct service *service);
 /* For a live watch that has to read the batch being delivered from the history. */
 void watch_grace_begin(struct watch *watch);
 bool watch_is_in_grace(const struct watch *watch);
+/* Whether its next change is known to be compacted, and it has no grace. */
+bool watch_is_compacted(const struct watch *watch);
 
 /* watch_suspend.c */
 /* The watch gets nothing, and is not authorized, until the node knows the roles. */

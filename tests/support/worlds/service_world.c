@@ -271,7 +271,7 @@ static struct kv_item make_item(const void *key, size_t key_size) {
     return item;
 }
 
-int kv_read_events(struct state *state, struct kv_position from, struct kv_interest *interests,
+int kv_read_events(struct state *state, struct kv_position from, const struct kv_interest *interests,
                    size_t count, struct kv_event_slice *result) {
     (void)state, (void)from, (void)interests, (void)count;
     result->next.revision = world.view.applied_index + 1;

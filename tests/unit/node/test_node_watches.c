@@ -6,6 +6,8 @@
 #include "tests/support/as_root.h"
 #include "base/crc32c.h"
 #include "base/defect.h"
+#include "service/core/core.h"
+#include "service/watch/watches.h"
 #include "tests/support/store/latest.h"
 #include "tests/support/worlds/node_world.h"
 
@@ -23,6 +25,7 @@ struct copy {
     unsigned node, first, end; /* keys from first on and before end */
     uint64_t revision, resume; /* complete up to here; 0: list again */
     bool takes, previous;
+    bool pauses; /* after each response with events */
     struct item items[KEYS];
 };
 
@@ -91,6 +94,8 @@ static void take_answer(void *data, const Raftkv__V1__Response *response) {
         take_event(copy, response->watch->events[i]);
     expect(response->watch->revision >= copy->revision, "a watch goes back");
     copy->revision = response->watch->revision;
+    if (copy->pauses && response->watch->n_events > 0)
+        copy->takes = false;
 }
 
 static bool takes_more(void *data) {
@@ -393,6 +398,134 @@ static void watches_that_are_far_apart_in_the_past_both_go_on(void **state) {
     world_stop();
 }
 
+/* ---- sharing the history ---- */
+
+enum { LARGE_VALUE = 64 * 1024 };
+
+/* Starts a node with a history. Returns a copy of all keys from before that history. */
+static struct copy start_with_history(unsigned puts) {
+    struct copy start = {.node = 1, .end = KEYS, .takes = true};
+    char key[16];
+
+    defect_chosen = NO_DEFECT;
+    wrong = NULL;
+    memset(copies, 0, sizeof copies);
+    world_has_default_sizes = true;
+    world_start(1);
+    world_has_default_sizes = false;
+    make_copy(&start);
+    for (unsigned i = 0; i < puts; i++) {
+        name_key(i % KEYS, key);
+        assert_int_equal(world_put(1, key, LARGE_VALUE), ERROR_OK);
+    }
+    return start;
+}
+
+static void stop_copies(void) {
+    assert_null(wrong);
+    for (size_t i = 0; i < COPIES; i++)
+        copies[i].watcher = watcher_free(copies[i].watcher);
+    world_stop();
+}
+
+static const struct watches *watches_of_node(void) {
+    return node_service(world_node(1))->watches;
+}
+
+static bool has_no_slices(void) {
+    return watches_of_node()->slices.count == 0;
+}
+
+/* Lets the copies that pause read on, and returns whether all that read have caught up. */
+static bool have_caught_up(void) {
+    bool result = true;
+
+    assert_true(watches_of_node()->slices.bytes < 16 * 1024 * 1024);
+    for (struct copy *copy = copies; copy < copies + COPIES; copy++) {
+        if (!copy->watcher)
+            continue;
+        copy->takes |= copy->pauses;
+        watcher_resume(copy->watcher);
+        result &= !copy->takes || copy->revision == world_applied(1);
+    }
+    node_flush(world_node(1));
+    return result;
+}
+
+/* The slices that it takes until so many copies have caught up. Each starts one slice later. */
+static uint64_t count_reads(struct copy start, size_t count) {
+    uint64_t before = watches_of_node()->history.reads;
+
+    assert_true(world_run(has_no_slices, 5000));
+    for (size_t i = 0; i < count; i++) {
+        copies[i] = start;
+        copies[i].pauses = i % 2 == 1;
+        copies[i].first = i > 0;
+        watch(&copies[i]);
+        world_run_job(1, LANE_STATE);
+    }
+    assert_true(world_run(have_caught_up, 30000));
+    for (size_t i = 0; i < count; i++) {
+        assert_true(is_equal(&copies[i]));
+        copies[i].watcher = watcher_free(copies[i].watcher);
+    }
+    return watches_of_node()->history.reads - before;
+}
+
+static void watches_that_start_late_or_pause_share_the_reads_of_the_first(void **state) {
+    struct copy start = start_with_history(150);
+    uint64_t alone = count_reads(start, 1);
+
+    (void)state;
+    assert_in_range(alone, 3, 5);
+    assert_int_equal(count_reads(start, COPIES), alone);
+    stop_copies();
+}
+
+static void a_watch_that_is_not_read_holds_up_no_other(void **state) {
+    struct copy start = start_with_history(300);
+
+    (void)state;
+    copies[0] = copies[1] = start;
+    watch(&copies[0]);
+    watch(&copies[1]);
+    copies[0].takes = false;
+    assert_true(world_run(have_caught_up, 30000));
+    assert_true(is_equal(&copies[1]) && copies[0].revision < start.resume);
+    assert_true(world_run(has_no_slices, 5000));
+    copies[0].takes = true;
+    assert_true(world_run(have_caught_up, 30000));
+    assert_true(is_equal(&copies[0]));
+    stop_copies();
+}
+
+static void a_slice_serves_no_watch_that_wants_more_or_is_compacted(void **state) {
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    Raftkv__V1__CompactRequest compact = RAFTKV__V1__COMPACT_REQUEST__INIT;
+    struct copy start = start_with_history(2 * KEYS);
+
+    (void)state;
+    for (size_t i = 0; i < COPIES; i++)
+        copies[i] = start;
+    copies[0].end = KEYS / 2;
+    copies[2].previous = true;
+    for (size_t i = 0; i < 3; i++) {
+        watch(&copies[i]);
+        assert_true(world_run(have_caught_up, 30000));
+        assert_true(is_equal(&copies[i]));
+    }
+    compact.revision = world_applied(1);
+    request.body_case = RAFTKV__V1__REQUEST__BODY_COMPACT;
+    request.compact = &compact;
+    assert_int_equal(world_ask(1, &request), ERROR_OK);
+    assert_false(has_no_slices());
+    events = 0;
+    watch(&copies[3]);
+    world_pass(100);
+    assert_true(events == 0 && copies[3].revision == 0 && copies[3].resume == 0);
+    stop_copies();
+}
+
 static void a_watch_continues_across_a_state_transfer(void **state) {
     struct copy *copy = &copies[0];
 
@@ -423,6 +556,9 @@ int main(void) {
         cmocka_unit_test(a_watch_that_skips_changes_when_it_becomes_live_is_found),
         cmocka_unit_test(a_watch_continues_across_a_state_transfer),
         cmocka_unit_test(watches_that_are_far_apart_in_the_past_both_go_on),
+        cmocka_unit_test(watches_that_start_late_or_pause_share_the_reads_of_the_first),
+        cmocka_unit_test(a_watch_that_is_not_read_holds_up_no_other),
+        cmocka_unit_test(a_slice_serves_no_watch_that_wants_more_or_is_compacted),
     };
 
     journal_set_level(LOG_EMERG);

@@ -264,6 +264,7 @@ static void watches_that_are_behind_take_turns_by_connection(void **state) {
     struct watcher *one = start_old_watches(&other, 1, &of_other);
 
     (void)state;
+    service_flush(world.service);
     for (size_t i = 0; i < 4; i++)
         run_jobs();
     assert_true(of_other > 0 && of_busy < 150);
