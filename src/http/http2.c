@@ -5,6 +5,7 @@
 #include <dlfcn.h>
 #include <nghttp2/nghttp2.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "base/check.h"
 #include "base/without_const.h"
@@ -29,17 +30,14 @@ static nghttp2_session *session_of(const struct http_client *client) {
 
 /* ---- responses ---- */
 
-/* Frees the part of the output that was sent. Until then it counts as memory in use. */
-static void compact(struct http_stream *stream) {
+/* Until now, the part that was sent counted as memory in use. */
+static void drop_output(struct http_stream *stream) {
     struct connection *connection = &stream->client->connection;
-    struct buffer rest = BUFFER_NULL;
 
-    if (http_queued(stream) > 0)
-        buffer_append(&rest, stream->output.data + stream->output_start, http_queued(stream));
-    connection_set_owner_output(connection, connection->owner_output - stream->output_start);
+    connection_set_owner_output(connection, connection->owner_output - stream->output.size);
     buffer_deinit(&stream->output);
-    stream->output = rest;
-    stream->output_start = 0;
+    stream->output = stream->later;
+    stream->later = BUFFER_NULL;
 }
 
 /* Removes bytes from the front of a stream's queue. */
@@ -50,22 +48,23 @@ static void dequeue(struct http_stream *stream, size_t size) {
         client->complete_unsent -= size;
     stream->output_moved = http_now(client->server);
     stream->output_start += size;
-    if (http_queued(stream) == 0)
-        compact(stream);
+    while (stream->output.size > 0 && stream->output_start >= stream->output.size) {
+        stream->output_start -= stream->output.size;
+        drop_output(stream);
+    }
 }
 
 static uint8_t *append(struct http_stream *stream, size_t size) {
+    struct buffer *to = stream->output_start > 0 ? &stream->later : &stream->output;
     struct http_client *client = stream->client;
     uint8_t *data;
 
     if (http_queued(stream) == 0) {
         stream->output_moved = http_now(client->server);
         nghttp2_session_resume_data(session_of(client), stream->id);
-    } else if (stream->output_start >= http_queued(stream)) {
-        compact(stream);
     }
-    data = buffer_reserve(&stream->output, size);
-    stream->output.size += size;
+    data = buffer_reserve(to, size);
+    to->size += size;
     connection_set_owner_output(&client->connection, client->connection.owner_output + size);
     return data;
 }
@@ -96,6 +95,7 @@ static ssize_t offer_data(nghttp2_session *session, int32_t id, uint8_t *unused,
     if (stream->reset || (size == 0 && !stream->ended))
         return NGHTTP2_ERR_DEFERRED;
     *flags |= NGHTTP2_DATA_FLAG_NO_COPY;
+    size_max = MIN(size_max, stream->output.size - stream->output_start);
     if (size > size_max)
         return (ssize_t)size_max;
     if (stream->ended)
@@ -112,14 +112,19 @@ static int send_data(nghttp2_session *session, nghttp2_frame *frame, const uint8
                      size_t size, nghttp2_data_source *source, void *data) {
     struct http_stream *stream = source->ptr;
     struct http2 *h = data;
-    uint8_t *to = connection_append(&h->client->connection, FRAME_HEADER_BYTES + size);
+    struct connection *connection = &h->client->connection;
+    uint8_t *to;
 
     (void)session, (void)frame;
+    /* Growing frame by frame would copy the earlier ones. */
+    if (http_queued(stream) > size && connection->output.size < size)
+        buffer_reserve(&connection->output, MIN(http_queued(stream), h->limit));
+    to = connection_append(connection, FRAME_HEADER_BYTES + size);
     memcpy(to, header, FRAME_HEADER_BYTES);
     if (size > 0)
         memcpy(to + FRAME_HEADER_BYTES, stream->output.data + stream->output_start, size);
     dequeue(stream, size);
-    return connection_pending(&h->client->connection) < h->limit ? 0 : NGHTTP2_ERR_PAUSE;
+    return connection_pending(connection) < h->limit ? 0 : NGHTTP2_ERR_PAUSE;
 }
 
 static void begin(struct http_stream *stream, unsigned status, const struct http_field *fields,

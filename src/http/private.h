@@ -76,6 +76,7 @@ struct http_stream {
     size_t unacknowledged; /* bytes received while paused */
     struct buffer output;  /* waits for the client's window */
     size_t output_start;
+    struct buffer later;   /* follows `output`, once sending that has begun */
     uint64_t output_moved; /* when it last shrank or was empty */
     struct http_field *trailers;
 
@@ -113,7 +114,7 @@ static inline uint64_t http_now(const struct http_server *server) {
 }
 
 static inline size_t http_queued(const struct http_stream *stream) {
-    return stream->output.size - stream->output_start;
+    return stream->output.size - stream->output_start + stream->later.size;
 }
 
 /* ---- client.c ---- */
