@@ -32,6 +32,12 @@ unit_tests = [
   {'folder': 'api', 'names': ['bus-flush'], 'link': lib_bus},
   {'folder': 'api', 'names': ['client-door'], 'link': net_libraries},
   {'folder': 'api', 'names': ['rpc-json'], 'link': [lib_rpc, lib_base], 'dependencies': dep_etcd_proto},
+  {
+    'folder': 'api',
+    'names': ['rpc-pieces'],
+    'link': [lib_rpc, client_libraries],
+    'dependencies': [dep_etcd_proto, client_dependencies, libuv],
+  },
 
   {'folder': 'base', 'names': ['address'], 'link': lib_base},
 

@@ -123,8 +123,8 @@ void rpc_begin_pieces(struct rpc_call *call, size_t size) {
 
 void rpc_send_piece(struct rpc_call *call, const ProtobufCMessage *piece, bool last) {
     check(call->stream && call->in_pieces);
-    call->in_pieces = !last;
     call->encoding->send_piece(call, piece, last);
+    call->in_pieces = !last || call->has_wrong_size;
 }
 
 void rpc_enter_field(struct rpc_call *call, const ProtobufCFieldDescriptor *field, size_t size) {

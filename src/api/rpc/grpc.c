@@ -7,6 +7,7 @@
 #include "api/rpc/limits.h"
 #include "api/rpc/private.h"
 #include "base/check.h"
+#include "base/journal.h"
 #include "base/varint.h"
 #include "proto/encode.h"
 
@@ -153,11 +154,24 @@ static void begin_pieces(struct rpc_call *call, size_t size) {
     call->piece_bytes_left = size;
 }
 
+/* The size of a list is measured by one read and its pieces come from others, so a difference may
+ * be a fault of the data. That is no reason to stop the node. */
+static bool may_send(struct rpc_call *call, bool fits) {
+    if (!fits && !call->has_wrong_size)
+        journal(LOG_ERR,
+                "Aborting a response of %s: its size differs from what was measured. Check this "
+                "node with \"raftkvctl verify\".",
+                call->method->path);
+    call->has_wrong_size |= !fits;
+    return !call->has_wrong_size;
+}
+
 /* In protobuf, concatenating messages merges them. */
 static void send_piece(struct rpc_call *call, const ProtobufCMessage *piece, bool last) {
     size_t size = encoded_size(piece);
 
-    check(last ? size == call->piece_bytes_left : size <= call->piece_bytes_left);
+    if (!may_send(call, last ? size == call->piece_bytes_left : size <= call->piece_bytes_left))
+        return;
     call->piece_bytes_left -= size;
     if (size > 0)
         encode_into(piece, http_append(call->stream, size), size);
@@ -168,7 +182,8 @@ static void enter_field(struct rpc_call *call, const ProtobufCFieldDescriptor *f
     uint8_t start[2 * VARINT_SIZE_MAX];
     size_t start_size = (size_t)(varint_put(varint_put(start, tag), size) - start);
 
-    check(start_size + size <= call->piece_bytes_left);
+    if (!may_send(call, start_size + size <= call->piece_bytes_left))
+        return;
     call->piece_bytes_left -= start_size;
     memcpy(http_append(call->stream, start_size), start, start_size);
 }

@@ -46,6 +46,7 @@ struct rpc_call {
     bool input_ended, input_done, paused;
 
     bool responding, wants_capacity, in_pieces;
+    bool has_wrong_size; /* the pieces do not add up to what was announced */
     size_t piece_bytes_left;
     struct json_writer writer;
 

@@ -139,7 +139,8 @@ void rpc_fail(struct rpc_call *call, enum rpc_code code, const char *text);
  * Sends one large message in pieces, which are messages of its type. gRPC announces the length
  * first, so `size` must be the exact sum of the pieces' packed sizes, at most UINT32_MAX; JSON
  * ignores it. The pieces may share one repeated field. Any other field may be set in either the
- * first or the last piece. rpc_fail() before the last piece aborts the response.
+ * first or the last piece. rpc_fail() before the last piece aborts the response, and so does
+ * rpc_finish() if the size was wrong.
  */
 void rpc_begin_pieces(struct rpc_call *call, size_t size);
 void rpc_send_piece(struct rpc_call *call, const ProtobufCMessage *piece, bool last);

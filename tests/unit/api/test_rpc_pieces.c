@@ -1,0 +1,145 @@
+/* gRPC responses that are sent in pieces, to a client on memory buffers. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "api/rpc/rpc.h"
+#include "base/limits.h"
+#include "client/grpc/grpc.h"
+#include "http/private.h"
+#include "kv.pb-c.h"
+#include "proto/encode.h"
+#include "service/core/clients.h"
+
+enum { PIECES = 5, VALUE_SIZE = 50000, TURN_BYTES = 20000 };
+
+static struct {
+    struct http_server server;
+    struct rpc_server *rpc;
+    struct http_client http;
+    struct grpc_connection *client;
+    struct rpc_call *call;
+    unsigned code;
+    struct buffer response;
+} test;
+
+void service_client_open(struct service *service, struct service_client *client,
+                         client_describe describe, struct asker *latest) {
+    (void)service, (void)client, (void)describe;
+    (void)latest;
+}
+
+void service_client_close(struct service *service, struct service_client *client) {
+    (void)service, (void)client;
+}
+
+static void on_request(struct rpc_call *call, const ProtobufCMessage *request) {
+    (void)request;
+    test.call = call;
+}
+
+static void on_complete(void *data, const char *path, unsigned client, unsigned code,
+                        const uint8_t *message, size_t size) {
+    (void)data, (void)path, (void)client;
+    test.code = code;
+    test.response.size = 0;
+    buffer_append(&test.response, message, size);
+}
+
+static void on_closed(struct connection *connection) {
+    (void)connection;
+}
+
+static int setup(void **fixture) {
+    static const struct rpc_method method = {
+        "/u", {"u"}, RPC_UNARY, &etcd__range_request__descriptor, .message = on_request};
+    static const struct connection_events events = {.closed = on_closed};
+    struct network *network = &test.server.port.network;
+
+    (void)fixture;
+    network_init(network, uv_default_loop());
+    backpressure_init(&test.server.port.backpressure, network, CLIENT_OUTPUT_TOTAL_MAX);
+    list_init(&test.server.timed);
+    test.rpc = rpc_server_new(&test.server, NULL, false);
+    rpc_server_add(test.rpc, &method, 1, NULL);
+    test.http = (struct http_client){.server = &test.server, .protocol = &http2_protocol};
+    list_init(&test.http.streams);
+    list_init(&test.http.waiting);
+    connection_init(&test.http.connection, network, &events, FRAME_NONE, 0);
+    http2_protocol.start(&test.http);
+    test.client = grpc_connection_new("localhost", on_complete, NULL);
+    return 0;
+}
+
+/* The loop never runs, so the output stays in the connection. Returns whether there was any. */
+static bool exchange(void) {
+    _cleanup_(buffer_deinit) struct buffer input = BUFFER_NULL;
+    struct buffer *output = &test.http.connection.output;
+
+    assert_int_equal(grpc_flush(test.client, &input), 0);
+    if (input.size > 0)
+        http2_protocol.receive(&test.http, buffer_bytes(&input));
+    output->size = 0;
+    assert_true(http2_protocol.flush(&test.http, TURN_BYTES));
+    if (output->size > 0)
+        assert_int_equal(grpc_receive(test.client, output->data, output->size), 0);
+    return output->size > 0;
+}
+
+/* Each piece is queued while the previous ones are partly sent. Returns the call's status. */
+static unsigned respond_with_size_off_by(int difference) {
+    static uint8_t value[VALUE_SIZE];
+    _cleanup_(buffer_deinit) struct buffer expected = BUFFER_NULL;
+    Etcd__RangeRequest request = ETCD__RANGE_REQUEST__INIT;
+    Etcd__RangeResponse piece = ETCD__RANGE_RESPONSE__INIT;
+    Etcd__KeyValue item = ETCD__KEY_VALUE__INIT, *items = &item;
+    size_t size;
+
+    item.value = (ProtobufCBinaryData){sizeof value, value};
+    piece.n_kvs = 1;
+    piece.kvs = &items;
+    size = encoded_size(&piece.base);
+    test.code = UINT32_MAX;
+    assert_int_equal(grpc_call(test.client, "/u", 0, &request.base), 0);
+    exchange();
+    rpc_begin_pieces(test.call, PIECES * size + (size_t)difference);
+    for (int i = 1; i <= PIECES; i++) {
+        memset(value, i, sizeof value);
+        rpc_send_piece(test.call, &piece.base, i == PIECES);
+        encode_into(&piece.base, buffer_reserve(&expected, size), size);
+        expected.size += size;
+        exchange();
+    }
+    rpc_finish(test.call);
+    while (exchange())
+        continue;
+    assert_int_equal(test.http.connection.owner_output, 0);
+    if (test.code == GRPC_OK)
+        assert_int_equal(bytes_compare(buffer_bytes(&test.response), buffer_bytes(&expected)), 0);
+    return test.code;
+}
+
+static void pieces_arrive_as_one_message(void **fixture) {
+    (void)fixture;
+    assert_int_equal(respond_with_size_off_by(0), GRPC_OK);
+}
+
+static void a_wrong_size_fails_only_its_call(void **fixture) {
+    (void)fixture;
+    assert_int_equal(respond_with_size_off_by(1), GRPC_NO_STATUS);
+    assert_int_equal(respond_with_size_off_by(-1), GRPC_NO_STATUS);
+    assert_int_equal(respond_with_size_off_by(-2 * VALUE_SIZE), GRPC_NO_STATUS);
+    assert_int_equal(respond_with_size_off_by(0), GRPC_OK);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(pieces_arrive_as_one_message),
+        cmocka_unit_test(a_wrong_size_fails_only_its_call),
+    };
+
+    return cmocka_run_group_tests_name("rpc_pieces", tests, setup, NULL);
+}
