@@ -93,6 +93,7 @@ static int sort_rest(const struct reading *reading, struct kv_slice *slice) {
     struct kv_list_options options = *reading->options;
     struct kv_page *page = reading->page;
 
+    options.limit = (uint32_t)MIN(LIST_ITEMS_MAX, reading->reader->remaining);
     options.with_sizes = has_sizes(&options);
     options.keys_only = true;
     options.with_total = false;

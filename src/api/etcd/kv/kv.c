@@ -108,21 +108,16 @@ static void on_counted(struct etcd_call *call, const Raftkv__V1__Response *nativ
 }
 
 static void on_deleted(struct etcd_call *call, const Raftkv__V1__Response *native) {
-    ARENA_ON_STACK(arena, SCRATCH_SIZE);
     const Etcd__DeleteRangeRequest *request = call->request;
     const Raftkv__V1__DeleteResponse *deleted = native->delete_;
 
     call->has_written = call->reads_held = true;
-    if (request->prev_kv && (deleted->at_least || deleted->n_previous < deleted->deleted)) {
+    if (request->prev_kv && (deleted->at_least || deleted->n_previous < deleted->deleted))
         etcd_send_deleted(call, deleted->revision);
-    } else if (deleted->at_least) {
-        Raftkv__V1__ListRequest *list = etcd_native_deleted(&arena, request, deleted->revision);
-
-        list->count_only = true;
-        etcd_list(call, list, NULL, on_counted);
-    } else {
+    else if (deleted->at_least)
+        etcd_count_deleted(call, request, deleted->revision, on_counted);
+    else
         reply_deleted(call, deleted);
-    }
 }
 
 /* Previous items that do not fit into a native response are read from the history instead. */

@@ -96,3 +96,12 @@ void etcd_send_deleted(struct etcd_call *call, uint64_t revision) {
 
     send_list(call, etcd_native_deleted(&arena, call->request, revision), UINT64_MAX, revision);
 }
+
+void etcd_count_deleted(struct etcd_call *call, const Etcd__DeleteRangeRequest *request,
+                        uint64_t revision, etcd_done done) {
+    ARENA_ON_STACK(arena, 512);
+    Raftkv__V1__ListRequest *list = etcd_native_deleted(&arena, request, revision);
+
+    list->count_only = true;
+    etcd_list(call, list, NULL, done);
+}

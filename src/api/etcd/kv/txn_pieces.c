@@ -3,134 +3,104 @@
 #include "base/varint.h"
 #include "proto/encode.h"
 
-/* A pass over the response. It meets the gaps in their order. */
-struct walk {
-    const struct txn_pieces *pieces;
-    size_t passed; /* gaps */
-    struct rpc_call *rpc;
-    size_t next; /* it sends only between this gap and the one before it */
+struct txn_piece {
+    const struct txn_piece *next;
+    enum { PIECE_MESSAGE, PIECE_ENTER, PIECE_LEAVE, PIECE_GAP } kind;
+    const ProtobufCMessage *message;
+    const ProtobufCFieldDescriptor *field;
+    uint64_t size; /* of the message in that field */
 };
 
-static const struct txn_gap *gap_of(const struct walk *walk, const Etcd__ResponseOp *operation) {
-    const struct txn_gap *gap = &walk->pieces->gaps[walk->passed];
+struct splitter {
+    struct arena *arena;
+    const struct txn_gap *gap; /* the next one */
+    const struct txn_piece **end;
+};
 
-    return walk->passed < walk->pieces->gap_count && gap->operation == operation ? gap : NULL;
+/* The functions that return a number return the encoded size of what they add. */
+
+static struct txn_piece *add(struct splitter *splitter, struct txn_piece piece) {
+    struct txn_piece *added = arena_take(splitter->arena, sizeof piece);
+
+    *added = piece;
+    *splitter->end = added;
+    splitter->end = &added->next;
+    return added;
 }
 
-static bool is_nested(const Etcd__ResponseOp *operation) {
-    return operation->response_case == ETCD__RESPONSE_OP__RESPONSE_RESPONSE_TXN;
+static uint64_t add_message(struct splitter *splitter, const ProtobufCMessage *message) {
+    add(splitter, (struct txn_piece){.kind = PIECE_MESSAGE, .message = message});
+    return encoded_size(message);
 }
 
-static Etcd__TxnResponse without_responses(const Etcd__TxnResponse *level) {
-    Etcd__TxnResponse copy = *level;
+static struct txn_piece *enter(struct splitter *splitter, const ProtobufCMessage *message,
+                               const char *name) {
+    const ProtobufCFieldDescriptor *field =
+        protobuf_c_message_descriptor_get_field_by_name(message->descriptor, name);
 
-    copy.n_responses = 0;
-    return copy;
+    return add(splitter, (struct txn_piece){.kind = PIECE_ENTER, .field = field});
 }
 
-/* ---- sizes ---- */
-
-/* Of a field with a tag of one byte that holds a message of this size. */
-static uint64_t field_size(uint64_t size) {
+/* Each of these fields has a tag of one byte. */
+static uint64_t leave(struct splitter *splitter, struct txn_piece *entered, uint64_t size) {
     uint8_t length[VARINT_SIZE_MAX];
 
+    entered->size = size;
+    add(splitter, (struct txn_piece){.kind = PIECE_LEAVE, .field = entered->field});
     return 1 + (uint64_t)(varint_put(length, size) - length) + size;
 }
 
-static uint64_t range_size(const struct txn_gap *gap) {
-    return encoded_size(&gap->operation->response_range->base) + gap->size;
+static uint64_t add_level(struct splitter *splitter, const Etcd__TxnResponse *level);
+
+static uint64_t add_operation(struct splitter *splitter, const Etcd__ResponseOp *operation) {
+    struct txn_piece *entered;
+    uint64_t size;
+
+    if (operation->response_case == ETCD__RESPONSE_OP__RESPONSE_RESPONSE_TXN) {
+        entered = enter(splitter, &operation->base, "response_txn");
+        return leave(splitter, entered, add_level(splitter, operation->response_txn));
+    }
+    if (operation != splitter->gap->operation)
+        return add_message(splitter, &operation->base);
+    entered = enter(splitter, &operation->base, "response_range");
+    size = add_message(splitter, &operation->response_range->base) + splitter->gap++->size;
+    add(splitter, (struct txn_piece){.kind = PIECE_GAP});
+    return leave(splitter, entered, size);
 }
 
-static uint64_t level_size(struct walk *walk, const Etcd__TxnResponse *level);
+static uint64_t add_level(struct splitter *splitter, const Etcd__TxnResponse *level) {
+    Etcd__TxnResponse *start = arena_take(splitter->arena, sizeof *start);
+    uint64_t size;
 
-static uint64_t operation_size(struct walk *walk, const Etcd__ResponseOp *operation) {
-    const struct txn_gap *gap = gap_of(walk, operation);
+    *start = *level;
+    start->n_responses = 0;
+    size = add_message(splitter, &start->base);
+    for (size_t i = 0; i < level->n_responses; i++) {
+        struct txn_piece *entered = enter(splitter, &level->base, "responses");
 
-    if (is_nested(operation))
-        return field_size(level_size(walk, operation->response_txn));
-    if (!gap)
-        return encoded_size(&operation->base);
-    walk->passed++;
-    return field_size(range_size(gap));
-}
-
-static uint64_t level_size(struct walk *walk, const Etcd__TxnResponse *level) {
-    const Etcd__TxnResponse start = without_responses(level);
-    uint64_t size = encoded_size(&start.base);
-
-    for (size_t i = 0; i < level->n_responses; i++)
-        size += field_size(operation_size(walk, level->responses[i]));
+        size += leave(splitter, entered, add_operation(splitter, level->responses[i]));
+    }
     return size;
 }
 
-uint64_t txn_pieces_size(const struct txn_pieces *pieces) {
-    return level_size(&(struct walk){.pieces = pieces}, pieces->response);
+uint64_t txn_pieces_split(struct arena *arena, const Etcd__TxnResponse *response,
+                          const struct txn_gap *gaps, const struct txn_piece **ret) {
+    return add_level(&(struct splitter){arena, gaps, ret}, response);
 }
 
-/* ---- sending ---- */
-
-static bool is_sending(const struct walk *walk) {
-    return walk->passed == walk->next;
-}
-
-static const ProtobufCFieldDescriptor *field_of(const ProtobufCMessage *message, const char *name) {
-    return protobuf_c_message_descriptor_get_field_by_name(message->descriptor, name);
-}
-
-static void send_piece(const struct walk *walk, const ProtobufCMessage *piece) {
-    if (is_sending(walk))
-        rpc_send_piece(walk->rpc, piece, false);
-}
-
-static void leave(const struct walk *walk, const ProtobufCMessage *message, const char *name) {
-    if (is_sending(walk))
-        rpc_leave_field(walk->rpc, field_of(message, name));
-}
-
-static void send_level(struct walk *walk, const Etcd__TxnResponse *level);
-
-static void send_operation(struct walk *walk, const Etcd__ResponseOp *operation) {
-    const struct txn_gap *gap = gap_of(walk, operation);
-    struct walk ahead = *walk;
-
-    if (gap) {
-        if (is_sending(walk))
-            rpc_enter_field(walk->rpc, field_of(&operation->base, "response_range"),
-                            range_size(gap));
-        send_piece(walk, &operation->response_range->base);
-        walk->passed++;
-        leave(walk, &operation->base, "response_range");
-    } else if (is_nested(operation)) {
-        if (is_sending(walk))
-            rpc_enter_field(walk->rpc, field_of(&operation->base, "response_txn"),
-                            level_size(&ahead, operation->response_txn));
-        send_level(walk, operation->response_txn);
-        leave(walk, &operation->base, "response_txn");
-    } else {
-        send_piece(walk, &operation->base);
-    }
-}
-
-static void send_level(struct walk *walk, const Etcd__TxnResponse *level) {
-    const Etcd__TxnResponse start = without_responses(level);
-
-    send_piece(walk, &start.base);
-    for (size_t i = 0; i < level->n_responses; i++) {
-        struct walk ahead = *walk;
-
-        if (is_sending(walk))
-            rpc_enter_field(walk->rpc, field_of(&level->base, "responses"),
-                            operation_size(&ahead, level->responses[i]));
-        send_operation(walk, level->responses[i]);
-        leave(walk, &level->base, "responses");
-    }
-}
-
-void txn_pieces_send(struct rpc_call *rpc, const struct txn_pieces *pieces, size_t next) {
+const struct txn_piece *txn_pieces_send(struct rpc_call *rpc, const struct txn_piece *piece) {
     static const Etcd__TxnResponse end = ETCD__TXN_RESPONSE__INIT;
-    struct walk walk = {.rpc = rpc, .pieces = pieces, .next = next};
 
-    send_level(&walk, pieces->response);
-    if (is_sending(&walk))
-        rpc_send_piece(rpc, &end.base, true);
+    for (; piece; piece = piece->next) {
+        if (piece->kind == PIECE_GAP)
+            return piece->next;
+        if (piece->kind == PIECE_MESSAGE)
+            rpc_send_piece(rpc, piece->message, false);
+        else if (piece->kind == PIECE_ENTER)
+            rpc_enter_field(rpc, piece->field, piece->size);
+        else
+            rpc_leave_field(rpc, piece->field);
+    }
+    rpc_send_piece(rpc, &end.base, true);
+    return NULL;
 }

@@ -10,14 +10,11 @@ struct txn_gap {
     uint64_t size; /* of the pieces that fill it; JSON does not need it */
 };
 
-struct txn_pieces {
-    const Etcd__TxnResponse *response;
-    struct txn_gap *gaps; /* in the order of the response */
-    size_t gap_count;
-};
+struct txn_piece;
 
-/* The encoded size of the response, with its gaps filled. */
-uint64_t txn_pieces_size(const struct txn_pieces *pieces);
-/* Sends what lies between gap `next` and the one before it. With next == gap_count, that completes
- * the message. */
-void txn_pieces_send(struct rpc_call *rpc, const struct txn_pieces *pieces, size_t next);
+/* Splits a response into a list of pieces in the arena. The gaps are in the order of the response,
+ * and end with one that has no operation. Returns the encoded size, with the gaps filled. */
+uint64_t txn_pieces_split(struct arena *arena, const Etcd__TxnResponse *response,
+                          const struct txn_gap *gaps, const struct txn_piece **ret);
+/* Sends pieces up to the next gap, and returns those after it. NULL: the message is complete. */
+const struct txn_piece *txn_pieces_send(struct rpc_call *rpc, const struct txn_piece *piece);

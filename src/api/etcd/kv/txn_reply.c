@@ -7,9 +7,11 @@
  */
 #include "api/etcd/kv/txn_reply.h"
 
+#include "api/etcd/kv/ranges.h"
 #include "api/etcd/kv/requests.h"
 #include "api/etcd/kv/responses.h"
 #include "api/etcd/kv/txn_pieces.h"
+#include "proto/encode.h"
 
 /* An operation that has run, other than a nested transaction. */
 struct step {
@@ -23,8 +25,10 @@ struct step {
 struct completion {
     struct step steps[TRANSACTION_PARTS_MAX];
     size_t count, current;
-    struct txn_gap gaps[TRANSACTION_PARTS_MAX];
-    struct txn_pieces pieces;
+    const Etcd__TxnResponse *response;
+    struct txn_gap gaps[TRANSACTION_PARTS_MAX + 1];
+    size_t gap_count;
+    const struct txn_piece *unsent;
 };
 
 static struct step *current_step(const struct etcd_call *call) {
@@ -115,13 +119,13 @@ static bool find_rests(struct etcd_call *call, uint64_t revision, bool deferred)
         if (step->revision == 0)
             return false;
         step->response->response_range->more = false;
-        step->gap = &completion->gaps[completion->pieces.gap_count++];
+        step->gap = &completion->gaps[completion->gap_count++];
         step->gap->operation = step->response;
     }
     return true;
 }
 
-/* Streams the items that the current step lacks, or only their keys and sizes. */
+/* Streams the items that the current step lacks. For measuring, the first page has only one. */
 static void read_rest(struct etcd_call *call, struct etcd_list_stream stream, etcd_done done) {
     ARENA_ON_STACK(arena, 512);
     const struct step *step = current_step(call);
@@ -129,13 +133,11 @@ static void read_rest(struct etcd_call *call, struct etcd_list_stream stream, et
     Raftkv__V1__ListRequest *list = etcd_native_list(&arena, range);
 
     stream.limit = etcd_range_limit(range) - step->response->response_range->n_kvs;
-    list->limit = (uint32_t)MIN(stream.limit, LIST_ITEMS_MAX);
+    list->limit = stream.item_size ? 1 : (uint32_t)MIN(stream.limit, LIST_ITEMS_MAX);
     list->continuation = step->result->list->continuation;
     list->revision = step->revision;
     list->stale = true;
     list->with_total = false;
-    if (stream.item_size && !list->keys_only)
-        list->keys_only = list->with_sizes = true;
     etcd_list(call, list, &stream, done);
 }
 
@@ -172,16 +174,14 @@ static void fill_gap(struct etcd_call *call) {
 
 static void send_to_next_gap(struct etcd_call *call) {
     struct completion *completion = call->data;
-    const struct txn_pieces *pieces = &completion->pieces;
 
-    while (completion->current < completion->count && !current_step(call)->gap)
-        completion->current++;
-    if (completion->current == completion->count) {
-        txn_pieces_send(call->rpc, pieces, pieces->gap_count);
+    completion->unsent = txn_pieces_send(call->rpc, completion->unsent);
+    if (!completion->unsent) {
         etcd_finish(call);
         return;
     }
-    txn_pieces_send(call->rpc, pieces, (size_t)(current_step(call)->gap - pieces->gaps));
+    while (!current_step(call)->gap)
+        completion->current++;
     fill_gap(call);
 }
 
@@ -189,9 +189,10 @@ static void start_sending(struct etcd_call *call) {
     struct completion *completion = call->data;
 
     completion->current = 0;
-    if (completion->pieces.gap_count == 0)
-        etcd_reply(call, &completion->pieces.response->base);
-    else if (etcd_begin_pieces(call, txn_pieces_size(&completion->pieces)))
+    if (completion->gap_count == 0)
+        etcd_reply(call, &completion->response->base);
+    else if (etcd_begin_pieces(call, txn_pieces_split(rpc_arena(call->rpc), completion->response,
+                                                      completion->gaps, &completion->unsent)))
         send_to_next_gap(call);
 }
 
@@ -220,22 +221,11 @@ static bool on_extent(struct etcd_call *call, const Raftkv__V1__ListResponse *pa
     return false;
 }
 
-static void on_all_sizes(struct etcd_call *call, const Raftkv__V1__Response *response) {
-    struct kv_extent extent = {.more = response->list->continuation.len > 0};
-
-    for (size_t i = 0; i < response->list->n_items; i++)
-        extent.bytes += etcd_item_size(response->list->items[i]);
-    current_step(call)->gap->size = etcd_extent_size(&extent);
-    finish_measuring(call);
-}
-
-static void count_deleted(struct etcd_call *call, const struct step *step) {
+static void on_only_page(struct etcd_call *call, const Raftkv__V1__Response *response) {
     ARENA_ON_STACK(arena, 512);
-    Raftkv__V1__ListRequest *list =
-        etcd_native_deleted(&arena, step->request->request_delete_range, step->revision + 1);
 
-    list->count_only = true;
-    etcd_list(call, list, NULL, on_counted);
+    current_step(call)->gap->size = encoded_size(&etcd_list_response(&arena, response->list)->base);
+    finish_measuring(call);
 }
 
 static void measure_next(struct etcd_call *call) {
@@ -248,9 +238,10 @@ static void measure_next(struct etcd_call *call) {
         if (step->revision == 0 || (step->gap && rpc_is_json(call->rpc)))
             continue;
         if (step->gap)
-            read_rest(call, sizes, on_all_sizes);
+            read_rest(call, sizes, on_only_page);
         else
-            count_deleted(call, step);
+            etcd_count_deleted(call, step->request->request_delete_range, step->revision + 1,
+                               on_counted);
         return;
     }
     start_sending(call);
@@ -271,11 +262,10 @@ static void complete(struct etcd_call *call, const Raftkv__V1__TransactionRespon
     struct completion *completion = etcd_alloc(call, sizeof *completion);
 
     transaction = message_copy_into(rpc_arena(call->rpc), &transaction->base);
-    completion->pieces.response = convert(call, rpc_arena(call->rpc), transaction);
-    completion->pieces.gaps = completion->gaps;
+    completion->response = convert(call, rpc_arena(call->rpc), transaction);
     call->data = completion;
     call->reads_held = true;
-    find_steps(call->request, transaction, completion->pieces.response, completion);
+    find_steps(call->request, transaction, completion->response, completion);
     if (find_rests(call, transaction->revision, deferred))
         measure_next(call);
     else
