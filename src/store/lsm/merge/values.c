@@ -1,11 +1,14 @@
 /* Garbage collection of value files. Rows refer to a value by its id, not its place, so
  * neighbouring files can be rewritten as one without touching any key. */
+#include <sys/param.h>
+
 #include "base/arena.h"
 #include "store/lsm/lookup.h"
 #include "store/lsm/merge/merge.h"
 #include "store/lsm/value_file.h"
 
 enum { READ_FILES_MAX = 4, INPUTS_MAX = 32 }; /* in one step */
+enum { FILES_TOLERATED = 192 };               /* three quarters of those that can stay open */
 
 static uint64_t live_weight(const struct file_entry *entry) {
     return entry->file->weight - entry->dead;
@@ -172,6 +175,39 @@ static int collect(struct merge_step *step, const struct file_entry *best) {
     return rewrite(step, selection.first, selection.count);
 }
 
+/* Opening a file reads a few pages, which matters only beside values that are not much larger. */
+static bool is_worth_combining(const struct merge_step *step, const struct file *file) {
+    return !file->damaged && file->weight / file->rows < 4 * step->sizes.page;
+}
+
+/* A list takes values from all files in turn, so it needs them all open. Combines the longest
+ * sequence of neighbours that one step may read. */
+static int combine(struct merge_step *step) {
+    const struct file_list *values = &step->layout->values;
+    uint64_t most = MIN(READ_FILES_MAX * step->sizes.file, step->scratch / 2), weight = 0;
+    struct selection best = {0};
+
+    for (size_t first = 0, last = 0; last < values->count; last++) {
+        const struct file *file = values->items[last].file;
+
+        weight += file->weight;
+        while (first <= last &&
+               (weight > most || last - first == INPUTS_MAX || !is_worth_combining(step, file)))
+            weight -= values->items[first++].file->weight;
+        if (last + 1 - first > best.count)
+            best = (struct selection){.first = first, .count = last + 1 - first};
+    }
+    return best.count > 1 ? rewrite(step, best.first, best.count) : 0;
+}
+
+/* Files of old versions expire by themselves, and writes come before lists. */
+static bool wants_fewer_files(const struct merge_step *step, uint64_t weight) {
+    const struct layout *layout = step->layout;
+
+    return layout->values.count > FILES_TOLERATED && step->mode == MERGE_QUIET &&
+           layout->header.live_bytes > weight / 4 && lsm_has_format_6(layout->header.protocol);
+}
+
 int merge_values(struct merge_step *step) {
     const struct file_list *values = &step->layout->values;
     const struct file_entry *best = NULL;
@@ -196,5 +232,7 @@ int merge_values(struct merge_step *step) {
     if (best && step_wants_to_collect(step, dead, weight))
         return collect(step, best);
     small = step_count_small_files(step, values);
-    return small > 0 ? rewrite(step, values->count - small, small) : 0;
+    if (small > 0)
+        return rewrite(step, values->count - small, small);
+    return wants_fewer_files(step, weight) ? combine(step) : 0;
 }
