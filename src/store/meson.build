@@ -45,6 +45,7 @@ lib_store = static_library(
     'lsm/merge/values.c',
     'lsm/row_cache.c',
     'lsm/table.c',
+    'lsm/value_batch.c',
     'lsm/value_file.c',
     'scrub/inventory.c',
     'scrub/scrub.c',

@@ -1,13 +1,13 @@
 #include "kv/mvcc/item.h"
 
-struct kv_item item_copy(const struct kv_item *item) {
+struct kv_item item_copy_to(const struct kv_item *item, uint8_t *memory) {
     struct kv_item copy = *item;
 
-    copy.key = xmalloc(item->key_size + item->value_size);
+    copy.key = memory;
     copy.value = copy.key + item->key_size;
     if (item->key_size > 0)
         memcpy(copy.key, item->key, item->key_size);
-    if (item->value_size > 0)
+    if (item->value && item->value_size > 0)
         memcpy(copy.value, item->value, item->value_size);
     return copy;
 }

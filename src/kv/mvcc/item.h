@@ -20,7 +20,12 @@ static inline struct kv_item item_borrow(struct bytes key, const struct state_re
     };
 }
 
-struct kv_item item_copy(const struct kv_item *item);
+/* Copies the key and the value, unless that is NULL, to `memory`, which has space for both. */
+struct kv_item item_copy_to(const struct kv_item *item, uint8_t *memory);
+
+static inline struct kv_item item_copy(const struct kv_item *item) {
+    return item_copy_to(item, xmalloc(item->key_size + item->value_size));
+}
 
 static inline struct bytes item_key(const struct kv_item *item) {
     return (struct bytes){item->key, item->key_size};

@@ -14,6 +14,7 @@ enum { HEAP_WORK = 4 }; /* of one insertion or removal */
 
 struct listing {
     struct kv_scan scan;
+    uint8_t *value_to;
     size_t capacity;
     bool selected; /* the keys of the page are known */
     /* For a sorted list: the page lies between these two items; a NULL key is no bound. */
@@ -53,15 +54,15 @@ static size_t page_bytes(const struct kv_list_options *options, const struct kv_
     return item->key_size + item->value_size + (options->keys_only ? 0 : item->omitted_size);
 }
 
-static void append(const struct page *page, const struct kv_item *item) {
+static void append(const struct page *page, struct kv_item item) {
     struct kv_list *list = page->list;
 
     if (list->count == page->listing->capacity) {
         page->listing->capacity = MAX(2 * list->count, 8);
         list->items = xrealloc(list->items, page->listing->capacity * sizeof *list->items);
     }
-    list->items[list->count++] = item_copy(item);
-    list->bytes += page_bytes(page->options, item);
+    list->items[list->count++] = item;
+    list->bytes += page_bytes(page->options, &item);
 }
 
 static void set_next(struct kv_list *list, struct bytes key) {
@@ -92,7 +93,10 @@ static bool add_in_order(void *data, const uint8_t *key, size_t key_size,
         set_next(list, item_key(&item));
         return false;
     }
-    append(page, &item);
+    item = item_copy_to(&item, arena_take(&list->memory, key_size + item.value_size));
+    if (!record->value && item.value_size > 0)
+        page->listing->value_to = item.value;
+    append(page, item);
     return true;
 }
 
@@ -133,7 +137,7 @@ static bool add_to_heap(void *data, const uint8_t *key, size_t key_size,
         (listing->after.key && !sorts_before(options, &listing->after, &item)) ||
         (listing->before.key && !sorts_before(options, &item, &listing->before)))
         return true;
-    append(page, &item);
+    append(page, item_copy(&item));
     heap_push(options, list->items, list->count);
     while (list->count > options->limit || (list->count > 1 && list->bytes > options->max_bytes)) {
         heap_pop(options, list->items, list->count);
@@ -193,6 +197,8 @@ static int start(struct kv_slice *slice, const struct kv_list_options *options,
     listing->scan.range = options->range;
     listing->scan.reverse = options->reverse;
     listing->scan.headers_only = !scans_values(options);
+    listing->scan.value_to =
+        scans_values(options) && !is_sorted(options) ? &listing->value_to : NULL;
     list->unfinished = listing;
     list->revision = slice->revision;
     if (options->behind.size == 0)
@@ -244,8 +250,9 @@ int kv_list(struct kv_slice *slice, const struct kv_list_options *options, struc
 }
 
 void kv_list_deinit(struct kv_list *list) {
-    for (size_t i = 0; list->items && i < list->count; i++)
+    for (size_t i = 0; list->items && !list->memory.pieces && i < list->count; i++)
         kv_item_deinit(&list->items[i]);
+    arena_deinit(&list->memory);
     free(list->items);
     buffer_deinit(&list->last);
     buffer_deinit(&list->next);

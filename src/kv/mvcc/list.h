@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "base/arena.h"
 #include "base/limits.h"
 #include "kv/mvcc/scan.h"
 #include "store/state/history.h"
@@ -54,6 +55,7 @@ struct kv_list {
     uint64_t examined;          /* keys, also those that the filters reject, and `next` */
     size_t bytes;               /* of the keys and values so far */
     struct listing *unfinished; /* private */
+    struct arena memory;        /* private: if it is used, the items have no allocations */
 };
 /*
  * Fills a page, which starts zeroed and must be deinitialized whatever the result. Returns as

@@ -122,6 +122,7 @@ int kv_scan(struct kv_slice *slice, struct kv_scan *scan, state_visit visit, voi
         .backwards = scan->reverse,
         .headers_only = scan->headers_only,
         .budget = &budget,
+        .value_to = scan->value_to,
     };
     int r;
 

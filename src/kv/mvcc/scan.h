@@ -55,7 +55,8 @@ int kv_lookup(struct kv_slice *slice, struct bytes key, bool headers_only,
 struct kv_scan {
     struct kv_range range;
     bool reverse;
-    bool headers_only; /* as for kv_lookup() */
+    bool headers_only;  /* as for kv_lookup() */
+    uint8_t **value_to; /* as in struct state_scan */
     /* If not empty, the scan continues at this key, or in reverse before it. The caller frees it.
      */
     struct buffer resume;

@@ -93,6 +93,10 @@ struct file_entry *lookup_value_file(const struct layout *layout, uint64_t id) {
     return bsearch(&id, values->items, values->count, sizeof *values->items, compare_id_with_file);
 }
 
+int value_file_lacks_value(struct file_reader *reader, const struct file *file) {
+    return pages_damaged(reader->pages, file, "a value is missing");
+}
+
 int lookup_value(struct file_cursor *cursor, const struct layout *layout, struct row *row) {
     const struct file_entry *entry = lookup_value_file(layout, row->value_id);
     struct row_key key;
@@ -111,7 +115,7 @@ int lookup_value(struct file_cursor *cursor, const struct layout *layout, struct
     if (r != 0 || file_cursor_key(cursor).space != SPACE_VALUES ||
         file_cursor_key(cursor).number != row->value_id ||
         file_cursor_payload(cursor).size != row->record.value_size)
-        return pages_damaged(cursor->reader->pages, entry->file, "a value is missing");
+        return value_file_lacks_value(cursor->reader, entry->file);
     row->record.value = file_cursor_payload(cursor).data;
     return 0;
 }

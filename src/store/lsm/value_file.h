@@ -20,5 +20,7 @@ int value_file_read_owner(const struct file_cursor *cursor, struct row *ret);
 
 /* The entry of the value file that covers an id; NULL: none does. */
 struct file_entry *lookup_value_file(const struct layout *layout, uint64_t id);
+/* Marks the file as damaged, because it lacks a value that a row refers to. Returns the error. */
+int value_file_lacks_value(struct file_reader *reader, const struct file *file);
 /* Sets row->record.value, which is valid while the cursor stays where it is. */
 int lookup_value(struct file_cursor *cursor, const struct layout *layout, struct row *row);

@@ -78,7 +78,7 @@ int state_complete_row(struct state *state, struct file_cursor *cursor, bool hea
         row->record.value = NULL;
     if (headers_only || row->record.value)
         return 0;
-    if (row->value_id < state->layout->next_value_id)
+    if (state_value_is_in_file(state, row))
         return lookup_value(cursor, state->layout, row);
     /* The active table has inherited this version from the frozen one. */
     table_large_value(state->tables[STATE_FROZEN], row->value_id, &owner);

@@ -64,6 +64,10 @@ struct state_scan {
     bool headers_only;           /* as for state_get_at() */
     struct state_budget *budget; /* NULL: no limit */
 
+    /* For state_scan(): if set, a value in a value file is visited as NULL. The callback requests
+     * it by setting *value_to to memory of its size, which the scan fills before it returns. */
+    uint8_t **value_to;
+
     /* For state_scan_versions(): */
     bool with_pinned; /* include the versions that only the pin retains */
     bool old_only;    /* omit current versions */

@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "store/lsm/cursor.h"
+#include "store/lsm/value_batch.h"
 
 enum {
     BYTES_PER_WORK = 256,
@@ -18,6 +19,7 @@ struct scanner {
     struct saved_key low, high; /* copies, because callbacks may overwrite the originals */
     struct saved_key key;
     struct file_cursor value;
+    struct value_batch requested;
     uint64_t read_before, visited_bytes;
     uint64_t visited_rows, skipped_in_tables, skipped_in_files;
 
@@ -147,6 +149,9 @@ static bool pauses(const struct scanner *scanner) {
 static int scanner_end(struct scanner *scanner, int result) {
     struct state_budget *budget = scanner->scan->budget;
 
+    if (result >= 0)
+        result = value_batch_read(&scanner->requested, scanner->cursor.reader,
+                                  scanner->state->layout, scanner->scan->backwards);
     if (budget)
         budget->work -= MIN(budget->work, work_done(scanner));
     end_stretch(scanner);
@@ -157,6 +162,7 @@ static int scanner_end(struct scanner *scanner, int result) {
     deleted_range_deinit(&scanner->stretch);
     lsm_cursor_deinit(&scanner->cursor);
     file_cursor_deinit(&scanner->value);
+    value_batch_deinit(&scanner->requested);
     saved_key_deinit(&scanner->low);
     saved_key_deinit(&scanner->high);
     saved_key_deinit(&scanner->key);
@@ -173,12 +179,19 @@ static int complete_row(struct scanner *scanner, struct row *row) {
 /* ---- one revision; these return ERROR_NOT_FOUND to end the scan ---- */
 
 static int visit_row(struct scanner *scanner, struct row *row, state_visit visit, void *data) {
-    int r = complete_row(scanner, row);
+    uint8_t **value_to = scanner->scan->value_to;
+    bool is_on_request = value_to && state_value_is_in_file(scanner->state, row), goes_on;
+    int r = is_on_request ? 0 : complete_row(scanner, row);
 
     if (r != 0)
         return r;
-    return visit(data, row->key.bytes.data, row->key.bytes.size, &row->record) ? 0
-                                                                               : ERROR_NOT_FOUND;
+    goes_on = visit(data, row->key.bytes.data, row->key.bytes.size, &row->record);
+    scanner->visited_rows += is_on_request;
+    if (is_on_request && *value_to) {
+        value_batch_add(&scanner->requested, row, TAKE(*value_to));
+        scanner->visited_bytes += row->record.value_size;
+    }
+    return goes_on ? 0 : ERROR_NOT_FOUND;
 }
 
 static int pass_current_key(struct scanner *scanner, state_visit visit, void *data) {

@@ -94,6 +94,10 @@ static inline uint64_t state_lower_to_pin(const struct state *state, uint64_t fl
     return state->pinned != 0 && state->pinned < floor ? state->pinned : floor;
 }
 
+static inline bool state_value_is_in_file(const struct state *state, const struct row *row) {
+    return !row->record.value && row->value_id < state->layout->next_value_id;
+}
+
 static inline void copy_configuration(struct buffer *to, struct bytes from) {
     to->size = 0;
     buffer_append(to, from.data, from.size);

@@ -10,6 +10,7 @@
 #include "tests/support/store/system_calls.h"
 
 enum { FILE_SIZE = 1024 * 1024, DATA_SIZE = 5 * FILE_SIZE, VALUE_MAX = 5000, SHUFFLE = 104729 };
+enum { KEY_SIZE = 12 };
 
 static struct {
     char *directory;
@@ -55,6 +56,7 @@ static void put(uint64_t number, size_t size) {
     size_t key_size = (size_t)snprintf(key, sizeof key, "k/%010u", (unsigned)number);
 
     memcpy(value, key, key_size);
+    value[size - 1] = (uint8_t)size;
     assert_int_equal(state_begin(test.state), 0);
     state_set_protocol(test.state, test.protocol);
     assert_int_equal(state_put(test.state, key, key_size, &record), 0);
@@ -138,6 +140,111 @@ static void a_list_of_many_value_files_reads_each_page_once(void **fixture) {
     assert_in_range(percent_read_by_list(), 95, 140);
 }
 
+static uint64_t count_files(void) {
+    struct state_stats stats;
+
+    assert_int_equal(state_get_stats(test.state, &stats), 0);
+    return stats.files;
+}
+
+static void more_value_files_than_can_be_open_are_combined_once_writes_pause(void **fixture) {
+    enum { FILES = 330, KEYS = 6 * FILES, SIZE = 4096 };
+
+    (void)fixture;
+    state_close(test.state);
+    test.options.cache_size = 0;
+    test.options.file_size = FILE_SIZE / 8;
+    test.state = open_state_with(&test.options);
+    for (uint64_t i = 1; i <= KEYS; i++) {
+        put((uint64_t)rand_r(&test.random), SIZE);
+        if (i % (KEYS / FILES) == 0)
+            settle(MERGE_BUSY);
+    }
+    assert_true(count_files() > FILES);
+    settle(MERGE_QUIET);
+    assert_in_range(count_files(), 170, 200);
+    assert_in_range(percent_read_by_list(), 95, 200);
+}
+
+/* ---- values on request ---- */
+
+struct requests {
+    uint8_t *value_to;
+    unsigned visited, step;
+    struct buffer keys; /* of the requested values */
+    uint8_t *values;
+    size_t value_bytes;
+};
+
+static bool request_value(void *data, const uint8_t *key, size_t size,
+                          const struct state_record *record) {
+    struct requests *requests = data;
+
+    if (record->value || requests->visited++ % requests->step != 0)
+        return true;
+    buffer_append(&requests->keys, key, size);
+    buffer_append(&requests->keys, &record->value_size, sizeof record->value_size);
+    requests->value_to = requests->values + requests->value_bytes;
+    requests->value_bytes += record->value_size;
+    return true;
+}
+
+/* Requests one in `step` of the values in files, and checks them. Returns the percentage read. */
+static uint64_t scan_with_requests(struct state_scan scan, unsigned step) {
+    struct requests requests = {.step = step, .values = xcalloc(2, DATA_SIZE)};
+    const uint8_t *value = requests.values;
+    size_t size;
+
+    scan.value_to = &requests.value_to;
+    test.bytes_read = 0;
+    system_call_hook = count_reads;
+    assert_int_equal(state_scan(test.state, &scan, request_value, &requests), 0);
+    system_call_hook = NULL;
+    assert_true(requests.value_bytes > DATA_SIZE / 8 / step);
+    for (size_t at = 0; at < requests.keys.size; at += KEY_SIZE + sizeof size, value += size) {
+        memcpy(&size, requests.keys.data + at + KEY_SIZE, sizeof size);
+        assert_memory_equal(value, requests.keys.data + at, KEY_SIZE);
+        assert_int_equal(value[size - 1], (uint8_t)size);
+    }
+    free(requests.values);
+    buffer_deinit(&requests.keys);
+    return 100 * test.bytes_read / (requests.value_bytes ?: 1);
+}
+
+static void check_requests(void) {
+    enum { KEYS = 2000 };
+
+    /* Values of mixed sizes also share blocks. */
+    for (uint64_t i = 0; i < 2 * (uint64_t)KEYS; i++)
+        put(i * SHUFFLE % KEYS, i % 3 == 0 ? VALUE_MAX - i % 100 : 700 + i % 300);
+    for (unsigned step = 1; step < 100; step *= 9) {
+        scan_with_requests((struct state_scan){0}, step);
+        scan_with_requests((struct state_scan){.backwards = true}, step);
+        scan_with_requests((struct state_scan){.revision = KEYS + KEYS / 3}, step);
+    }
+}
+
+static void a_scan_fills_in_the_values_that_are_requested(void **fixture) {
+    (void)fixture;
+    check_requests();
+}
+
+static void values_can_be_requested_from_files_of_format_5(void **fixture) {
+    (void)fixture;
+    test.protocol = PROTOCOL_V5;
+    check_requests();
+}
+
+static void a_scan_reads_no_values_that_are_not_requested(void **fixture) {
+    (void)fixture;
+    load(VALUE_MAX);
+    assert_in_range(scan_with_requests((struct state_scan){0}, 1), 95, 115);
+    assert_in_range(scan_with_requests((struct state_scan){.backwards = true}, 1), 95, 115);
+    assert_in_range(scan_with_requests((struct state_scan){0}, 10), 95, 300);
+}
+
+/* ---- rewriting ---- */
+
 static void files_of_format_5_are_sorted_when_they_are_rewritten(void **fixture) {
     (void)fixture;
     test.protocol = PROTOCOL_V5;
@@ -203,6 +310,10 @@ int main(void) {
         TEST(a_list_of_values_of_1_kib_reads_at_most_twice_its_size),
         TEST(a_list_of_values_of_4_kib_reads_at_most_twice_its_size),
         TEST(a_list_of_many_value_files_reads_each_page_once),
+        TEST(more_value_files_than_can_be_open_are_combined_once_writes_pause),
+        TEST(a_scan_fills_in_the_values_that_are_requested),
+        TEST(values_can_be_requested_from_files_of_format_5),
+        TEST(a_scan_reads_no_values_that_are_not_requested),
         TEST(files_of_format_5_are_sorted_when_they_are_rewritten),
         TEST(the_history_of_a_received_state_expires_file_by_file),
     };

@@ -4,9 +4,15 @@
 
 #include "store/lsm/file/filter.h"
 
-enum { FILTER_BLOCK_LINES = 64 };
+enum { FILTER_BLOCK_LINES = 64, NEARBY_BLOCKS = 8 };
 
 enum caching { CACHE_ALWAYS, CACHE_IF_ADMITTED, CACHE_NEVER };
+
+int file_read_content(struct file_reader *reader, const struct file *file, uint64_t offset,
+                      uint8_t *data, size_t size) {
+    reader->bytes_read += size;
+    return pages_read(reader->pages, file, offset, data, size);
+}
 
 /* Returns a new reference. After a failure it is NULL, and `*ret_error` has the reason. */
 static struct block *get_block(struct file_reader *reader, const struct file *file,
@@ -19,8 +25,7 @@ static struct block *get_block(struct file_reader *reader, const struct file *fi
         return block;
     block = block_new(file->number, address);
     reader->blocks_read++;
-    reader->bytes_read += address->size;
-    r = pages_read(reader->pages, file, address->offset, block->data, address->size);
+    r = file_read_content(reader, file, address->offset, block->data, address->size);
     if (r == 0 && !block_decode(block))
         r = pages_damaged(reader->pages, file, "a block is invalid");
     if (r != 0) {
@@ -55,21 +60,24 @@ void file_cursor_deinit(struct file_cursor *cursor) {
         cursor->blocks[level] = block_unref(cursor->blocks[level]);
 }
 
+static int child_address(const struct file_cursor *cursor, size_t level,
+                         struct block_address *ret) {
+    struct bytes entry = block_payload(cursor->blocks[level], cursor->positions[level]);
+
+    if (block_address_decode(&entry, ret))
+        return 0;
+    return pages_damaged(cursor->reader->pages, cursor->file, "its index is invalid");
+}
+
 /* Loads the block that the level above points to. */
 static int load_level(struct file_cursor *cursor, size_t level) {
     struct block_address address = cursor->file->root;
     enum caching of_data = cursor->reads_once ? CACHE_NEVER : CACHE_IF_ADMITTED;
     struct block **block = &cursor->blocks[level];
-    int r = 0;
+    int r = level == LEVEL_ROOT ? 0 : child_address(cursor, level - 1, &address);
 
-    if (level != LEVEL_ROOT) {
-        struct bytes entry = block_payload(cursor->blocks[level - 1], cursor->positions[level - 1]);
-
-        if (!block_address_decode(&entry, &address))
-            return pages_damaged(cursor->reader->pages, cursor->file, "its index is invalid");
-    }
-    if (*block && (*block)->address.offset == address.offset)
-        return 0;
+    if (r != 0 || (*block && (*block)->address.offset == address.offset))
+        return r;
     block_unref(*block);
     *block = get_block(cursor->reader, cursor->file, &address,
                        level == LEVEL_DATA ? of_data : CACHE_ALWAYS, &r);
@@ -113,6 +121,38 @@ int file_cursor_seek(struct file_cursor *cursor, const struct row_key *key, bool
         cursor->positions[level] = position - past_end;
     }
     return backwards && !past_end ? file_cursor_step(cursor, true) : 0;
+}
+
+static bool step_to_nearby_block(struct file_cursor *cursor, const struct row_key *key) {
+    const struct block *index = cursor->blocks[LEVEL_INDEX];
+    size_t *position = &cursor->positions[LEVEL_INDEX];
+    size_t end = index ? MIN(*position + 1 + NEARBY_BLOCKS, index->address.count) : 0;
+
+    for (size_t i = *position + 1; i < end; i++) {
+        const struct row_key last = block_key(index, i);
+
+        if (last.number == key->number && row_key_compare(&last, key) == 0) {
+            *position = i;
+            return true;
+        }
+    }
+    return false;
+}
+
+int file_cursor_find_block(struct file_cursor *cursor, const struct row_key *key,
+                           struct block_address *ret) {
+    if (step_to_nearby_block(cursor, key))
+        return child_address(cursor, LEVEL_INDEX, ret);
+    for (size_t level = 0; level < LEVEL_DATA; level++) {
+        int r = load_level(cursor, level);
+
+        if (r != 0)
+            return r;
+        cursor->positions[level] = block_search(cursor->blocks[level], key);
+        if (cursor->positions[level] > last_position(cursor, level))
+            return ERROR_NOT_FOUND;
+    }
+    return child_address(cursor, LEVEL_INDEX, ret);
 }
 
 int file_cursor_row(const struct file_cursor *cursor, struct row *ret) {

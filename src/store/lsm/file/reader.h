@@ -12,6 +12,9 @@ struct file_reader {
     uint64_t blocks_read, bytes_read; /* past the cache */
 };
 
+/* Reads stored bytes, past the cache. */
+int file_read_content(struct file_reader *reader, const struct file *file, uint64_t offset,
+                      uint8_t *data, size_t size);
 /* Checks the filter. 0: the file may have a key with this row_key_hash(). */
 int file_may_have(struct file_reader *reader, const struct file *file, uint32_t hash);
 
@@ -31,6 +34,10 @@ void file_cursor_deinit(struct file_cursor *cursor);
 /* To the first entry at or after `key`; backwards, to the last one before it. */
 int file_cursor_seek(struct file_cursor *cursor, const struct row_key *key, bool backwards);
 int file_cursor_step(struct file_cursor *cursor, bool backwards);
+/* Finds the data block that may have `key`, without reading it. It is quickest if the key ends one
+ * of the blocks that follow the previous result. The cursor must seek before it has an entry. */
+int file_cursor_find_block(struct file_cursor *cursor, const struct row_key *key,
+                           struct block_address *ret);
 
 /* These point into blocks[LEVEL_DATA]. */
 static inline struct row_key file_cursor_key(const struct file_cursor *cursor) {
