@@ -162,6 +162,10 @@
         state.files: number of files that hold the state;
         state.cache_hits: pages found in the cache;
         state.cache_misses: pages read from the disk;
+        readers.lanes: threads that may read from the disk at a time;
+        readers.busy: reader lanes that are running a job;
+        readers.waiting: jobs that wait for a reader lane;
+        readers.jobs: jobs that the reader lanes have run;
         merges.count: completed merges of the state's files;
         merges.bytes (bytes): data written by merges;
         merges.duration (us): time spent on merges;

@@ -21,6 +21,14 @@ LONG_FOLDERS = ["cluster", "etcd", "clients"]
 # How many files pytest runs at once. Tests wait most of the time, and those of one file share their nodes.
 WORKERS = {"cluster": 6, "etcd": 4, "clients": 3}
 
+# What runs under ThreadSanitizer, and the programs that it needs.
+THREAD_TESTS = [
+    "tests/cluster/keys/test_reader_lanes.py",
+    "tests/cluster/keys/test_reads.py",
+    "tests/cluster/storage/test_verify_and_usage.py",
+]
+THREAD_TARGETS = ["src/daemon/raftkvd", "src/client/raftkvctl", "tests/lib/programs/failing-disk.so"]
+
 
 @dataclass
 class Counts:
@@ -135,6 +143,12 @@ def run_sanitized_daemon(run: Run) -> None:
             run_daemon_tests(run, build("build-test"), folder, tests)
 
 
+def run_thread_sanitizer(run: Run) -> None:
+    """The sanitizer cannot start with as many random address bits as recent kernels use."""
+    directory = build("build-threads", *THREAD_TARGETS)
+    run_pytest(run, "cluster", ["-n", "3", *THREAD_TESTS], ["setarch", "-R"], RAFTKV_BUILD=str(directory))
+
+
 def run_sanitized(run: Run) -> None:
     for suite in ("unit", "sim"):
         run_meson(run, build("build-sanitize"), suite, without="without-sanitizers")
@@ -187,6 +201,8 @@ def run_simulator(run: Run) -> None:
 
 
 def run_long(run: Run) -> None:
+    if not run.arguments:
+        run_thread_sanitizer(run)
     directory = build("build-long")
     for folder in LONG_FOLDERS:
         run_pytest(run, folder, ["-m", "long"], own_network(), RAFTKV_BUILD=str(directory))
@@ -215,6 +231,7 @@ SUITES: dict[str, Callable[[Run], object]] = {
     "clients": run_clients,
     "sanitize": run_sanitized,
     "sanitize-daemon": run_sanitized_daemon,
+    "sanitize-threads": run_thread_sanitizer,
     "faults": run_fault_injection,
     "fuzz": lambda run: run_meson(run, build("build-sanitize"), "fuzz"),
     "system": run_system,

@@ -17,10 +17,20 @@
 /*
  * A lane is a serial queue of blocking work: its jobs run one after another in the order of their
  * submission, off the loop thread. The log lane appends and flushes, the state lane applies and
- * reads, the merge lane writes the state's files, the background lane does all other disk work, and
- * that of passwords only computes.
+ * reads what is in memory, the merge lane writes the state's files, the background lane does all
+ * other disk work, and that of passwords only computes.
+ *
+ * LANE_READERS stands for all reader lanes: its jobs run side by side, and end in any order.
  */
-enum lane { LANE_LOG, LANE_STATE, LANE_BACKGROUND, LANE_MERGE, LANE_PASSWORDS, LANE_COUNT };
+enum lane {
+    LANE_LOG,
+    LANE_STATE,
+    LANE_BACKGROUND,
+    LANE_MERGE,
+    LANE_PASSWORDS,
+    LANE_READERS,
+    LANE_COUNT
+};
 
 /* One piece of work. Embed it; whoever submits it owns the memory, and frees it in done() at the
  * earliest. */
@@ -79,7 +89,8 @@ typedef void (*announce_cb)(void *data, const struct announce_reply *announced,
                             const struct failure *failure);
 
 struct host {
-    void *data; /* the host's own */
+    void *data;            /* the host's own */
+    unsigned reader_lanes; /* at least 2; no more jobs may be submitted to them at a time */
 
     /* Monotonic time in milliseconds. */
     uint64_t (*now)(struct host *host);
@@ -91,7 +102,7 @@ struct host {
     uint64_t (*random)(struct host *host);
     /* Runs a job on a lane. */
     void (*submit)(struct host *host, enum lane lane, struct job *job);
-    /* Milliseconds for which the lane's current job has been running; 0: the lane is idle. */
+    /* Milliseconds for which the lane's oldest job has been running; 0: the lane is idle. */
     uint64_t (*job_age)(struct host *host, enum lane lane);
     /* Has node_tick() called at that time (of now()), or soon after; replaces what was asked
      * before. */

@@ -1,7 +1,7 @@
 /*
  * kv: the state machine. It decodes commands, applies them to the state in one transaction a batch,
  * and answers reads. It is deterministic: no clock, no chance, no configuration; what it is given
- * was validated at the door. Runs on the state lane. May use base, proto and store.
+ * was validated at the door. Writes on the state lane. May use base, proto and store.
  * Its folders never use this header (docs/internals/architecture.md).
  */
 #pragma once

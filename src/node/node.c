@@ -154,6 +154,7 @@ struct node *node_close(struct node *node) {
     node->member = member_free(node->member);
     FOR_EACH_PART(part, deinit)
         part->deinit(node);
+    node->reader_lanes = reader_lanes_free(node->reader_lanes);
     node->state = state_close(node->state);
     node->log = log_store_close(node->log);
     directory_deinit(&node->directory);

@@ -293,12 +293,14 @@ static int make_service(struct node *node, const struct node_options *options,
         result = kv_get_access(node->state, &access);
     if (result != 0)
         return name_failure(result, node, failure);
+    node->reader_lanes = reader_lanes_new(node->host, node->state);
     node->service = service_new(&(struct service_options){
         .leader_grace_ms = LEADER_GRACE_MS,
         .node = &node->service_node,
         .host = node->host,
         .member = node->member,
         .state = node->state,
+        .reader_lanes = node->reader_lanes,
         .access = access,
         .identity = &node->identity,
         .joins = options->join && options->join[0],

@@ -37,6 +37,8 @@ lib_service = static_library(
     'core/protocol.c',
     'core/quotas.c',
     'core/read.c',
+    'core/read_batch.c',
+    'core/reader_lanes.c',
     'core/read_index.c',
     'core/read_index_ask.c',
     'core/response.c',

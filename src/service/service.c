@@ -18,6 +18,7 @@ struct service *service_new(const struct service_options *options) {
     service->host = options->host;
     service->member = options->member;
     service->state = options->state;
+    service->reader_lanes = options->reader_lanes;
     service->access = options->access;
     service->identity = options->identity;
     service->asks_to_join = options->joins;
@@ -38,9 +39,8 @@ struct service *service_new(const struct service_options *options) {
     list_init(&service->index_asked.gathering);
     list_init(&service->index_asked.reads);
     list_init(&service->index_asked.applying);
-    list_init(&service->reads_ready);
     list_init(&service->behind);
-    long_reads_init(&service->long_reads, options->read_slice_work);
+    read_init(service, options->read_slice_work);
     kv_pins_init(&service->pinning.pins);
     quotas_init(&service->quotas);
     write_queue_init(&service->write_queue);

@@ -4,7 +4,7 @@
  * answer here or to forward to the leader, waits for a leader where there is none, and keeps
  * deadlines. It knows no socket, no bus, no loop. May use base, proto, raft and kv.
  *
- * Everything here runs on the loop thread; reads of the state run as jobs on the state lane.
+ * Everything here runs on the loop thread; reads of the state run as jobs on the lanes.
  */
 #pragma once
 
@@ -20,6 +20,7 @@
 #include "proto/unpack.h"
 #include "raft/member.h"
 #include "service/flow.h"
+#include "service/reader_lanes.h"
 #include "store/state/state.h"
 
 struct service;
@@ -220,6 +221,7 @@ struct service_options {
     struct host *host;
     struct member *member;
     struct state *state;
+    struct reader_lanes *reader_lanes; /* of that state; must outlive the service */
     struct kv_access *access;        /* users and roles of the state; taken over */
     const struct identity *identity; /* must outlive the service; cluster_id may change */
     bool joins;                      /* the node asks to join a cluster, when it is in none */

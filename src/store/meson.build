@@ -5,6 +5,7 @@ lib_store = static_library(
     'fs/checksum.c',
     'fs/directory.c',
     'fs/directory_tools.c',
+    'fs/fetch.c',
     'fs/files.c',
     'fs/gather.c',
     'fs/hooks.c',

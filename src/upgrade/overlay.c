@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "store/fs/fetch.h"
 #include "store/fs/sync.h"
 
 struct layer {
@@ -122,7 +123,7 @@ void overlay_clear_error(void) {
 }
 
 void overlay_close(void) {
-    db_env_set_func_pread(NULL);
+    db_env_set_func_pread(fetch_pread);
     db_env_set_func_ftruncate(NULL);
     for (struct layer *layer = overlay.layers; layer < overlay.layers + OLD_TREES; layer++)
         if (layer->open) {

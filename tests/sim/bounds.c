@@ -66,7 +66,7 @@ static void look_at_chunks(const struct machine *machine, const char *what, cons
 
 static void look_at_states(const struct machine *machine, const struct node *node) {
     const struct staging *staging = &node->transfers->staging;
-    uint64_t snapshots = 0;
+    uint64_t snapshots = 0, views = 0;
 
     for (size_t i = 0; i < STREAMS_MAX; i++)
         if (node->transfers->streams[i].phase == STREAM_SENDING)
@@ -79,9 +79,13 @@ static void look_at_states(const struct machine *machine, const struct node *nod
         look_at_chunks(machine, "chunks of a state that are not staged",
                        "bytes of a state that are not staged", staging->queue,
                        staging->received - staging->staged, STAGING_BYTES_MAX);
-    for (const struct list *view = node->state->views.next; view != &node->state->views;
+    for (struct list *view = node->state->views.next; view != &node->state->views;
          view = view->next)
-        snapshots++;
+        if (container_of(view, struct state, views)->reads_once)
+            snapshots++;
+        else
+            views++;
+    within(machine, "views", views, READER_LANES + 2); /* the newest, and the next */
     within(machine, "snapshots", snapshots, STREAMS_MAX + BACKUPS_MAX);
 }
 

@@ -17,6 +17,7 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/syscall.h>
+#include <sys/uio.h>
 #include <sys/vfs.h>
 #include <time.h>
 #include <unistd.h>
@@ -104,6 +105,18 @@ ssize_t pread(int fd, void *data, size_t size, off_t offset) {
 
 ssize_t pread64(int fd, void *data, size_t size, off64_t offset) {
     return pread(fd, data, size, offset);
+}
+
+/* The store uses it only for reads that must not wait. Some find nothing in the page cache. */
+ssize_t preadv2(int fd, const struct iovec *parts, int count, off_t offset, int flags) {
+    if (!disk_descriptor(fd))
+        return syscall(SYS_preadv2, fd, parts, count, offset, 0, flags);
+    check(count == 1 && flags == RWF_NOWAIT);
+    return chance_one_in(3) ? answer(-EAGAIN) : pread(fd, parts->iov_base, parts->iov_len, offset);
+}
+
+ssize_t preadv64v2(int fd, const struct iovec *parts, int count, off64_t offset, int flags) {
+    return preadv2(fd, parts, count, offset, flags);
 }
 
 ssize_t pwrite(int fd, const void *data, size_t size, off_t offset) {

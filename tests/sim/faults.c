@@ -212,9 +212,13 @@ static void let_lag(struct machine *machine) {
     world_after(200 * MS, &faults.lag_happening, watch_lag);
 }
 
+static const enum lane disk_lanes[] = {LANE_LOG, LANE_STATE, LANE_BACKGROUND, LANE_MERGE,
+                                       LANE_READERS};
+enum { DISK_LANES = sizeof disk_lanes / sizeof *disk_lanes };
+
 static void slow_lane(void) {
     struct machine *machine = &machines[chance_between(1, machine_count)];
-    struct lane_timing *lane = &machine->lanes[chance_below(LANE_PASSWORDS)];
+    struct lane_timing *lane = &machine->lanes[disk_lanes[chance_below(DISK_LANES)]];
 
     lane->latency_high = chance_latency(1 * MS, 3 * SECOND);
     record("a lane of %s takes up to %llu us", machine->name,
@@ -225,12 +229,12 @@ static void slow_lane(void) {
 /* One lane, or the whole disk. */
 static void hang(struct machine *machine) {
     uint64_t time = chance_between(500 * MS, 15 * SECOND);
-    uint64_t chosen = chance_below(LANE_PASSWORDS + 1);
+    uint64_t chosen = chance_below(DISK_LANES + 1);
 
     record("the disk of %s hangs for %llu us", machine->name, (unsigned long long)time);
-    for (unsigned lane = 0; lane < LANE_PASSWORDS; lane++)
-        if (chosen == lane || chosen == LANE_PASSWORDS)
-            machine->lanes[lane].hangs_until = world_now() + time;
+    for (unsigned i = 0; i < DISK_LANES; i++)
+        if (chosen == i || chosen == DISK_LANES)
+            machine->lanes[disk_lanes[i]].hangs_until = world_now() + time;
     scrapes_begin(machine);
 }
 

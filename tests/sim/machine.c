@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/check.h"
 #include "base/memory.h"
@@ -169,10 +170,19 @@ struct lane_turn {
     struct happening happening;
     struct machine *machine;
     uint64_t life;
-    enum lane lane;
+    unsigned lane; /* below MACHINE_LANES */
 };
 
-static void schedule_lane(struct machine *machine, enum lane lane, uint64_t delay,
+static struct fake_lane *queue_of(struct machine *machine, unsigned lane) {
+    return lane < LANE_COUNT ? &machine->host.lanes[lane]
+                             : &machine->more_readers[lane - LANE_COUNT];
+}
+
+static const struct lane_timing *timing_of(const struct machine *machine, unsigned lane) {
+    return &machine->lanes[MIN(lane, LANE_READERS)];
+}
+
+static void schedule_lane(struct machine *machine, unsigned lane, uint64_t delay,
                           void (*happen)(struct happening *happening)) {
     struct lane_turn *turn = xcalloc(1, sizeof *turn);
 
@@ -194,8 +204,8 @@ static void lane_done(struct happening *happening);
 static void lane_run(struct happening *happening) {
     struct lane_turn *turn = container_of(happening, struct lane_turn, happening);
     struct machine *machine = turn->machine;
-    struct lane_timing *lane = &machine->lanes[turn->lane];
-    enum lane number = turn->lane;
+    const struct lane_timing *lane = timing_of(machine, turn->lane);
+    unsigned number = turn->lane;
     bool current = turn->life == machine->life;
     struct job *job;
 
@@ -210,7 +220,7 @@ static void lane_run(struct happening *happening) {
     free(turn);
     if (!current)
         return;
-    job = fake_lane_take(&machine->host.lanes[number]);
+    job = fake_lane_take(queue_of(machine, number));
     faults_before(machine, job);
     job->run(job);
     note_disk_trouble(machine);
@@ -225,21 +235,20 @@ static void lane_run(struct happening *happening) {
                   lane_done);
 }
 
-static void lane_next(struct machine *machine, enum lane number) {
-    struct lane_timing *lane = &machine->lanes[number];
-
-    if (lane->busy || !machine->host.lanes[number].first || machine->ghost)
+/* A reader may start late, so that the state changes after its view was opened. */
+static void lane_next(struct machine *machine, unsigned number) {
+    if (machine->lane_uses[number].busy || !queue_of(machine, number)->first || machine->ghost)
         return;
-    lane->busy = true;
-    lane->busy_since = machine_clock(machine);
-    schedule_lane(machine, number, chance_between(1, 60), lane_run);
+    machine->lane_uses[number] = (struct lane_use){true, machine_clock(machine)};
+    schedule_lane(machine, number,
+                  number < LANE_READERS ? chance_between(1, 60) : chance_latency(1, 20 * MS),
+                  lane_run);
 }
 
 static void lane_done(struct happening *happening) {
     struct lane_turn *turn = container_of(happening, struct lane_turn, happening);
     struct machine *machine = turn->machine;
-    struct lane_timing *lane = &machine->lanes[turn->lane];
-    enum lane number = turn->lane;
+    unsigned number = turn->lane;
     bool current = turn->life == machine->life;
 
     if (current && machine_paused(machine)) {
@@ -249,28 +258,46 @@ static void lane_done(struct happening *happening) {
     free(turn);
     if (!current)
         return;
-    lane->busy = false;
-    check(fake_lane_finish(&machine->host.lanes[number]));
+    machine->lane_uses[number].busy = false;
+    check(fake_lane_finish(queue_of(machine, number)));
     lane_next(machine, number);
     machine_turn(machine);
 }
 
-static void host_submit(struct host *host, enum lane number, struct job *job) {
-    fake_host_submit(host, number, job);
-    lane_next(machine_of(host), number);
+static void host_submit(struct host *host, enum lane lane, struct job *job) {
+    struct machine *machine = machine_of(host);
+    unsigned number = lane;
+
+    while (lane == LANE_READERS && !machine->ghost && machine->lane_uses[number].busy)
+        must(++number < MACHINE_LANES, "%s has more jobs than reader lanes", machine->name);
+    fake_lane_add(queue_of(machine, number), job);
+    lane_next(machine, number);
 }
 
-static uint64_t host_job_age(struct host *host, enum lane number) {
+static uint64_t host_job_age(struct host *host, enum lane lane) {
     const struct machine *machine = machine_of(host);
-    const struct lane_timing *lane = &machine->lanes[number];
+    unsigned end = lane == LANE_READERS ? MACHINE_LANES : lane + 1;
+    uint64_t age = 0;
 
-    return lane->busy && !machine->ghost ? machine_clock(machine) - lane->busy_since : 0;
+    for (unsigned i = lane; i < end && !machine->ghost; i++)
+        if (machine->lane_uses[i].busy)
+            age = MAX(age, machine_clock(machine) - machine->lane_uses[i].since);
+    return age;
+}
+
+/* For a dead machine, whose further jobs all go to the host's own lanes. */
+static void drain_lanes(struct machine *machine) {
+    for (unsigned i = LANE_COUNT; i < MACHINE_LANES; i++) {
+        fake_lane_run(queue_of(machine, i));
+        fake_lane_finish(queue_of(machine, i));
+    }
+    fake_host_drain(&machine->host);
 }
 
 static void reset_lanes(struct machine *machine) {
-    for (int i = 0; i < LANE_COUNT; i++) {
-        check(!machine->host.lanes[i].first && !machine->host.lanes[i].running);
-        machine->lanes[i].busy = false;
+    for (unsigned i = 0; i < MACHINE_LANES; i++) {
+        check(!queue_of(machine, i)->first && !queue_of(machine, i)->running);
+        machine->lane_uses[i].busy = false;
     }
 }
 
@@ -286,6 +313,7 @@ static void set_addresses(struct machine *machine) {
 /* Time, randomness and the network come from the simulation. */
 static void init_host(struct fake_host *host) {
     fake_host_init(host, NULL, NULL, ALL_LANES);
+    host->base.reader_lanes = READER_LANES;
     host->base.now = host_now;
     host->base.microseconds = host_microseconds;
     host->base.wall_clock = host_wall_clock;
@@ -316,6 +344,8 @@ void machine_init(struct machine *machine, unsigned number) {
     machine->lanes[LANE_LOG].latency_high = 20 * MS;
     machine->lanes[LANE_STATE].latency_low = 20;
     machine->lanes[LANE_STATE].latency_high = 5 * MS;
+    machine->lanes[LANE_READERS].latency_low = 20;
+    machine->lanes[LANE_READERS].latency_high = 5 * MS;
     machine->lanes[LANE_BACKGROUND].latency_low = 1 * MS;
     machine->lanes[LANE_BACKGROUND].latency_high = 500 * MS;
     machine->lanes[LANE_MERGE].latency_low = 1 * MS;
@@ -349,7 +379,7 @@ static void bury(struct machine *machine) {
     bursts_lose(machine);
     faults->log_full = faults->state_full = false;
     network_fail_askings(machine);
-    fake_host_drain(&machine->host);
+    drain_lanes(machine);
     /* A write that waits for space comes when it is asked again. */
     for (int i = 0; i < 10 && node_is_busy(machine->node); i++) {
         machine->host.clock_ahead += 4000 * 1000;

@@ -12,12 +12,13 @@
 /* One more than a cluster has: a copy (copies.h). */
 enum { MACHINES_MAX = 8 };
 
+/* A quarter of the reader lanes, rounded up, may run bulk jobs. */
+enum { READER_LANES = 5, MACHINE_LANES = LANE_READERS + READER_LANES };
+
 struct machine;
 
 /* When the jobs of a lane run. */
 struct lane_timing {
-    bool busy;
-    uint64_t busy_since;                /* on the machine's clock */
     uint64_t hangs_until;               /* no job starts before */
     uint64_t latency_low, latency_high; /* microseconds, of one job */
 };
@@ -36,6 +37,11 @@ struct machine {
     bool ghost;    /* died; what it still does has no effect */
     uint64_t life; /* raised at each start and each death */
     struct lane_timing lanes[LANE_COUNT];
+    struct lane_use {
+        bool busy;
+        uint64_t since; /* on the machine's clock */
+    } lane_uses[MACHINE_LANES];
+    struct fake_lane more_readers[MACHINE_LANES - LANE_COUNT]; /* the host has the first */
     uint64_t wake_scheduled;
     uint64_t woken_ms, woken; /* how often within one millisecond */
     uint64_t paused_until;    /* nothing of its process runs before */

@@ -60,7 +60,8 @@ foreach name : [
   'raft/apply', 'raft/codec', 'raft/entries', 'raft/failover', 'raft/guard', 'raft/member', 'raft/send', 'raft/withdrawal',
   'raft/write',
   'service/core/flow_control', 'service/core/forward', 'service/core/known_roles', 'service/core/pinning',
-  'service/core/read', 'service/core/read_index', 'service/core/stream', 'service/core/write_queue', 'service/inspect/hash',
+  'service/core/read_batch', 'service/core/reader_lanes',
+  'service/core/read_index', 'service/core/stream', 'service/core/write_queue', 'service/inspect/hash',
   'service/lease/checkpoints', 'service/lease/execute_leases', 'service/lease/leases', 'service/monitor/collect',
   'service/watch/watch_feed', 'service/watch/watch_progress', 'service/watch/watch_slices', 'service/watch/watches',
   'store/log/log_open', 'store/lsm/file/pages', 'store/lsm/merge/keys', 'store/scrub/inventory', 'store/scrub/scrub_record',
@@ -144,6 +145,10 @@ foreach defect, how : {
   'log-not-reset': ['100', '--faults=crash,lag'],
   # A snapshot includes changes made while it is read. Symptom: the state differs at the same index.
   'view-sees-later-writes': ['300', '--faults=slow,lag'],
+  # A view lacks the revisions that only a pin retains. Symptom: a held revision fails as compacted.
+  'view-ignores-pins': ['200'],
+  # A reader lane gets the view that is at hand, even if it is older than the read. Symptom: an answer differs from the model.
+  'reader-gets-old-view': ['100'],
   # A removed member's answers count for another one. Symptom: a commit that is not on the disks of a majority.
   'removed-counts': ['400', '--faults=slow,block,heal'],
   # A new directory gets its member's old id, and its incarnation is not checked. Symptom: the members can't be changed any more.

@@ -30,15 +30,9 @@ static uint64_t host_random(struct host *host) {
 
 void fake_host_submit(struct host *host, enum lane number, struct job *job) {
     struct fake_host *fake = fake_host_of(host);
-    struct fake_lane *lane = &fake->lanes[number];
 
     check(fake->allowed_lanes & LANE_BIT(number));
-    job->next = NULL;
-    if (lane->first)
-        lane->last->next = job;
-    else
-        lane->first = job;
-    lane->last = job;
+    fake_lane_add(&fake->lanes[number], job);
 }
 
 /* Tests hold lanes to choose the order of events, not to imitate a slow disk. */
@@ -81,6 +75,7 @@ void fake_host_init(struct fake_host *fake, const uint64_t *clock, uint64_t *ran
         .allowed_lanes = allowed_lanes,
     };
     fake->base = (struct host){
+        .reader_lanes = 2,
         .now = host_now,
         .microseconds = host_microseconds,
         .wall_clock = host_wall_clock,

@@ -51,6 +51,15 @@ static inline struct fake_host *fake_host_of(struct host *host) {
 void fake_host_submit(struct host *host, enum lane number, struct job *job);
 void fake_host_fatal(struct host *host, const char *reason);
 
+static inline void fake_lane_add(struct fake_lane *lane, struct job *job) {
+    job->next = NULL;
+    if (lane->first)
+        lane->last->next = job;
+    else
+        lane->first = job;
+    lane->last = job;
+}
+
 /* Makes the first queued job the running one, without calling it. Returns NULL if no job is queued
  * or one is running. Like the next two, it is inline because tests/cost counts its instructions. */
 static inline struct job *fake_lane_take(struct fake_lane *lane) {

@@ -122,8 +122,8 @@ unit_tests = [
   {
     'folder': 'service',
     'names': [
-      'service_backups', 'service_cluster', 'service_execute', 'service_fairness', 'service_flow', 'service_forward',
-      'service_inspect', 'service_joins', 'service_leases', 'service_life', 'service_monitor', 'service_office',
+      'service_backups', 'service_cluster', 'service_cold_reads', 'service_execute', 'service_fairness', 'service_flow',
+      'service_forward', 'service_inspect', 'service_joins', 'service_leases', 'service_life', 'service_monitor', 'service_office',
       'service_operations', 'service_range_deletes', 'service_read_index', 'service_sessions', 'service_slices', 'service_stats',
       'service_streams', 'service_transactions', 'service_validate',
     ],
@@ -137,7 +137,7 @@ unit_tests = [
     'folder': 'store',
     'names': [
       'backup', 'backup_verify', 'ballast', 'snapshot', 'snapshot_chunk', 'snapshot_stage', 'snapshot_walk', 'state',
-      'state_damage', 'state_merge', 'state_model', 'state_pages', 'state_salvage', 'state_shared', 'state_values',
+      'state_damage', 'state_merge', 'state_model', 'state_pages', 'state_salvage', 'state_shared', 'state_values', 'state_views',
     ],
     'whole': support['system_calls'],
     'link': [support['state'], store_libraries],

@@ -163,6 +163,7 @@ void host_uv_init(struct host_uv *host, uv_loop_t *loop, void (*fatal)(const cha
     *host = (struct host_uv){
         .host =
             {
+                .reader_lanes = lanes_count_readers(),
                 .now = host_now,
                 .microseconds = host_microseconds,
                 .wall_clock = host_wall_clock,

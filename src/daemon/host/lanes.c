@@ -1,6 +1,7 @@
 #include "daemon/host/lanes.h"
 
 #include <malloc.h>
+#include <sys/param.h>
 
 #include "base/check.h"
 #include "base/memory.h"
@@ -9,6 +10,12 @@ void lanes_share_memory(void) {
     /* One for the loop, one for the lanes. With one each, every lane would keep what its largest
      * job once needed. */
     mallopt(M_ARENA_MAX, 2);
+}
+
+unsigned lanes_count_readers(void) {
+    unsigned wanted = READER_LANES_PER_CPU * uv_available_parallelism();
+
+    return MIN(MAX(wanted, READER_LANES_MIN), READER_LANES_MAX);
 }
 
 /* The semaphore and `finished` order memory between the lane's thread and the loop. */
@@ -51,28 +58,38 @@ static void finish_jobs(struct lane_queue *queue) {
 static void on_finished(uv_async_t *handle) {
     struct lanes *lanes = container_of(handle, struct lanes, finished);
 
-    for (size_t i = 0; i < LANE_COUNT; i++)
-        if (atomic_exchange(&lanes->queues[i].finished, false))
+    for (size_t i = 0; i < lanes->count; i++)
+        if (lanes->queues[i].finished && atomic_exchange(&lanes->queues[i].finished, false))
             finish_jobs(&lanes->queues[i]);
     if (lanes_idle(lanes))
         uv_unref((uv_handle_t *)handle);
 }
 
+/* False: the process may have no more threads. */
+static bool add_lane(struct lanes *lanes) {
+    struct lane_queue *queue = &lanes->queues[lanes->count];
+
+    *queue = (struct lane_queue){.lanes = lanes, .waiting_end = &queue->waiting};
+    check(uv_sem_init(&queue->work, 0) == 0);
+    if (uv_thread_create(&queue->thread, run_lane, queue) != 0) {
+        uv_sem_destroy(&queue->work);
+        return false;
+    }
+    lanes->count++;
+    return true;
+}
+
 void lanes_init(struct lanes *lanes, uv_loop_t *loop) {
     check(uv_async_init(loop, &lanes->finished, on_finished) == 0);
     uv_unref((uv_handle_t *)&lanes->finished);
-    for (size_t i = 0; i < LANE_COUNT; i++) {
-        struct lane_queue *queue = &lanes->queues[i];
-
-        *queue = (struct lane_queue){.lanes = lanes, .waiting_end = &queue->waiting};
-        check(uv_sem_init(&queue->work, 0) == 0);
-        check(uv_thread_create(&queue->thread, run_lane, queue) == 0);
-    }
+    lanes->count = 0;
+    while (lanes->count < LANE_COUNT)
+        check(add_lane(lanes));
 }
 
 void lanes_close(struct lanes *lanes) {
     check(lanes_idle(lanes));
-    for (size_t i = 0; i < LANE_COUNT; i++) {
+    for (size_t i = 0; i < lanes->count; i++) {
         struct lane_queue *queue = &lanes->queues[i];
 
         uv_sem_post(&queue->work);
@@ -82,8 +99,18 @@ void lanes_close(struct lanes *lanes) {
     uv_close((uv_handle_t *)&lanes->finished, NULL);
 }
 
+/* An idle one if possible. Preferring the first keeps the number of threads low. */
+static struct lane_queue *choose_reader(struct lanes *lanes) {
+    for (size_t i = LANE_READERS; i < lanes->count; i++)
+        if (!lanes->queues[i].running)
+            return &lanes->queues[i];
+    if (lanes->count < LANE_READERS + READER_LANES_MAX)
+        (void)add_lane(lanes);
+    return &lanes->queues[lanes->count - 1];
+}
+
 void lanes_submit(struct lanes *lanes, enum lane lane, struct job *job) {
-    struct lane_queue *queue = &lanes->queues[lane];
+    struct lane_queue *queue = lane == LANE_READERS ? choose_reader(lanes) : &lanes->queues[lane];
 
     job->next = NULL;
     *queue->waiting_end = job;
@@ -93,16 +120,23 @@ void lanes_submit(struct lanes *lanes, enum lane lane, struct job *job) {
 }
 
 bool lanes_idle(const struct lanes *lanes) {
-    for (size_t i = 0; i < LANE_COUNT; i++)
+    for (size_t i = 0; i < lanes->count; i++)
         if (lanes->queues[i].running)
             return false;
     return true;
 }
 
 uint64_t lanes_job_age(struct lanes *lanes, enum lane lane) {
-    uint64_t now = uv_hrtime(), since = lanes->queues[lane].since;
+    size_t end = lane == LANE_READERS ? lanes->count : lane + 1;
+    uint64_t now = uv_hrtime(), oldest = now;
 
-    return since && since < now ? now - since : 0;
+    for (size_t i = lane; i < end; i++) {
+        uint64_t since = lanes->queues[i].since;
+
+        if (since != 0 && since < oldest)
+            oldest = since;
+    }
+    return now - oldest;
 }
 
 uint64_t lanes_longest(struct lanes *lanes) {

@@ -1,7 +1,7 @@
 /*
  * lanes: the serial queues of blocking work (see enum lane). Each has its own thread, which runs
  * all jobs that had gathered when they were handed over; so a flush carries everything that arrived
- * during the flush before it.
+ * during the flush before it. The thread of a reader lane starts when it is first needed.
  *
  * All functions are called on the loop thread.
  */
@@ -16,6 +16,10 @@
 
 /* Makes the lanes share one malloc arena. Call it before the process starts any thread. */
 void lanes_share_memory(void);
+
+/* The reader lanes mostly wait for the disk, so there are several for each CPU. */
+enum { READER_LANES_MIN = 16, READER_LANES_MAX = 64, READER_LANES_PER_CPU = 4 };
+unsigned lanes_count_readers(void);
 
 struct lane_queue {
     struct lanes *lanes;
@@ -32,7 +36,8 @@ struct lane_queue {
 
 struct lanes {
     uv_async_t finished; /* keeps the loop alive only while a lane is busy */
-    struct lane_queue queues[LANE_COUNT];
+    struct lane_queue queues[LANE_READERS + READER_LANES_MAX];
+    size_t count; /* of those that have a thread */
 };
 
 /* `lanes` must stay where it is. */

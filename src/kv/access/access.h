@@ -22,7 +22,7 @@ struct kv_access *kv_access_ref(struct kv_access *access);
 /* Takes NULL; returns NULL. */
 struct kv_access *kv_access_unref(struct kv_access *access);
 
-/* On the state lane. *ret is a new reference. */
+/* Also on a view. *ret is a new reference. */
 int kv_get_access(struct state *state, struct kv_access **ret);
 
 /* The last revision that changed users or roles, or 0. */

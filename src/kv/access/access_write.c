@@ -81,6 +81,10 @@ static int load(struct state *state, uint64_t version, struct kv_access **ret) {
     return 0;
 }
 
+static void *ref(void *access) {
+    return kv_access_ref(access);
+}
+
 static void unref(void *access) {
     kv_access_unref(access);
 }
@@ -106,7 +110,7 @@ static int refresh(struct state *state, struct state_memory *known) {
         if (r != 0)
             return r;
         kv_access_unref(known->data);
-        *known = (struct state_memory){.data = loaded, .free = unref};
+        *known = (struct state_memory){.data = loaded, .free = unref, .copy = ref};
     }
     known->in_doubt = r != 0;
     return r;

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "kv/core/shared.h"
+#include "proto/copy.h"
 
 /* ---- the cached list ---- */
 
@@ -19,6 +20,16 @@ static void free_deletes(void *data) {
     for (size_t i = 0; i < deletes->count; i++)
         free_stored(deletes->items[i]);
     free(deletes);
+}
+
+static void *copy_deletes(void *data) {
+    const struct deletes *deletes = data;
+    struct deletes *copy = xmalloc(sizeof *copy);
+
+    copy->count = deletes->count;
+    for (size_t i = 0; i < deletes->count; i++)
+        copy->items[i] = message_copy(&deletes->items[i]->base);
+    return copy;
 }
 
 struct loading {
@@ -53,7 +64,8 @@ static int load(struct state *state) {
     if (r == 0)
         r = loading.result;
     if (r == 0)
-        *state_memory(state) = (struct state_memory){.data = loading.deletes, .free = free_deletes};
+        *state_memory(state) =
+            (struct state_memory){loading.deletes, free_deletes, .copy = copy_deletes};
     else
         free_deletes(loading.deletes);
     return r;

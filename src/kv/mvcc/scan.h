@@ -1,6 +1,6 @@
 /*
  * scan: reads keys at one revision, in slices of bounded work. Entries may be applied between two
- * slices. Keys that a range delete has deleted but not yet removed are hidden. On the state lane.
+ * slices. Keys that a range delete has deleted but not yet removed are hidden. Also on views.
  */
 #pragma once
 

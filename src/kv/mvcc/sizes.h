@@ -1,4 +1,4 @@
-/* Reads the sizes of all retained versions of a range, in slices. On the state lane. */
+/* Reads the sizes of all retained versions of a range, in slices. Also on views. */
 #pragma once
 
 #include "kv/mvcc/scan.h"

@@ -21,6 +21,7 @@ struct node {
     struct directory directory;
     struct log_store *log;
     struct state *state;
+    struct reader_lanes *reader_lanes;
     struct member *member;
     struct service *service;
     struct service_node service_node;

@@ -66,6 +66,15 @@ static void add_measured(const struct node *node, struct statistics *statistics)
     statistics_add(statistics, STATISTIC_STATE_CACHE_MISSES, NULL, state->cache_misses);
 }
 
+static void add_reader_lanes(const struct node *node, struct statistics *statistics) {
+    const struct reader_lanes_load *load = reader_lanes_load(node->reader_lanes);
+
+    statistics_add(statistics, STATISTIC_READERS_LANES, NULL, load->lanes);
+    statistics_add(statistics, STATISTIC_READERS_BUSY, NULL, load->running);
+    statistics_add(statistics, STATISTIC_READERS_WAITING, NULL, load->waiting);
+    statistics_add(statistics, STATISTIC_READERS_JOBS, NULL, load->jobs);
+}
+
 void measure_add(void *data, struct statistics *statistics) {
     const struct node *node = data;
 
@@ -73,6 +82,7 @@ void measure_add(void *data, struct statistics *statistics) {
         add_measured(node, statistics);
     statistics_add_histogram(statistics, STATISTIC_LOG_FLUSH_LATENCY, NULL,
                              &node->storage->measure.write_latency);
+    add_reader_lanes(node, statistics);
     history_add_statistics(node, statistics);
     scrubbing_add_statistics(node, statistics);
     statistics_add(statistics, STATISTIC_SNAPSHOTS_COUNT, NULL,

@@ -100,7 +100,7 @@ void slow_disk_check(struct node *node) {
         return;
     measure_lanes(node, now);
     writes = write_stall(node, now);
-    reads = disk->ages[LANE_STATE];
+    reads = MAX(disk->ages[LANE_STATE], disk->ages[LANE_READERS]);
     background = MAX(disk->ages[LANE_MERGE], disk->ages[LANE_BACKGROUND]) / BACKGROUND_FACTOR;
     stall = MAX(writes, reads);
     stall = MAX(stall, background);

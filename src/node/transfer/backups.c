@@ -1,6 +1,6 @@
 /*
  * backups: the state on its way to clients that ask for it, chunk by chunk. One snapshot of the
- * state each, read on the state lane between applies, so that writes and compactions go on. The
+ * state each, read on the reader lanes, so that writes and compactions go on. The
  * chunk given last is kept, for a client whose connection broke; nothing is made before it is asked
  * for. A client that asks no more, or too slowly, is given up, because what changes meanwhile is
  * kept aside for it.
@@ -23,13 +23,14 @@ static struct backup *find(struct node *node, uint64_t token) {
 
 /* ---- the end ---- */
 
-static void run_close(struct job *job) {
+static void run_close(struct reader_job *job, struct state *view) {
     struct backup *backup = container_of(job, struct backup, job);
 
+    (void)view;
     backup->snapshot = snapshot_close(backup->snapshot);
 }
 
-static void close_done(struct job *job) {
+static void close_done(struct reader_job *job) {
     struct backup *backup = container_of(job, struct backup, job);
 
     buffer_deinit(&backup->header);
@@ -37,11 +38,12 @@ static void close_done(struct job *job) {
     *backup = (struct backup){0};
 }
 
-static void submit(struct backup *backup, void (*run)(struct job *job),
-                   void (*done)(struct job *job)) {
-    backup->job = (struct job){.run = run, .done = done};
+/* Only the first job needs a view, which the snapshot then copies. */
+static void submit(struct backup *backup, void (*run)(struct reader_job *job, struct state *view),
+                   void (*done)(struct reader_job *job)) {
+    backup->job = (struct reader_job){run, done, .is_bulk = true, .has_own_view = backup->job.run};
     backup->job_under_way = true;
-    backup->node->host->submit(backup->node->host, LANE_STATE, &backup->job);
+    reader_lanes_submit(backup->node->reader_lanes, &backup->job);
 }
 
 static void end(struct backup *backup) {
@@ -122,9 +124,10 @@ uint64_t backups_deadline(const struct node *node) {
 
 /* ---- chunks ---- */
 
-static void run_next(struct job *job) {
+static void run_next(struct reader_job *job, struct state *view) {
     struct backup *backup = container_of(job, struct backup, job);
 
+    (void)view;
     backup->chunk.size = 0;
     backup->result =
         snapshot_next(backup->snapshot, SNAPSHOT_CHUNK_BYTES, &backup->chunk, &backup->last);
@@ -133,11 +136,11 @@ static void run_next(struct job *job) {
         backup->snapshot = snapshot_close(backup->snapshot);
 }
 
-static void run_open(struct job *job) {
+static void run_open(struct reader_job *job, struct state *view) {
     struct backup *backup = container_of(job, struct backup, job);
     struct backup_header header = {.cluster_id = backup->cluster_id};
 
-    backup->result = kv_open_backup(&backup->snapshot, backup->node->state);
+    backup->result = kv_open_backup(&backup->snapshot, view);
     if (backup->result != 0)
         return;
     snprintf(header.version, sizeof header.version, "%s", raftkv_version);
@@ -145,12 +148,12 @@ static void run_open(struct job *job) {
     backup->index = header.snapshot.index;
     backup->total = header.snapshot.bytes_estimate;
     backup_header_encode(&header, &backup->header);
-    run_next(job);
+    run_next(job, view);
 }
 
 /* The chunk that was given last is given once more. */
-static void run_again(struct job *job) {
-    (void)job;
+static void run_again(struct reader_job *job, struct state *view) {
+    (void)job, (void)view;
 }
 
 static void explain(int result, struct failure *failure) {
@@ -212,7 +215,7 @@ static void say_read(const struct backup *backup) {
                  (unsigned long long)backup->index);
 }
 
-static void read_done(struct job *job) {
+static void read_done(struct reader_job *job) {
     struct backup *backup = container_of(job, struct backup, job);
     struct node *node = backup->node;
 

@@ -1,6 +1,6 @@
 /*
  * snapshot_streams: the state on its way to followers that are behind the log. One snapshot of the
- * state each, read in steps on the state lane between applies; a window of chunks is under way and
+ * state each, read in steps on the reader lanes; a window of chunks is under way and
  * kept until it has arrived, so that a broken link costs only what was in the window. When all is
  * staged over there, raft's InstallSnapshot says the rest.
  */
@@ -109,18 +109,19 @@ static bool may_make(const struct stream *stream) {
            (stream->window_bytes == 0 || stream->window_bytes < STREAM_BYTES_MAX);
 }
 
-static void run_next(struct job *job) {
-    struct stream *stream = container_of(job, struct stream, job);
+static void run_next(struct reader_job *job, struct state *view) {
+    struct stream *stream = container_of(job, struct stream, reader_job);
     struct part *part = &stream->window[(stream->made + 1) % STREAM_WINDOW];
 
+    (void)view;
     stream->result = snapshot_next(stream->snapshot, stream->node->limits.chunk_bytes, &part->chunk,
                                    &part->last);
 }
 
 static void make_next(struct stream *stream);
 
-static void next_done(struct job *job) {
-    struct stream *stream = container_of(job, struct stream, job);
+static void next_done(struct reader_job *job) {
+    struct stream *stream = container_of(job, struct stream, reader_job);
     struct part *part = &stream->window[(stream->made + 1) % STREAM_WINDOW];
     struct node *node = stream->node;
 
@@ -147,9 +148,10 @@ static void next_done(struct job *job) {
 static void make_next(struct stream *stream) {
     if (stream->job_under_way || !may_make(stream))
         return;
-    stream->job = (struct job){.run = run_next, .done = next_done};
+    stream->reader_job =
+        (struct reader_job){run_next, next_done, .is_bulk = true, .has_own_view = true};
     stream->job_under_way = true;
-    stream->node->host->submit(stream->node->host, LANE_STATE, &stream->job);
+    reader_lanes_submit(stream->node->reader_lanes, &stream->reader_job);
 }
 
 /* ---- sending ---- */

@@ -47,7 +47,8 @@ struct stream {
     bool with_history;
     struct snapshot *snapshot;
     struct log_mark mark;
-    struct job job;
+    struct job job;               /* opens and closes the snapshot */
+    struct reader_job reader_job; /* makes a chunk */
     bool job_under_way, abandoned;
     int result;
     struct part window[STREAM_WINDOW]; /* at sequence % STREAM_WINDOW */
@@ -85,7 +86,7 @@ struct backup {
     uint64_t token; /* 0: unused */
     uint64_t cluster_id, index;
     struct snapshot *snapshot; /* NULL once the last chunk was made */
-    struct job job;
+    struct reader_job job;
     bool job_under_way, ended;
     int result;
     struct buffer header, chunk; /* the latest chunk */

@@ -41,7 +41,7 @@ const char *service_why_corrupt(const struct service *service) {
 static const char *why_no_requests(const struct service *service, const struct member_view *view) {
     /* Requests do not wait for the other lanes. */
     if (view->stalled || hangs(service, LANE_LOG, READY_STALL_MS) ||
-        hangs(service, LANE_STATE, READY_STALL_MS))
+        hangs(service, LANE_STATE, READY_STALL_MS) || hangs(service, LANE_READERS, READY_STALL_MS))
         return disk_hangs;
     if (service->draining)
         return "the node is stopping";

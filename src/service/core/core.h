@@ -13,6 +13,7 @@
 #include "service/core/known_roles.h"
 #include "service/core/long_reads.h"
 #include "service/core/pinning.h"
+#include "service/core/read.h"
 #include "service/core/read_index.h"
 #include "service/core/slow.h"
 #include "service/core/write_queue.h"
@@ -21,6 +22,7 @@ struct service {
     struct host *host;
     struct member *member;
     struct state *state;
+    struct reader_lanes *reader_lanes;
     struct kv_access *access;           /* users and roles, as last applied on this node */
     Raftkv__V1__StoredMembers *members; /* the same for kv/members.h; may be NULL */
     uint64_t compacted_revision;
@@ -68,10 +70,9 @@ struct service {
     struct index_questions index_questions;    /* for the next round, too */
     struct read_index_round *read_index_round; /* in flight; NULL: none */
     struct index_asked index_asked;
-    struct list reads_ready; /* a rotation */
+    struct reads reads;
     struct list behind;
     struct long_reads long_reads;
-    struct read_batch *read_batch; /* on the state lane; NULL: none */
     struct write_queue write_queue;
 
     const struct feature *const *features; /* ends with NULL */

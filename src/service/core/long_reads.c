@@ -4,7 +4,7 @@
 #include "service/core/read.h"
 
 enum {
-    /* Above this, the largest read runs until it finishes, and new ones keep no partial result. */
+    /* Above this, only the largest read runs, and new ones keep no partial result. */
     HELD_BYTES_MAX = 16 * 1024 * 1024,
     /* The same among the reads of one tenant, so that it cannot impose that on the others. */
     TENANT_HELD_BYTES_MAX = HELD_BYTES_MAX / 2,
@@ -48,10 +48,9 @@ void long_reads_add(struct long_reads *reads, struct read *read, bool first) {
     list_append(&reads->waiting, &kept->link);
 }
 
-static void remove_read(struct long_reads *reads, struct read *read) {
-    list_remove(&read->link);
-    read->call->tenant->long_read_bytes -= read->bytes;
-    reads->bytes -= read->bytes;
+static void uncount(struct long_reads *reads, const struct read *read, size_t bytes) {
+    read->call->tenant->long_read_bytes -= bytes;
+    reads->bytes -= bytes;
 }
 
 static void drop_ended(struct long_reads *reads) {
@@ -61,7 +60,8 @@ static void drop_ended(struct long_reads *reads) {
         next = each->next;
         if (!read->call->ended)
             continue;
-        remove_read(reads, read);
+        list_remove(&read->link);
+        uncount(reads, read, read->bytes);
         read_release(read);
         free(read);
     }
@@ -79,6 +79,11 @@ static bool overtakes(const struct long_reads *reads, const struct read *read,
     return tenant->long_read_bytes > TENANT_HELD_BYTES_MAX && read->bytes > older->bytes;
 }
 
+static bool may_run(const struct long_reads *reads, const struct tenant *tenant) {
+    return (reads->running == 0 || reads->bytes <= HELD_BYTES_MAX) &&
+           (tenant->long_reads_running == 0 || tenant->long_read_bytes <= TENANT_HELD_BYTES_MAX);
+}
+
 struct read *long_reads_next(struct long_reads *reads) {
     struct read *chosen = NULL;
 
@@ -86,14 +91,22 @@ struct read *long_reads_next(struct long_reads *reads) {
     for (struct list *each = reads->waiting.next; each != &reads->waiting; each = each->next) {
         struct read *read = container_of(each, struct read, link);
 
-        if (!chosen || overtakes(reads, read, chosen))
+        if (may_run(reads, read->call->tenant) && (!chosen || overtakes(reads, read, chosen)))
             chosen = read;
     }
     if (!chosen)
         return NULL;
-    remove_read(reads, chosen);
+    list_remove(&chosen->link);
+    reads->running++;
+    chosen->call->tenant->long_reads_running++;
     chosen->call->tenant->long_read_turn = ++reads->turns;
     return chosen;
+}
+
+void long_reads_end_slice(struct long_reads *reads, const struct read *read, size_t bytes) {
+    reads->running--;
+    read->call->tenant->long_reads_running--;
+    uncount(reads, read, bytes);
 }
 
 /* All calls have ended by now. */

@@ -10,7 +10,8 @@ struct read;
 
 struct long_reads {
     struct list waiting;
-    size_t bytes;   /* of their partial results */
+    unsigned running;
+    size_t bytes;   /* of the partial results of both */
     uint64_t turns; /* the last long_read_turn that a tenant was given */
     uint64_t slice_work;
 };
@@ -21,9 +22,11 @@ void long_reads_deinit(struct long_reads *reads);
 /* Takes over a read, its data and its hold on the call, and pins its revision. `first`: it was not
  * a long read before. */
 void long_reads_add(struct long_reads *reads, struct read *read, bool first);
-/* Drops the reads whose calls have ended, and removes the one to run next; NULL if there is none.
- * The caller frees it. */
+/* Drops the reads whose calls have ended, and removes the one to run next; NULL if none may run
+ * now. The caller frees it. */
 struct read *long_reads_next(struct long_reads *reads);
+/* Must follow, with the `bytes` that the read had at that time. */
+void long_reads_end_slice(struct long_reads *reads, const struct read *read, size_t bytes);
 
 /* Frees the reader's data, and releases the pin and the call. */
 void read_release(struct read *read);

@@ -5,132 +5,37 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "base/defect.h"
 #include "base/memory.h"
 #include "proto/reason.h"
 #include "service/core/core.h"
+#include "service/core/read_batch.h"
 #include "service/core/read_index.h"
 #include "service/core/route.h"
 
 enum {
-    READ_BATCH_MAX = 1024,                   /* reads in one job */
-    READ_BATCH_BYTES_MAX = 16 * 1024 * 1024, /* of answers of one job; then the rest has to wait */
-    UNSLICED_SLICES_MAX = 4, /* the same for the work of readers that have no slices */
-    FIRST_SLICE_SHARE = 64,                  /* a new read gets at least this fraction of a slice */
+    READ_BATCH_MAX = 1024, /* reads in one job on the state lane */
+    COLD_BATCH_MAX = 8,    /* the same on a reader lane */
+    /* Those that wait for a lane share the next view. Further reads wait by tenant. */
+    COLD_BATCHES_PER_LANE = 2,
 };
 
 static void leave_ready(struct call *call) {
     rotation_remove(&call->tenant->reads, &call->link);
 }
 
+static void leave_cold(struct call *call) {
+    rotation_remove(&call->tenant->cold_reads, &call->link);
+    call->service->reads.cold_count--;
+}
+
 static const struct phase phase_read_ready = {
     .name = "waiting for the state lane",
     .leave = leave_ready,
 };
+static const struct phase phase_cold = {.name = "waiting for a reader lane", .leave = leave_cold};
 static const struct phase phase_reading = {.name = "reading"};
 
-/* A job. What it reads stays in the calls, which it holds. */
-struct read_batch {
-    struct job job;
-    struct service *service; /* NULL once it is gone */
-    struct state *state;
-    struct kv_access *access; /* of that state */
-    int result;               /* of reading them */
-    const struct authorizer *authorizer;
-    uint64_t slice_work;
-    struct kv_pin pin;      /* covers the revisions at which reads may start */
-    uint64_t retained;      /* for kv_retain_from() */
-    struct read *long_read; /* gets one slice after the others; may be NULL */
-    size_t count;
-    struct read reads[]; /* followed by the data of their readers */
-};
-
-static bool is_refused(const struct read_batch *batch, struct read *read) {
-    const struct call *call = read->call;
-    const struct reader *reader = call->handler->reader;
-    struct failure failure;
-    int r = reader->authorize ? reader->authorize(read, &failure)
-                              : batch->authorizer->allows(read->access, &call->asker, call->handler,
-                                                          call->request, &failure);
-
-    if (r != 0)
-        read->refused = xmemdup(&failure, sizeof failure);
-    return r != 0;
-}
-
-/* A revision that is readable now stays so in later slices. Otherwise the reader meets the error,
- * if it gets there. */
-static void accept_inner_revision(struct read *read) {
-    struct kv_slice inner = read->slice;
-
-    if (kv_slice_rewind(&inner, read->call->inner_revision, false) != 0)
-        return;
-    read->oldest = inner.revision;
-    read->slice.pinned = true;
-}
-
-/* Authorizes the read and fixes its revision. Returns whether it can run. */
-static bool start_read(const struct read_batch *batch, struct read *read,
-                       const struct kv_slice *latest) {
-    read->started = true;
-    read->slice = *latest;
-    read->current_revision = latest->revision;
-    if (is_refused(batch, read))
-        return false;
-    read->slice.pinned = read->call->holds_revision;
-    if (read->call->revision > 0)
-        read->result = kv_slice_rewind(&read->slice, read->call->revision, false);
-    read->oldest = read->slice.revision;
-    if (read->call->inner_revision > 0)
-        accept_inner_revision(read);
-    return read->result == 0 && read->call->handler->reader->step;
-}
-
-static bool resume_read(struct read *read, const struct kv_slice *latest) {
-    read->slice.latest = read->slice.revision == latest->revision || DEFECT(SLICE_READS_LATEST);
-    read->started = read->generation == kv_generation(read->state);
-    read->result = KV_AGAIN;
-    return read->started;
-}
-
-/* Returns the work that is left. */
-static uint64_t run_slice(struct read_batch *batch, struct read *read,
-                          const struct kv_slice *latest, uint64_t work) {
-    read->state = batch->state;
-    read->access = batch->access;
-    read->result = batch->result;
-    read->done = true;
-    if (read->result != 0 ||
-        !(read->started ? resume_read(read, latest) : start_read(batch, read, latest)))
-        return work;
-    read->slice.work = work;
-    read->bytes = 0;
-    read->result = read->call->handler->reader->step(read, &read->bytes);
-    if (read->result == KV_AGAIN)
-        read->generation = kv_generation(read->state);
-    return read->slice.work;
-}
-
-/* On the state lane. The new reads share one slice. */
-static void run_batch(struct job *job) {
-    struct read_batch *batch = container_of(job, struct read_batch, job);
-    const struct kv_slice latest = kv_slice_latest(batch->state);
-    uint64_t work = batch->slice_work, least = work / FIRST_SLICE_SHARE + 1;
-    uint64_t unsliced = 0;
-    size_t bytes = 0;
-
-    kv_retain_from(batch->state, batch->retained);
-    batch->result = kv_get_access(batch->state, &batch->access);
-    for (size_t i = 0; i < batch->count && bytes < READ_BATCH_BYTES_MAX; i++) {
-        work = run_slice(batch, &batch->reads[i], &latest, MAX(work, least));
-        bytes += batch->reads[i].bytes;
-        unsliced += batch->reads[i].unsliced_work;
-        if (unsliced >= UNSLICED_SLICES_MAX * batch->slice_work)
-            break;
-    }
-    if (batch->long_read)
-        run_slice(batch, batch->long_read, &latest, batch->slice_work);
-}
+/* ---- finishing a batch ---- */
 
 /* Without space to make room in its cache the state can be read again later. Otherwise its disk
  * fails, or what is on it is damaged: others serve better. */
@@ -184,32 +89,57 @@ static void answer_read(struct call *call, struct read *read) {
         call->handler->reader->answer(read);
 }
 
+static bool can_be_requeued(struct call *call) {
+    return !call->ended && !(call->flow && flow_control_delays(call));
+}
+
 /* What did not fit into the batch goes before everything that came later. */
 static void requeue_rest(struct read_batch *batch) {
+    struct reads *reads = &batch->service->reads;
     struct list rest;
 
     list_init(&rest);
-    for (size_t i = 0; i < batch->count; i++) {
-        struct call *call = batch->reads[i].call;
-
-        if (batch->reads[i].done || call->ended || (call->flow && flow_control_delays(call)))
-            continue;
-        call->phase = &phase_read_ready;
-        list_append(&rest, &call->link);
-    }
+    for (size_t i = 0; i < batch->count; i++)
+        if (!batch->reads[i].done && can_be_requeued(batch->reads[i].call))
+            list_append(&rest, &batch->reads[i].call->link);
     while (!list_empty(&rest)) {
         struct call *call = container_of(rest.previous, struct call, link);
 
         list_remove(&call->link);
-        rotation_put_back(&batch->service->reads_ready, &call->tenant->reads, &call->link);
+        if (batch->kind == BATCH_FIRST) {
+            call->phase = &phase_read_ready;
+            rotation_put_back(&reads->ready, &call->tenant->reads, &call->link);
+        } else {
+            call->phase = &phase_cold;
+            rotation_put_back(&reads->cold, &call->tenant->cold_reads, &call->link);
+            reads->cold_count++;
+        }
     }
 }
 
-static void keep_unfinished(struct service *service, struct read *read, bool first) {
-    if (!read || read->result != KV_AGAIN)
+static void make_cold(struct reads *reads, struct read *read) {
+    struct call *call = read->call;
+
+    read->done = false;
+    if (!can_be_requeued(call))
         return;
-    long_reads_add(&service->long_reads, read, first);
-    read->call = NULL;
+    call->phase = &phase_cold;
+    rotation_add(&reads->cold, &call->tenant->cold_reads, &call->link);
+    reads->cold_count++;
+}
+
+/* A read that could not wait for the disk starts again on a lane of the next kind. */
+static void keep_unfinished(struct read_batch *batch, struct read *read) {
+    struct service *service = batch->service;
+
+    if (read->result == -EAGAIN && batch->kind == BATCH_FIRST) {
+        make_cold(&service->reads, read);
+    } else if (read->result == -EAGAIN || read->result == KV_AGAIN) {
+        read->started &= read->result == KV_AGAIN;
+        read->view_number = batch->reader_job.view_number;
+        long_reads_add(&service->long_reads, read, batch->kind != BATCH_LONG);
+        read->call = NULL;
+    }
 }
 
 static void finish_read(struct read *read) {
@@ -220,17 +150,21 @@ static void finish_read(struct read *read) {
     read_release(read);
 }
 
-static void batch_done(struct job *job) {
-    struct read_batch *batch = container_of(job, struct read_batch, job);
+static void finish_batch(struct read_batch *batch) {
     struct service *service = batch->service;
 
     if (service) {
-        service->read_batch = NULL;
+        list_remove(&batch->link);
+        service->reads.has_first_batch &= batch->kind != BATCH_FIRST;
+        service->reads.cold_batches -= batch->kind == BATCH_COLD;
         requeue_rest(batch);
-        keep_unfinished(service, batch->long_read, false);
+        if (batch->long_read) {
+            long_reads_end_slice(&service->long_reads, batch->long_read, batch->long_read_bytes);
+            keep_unfinished(batch, batch->long_read);
+        }
         for (size_t i = 0; i < batch->count; i++)
-            keep_unfinished(service, &batch->reads[i], true);
-        read_submit(service); /* the lane goes on while this thread answers */
+            keep_unfinished(batch, &batch->reads[i]);
+        read_submit(service); /* the lanes go on while this thread answers */
     }
     for (size_t i = 0; i < batch->count; i++)
         finish_read(&batch->reads[i]);
@@ -240,6 +174,16 @@ static void batch_done(struct job *job) {
     kv_access_unref(batch->access);
     free(batch);
 }
+
+static void first_batch_done(struct job *job) {
+    finish_batch(container_of(job, struct read_batch, job));
+}
+
+static void reader_batch_done(struct reader_job *job) {
+    finish_batch(container_of(job, struct read_batch, reader_job));
+}
+
+/* ---- submitting a batch ---- */
 
 /* Rounded up, so that the data of the next reader is aligned. */
 static size_t data_size(const struct call *call) {
@@ -259,6 +203,7 @@ static struct read *next_long_read(struct service *service) {
             prepare(read);
             break;
         }
+        long_reads_end_slice(&service->long_reads, read, read->bytes);
         read_release(read);
         free(read);
     }
@@ -282,36 +227,30 @@ static void pin_batch(struct service *service, struct read_batch *batch) {
     if (batch->long_read)
         revision = lower_to_call(revision, batch->long_read->call);
     kv_pin_set(&service->pinning.pins, &batch->pin, revision, KV_PIN_UNLIMITED);
-    batch->retained = service_take_oldest_pin(service);
 }
 
-void read_submit(struct service *service) {
+/* Takes up to `most` calls from a rotation. */
+static struct read_batch *new_batch(struct service *service, enum batch_kind kind,
+                                    struct list *rotation, size_t most) {
     struct read_batch *batch;
     struct list taken, *element;
     size_t count = 0, size = 0;
-    struct read *long_read;
     char *data;
 
-    if (service->read_batch)
-        return;
-    long_read = next_long_read(service);
-    if (!long_read && list_empty(&service->reads_ready))
-        return;
     list_init(&taken);
-    while (count < READ_BATCH_MAX && (element = rotation_take(&service->reads_ready))) {
+    while (count < most && (element = rotation_take(rotation))) {
         list_append(&taken, element);
         size += data_size(container_of(element, struct call, link));
         count++;
     }
     batch = xcalloc(1, sizeof *batch + count * sizeof *batch->reads + size);
     data = (char *)&batch->reads[count];
-    batch->job = (struct job){.run = run_batch, .done = batch_done};
+    batch->kind = kind;
     batch->service = service;
-    batch->state = service->state;
     batch->authorizer = service->authorizer;
     batch->count = count;
     batch->slice_work = service->long_reads.slice_work;
-    batch->long_read = long_read;
+    list_append(&service->reads.batches, &batch->link);
     for (size_t i = 0; i < count; i++) {
         struct call *call = container_of(list_pop(&taken), struct call, link);
 
@@ -322,17 +261,83 @@ void read_submit(struct service *service) {
         data += data_size(call);
         prepare(&batch->reads[i]);
     }
+    return batch;
+}
+
+static void submit_first(struct service *service) {
+    struct read_batch *batch =
+        new_batch(service, BATCH_FIRST, &service->reads.ready, READ_BATCH_MAX);
+
+    batch->job = (struct job){.run = read_batch_run_first, .done = first_batch_done};
+    batch->state = service->state;
     pin_batch(service, batch);
-    service->read_batch = batch;
+    batch->retained = service_take_oldest_pin(service);
+    service->reads.has_first_batch = true;
     service->host->submit(service->host, LANE_STATE, &batch->job);
+}
+
+static void submit_to_reader(struct service *service, struct read_batch *batch) {
+    batch->reader_job = (struct reader_job){
+        .run = read_batch_run_on_view,
+        .done = reader_batch_done,
+        .is_bulk = batch->kind == BATCH_LONG,
+        .view_number = batch->long_read ? batch->long_read->view_number : 0,
+    };
+    pin_batch(service, batch);
+    reader_lanes_submit(service->reader_lanes, &batch->reader_job);
+}
+
+/* Each read gets a lane to itself, unless there are enough to keep all lanes busy with several. */
+static void submit_cold(struct service *service) {
+    struct reads *reads = &service->reads;
+    unsigned lanes = reader_lanes_load(service->reader_lanes)->lanes;
+
+    while (reads->cold_count > 0 && reads->cold_batches < COLD_BATCHES_PER_LANE * lanes) {
+        size_t most = MIN(MAX(reads->cold_count / lanes, 1), COLD_BATCH_MAX);
+        struct read_batch *batch = new_batch(service, BATCH_COLD, &reads->cold, most);
+
+        reads->cold_count -= batch->count;
+        reads->cold_batches++;
+        submit_to_reader(service, batch);
+    }
+}
+
+static void submit_long(struct service *service) {
+    unsigned lanes = reader_lanes_load(service->reader_lanes)->bulk_lanes;
+    struct read *read;
+
+    while (service->long_reads.running < lanes && (read = next_long_read(service))) {
+        struct read_batch *batch = new_batch(service, BATCH_LONG, NULL, 0);
+
+        batch->long_read = read;
+        batch->long_read_bytes = read->bytes;
+        submit_to_reader(service, batch);
+    }
+}
+
+void read_submit(struct service *service) {
+    if (!service->reads.has_first_batch && !list_empty(&service->reads.ready))
+        submit_first(service);
+    if (service->reads.cold_count > 0)
+        submit_cold(service);
+    if (!list_empty(&service->long_reads.waiting))
+        submit_long(service);
+}
+
+void read_init(struct service *service, uint32_t slice_work) {
+    list_init(&service->reads.ready);
+    list_init(&service->reads.cold);
+    list_init(&service->reads.batches);
+    long_reads_init(&service->long_reads, slice_work);
 }
 
 void read_deinit(struct service *service) {
     long_reads_deinit(&service->long_reads);
-    if (service->read_batch)
-        service->read_batch->service = NULL;
-    service->read_batch = NULL;
+    for (struct list *each; (each = list_pop(&service->reads.batches));)
+        container_of(each, struct read_batch, link)->service = NULL;
 }
+
+/* ---- starting a read ---- */
 
 static void expire_behind(struct call *call) {
     call_fail_with(call, ERROR_TIMEOUT,
@@ -369,7 +374,7 @@ void read_enqueue(struct call *call) {
         }
     }
     call->phase = &phase_read_ready;
-    rotation_add(&call->service->reads_ready, &tenant_of_call(call)->reads, &call->link);
+    rotation_add(&call->service->reads.ready, &tenant_of_call(call)->reads, &call->link);
 }
 
 void read_wake_behind(struct service *service) {
@@ -432,8 +437,8 @@ void read_refuse_queued(struct service *service) {
     for (each = service->calls.next; each != &service->calls; each = each->next) {
         struct call *call = container_of(each, struct call, all);
 
-        if (call->phase != &phase_read_ready && call->phase != &phase_reading &&
-            call->phase != &phase_behind)
+        if (call->phase != &phase_read_ready && call->phase != &phase_cold &&
+            call->phase != &phase_reading && call->phase != &phase_behind)
             continue;
         if (call->phase->leave)
             call->phase->leave(call);

@@ -1,12 +1,12 @@
-/* Executes reads of the state, many in one job on the state lane. Large reads are split into slices
- * (docs/internals/backpressure.md). */
+/* Executes reads of the state. They start on the state lane, many in one job. Those that need the
+ * disk or further slices move to the reader lanes (docs/internals/reads.md). */
 #pragma once
 
 #include "service/core/call.h"
 
 struct read {
-    struct call *call; /* on the lane, only its request and its asker may be used */
-    struct state *state;
+    struct call *call;             /* on the lane, only its request and its asker may be used */
+    struct state *state;           /* or a view; it may be another one in each slice */
     struct kv_access *access;      /* the users and roles of that state */
     _Alignas(uint64_t) void *data; /* reader->size bytes for the reader; they start as zero */
     int result;                    /* of step() */
@@ -18,16 +18,27 @@ struct read {
 
     /* Private to the core: */
     bool started;
-    uint64_t generation; /* kv_generation() at the first slice */
-    uint64_t oldest;     /* the revision that it may go back to */
-    struct kv_pin pin;   /* of a long read */
+    uint64_t generation;  /* kv_generation() at the first slice */
+    uint64_t view_number; /* of the last slice; see struct reader_job */
+    uint64_t oldest;      /* the revision that it may go back to */
+    struct kv_pin pin;    /* of a long read */
     size_t bytes;
     struct list link;
+};
+
+struct reads {
+    struct list ready, cold; /* rotations: for the state lane, and for the reader lanes */
+    size_t cold_count;
+    struct list batches; /* in flight */
+    bool has_first_batch;
+    unsigned cold_batches;
 };
 
 /* How one kind of request reads the state. Only answer() is required. */
 struct reader {
     size_t size;
+    /* Its answer must keep its order among applied entries, so it waits on the state lane. */
+    bool is_ordered;
     /* On the loop thread, before the job is submitted. */
     void (*prepare)(struct read *read);
     /* On the lane: replaces the usual authorization of the request. */
@@ -37,8 +48,8 @@ struct reader {
      * and KV_FUTURE_REVISION.
      *
      * KV_AGAIN requests another slice; `data` may be moved before it. Each slice adds the size of
-     * all that the read holds to *bytes. To free memory, or after a state transfer, the core may
-     * call release(), zero `data` and start again with prepare(). */
+     * all that the read holds to *bytes. To free memory, after -EAGAIN, or after a state transfer,
+     * the core may call release(), zero `data` and start again with prepare(). */
     int (*step)(struct read *read, size_t *bytes);
     /* On the loop thread, unless the call has ended or was refused. */
     void (*answer)(struct read *read);
@@ -59,10 +70,11 @@ void read_fail_revision(struct call *call, int result, uint64_t revision, uint64
 void call_read(struct call *call);
 /* Queues the handler's reader without waiting for a read index. Follow it with read_submit(). */
 void read_enqueue(struct call *call);
-/* Submits the queued reads, unless a job is in flight. */
+/* Submits the queued reads, as far as the lanes can take them. */
 void read_submit(struct service *service);
 /* Continues the reads whose minimum revision is now applied. */
 void read_wake_behind(struct service *service);
 /* The node has stalled: fails the reads that wait for its state, so that clients go elsewhere. */
 void read_refuse_queued(struct service *service);
+void read_init(struct service *service, uint32_t slice_work);
 void read_deinit(struct service *service);

@@ -35,6 +35,7 @@ static struct tenant *acquire(struct tenants *tenants, const struct tenant_key *
     *tenant = (struct tenant){.key = *key, .references = 1};
     init_queue(&tenant->over_quota);
     init_queue(&tenant->reads);
+    init_queue(&tenant->cold_reads);
     init_queue(&tenant->writes);
     check(tsearch(tenant, &tenants->by_key, compare_keys));
     return tenant;

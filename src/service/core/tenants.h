@@ -38,9 +38,10 @@ struct tenant {
     size_t reservations[FLOW_KINDS];
 
     /* read.c and long_reads.c */
-    struct tenant_queue reads;
+    struct tenant_queue reads, cold_reads;
     uint64_t long_read_turn; /* the lowest is next; 0: it has had no long read */
     size_t long_read_bytes;
+    unsigned long_reads_running;
 
     /* watch_history.c */
     uint64_t history_slice; /* the last one that was its turn */

@@ -111,6 +111,7 @@ static void release(struct read *read) {
 
 const struct reader barred_reader = {
     .size = sizeof(struct barred_read),
+    .is_ordered = true,
     .prepare = prepare,
     .step = step,
     .answer = answer,

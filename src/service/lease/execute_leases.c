@@ -257,7 +257,7 @@ struct leases_read {
     uint64_t revision;
 };
 
-/* On the state lane. Returns 0, ERROR_NOT_FOUND or a negative errno. */
+/* On a lane. Returns 0, ERROR_NOT_FOUND or a negative errno. */
 static int read_leases(struct state *state, const Raftkv__V1__LeasesRequest *request,
                        struct leases_read *ret) {
     uint64_t from = request->lease > 0 ? request->lease : request->from;

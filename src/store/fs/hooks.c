@@ -9,6 +9,7 @@
 
 #include "base/memory.h"
 #include "store/fs/checksum.h"
+#include "store/fs/fetch.h"
 #include "store/fs/gather.h"
 #include "store/fs/sync.h"
 
@@ -35,6 +36,8 @@ static int library_open(const char *path, int flags, ...) {
 }
 
 static int library_seek(int fd, off_t offset, int whence) {
+    if (fetch_has_refused())
+        return EAGAIN;
     return gather_seek(offset) || lseek(fd, offset, whence) >= 0 ? 0 : errno;
 }
 
@@ -61,6 +64,7 @@ static ssize_t library_write(int fd, const void *data, size_t size) {
 static void set_hooks(void) {
     db_env_set_func_fsync(library_sync);
     db_env_set_func_open(library_open);
+    db_env_set_func_pread(fetch_pread);
     db_env_set_func_seek(library_seek);
     db_env_set_func_write(library_write);
     db_env_set_func_malloc(xmalloc);

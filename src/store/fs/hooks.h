@@ -1,6 +1,6 @@
 /*
- * hooks: replaces Berkeley DB's open, seek, write, fsync and malloc, so that its files follow the
- * same rules as the others (sync.h).
+ * hooks: replaces Berkeley DB's open, seek, pread, write, fsync and malloc, so that its files
+ * follow the same rules as the others (sync.h).
  */
 #pragma once
 

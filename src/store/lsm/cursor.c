@@ -28,7 +28,8 @@ static struct lsm_source *add_source(struct lsm_cursor *cursor) {
 
 void lsm_cursor_add_table(struct lsm_cursor *cursor, struct table *table, uint32_t savepoint,
                           bool with_old) {
-    table_sort(table);
+    if (savepoint == TABLE_LATEST)
+        table_sort(table);
     add_source(cursor)->in_table = (struct table_cursor){table, savepoint, .with_old = with_old};
 }
 

@@ -2,6 +2,16 @@
 
 enum { MEMORY_MAX = 256 * 1024, ITEMS_AT_ONCE = 64 };
 
+void deleted_ranges_init(struct deleted_ranges *ranges, uint64_t tombstones_min) {
+    *ranges = (struct deleted_ranges){.tombstones_min = tombstones_min};
+    pthread_mutex_init(&ranges->lock, NULL);
+}
+
+void deleted_ranges_deinit(struct deleted_ranges *ranges) {
+    deleted_ranges_clear(ranges);
+    pthread_mutex_destroy(&ranges->lock);
+}
+
 void deleted_range_deinit(struct deleted_range *range) {
     saved_key_deinit(&range->low);
     saved_key_deinit(&range->high);
@@ -18,6 +28,7 @@ static struct deleted_range *copy_range(const struct deleted_range *range) {
     saved_key_set(&copy->low, &range->low.key);
     saved_key_set(&copy->high, &range->high.key);
     copy->tombstones = range->tombstones;
+    copy->since = range->since;
     return copy;
 }
 
@@ -83,11 +94,19 @@ static void insert(struct deleted_ranges *ranges, struct deleted_range *range) {
     ranges->memory += memory_of(range);
 }
 
-const struct deleted_range *deleted_ranges_find(const struct deleted_ranges *ranges,
-                                                const struct row_key *key) {
-    size_t index = search(ranges, key);
+bool deleted_ranges_find(struct deleted_ranges *ranges, const struct row_key *key, uint64_t time,
+                         bool lower, struct saved_key *ret_bound) {
+    size_t index;
+    bool found;
 
-    return starts_by(ranges, index, key) ? ranges->items[index] : NULL;
+    pthread_mutex_lock(&ranges->lock);
+    index = search(ranges, key);
+    found = starts_by(ranges, index, key) && ranges->items[index]->since <= time;
+    if (found)
+        saved_key_set(ret_bound,
+                      lower ? &ranges->items[index]->low.key : &ranges->items[index]->high.key);
+    pthread_mutex_unlock(&ranges->lock);
+    return found;
 }
 
 void deleted_ranges_add(struct deleted_ranges *ranges, const struct deleted_range *range) {
@@ -96,7 +115,12 @@ void deleted_ranges_add(struct deleted_ranges *ranges, const struct deleted_rang
 
     if (range->tombstones < ranges->tombstones_min && !starts_by(ranges, index, &range->high.key))
         return;
+    /* A range that is only confirmed keeps its time, so that it stays of use to views. */
+    if (starts_by(ranges, index, &range->low.key) &&
+        row_key_compare(&range->high.key, &ranges->items[index]->high.key) <= 0)
+        return;
     joined = copy_range(range);
+    pthread_mutex_lock(&ranges->lock);
     while (starts_by(ranges, index, &range->high.key)) {
         struct deleted_range *other = take(ranges, index);
 
@@ -108,6 +132,7 @@ void deleted_ranges_add(struct deleted_ranges *ranges, const struct deleted_rang
         free_range(other);
     }
     insert(ranges, joined);
+    pthread_mutex_unlock(&ranges->lock);
 }
 
 /* Each part gets half of the estimate, so a range that is filled again soon disappears. */
@@ -118,6 +143,7 @@ void deleted_ranges_exclude(struct deleted_ranges *ranges, const struct row_key 
     ranges->generation++;
     if (!starts_by(ranges, index, key))
         return;
+    pthread_mutex_lock(&ranges->lock);
     lower = take(ranges, index);
     lower->tombstones /= 2;
     upper = copy_range(lower);
@@ -125,11 +151,14 @@ void deleted_ranges_exclude(struct deleted_ranges *ranges, const struct row_key 
     saved_key_set_after(&upper->low, key);
     insert(ranges, lower);
     insert(ranges, upper);
+    pthread_mutex_unlock(&ranges->lock);
 }
 
 void deleted_ranges_clear(struct deleted_ranges *ranges) {
+    pthread_mutex_lock(&ranges->lock);
     while (ranges->count > 0)
         free_range(take(ranges, ranges->count - 1));
     free(TAKE(ranges->items));
+    pthread_mutex_unlock(&ranges->lock);
     ranges->generation++;
 }

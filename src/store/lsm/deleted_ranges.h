@@ -3,19 +3,22 @@
  * them, so reading the head of a queue does not depend on how many items were deleted before it.
  *
  * A range states that none of its keys exists, which flushes and merges do not change. The ranges
- * are a cache of bounded size, and belong to one lane.
+ * are a cache of bounded size. One lane changes them; others may call deleted_ranges_find().
  */
 #pragma once
+
+#include <pthread.h>
 
 #include "store/lsm/file/row.h"
 
 struct deleted_range {
     struct saved_key low, high; /* low <= key < high; both have the number 0 */
     uint64_t tombstones;        /* an estimate */
+    uint64_t since;             /* the owner's time, from which on it has been empty */
 };
 
-/* Set the first member and zero the rest. */
 struct deleted_ranges {
+    pthread_mutex_t lock;         /* for changes, and for other lanes */
     uint64_t tombstones_min;      /* a range with fewer is not worth a seek */
     struct deleted_range **items; /* disjoint, in key order */
     size_t count, memory;
@@ -23,11 +26,14 @@ struct deleted_ranges {
     uint64_t generation; /* changes whenever a key may have come into existence */
 };
 
+void deleted_ranges_init(struct deleted_ranges *ranges, uint64_t tombstones_min);
+void deleted_ranges_deinit(struct deleted_ranges *ranges);
 void deleted_range_deinit(struct deleted_range *range);
 
-/* The range that contains the key of a current row, or NULL. Valid until the ranges change. */
-const struct deleted_range *deleted_ranges_find(const struct deleted_ranges *ranges,
-                                                const struct row_key *key);
+/* Copies the lower or upper bound of the range that contains the key of a current row. False: there
+ * is no such range that was already empty at `time`. */
+bool deleted_ranges_find(struct deleted_ranges *ranges, const struct row_key *key, uint64_t time,
+                         bool lower, struct saved_key *ret_bound);
 /* Copies a range, and joins it with those that it overlaps or touches. */
 void deleted_ranges_add(struct deleted_ranges *ranges, const struct deleted_range *range);
 /* Must be called for each key that is created. */

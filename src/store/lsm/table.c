@@ -1,5 +1,6 @@
 #include "store/lsm/table.h"
 
+#include <stdatomic.h>
 #include <sys/param.h>
 
 #include "base/arena.h"
@@ -26,13 +27,20 @@ struct version {
     bool deleted, inherited;
 };
 
+typedef struct version *_Atomic version_pointer;
+
+/* A full array of versions is copied, and the old one stays valid for those who are reading it. */
 struct table_node {
-    struct version **versions; /* oldest first */
-    uint32_t count, capacity;
+    version_pointer *_Atomic versions; /* oldest first */
+    _Atomic uint32_t count;
+    uint32_t capacity;
     struct row_key key;
     uint8_t levels;
-    struct table_node *next[]; /* on each of its levels; the key's bytes follow */
+    struct table_node *_Atomic next[]; /* on each of its levels; the key's bytes follow */
 };
+
+/* Makes what was written before it visible to other lanes. Cheaper than an assignment. */
+#define PUBLISH(place, value) atomic_store_explicit(&(place), value, memory_order_release)
 
 struct slot {
     struct table_node *node;
@@ -50,7 +58,7 @@ struct undo {
 };
 
 struct table {
-    unsigned references;
+    atomic_uint references;
     struct arena node_memory, version_memory; /* separate, so that a search touches few pages */
     size_t keys, bytes, inherited_bytes;
     struct table_node *head; /* before all nodes, on all levels */
@@ -118,12 +126,23 @@ static struct table_node *descend(const struct table *table, const struct row_ke
     struct table_node *node = table->head, *after = NULL;
 
     for (int level = LEVELS_MAX - 1; level >= 0; level--) {
-        while (node->next[level] != after && row_key_compare(&node->next[level]->key, key) < 0)
-            node = node->next[level];
-        after = node->next[level];
+        struct table_node *next;
+
+        while ((next = node->next[level]) != after && row_key_compare(&next->key, key) < 0)
+            node = next;
+        after = next;
         if (ret_path)
             ret_path[level] = node;
     }
+    return node;
+}
+
+/* The first node at or after the key. Others may have joined since descend() returned `before`. */
+static struct table_node *successor(const struct table_node *before, const struct row_key *key) {
+    struct table_node *node = before->next[0];
+
+    while (node && row_key_compare(&node->key, key) < 0)
+        node = node->next[0];
     return node;
 }
 
@@ -135,8 +154,8 @@ void table_sort(struct table *table) {
     for (size_t i = 0; i < table->unsorted.size / sizeof *nodes; i++) {
         descend(table, &nodes[i]->key, path);
         for (size_t level = 0; level < nodes[i]->levels; level++) {
-            nodes[i]->next[level] = path[level]->next[level];
-            path[level]->next[level] = nodes[i];
+            PUBLISH(nodes[i]->next[level], path[level]->next[level]);
+            PUBLISH(path[level]->next[level], nodes[i]);
         }
     }
     table->unsorted.size = 0;
@@ -170,15 +189,17 @@ static void grow_slots(struct table *table) {
         give_slot(table, node, row_key_hash(&node->key));
 }
 
+static struct table_node *find_sorted(const struct table *table, const struct row_key *key) {
+    struct table_node *node = successor(descend(table, key, NULL), key);
+
+    return node && row_key_compare(&node->key, key) == 0 ? node : NULL;
+}
+
 static struct table_node *find_node(const struct table *table, const struct row_key *key,
                                     uint32_t hash) {
     const struct slot *slot = probe(table, key, hash);
-    struct table_node *node;
 
-    if (slot)
-        return slot->node;
-    node = descend(table, key, NULL)->next[0];
-    return node && row_key_compare(&node->key, key) == 0 ? node : NULL;
+    return slot ? slot->node : find_sorted(table, key);
 }
 
 void table_prefetch(const struct table *table, uint32_t hash, unsigned depth) {
@@ -213,17 +234,18 @@ static uint8_t choose_levels(struct table *table) {
 
 struct table_node *table_node_for(struct table *table, const struct row_key *key, uint32_t hash) {
     struct table_node *node = find_node(table, key, hash);
-    uint8_t levels;
+    uint8_t levels, *memory;
+    size_t size;
 
     if (node)
         return node;
     levels = choose_levels(table);
-    node = take(table, &table->node_memory,
-                sizeof *node + levels * sizeof(struct table_node *) + key->bytes.size);
+    size = sizeof *node + levels * sizeof(struct table_node *);
+    node = take(table, &table->node_memory, size + key->bytes.size);
     *node = (struct table_node){.key = *key, .levels = levels};
-    node->key.bytes.data = (const uint8_t *)&node->next[levels];
+    node->key.bytes.data = memory = (uint8_t *)node + size;
     if (key->bytes.size > 0)
-        memcpy(&node->next[levels], key->bytes.data, key->bytes.size);
+        memcpy(memory, key->bytes.data, key->bytes.size);
     buffer_append(&table->unsorted, &node, sizeof node);
     if (++table->keys > table->slot_count / 2)
         grow_slots(table);
@@ -234,6 +256,16 @@ struct table_node *table_node_for(struct table *table, const struct row_key *key
 
 static struct buffer *values_of(struct table *table, const struct version *version) {
     return version->inherited ? &table->inherited_values : &table->own_values;
+}
+
+static void grow_versions(struct table *table, struct table_node *node) {
+    version_pointer *versions;
+
+    node->capacity = 2 * node->capacity + 2;
+    versions = take(table, &table->node_memory, node->capacity * sizeof(void *));
+    for (uint32_t i = 0; i < node->count; i++)
+        atomic_init(&versions[i], node->versions[i]);
+    PUBLISH(node->versions, versions);
 }
 
 static void append(struct table *table, struct table_node *node, const struct version *from) {
@@ -249,15 +281,10 @@ static void append(struct table *table, struct table_node *node, const struct ve
     version->record.value = copies ? (const uint8_t *)(version + 1) : NULL;
     if (size > 0)
         memcpy(version + 1, from->record.value, size);
-    if (node->count == node->capacity) {
-        struct version **old = node->versions;
-
-        node->capacity = 2 * node->capacity + 2;
-        node->versions = take(table, &table->node_memory, node->capacity * sizeof(void *));
-        for (uint32_t i = 0; i < node->count; i++)
-            node->versions[i] = old[i];
-    }
-    node->versions[node->count++] = version;
+    if (place.index == node->capacity)
+        grow_versions(table, node);
+    PUBLISH(node->versions[place.index], version);
+    PUBLISH(node->count, place.index + 1);
     if (version->value_id)
         buffer_append(values_of(table, version), &place, sizeof place);
     buffer_append(&table->undo_log, &undo, sizeof undo);
@@ -343,9 +370,11 @@ static void make_row(const struct table_node *node, uint32_t index, uint32_t cou
 }
 
 bool table_node_latest(const struct table_node *node, struct row *ret) {
-    if (node->count > 0)
-        make_row(node, node->count - 1, node->count, ret);
-    return node->count > 0;
+    uint32_t count = node->count;
+
+    if (count > 0)
+        make_row(node, count - 1, count, ret);
+    return count > 0;
 }
 
 /* Moves to a node's first or last version. */
@@ -378,13 +407,14 @@ static bool is_at_row(const struct table_cursor *cursor) {
 __attribute__((always_inline)) static inline void prefetch(const struct table_node *node,
                                                            bool with_old) {
     enum { VERSION_BYTES = 384 };
+    uint32_t count = node ? node->count : 0;
 
-    if (!node || node->count == 0)
+    if (count == 0)
         return;
     if (node->next[0])
         prefetch_bytes(node->next[0], 2 * sizeof *node);
-    __builtin_prefetch(&node->versions[with_old ? node->count - 1 : 0]->since);
-    prefetch_bytes(node->versions[with_old ? 0 : node->count - 1], VERSION_BYTES);
+    __builtin_prefetch(&node->versions[with_old ? count - 1 : 0]->since);
+    prefetch_bytes(node->versions[with_old ? 0 : count - 1], VERSION_BYTES);
 }
 
 bool table_cursor_step(struct table_cursor *cursor, bool backwards) {
@@ -405,7 +435,8 @@ bool table_cursor_step(struct table_cursor *cursor, bool backwards) {
 }
 
 bool table_cursor_seek(struct table_cursor *cursor, const struct row_key *key, bool backwards) {
-    const struct table_node *before = descend(cursor->table, key, NULL), *node = before->next[0];
+    const struct table_node *before = descend(cursor->table, key, NULL);
+    const struct table_node *node = successor(before, key);
 
     if (!node) {
         enter(cursor, before, true);
@@ -424,8 +455,10 @@ void table_cursor_row(const struct table_cursor *cursor, struct row *ret) {
 bool table_get(const struct table *table, uint32_t savepoint, const struct row_key *key,
                uint32_t hash, struct row *ret) {
     struct table_cursor cursor = {table, savepoint, .with_old = key->number != ROW_CURRENT};
+    const struct row_key current = {key->space, key->bytes, ROW_CURRENT};
+    /* The hash table is not safe to read while it changes. */
     const struct table_node *node =
-        find_node(table, &(struct row_key){key->space, key->bytes, ROW_CURRENT}, hash);
+        savepoint == TABLE_LATEST ? find_node(table, &current, hash) : find_sorted(table, &current);
 
     if (node)
         enter(&cursor, node, false);

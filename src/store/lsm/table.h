@@ -1,7 +1,11 @@
 /*
  * table: recent changes in memory. A skip list orders the keys, and a hash table finds one in fewer
  * steps. Each key has all its versions, and nothing is overwritten, so a reader can ignore what was
- * added after a savepoint. Only one lane changes a table; others may read it once it is frozen.
+ * added after a savepoint.
+ *
+ * Only one lane changes a table. Meanwhile others may use table_get() and cursors without a lock,
+ * at a savepoint that was taken after table_sort() and table_keep(). A frozen table has no such
+ * restrictions.
  */
 #pragma once
 
@@ -51,7 +55,7 @@ bool table_node_latest(const struct table_node *node, struct row *ret);
 bool table_get(const struct table *table, uint32_t savepoint, const struct row_key *key,
                uint32_t hash, struct row *ret);
 
-/* Must be called before a cursor is used, and before the table is frozen. */
+/* Must be called before a cursor reads TABLE_LATEST, and before the table is frozen. */
 void table_sort(struct table *table);
 
 /* Set the first three members. */

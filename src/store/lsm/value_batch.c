@@ -147,7 +147,7 @@ static int read_blocks(struct file_reader *reader, const struct request *request
 int value_batch_read(struct value_batch *batch, struct file_reader *reader,
                      const struct layout *layout, bool descending) {
     struct request *requests = (struct request *)batch->requests.data;
-    size_t count = batch->requests.size / sizeof *requests, cache_size = reader->cache.memory_max;
+    size_t count = batch->requests.size / sizeof *requests, cache_size = reader->cache->memory_max;
 
     if (count == 0)
         return 0;

@@ -22,7 +22,7 @@ static int find_in_runs(struct state *state, const struct row_key *key, uint32_t
     int r;
 
     if (state != state->owner)
-        return lookup_current(&state->owner->reader, state->layout, key, hash, found);
+        return lookup_current(&state->reader, state->layout, key, hash, found);
     if (row_cache_find(&state->rows, key, hash, found))
         return 0;
     if (row_key_compare(key, &state->absent.key) == 0)
@@ -52,7 +52,7 @@ static int find_old(struct state *state, struct bytes key, uint32_t hash, uint64
         if (find_in_table(state, i, &wanted, hash, &found->row) &&
             found->row.key.number != ROW_CURRENT && found->row.record.modify_revision <= revision)
             return 0;
-    return lookup_old(&state->owner->reader, state->layout, key, revision, found);
+    return lookup_old(&state->reader, state->layout, key, revision, found);
 }
 
 int state_find(struct state *state, const struct row_key *key, uint64_t revision,

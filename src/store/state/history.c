@@ -91,10 +91,10 @@ static int walk_window(struct state *state, struct change_place from, uint64_t e
     const struct file_list *history = &state->layout->history;
     uint64_t low, high;
     _cleanup_(lsm_cursor_deinit) struct lsm_cursor cursor = {
-        .reader = &state->owner->reader,
+        .reader = &state->reader,
         .low = row_key_of_changes(from.revision, from.number, &low),
         .high = row_key_of_changes(end, UINT32_MAX, &high),
-        .reads_once = state != state->owner,
+        .reads_once = state->reads_once,
     };
     int r;
 

@@ -3,7 +3,7 @@
  *
  * A version of a key is visible from its modify revision until its end: the revision that replaced
  * or deleted it. One that ends in the revision that wrote it is never visible, and is not kept.
- * Reads work on views too, and see the open transaction. On the state lane.
+ * Reads see the open transaction, and work on views too.
  */
 #pragma once
 

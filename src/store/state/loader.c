@@ -32,6 +32,7 @@ struct loader {
     char *directory, *name, *path;
     struct lsm_sizes sizes;
     struct file_error error;
+    struct block_cache cache;
     struct file_reader reader;
     struct layout *layout;
     struct table *table;
@@ -57,7 +58,8 @@ int loader_open(struct loader **ret, const struct state_options *options) {
     loader->sizes = lsm_sizes_for(options->file_size);
     pthread_mutex_init(&loader->error.lock, NULL);
     loader->reader.pages = pages_new(loader->path, OPEN_FILES_MAX, &loader->error);
-    block_cache_init(&loader->reader.cache, CACHE_SIZE);
+    loader->reader.cache = &loader->cache;
+    block_cache_init(&loader->cache, CACHE_SIZE);
     loader->layout = layout_new();
     loader->table = table_create(loader->layout->next_value_id, loader->sizes.large_value);
     *ret = loader;
@@ -68,7 +70,7 @@ struct loader *loader_free(struct loader *loader) {
     if (!loader)
         return NULL;
     pages_free(loader->reader.pages);
-    block_cache_deinit(&loader->reader.cache);
+    block_cache_deinit(&loader->cache);
     pthread_mutex_destroy(&loader->error.lock);
     layout_unref(loader->layout);
     table_unref(loader->table);

@@ -34,12 +34,18 @@ struct state_backlog state_get_backlog(const struct state *state) {
     };
 }
 
+/* A view only counts. The owner's next scan draws the conclusions. */
 void state_count_skipped(struct state *state, uint64_t in_tables, uint64_t in_files) {
-    struct maintenance *maintenance = &state->maintenance;
-    uint64_t keys = table_keys(state->tables[STATE_ACTIVE]);
+    struct maintenance *maintenance = &state->owner->maintenance;
+    uint64_t keys;
 
-    maintenance->skipped_in_tables += in_tables;
-    maintenance->skipped_in_files += in_files;
+    if (in_tables > 0 || in_files > 0) {
+        maintenance->skipped_in_tables += in_tables;
+        maintenance->skipped_in_files += in_files;
+    }
+    if (state != state->owner)
+        return;
+    keys = table_keys(state->tables[STATE_ACTIVE]);
     if (maintenance->skipped_in_tables > SKIPS_PER_ROW * (keys + ROWS_PER_STEP))
         maintenance->wants_flush = true;
     if (maintenance->skipped_in_files >
@@ -205,6 +211,7 @@ static void adopt_layout(struct state *state, struct layout *layout) {
 
     layout_unref(state->layout);
     state->layout = layout;
+    state->layouts++;
     saved_key_deinit(&state->absent);
     file_list_append_all(&maintenance->retired, &maintenance->dropped);
     file_list_deinit(&maintenance->dropped);
@@ -216,7 +223,7 @@ static void adopt_layout(struct state *state, struct layout *layout) {
         }
         maintenance->skipped_in_tables = 0;
         maintenance->wants_flush = false;
-        state->stats.flushes++;
+        state->flushes++;
         state->stats.flushed_bytes += maintenance->written;
     } else {
         state->stats.merges++;

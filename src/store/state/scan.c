@@ -25,20 +25,20 @@ struct scanner {
 
     struct deleted_ranges *deleted; /* NULL: the scan neither uses nor adds any */
     uint64_t generation;            /* of those, when the scan started */
+    struct saved_key skip_to;
     bool in_stretch;
     struct deleted_range stretch; /* the tombstones since the last key that exists */
 };
 
 static void scanner_init(struct scanner *scanner, struct state *state, uint8_t space,
                          const struct state_scan *scan) {
-    struct file_reader *reader = &state->owner->reader;
+    struct file_reader *reader = &state->reader;
 
     *scanner = (struct scanner){
         .state = state,
         .scan = scan,
-        /* A view is read from end to end, which must not empty the cache. */
-        .cursor = {reader, .backwards = scan->backwards, .reads_once = state != state->owner},
-        .value = {reader, .reads_once = state != state->owner},
+        .cursor = {reader, .backwards = scan->backwards, .reads_once = state->reads_once},
+        .value = {reader, .reads_once = state->reads_once},
     };
     saved_key_set(&scanner->low, &(struct row_key){space, scan->from, 0});
     saved_key_set(&scanner->high,
@@ -80,10 +80,15 @@ static int scanner_start(struct scanner *scanner) {
     return r;
 }
 
+static uint64_t time_of(const struct state *state) {
+    return state->commits + state->in_transaction;
+}
+
 /* The cursor may have missed a key that a callback created ahead of it. */
 static void end_stretch(struct scanner *scanner) {
     if (!scanner->in_stretch)
         return;
+    scanner->stretch.since = time_of(scanner->state);
     if (scanner->deleted->generation == scanner->generation)
         deleted_ranges_add(scanner->deleted, &scanner->stretch);
     scanner->in_stretch = false;
@@ -100,17 +105,19 @@ static void extend_stretch(struct scanner *scanner, const struct row_key *key) {
 
 static int pass_tombstone(struct scanner *scanner) {
     struct lsm_cursor *cursor = &scanner->cursor;
-    const struct deleted_range *known = NULL;
+    const struct state *state = scanner->state;
+    uint64_t time = time_of(state);
+    bool known = scanner->deleted && deleted_ranges_find(scanner->deleted, &cursor->row.key, time,
+                                                         cursor->backwards, &scanner->skip_to);
 
-    if (scanner->deleted) {
+    /* Keys may have been created since a view was opened, so only the owner adds ranges. */
+    if (scanner->deleted && state == state->owner) {
         extend_stretch(scanner, &cursor->row.key);
-        known = deleted_ranges_find(scanner->deleted, &cursor->row.key);
         scanner->stretch.tombstones += !known;
     }
     /* A table's tombstones lie between its old versions. */
     if (known && !(scanner->with_old && cursor->from_table))
-        return lsm_cursor_skip_current(cursor,
-                                       cursor->backwards ? &known->low.key : &known->high.key);
+        return lsm_cursor_skip_current(cursor, &scanner->skip_to.key);
     if (cursor->from_table)
         scanner->skipped_in_tables++;
     else
@@ -157,7 +164,7 @@ static int scanner_end(struct scanner *scanner, int result) {
     end_stretch(scanner);
     /* Tombstones that at most double the work of a scan are not worth a merge. */
     scanner->skipped_in_files -= MIN(scanner->skipped_in_files, scanner->visited_rows);
-    if (scanner->state == scanner->state->owner)
+    if (!scanner->state->reads_once)
         state_count_skipped(scanner->state, scanner->skipped_in_tables, scanner->skipped_in_files);
     deleted_range_deinit(&scanner->stretch);
     lsm_cursor_deinit(&scanner->cursor);
@@ -166,6 +173,7 @@ static int scanner_end(struct scanner *scanner, int result) {
     saved_key_deinit(&scanner->low);
     saved_key_deinit(&scanner->high);
     saved_key_deinit(&scanner->key);
+    saved_key_deinit(&scanner->skip_to);
     return result < 0 ? result : 0;
 }
 
@@ -250,8 +258,8 @@ int state_scan_space(struct state *state, enum row_space space, const struct sta
     if (r != 0)
         return r;
     scanner_init(&scanner, state, space, scan);
-    if (state == state->owner && !scan->old_only) {
-        scanner.deleted = &state->deleted;
+    if (!scan->old_only) {
+        scanner.deleted = &state->owner->deleted;
         scanner.generation = state->deleted.generation;
     }
     add_current(&scanner, old);

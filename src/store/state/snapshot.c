@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "format/snapshot_write.h"
 #include "store/state/history.h"
+#include "store/state/view.h"
 
 struct snapshot {
     struct state *view;
@@ -51,6 +52,7 @@ int snapshot_open(struct snapshot **ret, struct state *state) {
         .writer = {.index = header.index, .protocol = header.protocol},
         .last_section = SECTION_SHARED,
     };
+    state_view_read_once(snapshot->view);
     *ret = snapshot;
     return 0;
 }

@@ -1,7 +1,7 @@
 /*
  * snapshot: reads a view of the state in the chunks of format/snapshot.h, while transactions
  * continue. A follower that is too far behind receives the chunks, and a backup file holds them.
- * All functions run on the state lane, between transactions.
+ * The rules of view.h say where its functions may run.
  */
 #pragma once
 

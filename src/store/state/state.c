@@ -63,6 +63,7 @@ static size_t open_files_max(void) {
 static void set_path(struct state *state, char *path) {
     state->path = path;
     state->reader.pages = pages_new(state->path, open_files_max() - MERGE_FILES_MAX, &state->error);
+    pages_share(state->reader.pages);
     state->maintenance.reader.pages = pages_new(state->path, MERGE_FILES_MAX, &state->error);
 }
 
@@ -96,7 +97,7 @@ void state_unload(struct state *state) {
     state_detach_views(state);
     state_reset_maintenance(state);
     state_release_content(state);
-    block_cache_clear(&state->reader.cache);
+    block_cache_clear(&state->cache);
     state->reader.pages = pages_free(state->reader.pages);
     state->maintenance.reader.pages = pages_free(state->maintenance.reader.pages);
     free(TAKE(state->path));
@@ -137,18 +138,19 @@ static struct state *new_state(const struct state_options *options) {
     struct state *state = xcalloc(1, sizeof *state);
 
     state->owner = state;
-    list_init(&state->views);
+    state_init_views(state);
     state->visible = TABLE_LATEST;
     state->value.reader = &state->reader;
-    state->rows.blocks = &state->reader.cache;
+    state->reader.cache = state->rows.blocks = &state->cache;
+    state->maintenance.reader.cache = &state->maintenance.cache;
     state->directory = xstrdup(options->directory);
     state->sizes = lsm_sizes_for(options->file_size);
-    state->deleted.tombstones_min = state->sizes.tombstones_per_seek;
+    deleted_ranges_init(&state->deleted, state->sizes.tombstones_per_seek);
     state->merges_later = options->merges_later;
     pthread_mutex_init(&state->error.lock, NULL);
     pthread_mutex_init(&state->maintenance.lock, NULL);
-    block_cache_init(&state->reader.cache, cache_size);
-    block_cache_init(&state->maintenance.reader.cache, cache_size / MERGE_CACHE_SHARE);
+    block_cache_init(&state->cache, cache_size);
+    block_cache_init(&state->maintenance.cache, cache_size / MERGE_CACHE_SHARE);
     return state;
 }
 
@@ -193,8 +195,10 @@ struct state *state_abandon(struct state *state) {
     if (!state)
         return NULL;
     state_unload(state);
-    block_cache_deinit(&state->reader.cache);
-    block_cache_deinit(&state->maintenance.reader.cache);
+    state_deinit_views(state);
+    deleted_ranges_deinit(&state->deleted);
+    block_cache_deinit(&state->cache);
+    block_cache_deinit(&state->maintenance.cache);
     pthread_mutex_destroy(&state->error.lock);
     pthread_mutex_destroy(&state->maintenance.lock);
     buffer_deinit(&state->configuration);

@@ -4,7 +4,8 @@
  * immutable Berkeley DB files (store/lsm). The raft log has whatever a crash loses in between.
  *
  * Functions run on the state lane, one at a time, unless their comment says otherwise. See also
- * history.h (old revisions), maintenance.h (flushes and merges) and loader.h (bulk loading).
+ * history.h (old revisions), view.h (reading on other lanes), maintenance.h (flushes and merges)
+ * and loader.h (bulk loading).
  */
 #pragma once
 
@@ -39,16 +40,6 @@ int state_flush(struct state *state);
 struct state *state_close(struct state *state);
 /* Closes without writing, as a crash would. */
 struct state *state_abandon(struct state *state);
-
-/*
- * A view is a read-only state that stays as `state` is now, including its shared records and
- * history. Every function that reads accepts one. It copies nothing, but keeps up to two tables in
- * memory and its files on disk, so limit their number. Open it between transactions. Reads fail
- * with -ESTALE once `state` is replaced or closed.
- */
-struct state *state_view_open(struct state *state);
-/* Takes NULL; returns NULL. */
-struct state *state_view_close(struct state *view);
 
 /* The index and term of the last applied entry; 0, 0 in an empty state. */
 void state_applied(const struct state *state, uint64_t *ret_index, uint64_t *ret_term);
@@ -124,6 +115,7 @@ int state_last_shared(struct state *state, struct bytes before, struct bytes *re
 struct state_memory {
     void *data;
     void (*free)(void *data);
+    void *(*copy)(void *data); /* for a view, which may use it on another lane */
     bool in_doubt; /* see below */
 };
 struct state_memory *state_memory(struct state *state);
@@ -156,7 +148,7 @@ struct state_stats {
     uint64_t merges, merged_bytes;     /* steps that rewrote keys, history or values */
     uint64_t cache_hits, cache_misses; /* of blocks */
 };
-/* Does no I/O. */
+/* Does no I/O. A view reports only keys, live_bytes and history_bytes. */
 int state_get_stats(struct state *state, struct state_stats *ret);
 
 /* What the state takes of the disk, as of the last commit. */

@@ -9,6 +9,7 @@
 #include "store/lsm/row_cache.h"
 #include "store/state/history.h"
 #include "store/state/maintenance.h"
+#include "store/state/view.h"
 
 /* The table that transactions change, and the one that is being flushed. */
 enum { STATE_ACTIVE, STATE_FROZEN, STATE_TABLES };
@@ -21,6 +22,7 @@ struct state_savepoint {
 
 struct maintenance {
     pthread_mutex_t lock; /* held while a step runs, and while the state is replaced */
+    struct block_cache cache;
     struct file_reader reader;
     struct merge_step step; /* its layout is NULL unless one is prepared */
     bool flushes;
@@ -33,7 +35,7 @@ struct maintenance {
     struct file_list to_unlink; /* by the step */
     struct lsm_header frozen_header;
     struct buffer frozen_configuration;
-    uint64_t skipped_in_tables, skipped_in_files; /* tombstones, by scans */
+    _Atomic uint64_t skipped_in_tables, skipped_in_files; /* tombstones, by scans */
     uint64_t rows_in_runs;
     _Atomic uint64_t progress;
     atomic_bool wants_flush, wants_merge;
@@ -42,7 +44,8 @@ struct maintenance {
 
 struct state {
     /* ---- of views too ---- */
-    struct state *owner;   /* itself, or the state of a view; NULL once that has gone */
+    struct state *owner;   /* itself, or the state of a view; NULL once that is closed */
+    bool is_stale;         /* the owner was replaced or closed */
     struct list views;     /* the owner's list, or a view's place in it */
     struct layout *layout; /* NULL: it cannot be read */
     struct table *tables[STATE_TABLES];
@@ -50,7 +53,12 @@ struct state {
     struct lsm_header header; /* including the open transaction */
     struct buffer configuration;
     _Atomic uint32_t protocol; /* as committed */
+    uint64_t pinned;
     struct state_memory memory, lasting_memory;
+    struct file_reader reader;
+    bool reads_once;                   /* see struct file_cursor */
+    uint64_t commits;                  /* the time of the deleted ranges */
+    _Atomic uint64_t layouts, flushes; /* how often the layout has changed, and by a flush */
 
     /* These hold the result of the last get. */
     struct found_row found;
@@ -61,12 +69,13 @@ struct state {
     char *directory, *path; /* with `current`, and with the files */
     struct lsm_sizes sizes;
     bool merges_later;
-    struct file_reader reader;
+    pthread_rwlock_t in_use;    /* shared by the lanes that read views; exclusive to detach them */
+    pthread_mutex_t views_lock; /* for the list, and for copying or releasing a view's content */
+    struct block_cache cache;
     struct row_cache rows;
     struct deleted_ranges deleted;
     struct saved_key absent; /* not in the runs; a put of a new key follows a get of it */
     struct file_error error;
-    uint64_t pinned;
 
     bool in_transaction, in_part;
     bool has_commits; /* since the last table was frozen */
@@ -82,7 +91,7 @@ struct state {
 static inline int state_check_open(const struct state *state) {
     if (state->layout)
         return 0;
-    return state->owner ? -EIO : -ESTALE;
+    return state->is_stale ? -ESTALE : -EIO;
 }
 
 static inline uint32_t state_visible_in(const struct state *state, size_t table) {
@@ -117,7 +126,11 @@ void state_unload(struct state *state);
 
 /* Releases what a state or view reads from. */
 void state_release_content(struct state *state);
+void state_init_views(struct state *state);
+/* Waits for the lanes that read views, and makes all views stale. */
 void state_detach_views(struct state *state);
+/* After that, for a state that is being freed. */
+void state_deinit_views(struct state *state);
 /* Something was undone; see struct state_memory. */
 void state_forget(struct state *state);
 

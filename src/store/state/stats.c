@@ -35,19 +35,20 @@ void state_measure_files(struct state *state) {
 }
 
 int state_get_stats(struct state *state, struct state_stats *ret) {
-    const struct state *owner = state->owner;
     int r = state_check_open(state);
 
     if (r != 0)
         return r;
-    *ret = owner->stats;
+    *ret = state->stats;
     ret->keys = state->header.keys;
     ret->live_bytes = state->header.live_bytes;
     ret->history_bytes = state->header.history_bytes;
-    ret->bytes = owner->file_bytes;
-    ret->garbage_bytes = owner->garbage_bytes;
-    ret->cache_hits = owner->reader.cache.hits;
-    ret->cache_misses = owner->reader.blocks_read;
+    if (state != state->owner)
+        return 0;
+    ret->bytes = state->file_bytes;
+    ret->garbage_bytes = state->garbage_bytes;
+    ret->flushes = state->flushes;
+    block_cache_count(&state->cache, &ret->cache_hits, &ret->cache_misses);
     return 0;
 }
 

@@ -40,10 +40,9 @@ void state_prefetch(struct state *state, const struct bytes *keys, size_t count)
     for (size_t i = 0; i < count; i++)
         hashes[i] = row_key_hash(&(struct row_key){SPACE_KEYS, keys[i], ROW_CURRENT});
     for (unsigned depth = 0; depth < PREFETCH_DEPTHS; depth++) {
-        for (size_t i = 0; i < count; i++) {
+        for (size_t i = 0; i < count; i++)
             table_prefetch(state->tables[STATE_ACTIVE], hashes[i], depth);
-            row_cache_prefetch(&state->rows, hashes[i], depth);
-        }
+        row_cache_prefetch(&state->rows, hashes, count, depth);
     }
 }
 
@@ -174,6 +173,7 @@ int state_commit(struct state *state, uint64_t applied_index, uint64_t applied_t
     state->header.applied_term = applied_term;
     state->protocol = (uint32_t)state->header.protocol;
     state->has_commits = true;
+    state->commits++;
     end_transaction(state);
     return 0;
 }

@@ -36,44 +36,129 @@ void state_release_content(struct state *state) {
     state->layout = layout_unref(state->layout);
 }
 
-struct state *state_view_open(struct state *state) {
-    struct state *view = xcalloc(1, sizeof *view);
+/* ---- the owner ---- */
 
-    check(state->owner == state && !state->in_transaction);
-    view->owner = state;
-    list_append(&state->views, &view->views);
-    view->header = state->header;
-    view->protocol = state->protocol;
-    view->value.reader = &state->reader;
-    buffer_append(&view->configuration, state->configuration.data, state->configuration.size);
-    if (!state->layout)
-        return view;
-    view->layout = layout_ref(state->layout);
-    for (size_t i = 0; i < STATE_TABLES && state->tables[i]; i++)
-        view->tables[i] = table_ref(state->tables[i]);
-    view->visible =
-        DEFECT(VIEW_SEES_LATER_WRITES) ? TABLE_LATEST : table_savepoint(view->tables[STATE_ACTIVE]);
-    return view;
+void state_init_views(struct state *state) {
+    pthread_rwlockattr_t attributes;
+
+    /* Otherwise readers that overlap would keep a received state from being installed. */
+    pthread_rwlockattr_init(&attributes);
+    pthread_rwlockattr_setkind_np(&attributes, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
+    pthread_rwlock_init(&state->in_use, &attributes);
+    pthread_rwlockattr_destroy(&attributes);
+    pthread_mutex_init(&state->views_lock, NULL);
+    list_init(&state->views);
 }
 
-static void detach(struct state *view) {
-    state_release_content(view);
-    list_remove(&view->views);
-    view->owner = NULL;
+void state_enter_views(struct state *owner) {
+    pthread_rwlock_rdlock(&owner->in_use);
+}
+
+void state_leave_views(struct state *owner) {
+    pthread_rwlock_unlock(&owner->in_use);
 }
 
 void state_detach_views(struct state *state) {
-    while (!list_empty(&state->views))
-        detach(container_of(state->views.next, struct state, views));
+    pthread_rwlock_wrlock(&state->in_use);
+    pthread_mutex_lock(&state->views_lock);
+    for (struct list *each = state->views.next; each != &state->views; each = each->next) {
+        struct state *view = container_of(each, struct state, views);
+
+        state_release_content(view);
+        view->is_stale = true;
+    }
+    state->layouts++;
+    pthread_mutex_unlock(&state->views_lock);
+    pthread_rwlock_unlock(&state->in_use);
+}
+
+void state_deinit_views(struct state *state) {
+    for (struct list *each; (each = list_pop(&state->views));)
+        container_of(each, struct state, views)->owner = NULL;
+    pthread_mutex_destroy(&state->views_lock);
+    pthread_rwlock_destroy(&state->in_use);
+}
+
+/* ---- views ---- */
+
+static struct state_memory copy_memory(const struct state_memory *memory) {
+    struct state_memory copy = *memory;
+
+    if (copy.data)
+        copy.data = copy.copy(copy.data);
+    return copy;
+}
+
+static void share_content(struct state *view, struct state *state) {
+    view->layout = layout_ref(state->layout);
+    for (size_t i = 0; i < STATE_TABLES && state->tables[i]; i++)
+        view->tables[i] = table_ref(state->tables[i]);
+    view->memory = copy_memory(&state->memory);
+    view->lasting_memory = copy_memory(&state->lasting_memory);
+    view->visible = state->visible;
+    if (state != state->owner || DEFECT(VIEW_SEES_LATER_WRITES))
+        return;
+    table_sort(view->tables[STATE_ACTIVE]);
+    view->visible = table_savepoint(view->tables[STATE_ACTIVE]);
+}
+
+struct state *state_view_open(struct state *state) {
+    struct state *view = xcalloc(1, sizeof *view), *owner = state->owner;
+
+    check(owner && !state->in_transaction);
+    view->owner = owner;
+    view->header = state->header;
+    view->protocol = state->protocol;
+    view->pinned = DEFECT(VIEW_IGNORES_PINS) ? 0 : state->pinned;
+    view->commits = state->commits;
+    view->layouts = state->layouts;
+    view->flushes = state->flushes;
+    view->reader = (struct file_reader){.pages = state->reader.pages, .cache = state->reader.cache};
+    view->value.reader = &view->reader;
+    buffer_append(&view->configuration, state->configuration.data, state->configuration.size);
+
+    pthread_mutex_lock(&owner->views_lock);
+    list_append(&owner->views, &view->views);
+    view->is_stale = state->is_stale;
+    if (state->layout)
+        share_content(view, state);
+    pthread_mutex_unlock(&owner->views_lock);
+    return view;
 }
 
 struct state *state_view_close(struct state *view) {
-    if (!view)
-        return NULL;
-    if (view->owner && view->owner->maintenance.retired.count > 0)
-        view->owner->maintenance.wants_merge = true;
-    detach(view);
-    buffer_deinit(&view->configuration);
+    struct state *owner = view ? view->owner : NULL;
+
+    if (owner) {
+        pthread_mutex_lock(&owner->views_lock);
+        list_remove(&view->views);
+        state_release_content(view);
+        pthread_mutex_unlock(&owner->views_lock);
+        if (state_view_is_outdated(view)) /* the next step may unlink its files */
+            owner->maintenance.wants_merge = true;
+    }
+    if (view)
+        buffer_deinit(&view->configuration);
     free(view);
     return NULL;
+}
+
+void state_view_read_once(struct state *view) {
+    view->reads_once = true;
+}
+
+bool state_view_is_stale(const struct state *view) {
+    return view->is_stale;
+}
+
+bool state_view_is_outdated(const struct state *view) {
+    return view->layouts != view->owner->layouts;
+}
+
+uint64_t state_flushes(const struct state *state) {
+    return state->flushes;
+}
+
+void state_refuse_waiting(struct state *state, size_t bytes) {
+    state->reader.refuses_from = bytes;
 }

@@ -2,11 +2,14 @@
  * A disk that fails, for a process that loads this before libc (LD_PRELOAD): while the file that
  * FAILING_DISK names exists, syncs of the raft log's files fail with EIO. While the file that
  * HANGING_DISK names exists, they hang, and with SLOW_DISK each takes 3 s. HANGING_STATE makes
- * syncs of the state's files hang.
+ * syncs of the state's files hang. With COLD_STATE the page cache has nothing, and with
+ * HANGING_VALUES it has nothing of the value files, whose reads hang.
  *
  * With FAILING_DISK_KILLS="N PATH", the process is killed before its Nth sync or rmdir() below
  * PATH.
  */
+#undef _FILE_OFFSET_BITS
+
 #include <dlfcn.h>
 #include <errno.h>
 #include <signal.h>
@@ -14,6 +17,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 static void count_step(const char *path) {
@@ -57,6 +61,32 @@ static int sync_or_fail(const char *name, int fd) {
     if (!is_affected(path, "FAILING_DISK", "/log/"))
         return next(fd);
     errno = EIO;
+    return -1;
+}
+
+static bool file_is_affected(int fd, const char *variable, const char *folder) {
+    char link[64], path[512] = "";
+
+    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    return getenv(variable) && readlink(link, path, sizeof path - 1) > 0 &&
+           is_affected(path, variable, folder);
+}
+
+ssize_t pread64(int fd, void *data, size_t size, off64_t offset) {
+    __typeof__(pread64) *next = (__typeof__(pread64) *)dlsym(RTLD_NEXT, "pread64");
+
+    while (file_is_affected(fd, "HANGING_VALUES", ".values"))
+        usleep(10000);
+    return next(fd, data, size, offset);
+}
+
+ssize_t preadv64v2(int fd, const struct iovec *parts, int count, off64_t offset, int flags) {
+    __typeof__(preadv64v2) *next = (__typeof__(preadv64v2) *)dlsym(RTLD_NEXT, "preadv64v2");
+
+    if (!file_is_affected(fd, "COLD_STATE", "/state") &&
+        !file_is_affected(fd, "HANGING_VALUES", ".values"))
+        return next(fd, parts, count, offset, flags);
+    errno = EAGAIN;
     return -1;
 }
 

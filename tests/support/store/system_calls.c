@@ -12,6 +12,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 int (*system_call_hook)(const struct system_call *call);
@@ -171,6 +172,16 @@ ssize_t pread(int fd, void *data, size_t size, off_t offset) {
 
 ssize_t pread64(int fd, void *data, size_t size, off64_t offset) {
     return pread(fd, data, size, offset);
+}
+
+/* The store uses it to read one page from the page cache. */
+ssize_t preadv2(int fd, const struct iovec *parts, int count, off_t offset, int flags) {
+    return CALL(SYS_preadv2, (fd, parts, count, offset, 0, flags), .name = "preadv2", .fd = fd,
+                .size = parts->iov_len, .offset = offset);
+}
+
+ssize_t preadv64v2(int fd, const struct iovec *parts, int count, off64_t offset, int flags) {
+    return preadv2(fd, parts, count, offset, flags);
 }
 
 ssize_t write(int fd, const void *data, size_t size) {

@@ -1,5 +1,6 @@
 #include "service_world.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -8,6 +9,7 @@
 #include "tests/support/journal_fields.h"
 #include "kv/members.h"
 #include "kv/mvcc/sizes.h"
+#include "kv/mvcc/view.h"
 #include "metrics/statistics.h"
 #include "proto/bytes.h"
 #include "kv/mvcc/events.h"
@@ -315,6 +317,44 @@ void kv_retain_from(struct state *state, uint64_t revision) {
     world.pinned = revision;
 }
 
+/* A view is a counter's address, and reads like the state. */
+struct state *kv_view_open(struct state *state) {
+    (void)state;
+    world.views++;
+    return (struct state *)&world.views;
+}
+
+struct state *kv_view_close(struct state *view) {
+    world.views -= view != NULL;
+    return NULL;
+}
+
+bool kv_view_is_outdated(const struct state *view) {
+    (void)view;
+    return false;
+}
+
+bool kv_enter_views(struct state *owner, const struct state *view) {
+    (void)owner, (void)view;
+    if (world.stale_views == 0)
+        return true;
+    world.stale_views--;
+    return false;
+}
+
+void kv_leave_views(struct state *owner) {
+    (void)owner;
+}
+
+uint64_t kv_flushes(const struct state *state) {
+    return state ? 0 : world.flushes;
+}
+
+void kv_refuse_waiting(struct state *state, size_t bytes) {
+    (void)state;
+    world.refuses_from = bytes;
+}
+
 uint64_t kv_generation(const struct state *state) {
     (void)state;
     return world.generation;
@@ -322,6 +362,8 @@ uint64_t kv_generation(const struct state *state) {
 
 int kv_get(struct kv_slice *slice, struct bytes key, struct kv_item *ret) {
     (void)slice;
+    if (world.is_cold && world.refuses_from > 0 && world.value_size >= world.refuses_from)
+        return -EAGAIN;
     world.reads++;
     if (world.read_error)
         return world.read_error;
@@ -627,7 +669,7 @@ int world_setup(void **state) {
     journal_set_sink(check_message, NULL, "console");
     memset(&world, 0, sizeof world);
     fake_host_init(&world.host, &world.now, &world.random,
-                   LANE_BIT(LANE_STATE) | LANE_BIT(LANE_PASSWORDS));
+                   LANE_BIT(LANE_STATE) | LANE_BIT(LANE_PASSWORDS) | LANE_BIT(LANE_READERS));
     world.host.wall_clock_error = -FAKE_HOST_EPOCH; /* both clocks read world.now */
     world.host.base.submit = host_submit;
     world.host.base.send = host_send;
@@ -664,6 +706,7 @@ int world_setup(void **state) {
         .readable = true,
     };
     world.value_size = 5;
+    options.reader_lanes = world.reader_lanes = reader_lanes_new(&world.host.base, NULL);
     world.service = service_new(&options);
     return 0;
 }
@@ -676,7 +719,9 @@ int world_teardown(void **state) {
         fail_proposal(ERROR_UNAVAILABLE, true);
     if (world.change)
         world.change->done(world.change, NULL, 10, NULL);
-    run_jobs();
+    fake_host_drain(&world.host);
+    reader_lanes_free(world.reader_lanes);
+    assert_int_equal(world.views, 0);
     set_access(NULL);
     for (size_t i = 0; i < world.sent_count; i++)
         raftkv__v1__peer_message__free_unpacked(world.sent[i].message, NULL);

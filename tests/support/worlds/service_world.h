@@ -65,6 +65,12 @@ struct world {
     bool list_unfinished; /* lists and transactions ask for another slice */
     uint64_t scan_work;   /* that kv_scan() spends */
     uint64_t pinned, generation;
+    struct reader_lanes *reader_lanes;
+    bool is_cold;        /* gets have to wait for the disk */
+    size_t refuses_from; /* see kv_refuse_waiting() */
+    size_t views;        /* that are open */
+    size_t stale_views;  /* that the next jobs find */
+    uint64_t flushes;    /* of the state; a view has had none */
     uint16_t free_mib;
     uint32_t response_limit;       /* of the last transaction */
     struct kv_list_options listed; /* of the last kv_list() */

@@ -97,7 +97,8 @@ static void run(struct job *job) {
     struct fixture *f = work->fixture;
 
     work->ran_on = pthread_self();
-    f->ran[work->lane][f->ran_count[work->lane]++] = work->number;
+    if (work->lane != LANE_READERS)
+        f->ran[work->lane][f->ran_count[work->lane]++] = work->number;
     if (work->opens)
         gate_open(work->opens);
     if (work->waits_for)
@@ -133,16 +134,16 @@ static void assert_in_order(const int *numbers, int count, int expected) {
 
 static void a_lane_runs_and_completes_its_jobs_in_order(void **state) {
     struct fixture *f = *state;
-    static struct work work[LANE_COUNT][JOBS];
+    static struct work work[LANE_READERS][JOBS];
 
     for (int i = 0; i < JOBS; i++)
-        for (int lane = 0; lane < LANE_COUNT; lane++) {
+        for (int lane = 0; lane < LANE_READERS; lane++) {
             work[lane][i] = make(f, (enum lane)lane, i);
             submit(&work[lane][i]);
         }
     assert_false(lanes_idle(&f->lanes));
     uv_run(&f->loop, UV_RUN_DEFAULT);
-    for (int lane = 0; lane < LANE_COUNT; lane++) {
+    for (int lane = 0; lane < LANE_READERS; lane++) {
         assert_in_order(f->ran[lane], f->ran_count[lane], JOBS);
         assert_in_order(f->done[lane], f->done_count[lane], JOBS);
     }
@@ -165,6 +166,23 @@ static void the_lanes_run_side_by_side(void **state) {
     uv_run(&f->loop, UV_RUN_DEFAULT);
     for (int lane = 0; lane < LANE_COUNT; lane++)
         assert_false(work[lane].gave_up);
+}
+
+static void the_reader_lanes_run_side_by_side(void **state) {
+    struct fixture *f = *state;
+    struct work work[READER_LANES_MAX];
+    int count = (int)lanes_count_readers();
+    struct gate all;
+
+    gate_init(&all, count);
+    for (int i = 0; i < count; i++) {
+        work[i] = make(f, LANE_READERS, i);
+        work[i].opens = work[i].waits_for = &all;
+        submit(&work[i]);
+    }
+    uv_run(&f->loop, UV_RUN_DEFAULT);
+    for (int i = 0; i < count; i++)
+        assert_false(work[i].gave_up);
 }
 
 static void jobs_that_gather_while_one_runs_are_one_batch(void **state) {
@@ -273,6 +291,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_lane_runs_and_completes_its_jobs_in_order),
         TEST(the_lanes_run_side_by_side),
+        TEST(the_reader_lanes_run_side_by_side),
         TEST(jobs_that_gather_while_one_runs_are_one_batch),
         TEST(a_job_submitted_from_done_goes_behind_those_that_wait),
         TEST(a_job_may_be_submitted_again_from_its_done),

@@ -90,13 +90,14 @@ static int setup(void **state) {
     (void)state;
     memset(&world, 0, sizeof world);
     world.now = 1000;
-    fake_host_init(&world.host, &world.now, NULL, LANE_BIT(LANE_STATE));
+    fake_host_init(&world.host, &world.now, NULL, LANE_BIT(LANE_STATE) | LANE_BIT(LANE_READERS));
     world.host.base.random = host_random;
     world.node.host = &world.host.base;
     world.node.transfers = &world.transfers;
     world.node.identity.cluster_id = 77;
     world.directory = make_directory();
     world.node.state = open_state(world.directory, 0);
+    world.node.reader_lanes = reader_lanes_new(world.node.host, world.node.state);
     return 0;
 }
 
@@ -104,6 +105,7 @@ static int teardown(void **state) {
     (void)state;
     fake_host_drain(&world.host);
     backups_deinit(&world.node);
+    reader_lanes_free(world.node.reader_lanes);
     state_close(world.node.state);
     remove_directory(world.directory);
     buffer_deinit(&world.header);

@@ -14,6 +14,7 @@
 #include "base/limits.h"
 #include "store/state/history.h"
 #include "store/state/maintenance.h"
+#include "store/state/view.h"
 #include "tests/support/store/system_calls.h"
 
 #define FILE_SIZE (UINT64_C(128) * 1024)

@@ -7,6 +7,7 @@
 #include "base/limits.h"
 #include "store/state/loader.h"
 #include "store/state/maintenance.h"
+#include "store/state/view.h"
 
 enum { KEYS = 120, NAMES = 8, ROUNDS = 500, VERSIONS_MAX = 8192, VALUE_MAX = 700 };
 enum { FORMAT_6_FROM = 300 }; /* a revision */

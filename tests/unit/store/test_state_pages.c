@@ -49,7 +49,7 @@ static int read_beside_unwritable_pages(unsigned dirty_pages) {
     output = begin_file(pages, 2, dirty_pages);
     system_call_hook = fail_writes;
     for (uint64_t i = 0; r == 0 && i < INPUT_PAGES; i++)
-        r = pages_read(pages, input, i * page_content_size(usual), &byte, 1);
+        r = pages_read(pages, input, i * page_content_size(usual), &byte, 1, true);
     system_call_hook = NULL;
     assert_false(input->damaged);
     pages_discard(pages);
@@ -130,7 +130,7 @@ static bool reads_through_library(struct sample *sample) {
     int r;
 
     sample->file->damaged = false;
-    r = pages_read(sample->pages, sample->file, 0, data, sizeof data);
+    r = pages_read(sample->pages, sample->file, 0, data, sizeof data, true);
     assert_int_equal(r, sample->file->damaged ? -EIO : 0);
     if (r == 0)
         assert_memory_equal(data, sample->content, sizeof data);

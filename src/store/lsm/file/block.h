@@ -2,6 +2,8 @@
  * with the previous one; in memory keys are whole, for binary search. */
 #pragma once
 
+#include <stdatomic.h>
+
 #include "base/list.h"
 #include "base/varint.h"
 #include "store/lsm/file/row.h"
@@ -54,9 +56,9 @@ static inline bool stored_entry_take(struct bytes *rest, struct stored_entry *re
     return true;
 }
 
-/* Belongs to one lane. */
+/* Lanes may share it once it is decoded. */
 struct block {
-    unsigned references;
+    atomic_uint references;
     bool used; /* since the cache last considered evicting it */
     size_t memory;
     uint64_t file_number;

@@ -1,16 +1,19 @@
 /* cache: recently used blocks. Indexes and filters share it with data, so memory does not
- * grow with the state. Belongs to one lane. */
+ * grow with the state. Any lane may use it. */
 #pragma once
+
+#include <pthread.h>
 
 #include "store/lsm/file/block.h"
 
 struct block_cache {
+    pthread_mutex_t lock;
     struct block **buckets;
     size_t bucket_count; /* a power of two */
     struct list by_use;  /* the next candidate for eviction first */
     uint32_t *refused;   /* hashes of blocks, see block_cache_admits() */
     size_t memory, memory_max;
-    uint64_t hits;
+    uint64_t hits, misses;
 };
 
 void block_cache_init(struct block_cache *cache, size_t memory_max);
@@ -19,9 +22,21 @@ void block_cache_clear(struct block_cache *cache);
 
 /* Returns a new reference, or NULL. */
 struct block *block_cache_find(struct block_cache *cache, uint64_t file_number, uint64_t offset);
-/* Whether to add a data block. A full cache takes one only when it is read a second time, so that
- * scans and scattered gets do not displace indexes, filters and rows. */
-bool block_cache_admits(struct block_cache *cache, const struct block *block);
+
+enum caching {
+    CACHE_ALWAYS,
+    /* For data blocks. A full cache takes one only when it is read a second time, so that scans and
+     * scattered gets do not displace indexes, filters and rows. */
+    CACHE_IF_ADMITTED,
+    CACHE_NEVER,
+};
+
+/* Counts a miss, and may add the block that was read for it. */
+void block_cache_offer(struct block_cache *cache, struct block *block, enum caching caching);
+void block_cache_count(struct block_cache *cache, uint64_t *ret_hits, uint64_t *ret_misses);
+
+/* ---- with the lock held ---- */
+
 /* Takes its own reference, unless the block would displace too much. */
 void block_cache_add(struct block_cache *cache, struct block *block);
 /* Neither takes a reference nor counts as a use. */

@@ -3,15 +3,18 @@
 #include <db.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <stdio.h>
 #include <sys/param.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/defect.h"
 #include "base/without_const.h"
+#include "store/fs/fetch.h"
 #include "store/fs/gather.h"
 #include "store/fs/hooks.h"
 #include "store/fs/space.h"
@@ -22,6 +25,7 @@ enum {
     /* Pages go to the disk in batches: the pool always has clean pages to evict, and a sync of the
      * raft log waits behind one batch at most. */
     BATCH_PAGES = 64,
+    FETCH_SIZE_MAX = 256 * 1024, /* of one read from the disk */
 };
 
 struct open_file {
@@ -31,13 +35,16 @@ struct open_file {
     size_t content_size;    /* of one record */
     db_recno_t record;      /* the one read last; 0: none */
     const uint8_t *content; /* of that record; owned by the handle */
+    unsigned waiters;       /* lanes that are using its descriptor without the lock */
 };
 
 struct pages {
     char *directory;
     struct file_error *error;
     struct raw_pages *raw;
-    DB_ENV *environment; /* opened on demand */
+    bool avoids_waiting;  /* in the library, because other lanes need it */
+    pthread_mutex_t lock; /* for the environment and the open files */
+    DB_ENV *environment;  /* opened on demand */
     struct open_file *open;
     size_t open_count, open_max;
     uint32_t evictions;
@@ -204,6 +211,7 @@ struct pages *pages_new(const char *directory, size_t open_files_max, struct fil
     pages->error = error;
     pages->open = xcalloc(open_files_max, sizeof *pages->open);
     pages->open_max = open_files_max;
+    pthread_mutex_init(&pages->lock, NULL);
     return pages;
 }
 
@@ -212,6 +220,7 @@ struct pages *pages_free(struct pages *pages) {
         return NULL;
     check(!pages->output.file);
     pages_close_all(pages);
+    pthread_mutex_destroy(&pages->lock);
     free(pages->open);
     free(pages->directory);
     free(pages);
@@ -220,10 +229,30 @@ struct pages *pages_free(struct pages *pages) {
 
 /* ---- reading ---- */
 
-void pages_close(struct pages *pages, const struct file *file) {
-    for (size_t i = pages->open_count; i-- > 0;)
+/* One call of pages_read(). */
+struct page_read {
+    struct pages *pages;
+    const struct file *file;
+    bool may_wait;
+    struct fetch fetch;
+    struct open_file *open; /* valid while the lock is held */
+};
+
+static struct open_file *find_open(const struct pages *pages, const struct file *file) {
+    for (size_t i = 0; i < pages->open_count; i++)
         if (pages->open[i].number == file->number)
-            close_file(pages, &pages->open[i]);
+            return &pages->open[i];
+    return NULL;
+}
+
+void pages_close(struct pages *pages, const struct file *file) {
+    struct open_file *open;
+
+    pthread_mutex_lock(&pages->lock);
+    open = find_open(pages, file);
+    if (open)
+        close_file(pages, open);
+    pthread_mutex_unlock(&pages->lock);
 }
 
 int pages_check_size(struct pages *pages, const struct file *file) {
@@ -238,11 +267,15 @@ int pages_check_size(struct pages *pages, const struct file *file) {
 }
 
 /* Pseudo-random: a scan of the history visits its files in turn, so the least recently used one
- * would always be the next that is needed. */
+ * would always be the next that is needed. There are more files than lanes that could wait. */
 static struct open_file *choose_victim(struct pages *pages) {
-    uint32_t fraction = ++pages->evictions * 0x9e3779b9U;
+    for (;;) {
+        uint32_t fraction = ++pages->evictions * 0x9e3779b9U;
+        struct open_file *open = &pages->open[(uint64_t)fraction * pages->open_count >> 32];
 
-    return &pages->open[(uint64_t)fraction * pages->open_count >> 32];
+        if (open->waiters == 0)
+            return open;
+    }
 }
 
 static int pin_first_page(DB *database, void **ret) {
@@ -252,43 +285,40 @@ static int pin_first_page(DB *database, void **ret) {
 }
 
 /* Berkeley DB trusts a header that lacks its checksum: it divides by one field, and copies as many
- * bytes as another says. Returns what the library would: 0 or an errno. */
-static int check_header(const struct pages *pages, const struct file *file) {
-    _cleanup_free_ char *path = file_path(file, pages->directory);
+ * bytes as another says. This also fetches what the library needs to open the file. Returns what
+ * the library would: 0 or an errno. */
+static int check_header(struct page_read *read) {
+    _cleanup_free_ char *path = file_path(read->file, read->pages->directory);
     _cleanup_close_ int fd = store_open(path, O_RDONLY, 0);
+    int r = fd < 0 ? -errno : fetch_read(&read->fetch, fd, 0, PAGE_SIZE_MAX);
     uint8_t header[PAGE_SIZE_MIN];
     struct page_format format;
-    ssize_t n = fd < 0 ? -errno : store_read_at(fd, header, sizeof header, 0);
 
-    if (n < 0)
-        return (int)-n;
-    return n == sizeof header && page_format_from_header(file, header, &format) ? 0 : EINVAL;
+    if (r < 0 || read->fetch.data.size < sizeof header)
+        return r < 0 ? -r : EINVAL;
+    memcpy(header, read->fetch.data.data, sizeof header);
+    return page_format_from_header(read->file, header, &format) ? 0 : EINVAL;
 }
 
-static int find_or_open(struct pages *pages, const struct file *file, struct open_file **ret) {
+/* Returns 0 or the library's error. */
+static int add_open_file(struct pages *pages, const struct file *file, struct open_file **ret) {
     uint32_t record_size = 0;
     DB *database = NULL;
     void *first_page = NULL;
     int r;
 
-    for (size_t i = 0; i < pages->open_count; i++) {
-        if (pages->open[i].number == file->number) {
-            *ret = &pages->open[i];
-            return 0;
-        }
-    }
     if (pages->open_count == pages->open_max)
         close_file(pages, choose_victim(pages));
-    r = check_header(pages, file) ?: open_database(pages, file, NULL, &database);
+    r = open_database(pages, file, NULL, &database);
     if (r != 0)
-        return read_failed(pages, file, r);
+        return r;
     if (database->get_re_len(database, &record_size) != 0 || record_size <= PAGE_CHECKSUM_SIZE)
         r = EINVAL;
     else
         r = pin_first_page(database, &first_page);
     if (r != 0) {
         database->close(database, DB_NOSYNC);
-        return read_failed(pages, file, r);
+        return r;
     }
     *ret = &pages->open[pages->open_count++];
     **ret = (struct open_file){.number = file->number,
@@ -298,43 +328,99 @@ static int find_or_open(struct pages *pages, const struct file *file, struct ope
     return 0;
 }
 
-static int read_record(struct pages *pages, const struct file *file, struct open_file *open,
-                       db_recno_t record) {
-    DBT key = {.data = &record, .size = sizeof record}, value = {0};
+/* Releases the lock while it waits, so another lane may open the file first. */
+static int open_file(struct page_read *read) {
+    struct pages *pages = read->pages;
     int r;
 
-    if (open->record == record && record != 0)
+    if (!read->may_wait)
+        return -EAGAIN;
+    pthread_mutex_unlock(&pages->lock);
+    r = check_header(read);
+    pthread_mutex_lock(&pages->lock);
+    read->open = find_open(pages, read->file);
+    if (r == 0 && !read->open) {
+        fetch_begin(&read->fetch, true);
+        r = add_open_file(pages, read->file, &read->open);
+        fetch_end();
+    }
+    return r == 0 ? 0 : read_failed(pages, read->file, r);
+}
+
+/* Waits without the lock for the page that the library lacked, and for those after it. */
+static void fetch_pages(struct page_read *read, size_t count) {
+    struct fetch *fetch = &read->fetch;
+
+    read->open->waiters++;
+    pthread_mutex_unlock(&read->pages->lock);
+    /* After a failure the library reads the page itself, and retries as usual. */
+    (void)fetch_read(fetch, fetch->fd, fetch->offset, MIN(count * fetch->size, FETCH_SIZE_MAX));
+    pthread_mutex_lock(&read->pages->lock);
+    read->open = find_open(read->pages, read->file);
+    check(read->open);
+    read->open->waiters--;
+}
+
+static int get_record(struct page_read *read, db_recno_t record, bool waits, DBT *ret) {
+    DBT key = {.data = &record, .size = sizeof record};
+    int r;
+
+    read->open->record = 0;
+    fetch_begin(&read->fetch, waits);
+    r = read->open->database->get(read->open->database, NULL, &key, ret, 0);
+    fetch_end();
+    return r;
+}
+
+/* `count` records are needed, starting with this one. */
+static int read_record(struct page_read *read, db_recno_t record, size_t count) {
+    DBT value = {0};
+    int r;
+
+    if (read->open->record == record && record != 0)
         return 0;
-    open->record = 0;
-    r = open->database->get(open->database, NULL, &key, &value, 0);
+    r = get_record(read, record, !read->pages->avoids_waiting, &value);
+    if (read->fetch.refused && !read->may_wait)
+        return -EAGAIN;
+    if (read->fetch.refused) {
+        fetch_pages(read, count);
+        r = get_record(read, record, true, &value);
+    }
     if (r != 0)
-        return read_failed(pages, file, r);
-    open->content = value.data;
-    if (!page_content_is_intact(file, record, (struct bytes){open->content, open->content_size}))
-        return pages_damaged(pages, file, "a page has a wrong checksum or belongs elsewhere");
-    open->record = record;
+        return read_failed(read->pages, read->file, r);
+    if (!page_content_is_intact(read->file, record,
+                                (struct bytes){value.data, read->open->content_size}))
+        return pages_damaged(read->pages, read->file,
+                             "a page has a wrong checksum or belongs elsewhere");
+    read->open->content = value.data;
+    read->open->record = record;
     return 0;
 }
 
-static int read_records(struct pages *pages, const struct file *file, uint64_t offset,
-                        uint8_t *data, size_t size) {
-    struct open_file *open = NULL;
-    int r = find_or_open(pages, file, &open);
+static int read_records(struct page_read *read, uint64_t offset, uint8_t *data, size_t size) {
+    int r = read->open ? 0 : open_file(read);
 
-    if (!open)
-        return r;
-    while (size > 0) {
-        size_t start = offset % open->content_size, part = MIN(size, open->content_size - start);
+    while (r == 0 && read->open && size > 0) {
+        size_t content_size = read->open->content_size, start = offset % content_size;
+        size_t part = MIN(size, content_size - start);
 
-        r = read_record(pages, file, open, (db_recno_t)(offset / open->content_size + 1));
+        r = read_record(read, (db_recno_t)(offset / content_size + 1),
+                        howmany(start + size, content_size));
         if (r != 0)
-            return r;
-        memcpy(data, open->content + start, part);
+            break;
+        memcpy(data, read->open->content + start, part);
         data += part;
         offset += part;
         size -= part;
     }
-    return 0;
+    return r;
+}
+
+/* tmpfs has no disk to wait for, but refuses reads that must not wait. */
+void pages_share(struct pages *pages) {
+    struct statfs status;
+
+    pages->avoids_waiting = statfs(pages->directory, &status) < 0 || status.f_type != TMPFS_MAGIC;
 }
 
 void pages_use_raw(struct pages *pages, struct raw_pages *raw) {
@@ -342,12 +428,20 @@ void pages_use_raw(struct pages *pages, struct raw_pages *raw) {
 }
 
 int pages_read(struct pages *pages, const struct file *file, uint64_t offset, uint8_t *data,
-               size_t size) {
-    if (!pages->raw)
-        return read_records(pages, file, offset, data, size);
-    if (raw_pages_read(pages->raw, pages->directory, file, offset, data, size) < size)
-        return pages_damaged(pages, file, "a page is unreadable");
-    return 0;
+               size_t size, bool may_wait) {
+    struct page_read read = {pages, file, .may_wait = may_wait || !pages->avoids_waiting};
+    int r;
+
+    if (pages->raw)
+        return raw_pages_read(pages->raw, pages->directory, file, offset, data, size) < size
+                   ? pages_damaged(pages, file, "a page is unreadable")
+                   : 0;
+    pthread_mutex_lock(&pages->lock);
+    read.open = find_open(pages, file);
+    r = read_records(&read, offset, data, size);
+    pthread_mutex_unlock(&pages->lock);
+    buffer_deinit(&read.fetch.data);
+    return r;
 }
 
 /* ---- writing ---- */

@@ -3,8 +3,8 @@
  * per page, written once and without transactions. Unlike a B-tree, a queue fills every page
  * whatever the size of the values, and finds a record without reading other pages.
  *
- * Each lane has its own `struct pages` with a private environment, so nothing is locked, and a
- * reader never has to write a page. Functions return 0 or a negative errno; a failed read
+ * Each `struct pages` has a private environment. The lanes that only read share one, so they never
+ * have to write a page. Functions return 0 or a negative errno; a failed read
  * returns file_read_error(), or the error of the file that is being written.
  */
 #pragma once
@@ -26,6 +26,9 @@ struct pages *pages_new(const char *directory, size_t open_files_max, struct fil
 /* Takes NULL; returns NULL. */
 struct pages *pages_free(struct pages *pages);
 
+/* Lets several lanes call pages_read(), pages_close() and pages_damaged(). They take turns in the
+ * library, but wait for the disk side by side. No file may be written. */
+void pages_share(struct pages *pages);
 /* From now on reads go through `raw`, which is borrowed. */
 void pages_use_raw(struct pages *pages, struct raw_pages *raw);
 
@@ -34,8 +37,9 @@ int pages_damaged(struct pages *pages, const struct file *file, const char *reas
 
 /* Checks that the file exists and has its size. */
 int pages_check_size(struct pages *pages, const struct file *file);
+/* Shared pages return -EAGAIN if they would have to wait for the disk but may not. */
 int pages_read(struct pages *pages, const struct file *file, uint64_t offset, uint8_t *data,
-               size_t size);
+               size_t size, bool may_wait);
 /* Closes the file if it is open for reading. */
 void pages_close(struct pages *pages, const struct file *file);
 /* Also closes the environment, until the next use. Required between writing a file and removing

@@ -6,25 +6,24 @@
 
 enum { FILTER_BLOCK_LINES = 64, NEARBY_BLOCKS = 8 };
 
-enum caching { CACHE_ALWAYS, CACHE_IF_ADMITTED, CACHE_NEVER };
-
 int file_read_content(struct file_reader *reader, const struct file *file, uint64_t offset,
                       uint8_t *data, size_t size) {
+    bool may_wait = reader->refuses_from == 0 || size < reader->refuses_from;
+
     reader->bytes_read += size;
-    return pages_read(reader->pages, file, offset, data, size);
+    return pages_read(reader->pages, file, offset, data, size, may_wait);
 }
 
 /* Returns a new reference. After a failure it is NULL, and `*ret_error` has the reason. */
 static struct block *get_block(struct file_reader *reader, const struct file *file,
                                const struct block_address *address, enum caching caching,
                                int *ret_error) {
-    struct block *block = block_cache_find(&reader->cache, file->number, address->offset);
+    struct block *block = block_cache_find(reader->cache, file->number, address->offset);
     int r;
 
     if (block)
         return block;
     block = block_new(file->number, address);
-    reader->blocks_read++;
     r = file_read_content(reader, file, address->offset, block->data, address->size);
     if (r == 0 && !block_decode(block))
         r = pages_damaged(reader->pages, file, "a block is invalid");
@@ -32,9 +31,7 @@ static struct block *get_block(struct file_reader *reader, const struct file *fi
         *ret_error = r;
         return block_unref(block);
     }
-    if (caching == CACHE_ALWAYS ||
-        (caching == CACHE_IF_ADMITTED && block_cache_admits(&reader->cache, block)))
-        block_cache_add(&reader->cache, block);
+    block_cache_offer(reader->cache, block, caching);
     return block;
 }
 

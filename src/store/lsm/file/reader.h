@@ -1,15 +1,17 @@
-/* reader: reads sorted files through a cache, on one lane. Functions return 0, ERROR_NOT_FOUND if
- * there is no such entry, or file_read_error(). */
+/* reader: reads sorted files through a cache. Functions return 0, ERROR_NOT_FOUND if there is no
+ * such entry, file_read_error(), or -EAGAIN if they would have to wait but must not. */
 #pragma once
 
 #include "base/error.h"
 #include "store/lsm/file/cache.h"
 #include "store/lsm/file/pages.h"
 
+/* Belongs to one lane, but readers may share their pages and their cache. */
 struct file_reader {
     struct pages *pages;
-    struct block_cache cache;
-    uint64_t blocks_read, bytes_read; /* past the cache */
+    struct block_cache *cache;
+    size_t refuses_from; /* it does not wait for a block of this size or more; 0: no limit */
+    uint64_t bytes_read; /* past the cache */
 };
 
 /* Reads stored bytes, past the cache. */

@@ -37,7 +37,7 @@ void step_end(struct merge_step *step, bool keep) {
     file_writer_deinit(&step->writer);
     buffer_deinit(&step->buffer);
     pages_close_all(step->reader->pages);
-    block_cache_clear(&step->reader->cache);
+    block_cache_clear(step->reader->cache);
     if (!keep)
         step_unlink(step->directory, &step->created);
     file_list_deinit(&step->created);

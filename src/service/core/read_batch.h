@@ -1,0 +1,35 @@
+/* A job of reads, and what it does on its lane. Private to read.c. */
+#pragma once
+
+#include "service/core/read.h"
+#include "service/reader_lanes.h"
+
+enum batch_kind {
+    BATCH_FIRST, /* new reads, on the state lane */
+    BATCH_COLD,  /* those that would have waited there, on a reader lane */
+    BATCH_LONG,  /* a slice of one long read, on a reader lane */
+};
+
+/* What it reads stays in the calls, which it holds. */
+struct read_batch {
+    struct job job;
+    struct reader_job reader_job;
+    enum batch_kind kind;
+    struct service *service; /* NULL once it is gone */
+    struct list link;        /* in its batches */
+    struct state *state;
+    struct kv_access *access; /* of that state */
+    int result;               /* of reading them */
+    const struct authorizer *authorizer;
+    uint64_t slice_work;
+    struct kv_pin pin;      /* covers the revisions at which reads may start */
+    uint64_t retained;      /* for kv_retain_from() */
+    struct read *long_read; /* of BATCH_LONG */
+    size_t long_read_bytes; /* before the slice */
+    size_t count;
+    struct read reads[]; /* followed by the data of their readers */
+};
+
+/* A read that needs a lane of the next kind gets the result -EAGAIN. */
+void read_batch_run_first(struct job *job);
+void read_batch_run_on_view(struct reader_job *job, struct state *view);

@@ -1,0 +1,34 @@
+/*
+ * fetch: keeps Berkeley DB from waiting for the disk. Its reads get only what the page cache has,
+ * and fail otherwise. The caller can then release its lock, wait for the data, and repeat the call.
+ */
+#pragma once
+
+#include <sys/types.h>
+
+#include "base/memory.h"
+
+/* Zero-initialized is ready. The owner frees the buffer. */
+struct fetch {
+    bool waits;
+    bool refused; /* the following read has failed since fetch_begin() */
+    int fd;
+    off_t offset;
+    size_t size;
+
+    struct buffer data; /* from fetch_read() */
+    off_t start;
+};
+
+/* Until fetch_end(), the library's reads on this thread are served from the fetched data or from
+ * the page cache, or with `waits` also from the disk. They must all be of one file. */
+void fetch_begin(struct fetch *fetch, bool waits);
+void fetch_end(void);
+/* Waits for a part of the file, which replaces the fetched data. It is shorter at the end of the
+ * file. Returns a negative errno. */
+int fetch_read(struct fetch *fetch, int fd, off_t offset, size_t size);
+
+/* For the library's hooks. */
+ssize_t fetch_pread(int fd, void *data, size_t size, off_t offset);
+/* After a failed pread() the library tries a seek and a read(), so the seek must fail too. */
+bool fetch_has_refused(void);

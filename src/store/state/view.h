@@ -1,0 +1,34 @@
+/*
+ * view: a read-only state that stays as its owner was, including the shared records and the
+ * history. Every function that reads accepts one. Any lane may use a view, one lane at a time,
+ * while the owner applies, flushes and merges.
+ *
+ * A view copies no data, but keeps up to two tables in memory and its files on disk, so limit their
+ * number and their age. Reads fail with -ESTALE once the owner is replaced or closed.
+ */
+#pragma once
+
+#include "store/state/state.h"
+
+/* A view of a state, between its transactions; or on any thread a copy of a view. Does no I/O. */
+struct state *state_view_open(struct state *state);
+/* On any thread. Takes NULL; returns NULL. */
+struct state *state_view_close(struct state *view);
+/* Keeps the data that the view reads out of the cache. */
+void state_view_read_once(struct state *view);
+
+/* Lanes other than the state lane use views only between these two calls, which take the owner and
+ * do not nest. Replacing the owner waits for them. */
+void state_enter_views(struct state *owner);
+void state_leave_views(struct state *owner);
+/* Whether its owner was replaced. Between those calls. */
+bool state_view_is_stale(const struct state *view);
+
+/* On any thread. Whether the view may be holding tables or files that its owner has dropped. */
+bool state_view_is_outdated(const struct state *view);
+/* On any thread. How many tables the owner has flushed; for a view, at the time of its opening. */
+uint64_t state_flushes(const struct state *state);
+
+/* From now on, a read of the state or view fails with -EAGAIN if it would have to wait for the disk
+ * to get `bytes` or more in one piece. 1: it never waits; 0: it always does. */
+void state_refuse_waiting(struct state *state, size_t bytes);
