@@ -183,9 +183,32 @@ static void no_damaged_header_byte_crashes_or_misleads_the_library(void **state)
     }
 }
 
+static void a_file_that_ends_with_a_batch_of_pages_can_be_opened(void **state) {
+    struct file_error error = {.lock = PTHREAD_MUTEX_INITIALIZER};
+    const struct page_format format = {.page_size = PAGE};
+    char *directory = make_directory_in_memory();
+    struct pages *pages = pages_new(directory, 4, &error);
+    struct file *file = file_new(FILE_KEYS);
+    uint8_t data[PAGE] = {0};
+
+    (void)state;
+    for (file->number = 60; file->number < 68; file->number++) {
+        assert_int_equal(pages_create(pages, file, format, PAGE), 0);
+        for (size_t i = 0; i < file->number; i++)
+            assert_int_equal(pages_append(pages, (struct bytes){data, page_content_size(format)}),
+                             0);
+        assert_int_equal(pages_finish(pages), 0);
+        assert_int_equal(pages_read(pages, file, 0, data, 1, true), 0);
+    }
+    pages_free(pages);
+    file_unref(file);
+    remove_directory(directory);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_read_that_cannot_evict_a_page_reports_the_full_disk),
+        cmocka_unit_test(a_file_that_ends_with_a_batch_of_pages_can_be_opened),
         cmocka_unit_test(no_damaged_header_byte_crashes_or_misleads_the_library),
     };
 

@@ -524,15 +524,20 @@ static void close_output(struct page_output *output) {
     *output = (struct page_output){0};
 }
 
+/* Written directly: the library skips a sync if only this page has changed since the last one. */
 static int seal_header(struct pages *pages) {
     DB_MPOOLFILE *pool = pages->output.database->get_mpf(pages->output.database);
-    void *header;
-    int r = pool->get(pool, &(db_pgno_t){0}, NULL, DB_MPOOL_DIRTY, &header);
+    uint8_t header[PAGE_SIZE_MIN];
+    void *page;
+    int r = pin_first_page(pages->output.database, &page);
 
     if (r == 0) {
+        memcpy(header, page, sizeof header);
         page_seal_header(pages->output.file, header);
-        r = pool->put(pool, header, DB_PRIORITY_UNCHANGED, 0);
+        r = pool->put(pool, page, DB_PRIORITY_UNCHANGED, 0);
     }
+    if (r == 0)
+        r = -store_write_at(pages->output.descriptor, header, sizeof header, 0);
     return r == 0 ? 0 : write_failed(pages, r);
 }
 
@@ -540,10 +545,10 @@ int pages_finish(struct pages *pages) {
     struct page_output *output = &pages->output;
     int r = output->filled > 0 ? put_record(pages) : 0;
 
-    if (r == 0 && !output->format.library_checksum)
-        r = seal_header(pages);
     if (r == 0)
         r = write_dirty_pages(pages);
+    if (r == 0 && !output->format.library_checksum)
+        r = seal_header(pages);
     if (r != 0)
         return r;
     if (!DEFECT(MANIFEST_BEFORE_FILES))
