@@ -479,11 +479,18 @@ def test_a_node_ends_when_it_reads_a_damaged_page(make_cluster):
     damaged.stop()
     keys = max(damaged.data.glob("state/state-1/*.keys"), key=lambda path: path.stat().st_size)
     flip(keys, 8192 + 100)
-    damaged.start()
-    with pytest.raises((EOFError, ConnectionError)):
-        damaged.contents(b"kept/")
+    damaged.launch()
+
+    def ends_or_lists():
+        if not damaged.is_running():
+            return True
+        with damaged.client() as client:
+            return client.list_all(b"kept/", stale=True)
+
+    assert wait_until("it ends", ends_or_lists) is True
     assert damaged.wait_for_exit() == 1
-    assert "The state can't be read: " in damaged.said()
+    # If the writes were slow enough to leave several files, a merge may read the page first.
+    assert re.search("The state can't be (read|written): ", damaged.said())
     assert f"raftkvd --verify {damaged.name}" in damaged.said()
     cluster.assert_serves()
 
