@@ -155,7 +155,7 @@ void service_cancel(struct service *service, struct call *call) {
     call->client = NULL;
     if (!call->ended)
         stats_cancelled(call);
-    if (!call->ended && !operation_outlives(call))
+    if (!call->ended && !operation_outlives(call) && !write_queue_keeps(call))
         call_end(call);
 }
 

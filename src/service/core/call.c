@@ -117,6 +117,19 @@ void call_end(struct call *call) {
         operation_abandoned(service, operation, unknown);
 }
 
+static void reply_to_nobody(void *data, const Raftkv__V1__Response *response) {
+    (void)data;
+    (void)response;
+}
+
+void call_orphan(struct call *call) {
+    check(call->reserved == 0);
+    call->reply = reply_to_nobody;
+    call->progress = NULL;
+    call->flow = NULL;
+    call->orphaned = true;
+}
+
 void calls_resume_arrived(struct service *service) {
     struct list *element;
 

@@ -48,7 +48,7 @@ struct call {
     void *data;
     const char *asked_by;        /* the origin; static; NULL: another member */
     struct operation *operation; /* NULL: not an operation, or the operation has ended */
-    bool orphaned;               /* the caller is gone, but the call continues as an operation */
+    bool orphaned;               /* the caller is gone, but the call continues */
     struct asker asker;
     struct service_client *client;          /* NULL: none, or the caller is gone */
     struct call_profile *profile;           /* NULL: the call has not been sampled (slow.h) */
@@ -117,6 +117,8 @@ void call_hold(struct call *call);
 void call_release(struct call *call);
 /* Ends the call without a response. */
 void call_end(struct call *call);
+/* Lets a call that has no reservation continue without its caller. */
+void call_orphan(struct call *call);
 /* Ends the call with this response, and fills in its ID. The call may have been freed
  * afterwards. */
 void call_answer(struct call *call, Raftkv__V1__Response *response);

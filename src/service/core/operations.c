@@ -234,17 +234,10 @@ void operation_abandoned(struct service *service, struct operation *operation,
 
 /* ---- callers that have gone ---- */
 
-static void reply_to_nobody(void *data, const Raftkv__V1__Response *response) {
-    (void)data;
-    (void)response;
-}
-
 bool operation_outlives(struct call *call) {
     if (!call->operation || call->from || call->phase->nothing_begun)
         return false;
-    call->reply = reply_to_nobody;
-    call->progress = NULL;
-    call->orphaned = true;
+    call_orphan(call);
     return true;
 }
 

@@ -170,6 +170,24 @@ static void a_waiting_write_ends_without_effect_or_goes_to_the_next_leader(void 
     assert_int_equal(world.sent_count, BURST - 2);
 }
 
+static void a_waiting_revoke_outlives_its_caller(void **state) {
+    Raftkv__V1__RevokeLeaseRequest revoke = RAFTKV__V1__REVOKE_LEASE_REQUEST__INIT;
+    const struct call *proposed;
+
+    (void)state;
+    revoke.lease = 7;
+    send_on(&busy, 0, range_compare());
+    send_on(&other, OTHER, new_request(RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE, &revoke.base));
+    assert_int_equal(world.proposed_count, 1);
+    service_cancel(world.service, callers[OTHER].call);
+    apply_with_work(MILLION);
+    assert_int_equal(world.proposed_count, 1);
+    proposed = container_of(world.proposed[0], struct call, proposal);
+    assert_int_equal(proposed->request->revoke_lease->lease, 7);
+    apply_with_work(1);
+    assert_int_equal(callers[OTHER].answers, 0);
+}
+
 static void the_leader_tells_the_connections_of_a_follower_apart(void **state) {
     (void)state;
     follow(NODE_B);
@@ -281,6 +299,7 @@ int main(void) {
         TEST(a_write_overtakes_only_on_an_unordered_connection),
         TEST(large_values_are_proposed_a_few_at_a_time),
         TEST(a_waiting_write_ends_without_effect_or_goes_to_the_next_leader),
+        TEST(a_waiting_revoke_outlives_its_caller),
         TEST(the_leader_tells_the_connections_of_a_follower_apart),
         TEST(a_read_does_not_wait_for_the_backlog_of_another_connection),
         TEST(long_reads_take_turns_by_connection),
