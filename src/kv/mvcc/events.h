@@ -1,4 +1,4 @@
-/* events: reads past changes with their values, in bounded slices. On the state lane. */
+/* events: reads past changes with their values, in bounded slices. Also on views. */
 #pragma once
 
 #include "kv/mvcc/list.h"

@@ -1,7 +1,7 @@
 /*
  * gaps: decides whether a watch that starts before the history has missed anything. It has not if
  * none of its keys was put or deleted in the gap. The state at the floor shows the puts, and
- * kv/mvcc/compacted_deletes.h the deletes. On the state lane.
+ * kv/mvcc/compacted_deletes.h the deletes. Also on views.
  */
 #pragma once
 

@@ -12,9 +12,8 @@
 enum { JOB_RANGES = 256 }; /* watches join a job until it has this many keys and ranges */
 
 struct gap_job {
-    struct job job;
+    struct reader_job job;
     struct service *service; /* NULL once it is gone */
-    struct state *state;
     struct kv_gap gaps[JOB_RANGES];
     size_t count;
     struct arena memory; /* copies of the keys, because a watch may end while the job runs */
@@ -91,13 +90,13 @@ static void finish(struct service *service, const struct gap_job *job) {
     watch_progress_answer(service);
 }
 
-static void check_work(struct job *base) {
+static void check_work(struct reader_job *base, struct state *view) {
     struct gap_job *job = container_of(base, struct gap_job, job);
 
-    job->result = kv_check_gaps(job->state, job->gaps, job->count);
+    job->result = kv_check_gaps(view, job->gaps, job->count);
 }
 
-static void check_done(struct job *base) {
+static void check_done(struct reader_job *base) {
     struct gap_job *job = container_of(base, struct gap_job, job);
 
     if (job->service)
@@ -131,9 +130,8 @@ void watch_gap_advance(struct service *service) {
     if (watches->gap_job || list_empty(&watches->in_gap))
         return;
     job = xcalloc(1, sizeof *job);
-    job->job = (struct job){.run = check_work, .done = check_done};
+    job->job = (struct reader_job){check_work, check_done, .is_bulk = true};
     job->service = service;
-    job->state = service->state;
     for (struct list *i = watches->in_gap.next; i != &watches->in_gap && ranges < JOB_RANGES;
          i = i->next) {
         struct watch *watch = container_of(i, struct watch, link);
@@ -142,7 +140,7 @@ void watch_gap_advance(struct service *service) {
         ranges += watch->range_count;
     }
     watches->gap_job = job;
-    service->host->submit(service->host, LANE_STATE, &job->job);
+    reader_lanes_submit(service->reader_lanes, &job->job);
 }
 
 void watch_gap_deinit(struct service *service) {

@@ -2,7 +2,8 @@
  * Reads the history for watches that are behind, one slice at a time:
  *
  * 1. One watch sets the start, and others that are a little ahead of it join the slice.
- * 2. A job reads the events of their keys, each from the position of its watch on.
+ * 2. A job reads the events of their keys, each from the position of its watch on. It runs on a
+ *    reader lane if it needs the disk or is part of a long catch-up, and else on the state lane.
  * 3. The slice is added to those of watch_slices.c, which delivers them.
  * 4. A watch that now has everything applied becomes live, in the same turn of the loop.
  */
@@ -11,6 +12,7 @@
 #include <sys/param.h>
 
 #include "base/memory.h"
+#include "kv/mvcc/view.h"
 #include "service/core/core.h"
 #include "service/watch/watches.h"
 
@@ -34,6 +36,7 @@ enum {
 
 struct history_job {
     struct job job;
+    struct reader_job reader_job;
     struct service *service; /* NULL once the service is freed */
     struct state *state;
     struct buffer interests; /* of struct kv_interest, with their keys in the slice */
@@ -116,23 +119,54 @@ static size_t count_interests(const struct history_job *job) {
 }
 
 /* Uses only the job, its slice and the state. */
-static void history_work(struct job *base) {
-    struct history_job *job = container_of(base, struct history_job, job);
-
-    job->result = kv_read_events(job->state, job->slice->from,
-                                 (const struct kv_interest *)job->interests.data,
-                                 count_interests(job), &job->slice->content);
+static void read_slice(struct history_job *job, struct state *state) {
+    job->result =
+        kv_read_events(state, job->slice->from, (const struct kv_interest *)job->interests.data,
+                       count_interests(job), &job->slice->content);
 }
 
-static void history_done(struct job *base) {
-    struct history_job *job = container_of(base, struct history_job, job);
-
+static void end_job(struct history_job *job) {
     if (job->service)
         finish(job->service, job);
     if (job->slice)
         watch_slice_free(job->slice);
     buffer_deinit(&job->interests);
     free(job);
+}
+
+static void reader_work(struct reader_job *base, struct state *view) {
+    read_slice(container_of(base, struct history_job, reader_job), view);
+}
+
+static void reader_done(struct reader_job *base) {
+    end_job(container_of(base, struct history_job, reader_job));
+}
+
+static void submit_to_reader(struct history_job *job) {
+    job->reader_job = (struct reader_job){reader_work, reader_done, .is_bulk = true};
+    reader_lanes_submit(job->service->reader_lanes, &job->reader_job);
+}
+
+/* This job ends before later batches do, so a watch can catch up with steady writes. */
+static void state_work(struct job *base) {
+    struct history_job *job = container_of(base, struct history_job, job);
+
+    kv_refuse_waiting(job->state, KV_WAIT_NEVER);
+    read_slice(job, job->state);
+    kv_refuse_waiting(job->state, KV_WAIT_ALWAYS);
+}
+
+static void state_done(struct job *base) {
+    struct history_job *job = container_of(base, struct history_job, job);
+    struct kv_event_slice *content = &job->slice->content;
+
+    if (job->result != -EAGAIN || !job->service) {
+        end_job(job);
+        return;
+    }
+    kv_changes_deinit(&content->events);
+    *content = (struct kv_event_slice){content->with_pinned, .size = content->size};
+    submit_to_reader(job);
 }
 
 static void join(struct history_job *job, struct watch *watch) {
@@ -170,13 +204,16 @@ static void start_job(struct service *service, struct watch *first, size_t size)
     slice->from.key = watch_copy_key(first->next.key, &slice->keys);
     slice->content.with_pinned = watch_is_in_grace(first);
     slice->content.size = size;
-    job->job = (struct job){.run = history_work, .done = history_done};
+    job->job = (struct job){.run = state_work, .done = state_done};
     job->service = service;
     job->state = service->state;
     job->slice = slice;
     choose_members(watches, job, first);
     watches->history.job = job;
-    service->host->submit(service->host, LANE_STATE, &job->job);
+    if (size == LARGE_SLICE && first->next.revision <= watches->history.long_before)
+        submit_to_reader(job);
+    else
+        service->host->submit(service->host, LANE_STATE, &job->job);
 }
 
 /* ---- what is read next ---- */

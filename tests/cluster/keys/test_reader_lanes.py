@@ -2,11 +2,13 @@
 
 import random
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from signal import SIGTERM
 
 from lib.faults import FAILING_DISK, alarms, ctl, needs_preload
 from lib.scraping import numbers
 from lib.waiting import LIMIT, wait_until
+from lib.watching import Ended, Watch
 
 pytestmark = needs_preload
 
@@ -42,7 +44,7 @@ def wait_until_busy(node, lanes):
 
 
 def test_writes_and_cached_reads_go_on_while_others_wait_for_the_disk(make_cluster, tmp_path):
-    node, _, switch = start_cold(make_cluster, "HANGING_VALUES", "[Raft]", "ElectionTimeoutSec=60s")
+    node, first, switch = start_cold(make_cluster, "HANGING_VALUES", "[Raft]", "ElectionTimeoutSec=60s")
     switch.touch()
     with ThreadPoolExecutor() as pool, node.client() as cold, node.client() as other:
         try:
@@ -51,7 +53,8 @@ def test_writes_and_cached_reads_go_on_while_others_wait_for_the_disk(make_clust
             cold.send("list", LONG_MS, prefix=b"key/", limit=100)
             cold.send("hash", LONG_MS)
             backup = pool.submit(ctl, node, "backup", tmp_path / "backup")
-            wait_until_busy(node, 11)
+            watch = pool.submit(Watch, node.client_port, [key(5)], from_revision=first)
+            wait_until_busy(node, 12)
             other.put(key(0), b"new")
             assert other.get(key(0)) == b"new"
         finally:
@@ -61,6 +64,8 @@ def test_writes_and_cached_reads_go_on_while_others_wait_for_the_disk(make_clust
         assert [item.value for item in answers[8].list.items] == [value(n) for n in range(100)]
         assert answers[9].hash.keys == KEYS + 1
         assert backup.result().returncode == 0
+        with watch.result() as caught_up:
+            assert [event.item.value for event in caught_up.until(first + 5)] == [value(5)]
 
 
 def test_a_read_that_hangs_raises_the_alarm_and_a_stop_waits_for_it(make_cluster):
@@ -109,6 +114,11 @@ def test_cold_reads_are_consistent_beside_writes_merges_and_compactions(make_clu
         client.call("usage", LONG_MS)
         assert ctl(node, "backup", tmp_path / "backup").returncode == 0
 
+    def watch(client):
+        revision = client.call("get", LONG_MS, key=b"other").revision
+        with suppress(Ended):  # its first response follows the first slice of the history
+            Watch(node.client_port, [key(n) for n in range(100)], from_revision=revision - 50).client.close()
+
     def repeat(read):
         with node.client() as client:
             read(client)
@@ -117,7 +127,8 @@ def test_cold_reads_are_consistent_beside_writes_merges_and_compactions(make_clu
 
     with ThreadPoolExecutor(8) as pool, node.client() as client:
         writer = pool.submit(write, client)
-        readers = [pool.submit(repeat, read) for read in (get, get, get, list_keys, list_keys, inspect)]
+        reads = (get, get, get, list_keys, list_keys, inspect, watch)
+        readers = [pool.submit(repeat, read) for read in reads]
         for each in (writer, *readers):
             each.result()
     assert numbers(node)["readers.jobs"] > 0
