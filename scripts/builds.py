@@ -20,7 +20,7 @@ OPTIONS = {
     # Short fuzz runs do not use compared values, and tracing them would slow down all other tests.
     "build-sanitize": [*CHECKED, "-Dc_args=-g1 -fno-sanitize-coverage=trace-cmp,indirect-calls"],
     "build-fuzz": [*CHECKED, "-Dc_args=-g1"],
-    "build-threads": ["-Ddebug=false", "-Doptimization=1", "-Db_sanitize=thread", "-Dc_args=-g1"],
+    "build-threads": ["-Ddebug=false", "-Doptimization=0", "-Db_sanitize=thread", "-Dc_args=-g1"],
 }
 WITH_CLANG = ("build-sanitize", "build-fuzz")
 
