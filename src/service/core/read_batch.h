@@ -2,7 +2,6 @@
 #pragma once
 
 #include "service/core/read.h"
-#include "service/reader_lanes.h"
 
 enum batch_kind {
     BATCH_FIRST, /* new reads, on the state lane */

@@ -2,14 +2,13 @@
  * Only the state lane can open a view. The newest one is kept here while there is work, and each
  * job gets a copy of it when it gets a lane.
  */
-#include "service/reader_lanes.h"
-
 #include <sys/param.h>
 
 #include "base/check.h"
 #include "base/defect.h"
 #include "base/memory.h"
 #include "kv/mvcc/view.h"
+#include "service/service.h"
 
 enum {
     BULK_SHARE = 4,
