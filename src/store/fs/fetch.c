@@ -8,8 +8,9 @@
 
 static _Thread_local struct fetch *current;
 
-void fetch_begin(struct fetch *fetch, bool waits) {
+void fetch_begin(struct fetch *fetch, bool waits, size_t ahead) {
     fetch->waits = waits;
+    fetch->ahead = ahead;
     fetch->refused = false;
     current = fetch;
 }
@@ -30,19 +31,41 @@ int fetch_read(struct fetch *fetch, int fd, off_t offset, size_t size) {
     return 0;
 }
 
+static bool has_fetched(const struct fetch *fetch, off_t offset, size_t size) {
+    return offset >= fetch->start && (size_t)(offset - fetch->start) + size <= fetch->data.size;
+}
+
+static ssize_t read_once(const struct fetch *fetch, int fd, void *data, size_t size, off_t offset) {
+    if (fetch->waits)
+        return pread(fd, data, size, offset);
+    return preadv2(fd, &(struct iovec){data, size}, 1, offset, RWF_NOWAIT);
+}
+
+static void read_ahead(struct fetch *fetch, int fd, off_t offset) {
+    ssize_t n;
+
+    fetch->data.size = 0;
+    n = read_once(fetch, fd, buffer_reserve(&fetch->data, fetch->ahead), fetch->ahead, offset);
+    fetch->data.size = n > 0 ? (size_t)n : 0;
+    fetch->start = offset;
+}
+
 ssize_t fetch_pread(int fd, void *data, size_t size, off_t offset) {
     struct fetch *fetch = current;
+    ssize_t n;
 
-    if (fetch && offset >= fetch->start &&
-        (size_t)(offset - fetch->start) + size <= fetch->data.size) {
+    if (!fetch)
+        return pread(fd, data, size, offset);
+    if (!has_fetched(fetch, offset, size) && fetch->ahead > size)
+        read_ahead(fetch, fd, offset);
+    if (has_fetched(fetch, offset, size)) {
         memcpy(data, fetch->data.data + (offset - fetch->start), size);
         return (ssize_t)size;
     }
-    if (!fetch || fetch->waits)
-        return pread(fd, data, size, offset);
+    n = read_once(fetch, fd, data, size, offset);
     /* Some file systems refuse the flag. Any real error is left to the read that waits. */
-    if (preadv2(fd, &(struct iovec){data, size}, 1, offset, RWF_NOWAIT) == (ssize_t)size)
-        return (ssize_t)size;
+    if (fetch->waits || n == (ssize_t)size)
+        return n;
     fetch->refused = true;
     fetch->fd = fd;
     fetch->offset = offset;

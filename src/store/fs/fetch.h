@@ -11,6 +11,7 @@
 /* Zero-initialized is ready. The owner frees the buffer. */
 struct fetch {
     bool waits;
+    size_t ahead;
     bool refused; /* the following read has failed since fetch_begin() */
     int fd;
     off_t offset;
@@ -21,8 +22,9 @@ struct fetch {
 };
 
 /* Until fetch_end(), the library's reads on this thread are served from the fetched data or from
- * the page cache, or with `waits` also from the disk. They must all be of one file. */
-void fetch_begin(struct fetch *fetch, bool waits);
+ * the page cache, or with `waits` also from the disk. They must all be of one file. If
+ * the library reads fewer than `ahead` bytes, that many are fetched for its following reads. */
+void fetch_begin(struct fetch *fetch, bool waits, size_t ahead);
 void fetch_end(void);
 /* Waits for a part of the file, which replaces the fetched data. It is shorter at the end of the
  * file. Returns a negative errno. */

@@ -174,7 +174,7 @@ ssize_t pread64(int fd, void *data, size_t size, off64_t offset) {
     return pread(fd, data, size, offset);
 }
 
-/* The store uses it to read one page from the page cache. */
+/* The store uses it to read from the page cache, with one part. */
 ssize_t preadv2(int fd, const struct iovec *parts, int count, off_t offset, int flags) {
     return CALL(SYS_preadv2, (fd, parts, count, offset, 0, flags), .name = "preadv2", .fd = fd,
                 .size = parts->iov_len, .offset = offset);

@@ -17,7 +17,7 @@ static struct {
     struct state_options options;
     struct state *state;
     uint32_t protocol;
-    uint64_t revision, bytes_read;
+    uint64_t revision, bytes_read, reads;
     unsigned random;
 } test;
 
@@ -78,8 +78,10 @@ static void overwrite_at_random(size_t size, size_t bytes) {
 }
 
 static int count_reads(const struct system_call *call) {
-    if (strstr(call->name, "read"))
+    if (strstr(call->name, "read")) {
         test.bytes_read += call->size;
+        test.reads++;
+    }
     return SYSTEM_CALL_IS_MADE;
 }
 
@@ -161,6 +163,7 @@ static void more_value_files_than_can_be_open_are_combined_once_writes_pause(voi
             settle(MERGE_BUSY);
     }
     assert_true(count_files() > FILES);
+    assert_true(percent_read_by_list() > 200);
     settle(MERGE_QUIET);
     assert_in_range(count_files(), 170, 200);
     assert_in_range(percent_read_by_list(), 95, 200);
@@ -243,6 +246,13 @@ static void a_scan_reads_no_values_that_are_not_requested(void **fixture) {
     assert_in_range(scan_with_requests((struct state_scan){0}, 10), 95, 300);
 }
 
+static void a_scan_reads_neighbouring_values_together(void **fixture) {
+    (void)fixture;
+    load(VALUE_MAX);
+    scan_with_requests((struct state_scan){0}, 1);
+    assert_in_range(test.reads, 1, DATA_SIZE / VALUE_MAX / 5);
+}
+
 /* ---- rewriting ---- */
 
 static void files_of_format_5_are_sorted_when_they_are_rewritten(void **fixture) {
@@ -314,6 +324,7 @@ int main(void) {
         TEST(a_scan_fills_in_the_values_that_are_requested),
         TEST(values_can_be_requested_from_files_of_format_5),
         TEST(a_scan_reads_no_values_that_are_not_requested),
+        TEST(a_scan_reads_neighbouring_values_together),
         TEST(files_of_format_5_are_sorted_when_they_are_rewritten),
         TEST(the_history_of_a_received_state_expires_file_by_file),
     };

@@ -21,7 +21,10 @@
 #include "store/fs/sync.h"
 
 enum {
-    POOL_SIZE = 1024 * 1024,
+    /* Pages that are read only pass through the pool, which is fastest within the CPU's cache. */
+    READ_POOL_SIZE = 64 * 1024,
+    POOL_SIZE_PER_FILE = 512,
+    WRITE_POOL_SIZE = 1024 * 1024,
     /* Pages go to the disk in batches: the pool always has clean pages to evict, and a sync of the
      * raft log waits behind one batch at most. */
     BATCH_PAGES = 64,
@@ -31,11 +34,10 @@ enum {
 struct open_file {
     uint64_t number;
     DB *database;
-    void *first_page;       /* pinned in the pool, because Berkeley DB needs it for every record */
-    size_t content_size;    /* of one record */
-    db_recno_t record;      /* the one read last; 0: none */
-    const uint8_t *content; /* of that record; owned by the handle */
-    unsigned waiters;       /* lanes that are using its descriptor without the lock */
+    struct page_format format;
+    db_pgno_t page;   /* the one in which the last read ended; 0: none */
+    uint8_t *content; /* of that page */
+    unsigned waiters; /* lanes that are using its descriptor without the lock */
 };
 
 struct pages {
@@ -45,6 +47,7 @@ struct pages {
     bool avoids_waiting;  /* in the library, because other lanes need it */
     pthread_mutex_t lock; /* for the environment and the open files */
     DB_ENV *environment;  /* opened on demand */
+    bool writes;          /* it has created a file */
     struct open_file *open;
     size_t open_count, open_max;
     uint32_t evictions;
@@ -131,7 +134,8 @@ static void ignore_message(const DB_ENV *environment, const char *prefix, const 
 
 /* Berkeley DB panics at a wrong checksum. Immutable files need no recovery, so that is ignored. */
 static int open_environment(struct pages *pages) {
-    size_t pool_size = MAX(POOL_SIZE, pages->open_max * PAGE_SIZE_MAX + POOL_SIZE / 2);
+    size_t pool_size =
+        pages->writes ? WRITE_POOL_SIZE : READ_POOL_SIZE + pages->open_max * POOL_SIZE_PER_FILE;
     DB_ENV *environment;
     int r = db_env_create(&environment, 0);
 
@@ -152,9 +156,7 @@ static int open_environment(struct pages *pages) {
 }
 
 static void close_file(struct pages *pages, struct open_file *open) {
-    DB_MPOOLFILE *pool = open->database->get_mpf(open->database);
-
-    pool->put(pool, open->first_page, DB_PRIORITY_VERY_LOW, 0);
+    free(open->content);
     open->database->close(open->database, DB_NOSYNC);
     *open = pages->open[--pages->open_count];
 }
@@ -278,33 +280,25 @@ static struct open_file *choose_victim(struct pages *pages) {
     }
 }
 
-static int pin_first_page(DB *database, void **ret) {
-    DB_MPOOLFILE *pool = database->get_mpf(database);
-
-    return pool->get(pool, &(db_pgno_t){0}, NULL, 0, ret);
-}
-
 /* Berkeley DB trusts a header that lacks its checksum: it divides by one field, and copies as many
  * bytes as another says. This also fetches what the library needs to open the file. Returns what
  * the library would: 0 or an errno. */
-static int check_header(struct page_read *read) {
+static int check_header(struct page_read *read, struct page_format *ret) {
     _cleanup_free_ char *path = file_path(read->file, read->pages->directory);
     _cleanup_close_ int fd = store_open(path, O_RDONLY, 0);
     int r = fd < 0 ? -errno : fetch_read(&read->fetch, fd, 0, PAGE_SIZE_MAX);
     uint8_t header[PAGE_SIZE_MIN];
-    struct page_format format;
 
     if (r < 0 || read->fetch.data.size < sizeof header)
         return r < 0 ? -r : EINVAL;
     memcpy(header, read->fetch.data.data, sizeof header);
-    return page_format_from_header(read->file, header, &format) ? 0 : EINVAL;
+    return page_format_from_header(read->file, header, ret) ? 0 : EINVAL;
 }
 
 /* Returns 0 or the library's error. */
-static int add_open_file(struct pages *pages, const struct file *file, struct open_file **ret) {
-    uint32_t record_size = 0;
+static int add_open_file(struct pages *pages, const struct file *file, struct page_format format,
+                         struct open_file **ret) {
     DB *database = NULL;
-    void *first_page = NULL;
     int r;
 
     if (pages->open_count == pages->open_max)
@@ -312,103 +306,109 @@ static int add_open_file(struct pages *pages, const struct file *file, struct op
     r = open_database(pages, file, NULL, &database);
     if (r != 0)
         return r;
-    if (database->get_re_len(database, &record_size) != 0 || record_size <= PAGE_CHECKSUM_SIZE)
-        r = EINVAL;
-    else
-        r = pin_first_page(database, &first_page);
-    if (r != 0) {
-        database->close(database, DB_NOSYNC);
-        return r;
-    }
     *ret = &pages->open[pages->open_count++];
     **ret = (struct open_file){.number = file->number,
                                .database = database,
-                               .first_page = first_page,
-                               .content_size = record_size - PAGE_CHECKSUM_SIZE};
+                               .format = format,
+                               .content = xmalloc(page_content_size(format))};
     return 0;
 }
 
 /* Releases the lock while it waits, so another lane may open the file first. */
 static int open_file(struct page_read *read) {
     struct pages *pages = read->pages;
+    struct page_format format = {0};
     int r;
 
     if (!read->may_wait)
         return -EAGAIN;
     pthread_mutex_unlock(&pages->lock);
-    r = check_header(read);
+    r = check_header(read, &format);
     pthread_mutex_lock(&pages->lock);
     read->open = find_open(pages, read->file);
     if (r == 0 && !read->open) {
-        fetch_begin(&read->fetch, true);
-        r = add_open_file(pages, read->file, &read->open);
+        fetch_begin(&read->fetch, true, 0);
+        r = add_open_file(pages, read->file, format, &read->open);
         fetch_end();
     }
     return r == 0 ? 0 : read_failed(pages, read->file, r);
 }
 
 /* Waits without the lock for the page that the library lacked, and for those after it. */
-static void fetch_pages(struct page_read *read, size_t count) {
+static void fetch_pages(struct page_read *read, size_t size) {
     struct fetch *fetch = &read->fetch;
 
     read->open->waiters++;
     pthread_mutex_unlock(&read->pages->lock);
     /* After a failure the library reads the page itself, and retries as usual. */
-    (void)fetch_read(fetch, fetch->fd, fetch->offset, MIN(count * fetch->size, FETCH_SIZE_MAX));
+    (void)fetch_read(fetch, fetch->fd, fetch->offset, size);
     pthread_mutex_lock(&read->pages->lock);
     read->open = find_open(read->pages, read->file);
     check(read->open);
     read->open->waiters--;
 }
 
-static int get_record(struct page_read *read, db_recno_t record, bool waits, DBT *ret) {
-    DBT key = {.data = &record, .size = sizeof record};
+static DB_MPOOLFILE *pool_of(const struct page_read *read) {
+    return read->open->database->get_mpf(read->open->database);
+}
+
+/* A record has the number of its page. DB->get() would also need a cursor and the file's first
+ * page, which takes longer than reading the record. */
+static int pin_page(struct page_read *read, db_pgno_t number, bool waits, size_t fetch_size,
+                    uint8_t **ret) {
+    DB_MPOOLFILE *pool = pool_of(read);
     int r;
 
-    read->open->record = 0;
-    fetch_begin(&read->fetch, waits);
-    r = read->open->database->get(read->open->database, NULL, &key, ret, 0);
+    fetch_begin(&read->fetch, waits, fetch_size);
+    r = pool->get(pool, &number, NULL, 0, ret);
     fetch_end();
     return r;
 }
 
-/* `count` records are needed, starting with this one. */
-static int read_record(struct page_read *read, db_recno_t record, size_t count) {
-    DBT value = {0};
-    int r;
+/* Copies a part of a page. `size` is what remains to be read, also from the following pages. */
+static int read_page(struct page_read *read, db_pgno_t number, size_t start, uint8_t *data,
+                     size_t size) {
+    const struct page_format format = read->open->format;
+    size_t content_size = page_content_size(format);
+    size_t fetch_size = MIN(howmany(start + size, content_size) * format.page_size, FETCH_SIZE_MAX);
+    uint8_t *page = NULL, *content;
+    int r = pin_page(read, number, !read->pages->avoids_waiting, fetch_size, &page);
+    bool is_intact;
 
-    if (read->open->record == record && record != 0)
-        return 0;
-    r = get_record(read, record, !read->pages->avoids_waiting, &value);
     if (read->fetch.refused && !read->may_wait)
         return -EAGAIN;
     if (read->fetch.refused) {
-        fetch_pages(read, count);
-        r = get_record(read, record, true, &value);
+        fetch_pages(read, fetch_size);
+        r = pin_page(read, number, true, 0, &page);
     }
     if (r != 0)
         return read_failed(read->pages, read->file, r);
-    if (!page_content_is_intact(read->file, record,
-                                (struct bytes){value.data, read->open->content_size}))
+    content = page + page_content_offset(format);
+    is_intact = page_content_is_intact(read->file, number, (struct bytes){content, content_size});
+    memcpy(data, content + start, MIN(size, content_size - start));
+    if (is_intact && size <= content_size - start) {
+        memcpy(read->open->content, content, content_size);
+        read->open->page = number;
+    }
+    pool_of(read)->put(pool_of(read), page, DB_PRIORITY_UNCHANGED, 0);
+    if (!is_intact)
         return pages_damaged(read->pages, read->file,
                              "a page has a wrong checksum or belongs elsewhere");
-    read->open->content = value.data;
-    read->open->record = record;
     return 0;
 }
 
-static int read_records(struct page_read *read, uint64_t offset, uint8_t *data, size_t size) {
+static int read_pages(struct page_read *read, uint64_t offset, uint8_t *data, size_t size) {
     int r = read->open ? 0 : open_file(read);
 
     while (r == 0 && read->open && size > 0) {
-        size_t content_size = read->open->content_size, start = offset % content_size;
+        size_t content_size = page_content_size(read->open->format), start = offset % content_size;
         size_t part = MIN(size, content_size - start);
+        db_pgno_t number = (db_pgno_t)(offset / content_size + 1);
 
-        r = read_record(read, (db_recno_t)(offset / content_size + 1),
-                        howmany(start + size, content_size));
-        if (r != 0)
-            break;
-        memcpy(data, read->open->content + start, part);
+        if (number == read->open->page && number != 0)
+            memcpy(data, read->open->content + start, part);
+        else
+            r = read_page(read, number, start, data, size);
         data += part;
         offset += part;
         size -= part;
@@ -438,7 +438,7 @@ int pages_read(struct pages *pages, const struct file *file, uint64_t offset, ui
                    : 0;
     pthread_mutex_lock(&pages->lock);
     read.open = find_open(pages, file);
-    r = read_records(&read, offset, data, size);
+    r = read_pages(&read, offset, data, size);
     pthread_mutex_unlock(&pages->lock);
     buffer_deinit(&read.fetch.data);
     return r;
@@ -453,6 +453,9 @@ int pages_create(struct pages *pages, struct file *file, struct page_format form
     int r;
 
     check(!output->file);
+    if (!pages->writes)
+        pages_close_all(pages); /* its pool is too small */
+    pages->writes = true;
     *output = (struct page_output){
         .file = file,
         .record = xmalloc(format.page_size),
@@ -529,7 +532,7 @@ static int seal_header(struct pages *pages) {
     DB_MPOOLFILE *pool = pages->output.database->get_mpf(pages->output.database);
     uint8_t header[PAGE_SIZE_MIN];
     void *page;
-    int r = pin_first_page(pages->output.database, &page);
+    int r = pool->get(pool, &(db_pgno_t){0}, NULL, 0, &page);
 
     if (r == 0) {
         memcpy(header, page, sizeof header);
