@@ -28,7 +28,7 @@ static struct {
     struct state_options options;
     struct state *state, *view;
     struct model now, frozen, durable, viewed;
-    uint64_t pinned, merges;
+    uint64_t pinned, view_pinned, merges;
     enum { IDLE, PREPARED, RAN } phase;
     bool flushes;
 } test;
@@ -343,13 +343,14 @@ static void play_round(void) {
         state_view_close(test.view);
         test.view = state_view_open(test.state);
         copy_model(&test.viewed, &test.now);
+        test.view_pinned = test.pinned;
     } else if (event < 16) {
         test.pinned = below(2) ? test.now.floor : 0;
         state_pin(test.state, test.pinned);
     } else if (event < 26) {
         check_floor_for_bytes();
     } else if (event < 50 && test.view) {
-        check_reads(test.view, &test.viewed, 0);
+        check_reads(test.view, &test.viewed, test.view_pinned);
     } else if (event < 120) {
         check_reads(test.state, &test.now, test.pinned);
     }
