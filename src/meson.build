@@ -20,6 +20,7 @@ subdir('tools')
 
 subdir('certificates')
 subdir('tls')
+subdir('config')
 subdir('net')
 subdir('peer')
 subdir('http')

@@ -11,7 +11,7 @@
 #include "base/address.h"
 #include "base/command_line.h"
 #include "base/version.h"
-#include "daemon/config/options.h"
+#include "config/options.h"
 #include "offline/revision.h"
 
 enum {

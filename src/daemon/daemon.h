@@ -1,13 +1,13 @@
 /*
  * daemon: the executable raftkvd. It starts, reloads and stops one node, using its subfolders
- * config, host, systemd and ports. It decides nothing about requests, raft or storage. May use all
+ * host, systemd and ports. It decides nothing about requests, raft or storage. May use all
  * folders but client and library.
  */
 #pragma once
 
 #include <stdbool.h>
 
-#include "daemon/config/options.h"
+#include "config/options.h"
 
 struct daemon_start {
     struct options *options; /* that were read from ... */

@@ -12,7 +12,7 @@
 #include "daemon/host/lanes.h"
 #include "daemon/systemd/log_sink.h"
 #include "daemon/systemd/notify.h"
-#include "daemon/config/options.h"
+#include "config/options.h"
 #include "tools/tools.h"
 
 /* The fields are those that systemd itself uses for its files. */

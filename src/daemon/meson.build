@@ -2,16 +2,11 @@
 lib_daemon = static_library(
   'daemon',
   [
-    'config/option_keys.c',
-    'config/option_text.c',
-    'config/option_values.c',
-    'config/options.c',
-    'config/options_change.c',
-    'config/options_file.c',
     'host/lanes.c',
     'systemd/journal_socket.c',
     'systemd/log_sink.c',
   ],
+  link_with: lib_config,
   dependencies: [libuv],
   include_directories: includes,
 )

@@ -4,7 +4,7 @@
 #include <stdbool.h>
 
 #include "daemon/ports/certificates.h"
-#include "daemon/config/options.h"
+#include "config/options.h"
 
 /*
  * Reads `file` and its drop-ins, takes over into *options what can change while the node runs, and

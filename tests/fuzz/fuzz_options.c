@@ -12,7 +12,7 @@
 #include "base/error.h"
 #include "base/join_policy.h"
 #include "base/memory.h"
-#include "daemon/config/options.h"
+#include "config/options.h"
 #include "fuzz.h"
 #include "tls/tls.h"
 

@@ -12,7 +12,7 @@
 #include "dbus_mapping/text.h"
 #include "base/utf8.h"
 #include "client/output/text.h"
-#include "daemon/config/option_values.h"
+#include "config/option_values.h"
 #include "fuzz.h"
 
 static void take_address(const char *text) {

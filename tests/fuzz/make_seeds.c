@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "daemon/config/options.h"
+#include "config/options.h"
 #include "fuzz.h"
 #include "kv/kv.h"
 #include "proto/bytes.h"

@@ -3,7 +3,7 @@
 
 #include "base/error.h"
 #include "base/memory.h"
-#include "daemon/config/options.h"
+#include "config/options.h"
 
 struct fixture {
     char *directory;

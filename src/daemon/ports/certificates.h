@@ -3,7 +3,7 @@
 
 #include <uv.h>
 
-#include "daemon/config/options.h"
+#include "config/options.h"
 #include "net/secure.h"
 #include "service/service.h"
 #include "tls/expiry.h"

@@ -10,7 +10,7 @@
 
 #include "base/error.h"
 #include "base/memory.h"
-#include "daemon/config/option_values.h"
+#include "config/option_values.h"
 
 static void booleans_are_those_of_systemd(void **state) {
     static const char *const yes[] = {"1", "yes", "Y", "true", "T", "on", "ON"};

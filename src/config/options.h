@@ -1,6 +1,5 @@
 /*
- * options: the configuration of a node: /etc/raftkv/NAME.conf and the drop-ins in NAME.conf.d/.
- * This folder only parses and validates, and uses no other folder of src/daemon.
+ * The configuration of a node: /etc/raftkv/NAME.conf and the drop-ins in NAME.conf.d/.
  */
 #pragma once
 
@@ -10,6 +9,7 @@
 #include <stdint.h>
 
 #include "base/limits.h"
+#include "config/options_file.h"
 
 struct options {
     char name[MEMBER_NAME_MAX + 1];
@@ -32,7 +32,7 @@ struct options {
     uint64_t entry_cache_size; /* bytes */
     uint64_t stop_timeout;     /* ms */
     uint64_t reserve_bytes;
-    uint64_t scrub_interval; /* ms; 0: never */
+    uint64_t scrub_interval;              /* ms; 0: never */
     char listen_metrics[ADDRESS_MAX + 1]; /* empty: off */
     uint64_t slow_request;                /* ms; 0: off */
     uint64_t election_timeout;            /* ms */
@@ -156,10 +156,6 @@ void options_take_over(struct options *options, const struct options *newer,
                        void (*say_so)(void *data, const struct option_key *key,
                                       const struct options *newer),
                        void *data);
-
-/* Something is wrong (LOG_ERR) or odd (LOG_WARNING) in a file. line 0: the file as a whole. */
-typedef void (*option_report)(void *data, int priority, const char *file, unsigned line,
-                              const char *message);
 
 /*
  * Reads `file` and then the drop-ins FILE.d/?*.conf in the order of their names; what comes later

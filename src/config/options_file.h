@@ -1,7 +1,11 @@
 /* The text of configuration files: lines, sections and keys, without knowing what they mean. */
 #pragma once
 
-#include "daemon/config/options.h"
+#include <stdbool.h>
+
+/* Reports an error (LOG_ERR) or a warning (LOG_WARNING) in a file. Line 0 is the whole file. */
+typedef void (*option_report)(void *data, int priority, const char *file, unsigned line,
+                              const char *message);
 
 #define OPTIONS_FILE_NO_LINE "the line is neither KEY=VALUE, nor [SECTION], nor a comment"
 

@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "daemon/config/option_values.h"
-#include "daemon/config/options.h"
+#include "config/option_values.h"
+#include "config/options.h"
 
 static uint64_t number_of(const struct options *options, const struct option_key *key) {
     return *(const uint64_t *)(const void *)((const char *)options + key->offset);

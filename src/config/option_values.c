@@ -1,4 +1,4 @@
-#include "daemon/config/option_values.h"
+#include "config/option_values.h"
 
 #include <ctype.h>
 #include <errno.h>

@@ -2,8 +2,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "daemon/config/option_values.h"
-#include "daemon/config/options.h"
+#include "config/option_values.h"
+#include "config/options.h"
 
 #define MIB (UINT64_C(1024) * 1024)
 #define AT(member) offsetof(struct options, member)

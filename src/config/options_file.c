@@ -1,4 +1,4 @@
-#include "daemon/config/options_file.h"
+#include "config/options_file.h"
 
 #include <ctype.h>
 #include <errno.h>

@@ -1,0 +1,13 @@
+lib_config = static_library(
+  'config',
+  [
+    'option_keys.c',
+    'option_text.c',
+    'option_values.c',
+    'options.c',
+    'options_change.c',
+    'options_file.c',
+    'parser.c',
+  ],
+  include_directories: includes,
+)

@@ -1,0 +1,303 @@
+#include "config/options.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <syslog.h>
+
+#include "base/address.h"
+#include "base/check.h"
+#include "base/error.h"
+#include "base/memory.h"
+#include "config/option_values.h"
+#include "config/parser.h"
+
+struct loading {
+    struct options options;
+    struct config_parser parser;
+};
+
+static void loading_deinit(struct loading *loading) {
+    config_parser_deinit(&loading->parser);
+}
+
+static int text_set(struct options *options, const struct option_key *key, const char *value) {
+    size_t size = key->type == OPTION_NAME   ? sizeof options->name
+                  : key->type == OPTION_PATH ? sizeof options->data_directory
+                                             : ADDRESS_MAX + 1;
+
+    if (strlen(value) >= size)
+        return -EINVAL;
+    strcpy((char *)options + key->offset, value);
+    return 0;
+}
+
+static int addresses_set(struct options *options, const char *value) {
+    char joined[sizeof options->join] = "", *rest = NULL;
+    _cleanup_free_ char *copy = xstrdup(value);
+    unsigned count = 0;
+
+    for (char *word = strtok_r(copy, " \t", &rest); word; word = strtok_r(NULL, " \t", &rest)) {
+        if (++count > JOIN_ADDRESSES_MAX || !address_valid(word) || address_is_wildcard(word))
+            return -EINVAL;
+        if (count > 1)
+            strcat(joined, " ");
+        strcat(joined, word); /* an address that is valid is short enough */
+    }
+    strcpy(options->join, joined);
+    return 0;
+}
+
+static bool listen_valid(const char *value) {
+    char host[ADDRESS_MAX + 1];
+    unsigned port;
+
+    return address_split(value, host, &port) == 0 && port != 0;
+}
+
+static int number_set(struct options *options, const struct option_key *key, const char *value) {
+    uint64_t number = 0;
+    int r = key->type == OPTION_COUNT  ? count_parse(value, &number)
+            : key->type == OPTION_SIZE ? size_parse(value, &number)
+                                       : span_parse(value, &number);
+
+    if (r < 0)
+        return r;
+    if (number < key->minimum || number > key->maximum)
+        return -ERANGE;
+    *(uint64_t *)(void *)((char *)options + key->offset) = number;
+    return 0;
+}
+
+/* Negative errno, changing nothing, when the value is not allowed. */
+static int value_set(struct options *options, const struct option_key *key, const char *value) {
+    switch (key->type) {
+    case OPTION_NAME:
+        return member_name_valid(value) ? text_set(options, key, value) : -EINVAL;
+    case OPTION_LISTEN:
+        return listen_valid(value) ? text_set(options, key, value) : -EINVAL;
+    case OPTION_ADVERTISE:
+        return address_valid(value) && !address_is_wildcard(value) ? text_set(options, key, value)
+                                                                   : -EINVAL;
+    case OPTION_URL:
+        return url_valid(value) || (address_valid(value) && !address_is_wildcard(value))
+                   ? text_set(options, key, value)
+                   : -EINVAL;
+    case OPTION_ADDRESSES:
+        return addresses_set(options, value);
+    case OPTION_POLICY:
+        return policy_parse(value, (uint64_t *)(void *)((char *)options + key->offset));
+    case OPTION_DEMAND:
+        return demand_parse(value, (uint64_t *)(void *)((char *)options + key->offset));
+    case OPTION_PATH:
+        return value[0] == '/' ? text_set(options, key, value) : -EINVAL;
+    case OPTION_BOOLEAN:
+        return boolean_parse(value, (bool *)((char *)options + key->offset));
+    case OPTION_COUNT:
+    case OPTION_SIZE:
+    case OPTION_SPAN:
+        return number_set(options, key, value);
+    }
+    return -EINVAL;
+}
+
+/* Sets what does not depend on other keys; the others become empty and are filled in the end. */
+static void preset(struct options *options, const struct option_key *key) {
+    if (key->preset[0] == '<')
+        *((char *)options + key->offset) = 0;
+    else
+        check(value_set(options, key, key->preset) == 0);
+}
+
+static struct config_key describe_key(size_t index) {
+    const struct option_key *key = &option_keys[index];
+
+    return (struct config_key){key->section, key->name, .is_path = key->type == OPTION_PATH};
+}
+
+static bool set_key(void *options, size_t index, const char *value,
+                    char ret_allowed[static CONFIG_ALLOWED_SIZE]) {
+    const struct option_key *key = &option_keys[index];
+
+    if (!*value) {
+        preset(options, key);
+        return true;
+    }
+    option_allowed(key, ret_allowed, CONFIG_ALLOWED_SIZE);
+    return value_set(options, key, value) == 0;
+}
+
+static const struct config_schema schema = {
+    .keys_count = KEY_COUNT,
+    .key = describe_key,
+    .set = set_key,
+    .foreign_section = CONFIG_CLIENT_SECTION,
+    .foreign_error = "[" CONFIG_CLIENT_SECTION "] makes this the configuration of raftkvctl, not "
+                                               "of a node; give the node another name or file",
+};
+
+/* ---- what holds between keys ---- */
+
+/* Where to look for a key that is wrong: where it was set, or else `file` as a whole. */
+static const char *place(const struct loading *loading, int key, const char *file,
+                         unsigned *ret_line) {
+    bool is_set = loading->parser.places[key].file;
+
+    *ret_line = is_set ? loading->parser.places[key].line : 0;
+    return is_set ? loading->parser.places[key].file : file;
+}
+
+static void settle_name(struct loading *loading, const char *name, const char *file) {
+    struct options *options = &loading->options;
+    unsigned line;
+    const char *where = place(loading, KEY_NAME, file, &line);
+
+    if (!name && !options->name[0])
+        config_report(&loading->parser, LOG_ERR, where, line,
+                      "[Node] Name= is required because no name is given on the command line");
+    else if (name && options->name[0] && strcmp(name, options->name) != 0)
+        config_report(&loading->parser, LOG_ERR, where, line,
+                      "Name=%s does not match the name %s on the command line", options->name,
+                      name);
+    else if (name)
+        strcpy(options->name, name);
+    if (!options->data_directory[0])
+        snprintf(options->data_directory, sizeof options->data_directory, "/var/lib/raftkv/%s",
+                 options->name);
+}
+
+static void settle_advertised(struct loading *loading, int listen, int advertise,
+                              const char *file) {
+    const char *listened = (char *)&loading->options + option_keys[listen].offset;
+    char *advertised = (char *)&loading->options + option_keys[advertise].offset;
+    unsigned line;
+    const char *where = place(loading, listen, file, &line);
+
+    if (advertised[0])
+        return;
+    if (address_is_wildcard(listened))
+        config_report(
+            &loading->parser, LOG_ERR, where, line,
+            "%s=%s is a wildcard address, so %s= must be set to an address that others can reach",
+            option_keys[listen].name, listened, option_keys[advertise].name);
+    else
+        strcpy(advertised, listened);
+}
+
+/* A wildcard is replaced by a host at which others already reach this node. */
+static void settle_advertised_etcd(struct options *options) {
+    const char *host = options->listen_etcd, *port = strrchr(host, ':');
+    _cleanup_free_ char *address = NULL;
+
+    if (!port || options->advertise_etcd[0])
+        return;
+    if (address_is_wildcard(host))
+        host = address_is_loopback(options->advertise_clients) ? options->advertise_peers
+                                                               : options->advertise_clients;
+    if (!host[0]) /* already reported */
+        return;
+    address = xasprintf("%.*s%s", (int)(strrchr(host, ':') - host), host, port);
+    snprintf(options->advertise_etcd, sizeof options->advertise_etcd, "%s", address);
+}
+
+static void settle_beginning(struct loading *loading, const char *file) {
+    unsigned line;
+    const char *where = place(loading, KEY_JOIN, file, &line);
+
+    if (loading->options.bootstrap && loading->options.join[0])
+        config_report(
+            &loading->parser, LOG_ERR, where, line,
+            "Join= and Bootstrap=yes are both set; a node either creates a cluster or joins one");
+}
+
+static void settle_heartbeat(struct loading *loading, const char *file) {
+    const struct options *options = &loading->options;
+    char heartbeat[VALUE_TEXT_MAX], election[VALUE_TEXT_MAX], third[VALUE_TEXT_MAX];
+    int key = loading->parser.places[KEY_HEARTBEAT].file ? KEY_HEARTBEAT : KEY_ELECTION_TIMEOUT;
+    unsigned line;
+    const char *where = place(loading, key, file, &line);
+
+    if (options->heartbeat <= options->election_timeout / 3)
+        return;
+    config_report(
+        &loading->parser, LOG_ERR, where, line,
+        "HeartbeatSec=%s%s is invalid; expected at most a third of ElectionTimeoutSec=%s%s, "
+        "which is %s",
+        span_format(options->heartbeat, heartbeat),
+        loading->parser.places[KEY_HEARTBEAT].file ? "" : " (the default)",
+        span_format(options->election_timeout, election),
+        loading->parser.places[KEY_ELECTION_TIMEOUT].file ? "" : " (the default)",
+        span_format(options->election_timeout / 3, third));
+}
+
+static void settle_auto_promote(struct loading *loading, const char *file) {
+    const struct options *options = &loading->options;
+    char after[VALUE_TEXT_MAX], election[VALUE_TEXT_MAX];
+    unsigned line;
+    const char *where = place(loading, KEY_AUTO_PROMOTE_AFTER, file, &line);
+
+    if (options->auto_promote == 0 || options->auto_promote_after >= 4 * options->election_timeout)
+        return;
+    config_report(
+        &loading->parser, LOG_ERR, where, line,
+        "AutoPromoteAfterSec=%s is invalid; expected at least four times ElectionTimeoutSec=%s",
+        span_format(options->auto_promote_after, after),
+        span_format(options->election_timeout, election));
+}
+
+static void require_different(struct loading *loading, int first, int second, const char *file) {
+    const char *a = (char *)&loading->options + option_keys[first].offset;
+    const char *b = (char *)&loading->options + option_keys[second].offset;
+    unsigned line;
+    const char *where =
+        place(loading, loading->parser.places[second].file ? second : first, file, &line);
+
+    if (a[0] && strcmp(a, b) == 0)
+        config_report(&loading->parser, LOG_ERR, where, line,
+                      "%s= and %s= are both %s; they must differ", option_keys[first].name,
+                      option_keys[second].name, a);
+}
+
+static void settle_listeners(struct loading *loading, const char *file) {
+    for (int second = 0; second < KEY_COUNT; second++)
+        for (int first = 0; first < second; first++)
+            if (option_keys[first].type == OPTION_LISTEN &&
+                option_keys[second].type == OPTION_LISTEN)
+                require_different(loading, first, second, file);
+}
+
+/* ---- loading ---- */
+
+int options_load(struct options *ret, const char *name, const char *file, option_report report_to,
+                 void *data) {
+    return options_load_from(ret, name, file, report_to, data, NULL);
+}
+
+int options_load_from(struct options *ret, const char *name, const char *file,
+                      option_report report_to, void *data, option_origin origin) {
+    _cleanup_(loading_deinit) struct loading loading = {0};
+
+    check(!name || member_name_valid(name));
+    for (size_t i = 0; i < KEY_COUNT; i++)
+        preset(&loading.options, &option_keys[i]);
+    config_parser_init(&loading.parser, &schema, &loading.options, report_to, data);
+    config_parse_file(&loading.parser, file);
+    config_parse_drop_ins(&loading.parser, file);
+    settle_name(&loading, name, file);
+    settle_advertised(&loading, KEY_LISTEN_CLIENTS, KEY_ADVERTISE_CLIENTS, file);
+    settle_advertised(&loading, KEY_LISTEN_PEERS, KEY_ADVERTISE_PEERS, file);
+    settle_advertised_etcd(&loading.options);
+    settle_listeners(&loading, file);
+    settle_beginning(&loading, file);
+    settle_heartbeat(&loading, file);
+    settle_auto_promote(&loading, file);
+    loading.options.history_changes =
+        loading.parser.places[KEY_HISTORY].file ? 0 : HISTORY_CHANGES_DEFAULT;
+    if (loading.parser.failed)
+        return ERROR_INVALID_ARGUMENT;
+    for (size_t i = 0; origin && i < KEY_COUNT; i++)
+        origin(data, &option_keys[i], &loading.options, loading.parser.places[i].file,
+               loading.parser.places[i].line);
+    *ret = loading.options;
+    return 0;
+}

@@ -1,0 +1,66 @@
+/*
+ * config: parses and validates the configuration files of nodes and clients. It never acts on a
+ * setting. May use base, and the constants of tls.
+ *
+ * The parser is what both kinds of file share: syntax, drop-ins and error messages. A schema
+ * supplies the keys and stores their values.
+ */
+#pragma once
+
+#include <dirent.h>
+#include <stddef.h>
+
+#include "config/options_file.h"
+
+/* The section that marks a client's file, and that a node's file must not have. */
+#define CONFIG_CLIENT_SECTION "Client"
+
+enum { CONFIG_ALLOWED_SIZE = 256 };
+
+struct config_key {
+    const char *section, *name;
+    bool is_path;
+    bool is_confidential; /* an invalid value may contain a password, and is not shown */
+};
+
+struct config_schema {
+    size_t keys_count;
+    struct config_key (*key)(size_t index);
+    /* Stores a value; "" selects the default. If the value is invalid, returns false and describes
+     * the valid ones, as in "yes or no". */
+    bool (*set)(void *values, size_t index, const char *value,
+                char ret_allowed[static CONFIG_ALLOWED_SIZE]);
+    /* A section that belongs to another kind of file, and the error for it. May be NULL. */
+    const char *foreign_section, *foreign_error;
+};
+
+/* Where a key was set. */
+struct config_place {
+    char *file; /* NULL: the key has its default */
+    unsigned line;
+};
+
+struct config_parser {
+    const struct config_schema *schema;
+    void *values;
+    struct config_place *places; /* one for each key */
+    option_report report;
+    void *report_data;
+    bool failed; /* an error was reported */
+};
+
+void config_parser_init(struct config_parser *parser, const struct config_schema *schema,
+                        void *values, option_report report, void *report_data);
+void config_parser_deinit(struct config_parser *parser);
+
+/* Reads a file, which must exist, and reports all of its errors. Later values override earlier. */
+void config_parse_file(struct config_parser *parser, const char *file);
+/* Reads the configuration files in FILE.d, if that exists. */
+void config_parse_drop_ins(struct config_parser *parser, const char *file);
+/* Like scandir(3), for the names that end in ".conf", sorted. Returns their number, or a negative
+ * errno. */
+int config_list_files(const char *directory, struct dirent ***ret);
+
+/* For the checks that involve several keys. Line 0 is the whole file. */
+void config_report(struct config_parser *parser, int priority, const char *file, unsigned line,
+                   const char *format, ...) __attribute__((format(printf, 5, 6)));
