@@ -218,6 +218,7 @@ class BenchSide(Side):
     def call(self, program: str, *words: str) -> subprocess.CompletedProcess[bytes]:
         """Runs a program of the build."""
         variables = {**os.environ, "RAFTKV_TLS": str(self.directory / "user") if self.tls else "no"}
+        variables["RAFTKV_CONFIG"] = "none"
         return subprocess.run([self.options.build / program, *words], capture_output=True, env=variables)
 
     def make_certificates(self) -> None:

@@ -107,6 +107,9 @@ A node can be accessed with:
 _/etc/raftkv/NAME.conf_
 	A node's configuration. See *raftkv.conf*(5).
 
+_/etc/raftkv/client.conf_
+	Where *raftkvctl* connects, and as whom. See *raftkv-client.conf*(5).
+
 _/usr/share/doc/raftkv_
 	Guides, design documents, and an example configuration with all keys and their defaults. Read the guide
 	_upgrades_ before you install a new release.

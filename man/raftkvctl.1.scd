@@ -13,7 +13,8 @@ raftkvctl - read, write and administer a raftkv cluster
 *raftkvctl* sends requests to a raftkv cluster over TCP or D-Bus. Any node accepts any request, and forwards it to the leader if
 necessary. See *raftkv*(7) for an overview.
 
-The default endpoint is 127.0.0.1:4711. Given several endpoints, *raftkvctl* tries the next one if a node does not accept the
+The endpoints come from *--endpoints*=, _$RAFTKV\_ENDPOINTS_ or *raftkv-client.conf*(5); otherwise see *THE LOCAL NODE*.
+Given several endpoints, *raftkvctl* tries the next one if a node does not accept the
 connection within 2 s, or reports that it did not execute the request. *get*, *list*, *status*, *members*, *verify-leader* and *health*
 also move on if a node does not respond within 2 s.
 
@@ -28,6 +29,16 @@ the terminal or into a pipe.
 
 On a terminal, control characters in values are escaped. Control characters are always escaped in
 tables, JSON and messages. Output to a pipe is plain text in a stable format.
+
+# THE LOCAL NODE
+
+If no endpoint is set, *raftkvctl* connects to 127.0.0.1:4711. If nothing listens there and _/etc/raftkv_ configures exactly one
+node, it connects to that node's address instead. It never chooses among several nodes, except for the one at 127.0.0.1:4711.
+
+If that node requires TLS and you lack the files for it, *raftkvctl* acts as with *--bus=system*: anyone can see the status, and
+root can do everything. This does not apply to *lock* and *elect*, or if a user or a TLS directory is set.
+
+With *--config*= or _$RAFTKV\_CONFIG_, the default is always 127.0.0.1:4711.
 
 # COMMANDS
 
@@ -733,6 +744,9 @@ is an error. An option that would have no effect causes a warning, or an error i
 	Read the password from the first line of this UTF-8 file. Default: $RAFTKV_PASSWORD_FILE, or prompt on the terminal. Without TLS, a
 	node accepts passwords only from its own machine, unless _PlainPasswords_= is enabled in *raftkv.conf*(5).
 
+*--config*=_FILE_
+	Read this file instead of the default ones of *raftkv-client.conf*(5), or no file for _none_. Default: $RAFTKV_CONFIG.
+
 *--help*
 	Show help.
 
@@ -781,11 +795,16 @@ An operation's members are _key_, _value_, and its options with "-" replaced by 
 
 # ENVIRONMENT
 
+These variables override *raftkv-client.conf*(5).
+
 _RAFTKV_ENDPOINTS_
 	The default for *--endpoints*=. Ignored with *--bus*=.
 
 _RAFTKV_USER_, _RAFTKV_PASSWORD_FILE_
 	The defaults for *--user*= and *--password-file*=. Ignored with *--bus*=.
+
+_RAFTKV_CONFIG_
+	The default for *--config*=.
 
 _RAFTKV_TLS_
 	The directory that contains your key, your certificate and the trusted CAs. By default, _~/.config/raftkv_ is tried, then
@@ -800,7 +819,7 @@ _RAFTKV_TLS_
 |  1
 :  no node could be reached, or another local failure
 |  2
-:  invalid command line
+:  invalid command line or configuration
 |  3
 :  *txn*: a comparison failed and the *otherwise* branch ran
 |  4
@@ -977,4 +996,4 @@ alice/tls.crt  user  alice  2027-12-21  raftkv 2026-12-21  -
 
 # SEE ALSO
 
-*raftkv*(7), *raftkvd*(8), *raftkv.conf*(5), *org.raftkv1*(5)
+*raftkv*(7), *raftkv-client.conf*(5), *raftkvd*(8), *raftkv.conf*(5), *org.raftkv1*(5)

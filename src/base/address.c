@@ -147,3 +147,12 @@ bool url_valid(const char *url) {
 
     return address && address_valid(address) && !address_is_wildcard(address);
 }
+
+char *endpoint_next(char **list) {
+    char *endpoint;
+
+    do
+        endpoint = strsep(list, ", \t\n");
+    while (endpoint && !*endpoint);
+    return endpoint;
+}

@@ -29,3 +29,6 @@ bool address_is_wildcard(const char *address);
 bool address_is_loopback(const char *address);
 /* Whether this is http://HOST:PORT or https://HOST:PORT, with an address that can be dialed. */
 bool url_valid(const char *url);
+/* Cuts the next endpoint off a list, in place. Commas or white space separate them. Returns NULL at
+ * the end. */
+char *endpoint_next(char **list);

@@ -74,6 +74,8 @@ lib_client = static_library(
     'output/safe_stream.c',
     'output/table.c',
     'output/text.c',
+    'settings/local_route.c',
+    'settings/settings.c',
     'transport/follow.c',
     'transport/login.c',
     'transport/tcp.c',
@@ -81,7 +83,7 @@ lib_client = static_library(
   ],
   dependencies: [dep_etcd_proto, openssl, libjson_c, libnghttp2, libsystemd, threads],
   include_directories: includes,
-  link_with: lib_dbus_mapping,
+  link_with: [lib_config, lib_dbus_mapping],
 )
 
 client_libraries = [

@@ -3,7 +3,7 @@
  * responses. The node decides what a request means. Each folder uses only those below it:
  *
  *   commands
- *   lock, certificates, etcd
+ *   lock, certificates, etcd, settings
  *   core, dbus
  *   transport
  *   input, output, job, grpc
@@ -18,7 +18,9 @@
 #include "client/commands/commands.h"
 #include "client/core/option_rules.h"
 #include "client/dbus/bus.h"
+#include "client/lock/lock.h"
 #include "client/output/safe_stream.h"
+#include "client/settings/settings.h"
 
 enum { PROBE_TIMEOUT_MS = 500 };
 
@@ -43,9 +45,29 @@ static bool asks_a_node(const struct command *command) {
 }
 
 /* Returns an exit status. */
+static int configure(struct settings *settings, struct arguments *arguments) {
+    const struct command *command = arguments->command;
+    int status;
+
+    if (command->run == run_certificate)
+        return settings_load(settings, arguments, true);
+    if (arguments->bus || !asks_a_node(command))
+        return 0;
+    status = settings_load(settings, arguments, false);
+    if (status != 0)
+        return status;
+    return settings_apply(settings, arguments, lock_needs_tcp(arguments));
+}
+
+/* Returns an exit status. */
 static int read_password(struct arguments *arguments) {
     struct login *login = &arguments->login;
 
+    if (!login->user && (arguments->given & OPTION_BIT(OPTION_PASSWORD_FILE)) &&
+        !(arguments->given & OPTION_BIT(OPTION_BUS))) {
+        fputs("raftkvctl: --password-file requires --user=NAME.\n", stderr);
+        return EXIT_STATUS_USAGE;
+    }
     if (!login->user || !asks_a_node(arguments->command))
         return 0;
     if (login_check_user_name(login->user, "--password-file", stderr) < 0)
@@ -111,6 +133,7 @@ static int run(const struct arguments *arguments) {
 }
 
 static int dispatch(struct arguments *arguments) {
+    _cleanup_(settings_deinit) struct settings settings = {0};
     int status;
 
     if (arguments->version) {
@@ -125,7 +148,9 @@ static int dispatch(struct arguments *arguments) {
         return run_help(arguments);
     if (option_rules_check(arguments, stderr) < 0)
         return EXIT_STATUS_USAGE;
-    status = read_password(arguments);
+    status = configure(&settings, arguments);
+    if (status == 0)
+        status = read_password(arguments);
     return status != 0 ? status : run(arguments);
 }
 

@@ -1,6 +1,8 @@
 lib_config = static_library(
   'config',
   [
+    'client_options.c',
+    'local_nodes.c',
     'option_keys.c',
     'option_text.c',
     'option_values.c',

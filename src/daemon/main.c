@@ -6,13 +6,14 @@
 #include "base/error.h"
 #include "base/journal.h"
 #include "base/memory.h"
+#include "config/options.h"
+#include "config/parser.h"
 #include "daemon/arguments.h"
 #include "daemon/ports/certificates.h"
 #include "daemon/daemon.h"
 #include "daemon/host/lanes.h"
 #include "daemon/systemd/log_sink.h"
 #include "daemon/systemd/notify.h"
-#include "config/options.h"
 #include "tools/tools.h"
 
 /* The fields are those that systemd itself uses for its files. */
@@ -89,7 +90,7 @@ int main(int argc, char **argv) {
     if (arguments.work == WORK_RUN)
         log_sink_install(arguments.name);
     file = arguments.config ? xstrdup(arguments.config)
-                            : xasprintf("/etc/raftkv/%s.conf", arguments.name);
+                            : xasprintf(CONFIG_DIRECTORY "/%s.conf", arguments.name);
     if (arguments.work == WORK_CHECK_CONFIG)
         return check_configuration(&arguments, file);
     if (options_load(&options, arguments.name, file, report, NULL) != 0) {

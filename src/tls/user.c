@@ -34,16 +34,30 @@ static int load(const char *directory, struct tls_credentials **ret, struct fail
     return tls_credentials_load(ret, &files, failure);
 }
 
-int tls_credentials_of_user(struct tls_credentials **ret, struct failure *failure) {
-    const char *given = getenv("RAFTKV_TLS"), *home = getenv("HOME");
+char *tls_directory_in_home(void) {
+    const char *home = getenv("HOME");
     _cleanup_free_ char *own = home && *home ? xasprintf("%s/.config/raftkv", home) : NULL;
 
-    *ret = NULL;
-    if (given && *given)
-        return strcmp(given, TLS_OF_NOBODY) == 0 ? 0 : load(given, ret, failure);
     /* A service that drops privileges often keeps a $HOME that it cannot enter. A directory that
      * is known to exist but is unreadable remains an error. */
-    if (own && access(own, F_OK) == 0 && has_authority(own))
-        return load(own, ret, failure);
-    return has_authority(OF_MACHINE) ? load(OF_MACHINE, ret, failure) : 0;
+    return own && access(own, F_OK) == 0 && has_authority(own) ? TAKE(own) : NULL;
+}
+
+char *tls_directory_of_user(void) {
+    const char *given = getenv("RAFTKV_TLS");
+    char *own;
+
+    if (given && *given)
+        return strcmp(given, TLS_OF_NOBODY) == 0 ? NULL : xstrdup(given);
+    own = tls_directory_in_home();
+    if (own)
+        return own;
+    return has_authority(OF_MACHINE) ? xstrdup(OF_MACHINE) : NULL;
+}
+
+int tls_credentials_of_user(struct tls_credentials **ret, struct failure *failure) {
+    _cleanup_free_ char *directory = tls_directory_of_user();
+
+    *ret = NULL;
+    return directory ? load(directory, ret, failure) : 0;
 }

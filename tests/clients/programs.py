@@ -6,7 +6,7 @@ from lib.processes import start_process
 from lib.waiting import LIMIT, wait_until
 
 # No proxy, endpoint or credential of the user's environment reaches a program.
-ENVIRONMENT = {"PATH": "/usr/bin:/bin", "LC_ALL": "C.UTF-8"}
+ENVIRONMENT = {"PATH": "/usr/bin:/bin", "LC_ALL": "C.UTF-8", "RAFTKV_CONFIG": "none"}
 GUIDE_ADDRESSES = ("192.0.2.11:2379", "192.0.2.12:2379", "192.0.2.13:2379")
 SHOWN_LINES = 30
 

@@ -32,6 +32,7 @@ def environment(**additions):
     kept["UBSAN_OPTIONS"] = "print_stacktrace=1:halt_on_error=1"
     kept["LC_ALL"] = "C.UTF-8"
     kept["RAFTKV_TLS"] = "no"
+    kept["RAFTKV_CONFIG"] = "none"
     return {**kept, **additions}
 
 

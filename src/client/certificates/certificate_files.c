@@ -10,9 +10,9 @@
 #include "base/address.h"
 #include "base/check.h"
 #include "certificates/crl.h"
+#include "config/parser.h"
 #include "tls/user.h"
 
-#define CONFIGURATION "/etc/raftkv"
 #define AUTHORITY "authority" /* a folder in it */
 #define DAEMON_GROUP "raftkv"
 
@@ -58,22 +58,22 @@ int certificate_directory(const struct arguments *arguments, const struct identi
     if (identity->kind == CERTIFICATE_USER)
         return directory_of_user(ret, failure);
     if (identity->kind == CERTIFICATE_AUTHORITY) {
-        *ret = xstrdup(CONFIGURATION "/" AUTHORITY);
+        *ret = xstrdup(CONFIG_DIRECTORY "/" AUTHORITY);
         return 0;
     }
     /* These directories belong to the CA and to the clients of this machine. */
     if (strcmp(identity->name, AUTHORITY) == 0 || strcmp(identity->name, "client") == 0)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           CONFIGURATION
+                           CONFIG_DIRECTORY
                            "/%s is reserved; choose another name or use --directory=.",
                            identity->name);
     check(member_name_of_host(identity->name, member)); /* identity_check() has passed */
-    *ret = xasprintf(CONFIGURATION "/%s", member);
+    *ret = xasprintf(CONFIG_DIRECTORY "/%s", member);
     return 0;
 }
 
 const char *authority_directory(const struct arguments *arguments) {
-    return arguments->authority ? arguments->authority : CONFIGURATION "/" AUTHORITY;
+    return arguments->authority ? arguments->authority : CONFIG_DIRECTORY "/" AUTHORITY;
 }
 
 /* ---- reading ---- */

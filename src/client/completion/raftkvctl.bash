@@ -10,8 +10,8 @@ __raftkvctl_listed() {
             continue
         fi
         case $word in
-        --endpoints=* | --bus=* | --node=*) options+=("$word") ;;
-        --endpoints | --bus | --node) name=$word ;;
+        --endpoints=* | --bus=* | --node=* | --config=*) options+=("$word") ;;
+        --endpoints | --bus | --node | --config) name=$word ;;
         esac
     done
     # Without a user, there is no password prompt. awk drops the "Cluster ID, ..." line after the members.
@@ -20,7 +20,7 @@ __raftkvctl_listed() {
 
 _raftkvctl() {
     local commands='accept add-nonvoter add-voter auth await backup backup-etcd barrier cancel certificate check clients compact delete demote-voter elect get health help history import lease list lock members metrics operations put reject remove-server role snapshot stats status transfer-leadership txn usage user verify verify-leader watch whoami'
-    local global='--endpoints= --bus= --node= --output= --timeout= --user= --password-file= --help --version'
+    local global='--endpoints= --bus= --node= --output= --timeout= --user= --password-file= --config= --help --version'
     local -A own=(
         [accept]='--nonvoter --expected-index='
         [add-nonvoter]='--expected-index='
@@ -67,7 +67,7 @@ _raftkvctl() {
         case ${COMP_WORDS[i]} in
         -o | --endpoints | --bus | --node | --output | --timeout | --file | --from | --to | --prefix | --limit | --expected-index | \
             --if-revision | --if-value | --min-revision | --revision | --skip | --from-revision | --lease | --ttl | --value | \
-            --cacert | --cert | --key | --address | --authority | --days | --directory | --user | --password-file | --account | --keep | --depth | --separator)
+            --cacert | --cert | --key | --address | --authority | --days | --directory | --user | --password-file | --config | --account | --keep | --depth | --separator)
             i=$((i + 1))
             ;;
         -*) ;;
@@ -91,7 +91,7 @@ _raftkvctl() {
     case $word in
     --output=*) mapfile -t COMPREPLY < <(compgen -W 'table json' -- "${word#*=}") && return ;;
     --bus=*) mapfile -t COMPREPLY < <(compgen -W 'system session' -- "${word#*=}") && return ;;
-    --file=* | --cacert=* | --cert=* | --key=* | --password-file=*) compopt -o filenames && mapfile -t COMPREPLY < <(compgen -f -- "${word#*=}") && return ;;
+    --file=* | --cacert=* | --cert=* | --key=* | --password-file=* | --config=*) compopt -o filenames && mapfile -t COMPREPLY < <(compgen -f -- "${word#*=}") && return ;;
     --authority=* | --directory=*) compopt -o filenames && mapfile -t COMPREPLY < <(compgen -d -- "${word#*=}") && return ;;
     --*=*) return ;;
     -*)

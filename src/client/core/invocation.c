@@ -63,7 +63,12 @@ ProtobufCBinaryData bytes_of(const char *text) {
 void pass_endpoints_on(const struct arguments *arguments) {
     _cleanup_free_ char *list =
         endpoints_join((const char *const *)arguments->endpoints, arguments->endpoints_count, 0);
+    bool has_file = arguments->config && strcmp(arguments->config, CONFIG_NONE) != 0;
+    /* The child may change its directory. */
+    _cleanup_free_ char *config = has_file ? realpath(arguments->config, NULL) : NULL;
 
+    if (arguments->config)
+        setenv("RAFTKV_CONFIG", config ? config : CONFIG_NONE, true);
     setenv("RAFTKV_ENDPOINTS", list, true);
     if (arguments->login.user)
         setenv("RAFTKV_USER", arguments->login.user, true);

@@ -31,7 +31,7 @@ static const struct conflict {
     {BIT(TTL), OPTION_SHOW, WARN},
     {BIT(TTL), OPTION_FOLLOW, WARN},
     {BIT(SHOW) | BIT(FOLLOW), OPTION_NONBLOCK, REFUSE},
-    {BIT(PASSWORD_FILE), OPTION_BUS, WARN},
+    {BIT(PASSWORD_FILE) | BIT(CONFIG), OPTION_BUS, WARN},
 };
 
 /* All options of the command but these, so that no action ignores an option that is added later. */
@@ -50,8 +50,8 @@ static const struct unused {
     {"user", "remove", ALL_BUT(0), WARN},
     {"user", "list", ALL_BUT(0), WARN},
     {"lock", NULL, BIT(OUTPUT), WARN},
-    {"backup-etcd", NULL, BIT(ENDPOINTS) | BIT(BUS) | BIT(NODE), WARN},
-    {"check", NULL, CONNECTION, WARN},
+    {"backup-etcd", NULL, BIT(ENDPOINTS) | BIT(BUS) | BIT(NODE) | BIT(CONFIG), WARN},
+    {"check", NULL, CONNECTION | BIT(CONFIG), WARN},
     {"certificate", "authority", ALL_BUT(BIT(DAYS) | SAVING), REFUSE},
     {"certificate", "node", ALL_BUT(BIT(ADDRESS) | SIGNING | SAVING), REFUSE},
     {"certificate", "user", ALL_BUT(SIGNING | SAVING), REFUSE},

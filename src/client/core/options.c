@@ -12,16 +12,14 @@
 #include "client/core/etcdctl_names.h"
 #include "client/transport/transport.h"
 
-#define ENDPOINT_DEFAULT "127.0.0.1:4711"
-
 enum { LOCK_TTL_DEFAULT_MS = 10 * 1000 };
 
 static const struct command_option descriptions[OPTION_COUNT] = {
-    [OPTION_ENDPOINTS] =
-        {"endpoints", "HOST:PORT,...",
-         .help =
-             "Nodes to connect to, in order (default: $RAFTKV_ENDPOINTS or " ENDPOINT_DEFAULT ")",
-         .repeat = REPEAT_OVERRIDES},
+    [OPTION_ENDPOINTS] = {"endpoints", "HOST:PORT,...",
+                          .help =
+                              "Nodes to connect to, in order (default: $RAFTKV_ENDPOINTS, the "
+                              "configuration, the node of this machine, or " ENDPOINT_DEFAULT ")",
+                          .repeat = REPEAT_OVERRIDES},
     [OPTION_BUS] = {"bus", "BUS",
                     .help = "Connect to a local node over D-Bus: system, session or a bus address",
                     .repeat = REPEAT_OVERRIDES},
@@ -40,6 +38,10 @@ static const struct command_option descriptions[OPTION_COUNT] = {
          .help =
              "Read the login password from this file (default: $RAFTKV_PASSWORD_FILE, or prompt)",
          .repeat = REPEAT_OVERRIDES},
+    [OPTION_CONFIG] = {"config", "FILE",
+                       .help = "Read this configuration, or none (default: $RAFTKV_CONFIG, or "
+                               "/etc/raftkv/client.conf and ~/.config/raftkv/client.conf)",
+                       .exact = true, .repeat = REPEAT_OVERRIDES},
     [OPTION_HELP] = {"help", NULL, .help = "Show this help", .letter = 'h'},
     [OPTION_VERSION] = {"version", NULL, .help = "Show the version"},
     [OPTION_FILE] = {"file", "PATH", .help = "Read the input from this file"},
@@ -260,15 +262,13 @@ static int parse_output(const char *option, const char *text, void *ret_json) {
     return 0;
 }
 
-static int parse_endpoints(const char *option, const char *text, void *ret) {
-    struct arguments *arguments = ret;
+int arguments_set_endpoints(struct arguments *arguments, const char *list) {
     char *rest, *endpoint;
 
-    (void)option;
     free(arguments->endpoints);
     free(arguments->endpoints_text);
-    arguments->endpoints_text = rest = xstrdup(text);
-    arguments->endpoints = xcalloc(strlen(text) + 1, sizeof *arguments->endpoints);
+    arguments->endpoints_text = rest = xstrdup(list);
+    arguments->endpoints = xcalloc(strlen(list) + 1, sizeof *arguments->endpoints);
     arguments->endpoints_count = 0;
     while ((endpoint = endpoint_next(&rest))) {
         if (strchr(endpoint, '@')) /* do not echo USER:PASSWORD@HOST */
@@ -278,6 +278,11 @@ static int parse_endpoints(const char *option, const char *text, void *ret) {
         arguments->endpoints[arguments->endpoints_count++] = endpoint;
     }
     return arguments->endpoints_count > 0 ? 0 : wrong("The list of endpoints is empty.");
+}
+
+static int parse_endpoints(const char *option, const char *text, void *ret) {
+    (void)option;
+    return arguments_set_endpoints(ret, text);
 }
 
 /* The option may be given several times. */
@@ -326,6 +331,7 @@ static const struct {
     [OPTION_TIMEOUT] = PARSED(timeout_ms, parse_timeout),
     [OPTION_USER] = PLAIN(login.user),
     [OPTION_PASSWORD_FILE] = PLAIN(password_file),
+    [OPTION_CONFIG] = PARSED(config, parse_path),
     [OPTION_HELP] = PLAIN(help),
     [OPTION_VERSION] = PLAIN(version),
     [OPTION_FILE] = PLAIN(file),
@@ -413,8 +419,14 @@ static int check_positional(const struct arguments *arguments) {
                  command->arguments);
 }
 
+static const char *variable(const char *name) {
+    const char *value = getenv(name);
+
+    return value && *value ? value : NULL;
+}
+
 static int check_transport(struct arguments *arguments) {
-    const char *variable = getenv("RAFTKV_ENDPOINTS");
+    const char *list = variable("RAFTKV_ENDPOINTS");
 
     if (arguments->bus && !arguments->node)
         return wrong("--bus requires --node=NAME.");
@@ -428,13 +440,11 @@ static int check_transport(struct arguments *arguments) {
         return wrong("--endpoints cannot be used with --bus.");
     if (arguments->bus || arguments->endpoints)
         return 0;
-    return parse_endpoints(NULL, variable && *variable ? variable : ENDPOINT_DEFAULT, arguments);
-}
-
-static const char *variable(const char *name) {
-    const char *value = getenv(name);
-
-    return value && *value ? value : NULL;
+    arguments->endpoints_are_default = !list;
+    arguments->endpoints_origin = list ? "The endpoints are set in $RAFTKV_ENDPOINTS."
+                                       : "This is the default endpoint. Choose another with "
+                                         "--endpoints=, or in raftkv-client.conf(5).";
+    return arguments_set_endpoints(arguments, list ? list : ENDPOINT_DEFAULT);
 }
 
 /* Over D-Bus the node knows the account. */
@@ -448,8 +458,6 @@ static int check_user(struct arguments *arguments) {
         arguments->login.user = variable("RAFTKV_USER");
     if (!arguments->password_file)
         arguments->password_file = variable("RAFTKV_PASSWORD_FILE");
-    else if (!arguments->login.user)
-        return wrong("--password-file requires --user=NAME.");
     return 0;
 }
 
@@ -493,6 +501,8 @@ int command_arguments_parse(struct arguments *arguments, int argc, char **argv,
         return -EINVAL;
     if (r < 0 || check_positional(arguments) < 0)
         return -EINVAL;
+    if (!arguments->config)
+        arguments->config = variable("RAFTKV_CONFIG");
     if (check_user(arguments) < 0)
         return -EINVAL;
     return check_transport(arguments);
@@ -542,7 +552,7 @@ void help_print(FILE *file, const struct command *commands, const struct command
         "Exit status:\n"
         "  0    success\n"
         "  1    no node could be reached, or another local failure\n"
-        "  2    invalid command line\n"
+        "  2    invalid command line or configuration\n"
         "  3    txn: a comparison failed and the \"otherwise\" branch ran\n"
         "  4    lock, elect: the lock was lost\n"
         "  5    lock, elect: the lock was not acquired in time\n"

@@ -8,6 +8,11 @@
 
 #include "client/transport/login.h"
 
+#define ENDPOINT_DEFAULT "127.0.0.1:4711"
+#define CONFIG_NONE "none" /* for --config= */
+
+enum { ENDPOINT_DEFAULT_PORT = 4711 };
+
 enum option_id {
     OPTION_ENDPOINTS,
     OPTION_BUS,
@@ -16,6 +21,7 @@ enum option_id {
     OPTION_TIMEOUT,
     OPTION_USER,
     OPTION_PASSWORD_FILE,
+    OPTION_CONFIG,
     OPTION_HELP,
     OPTION_VERSION,
     OPTION_FILE,
@@ -91,6 +97,9 @@ struct arguments {
     char **endpoints; /* at least one; what to free is in endpoints_text */
     size_t endpoints_count;
     char *endpoints_text;
+    bool endpoints_are_default;
+    const char *endpoints_origin; /* a sentence for the case that none answers; NULL: none */
+    const char *config;           /* NULL: the default files */
     const char *bus, *node;
     struct login login;        /* the password is the caller's to read */
     const char *password_file; /* NULL: the terminal */
@@ -127,13 +136,14 @@ struct arguments {
 };
 
 /*
- * Reads argv and the variables RAFTKV_ENDPOINTS, RAFTKV_USER and
- * RAFTKV_PASSWORD_FILE. Returns 0, or
- * -EINVAL for wrong usage, after saying on standard error what is wrong.
+ * Reads argv and the variables RAFTKV_ENDPOINTS, RAFTKV_USER, RAFTKV_PASSWORD_FILE and
+ * RAFTKV_CONFIG, but no files. Returns 0, or -EINVAL after printing an error.
  */
 int command_arguments_parse(struct arguments *arguments, int argc, char **argv,
                             const struct command *commands);
 void arguments_deinit(struct arguments *arguments);
+/* Replaces the endpoints with those of a list. Returns 0, or -EINVAL after printing an error. */
+int arguments_set_endpoints(struct arguments *arguments, const char *list);
 
 /* The name of an option, without the dashes. */
 const char *option_name(enum option_id id);

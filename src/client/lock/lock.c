@@ -12,6 +12,11 @@ static int refuse(struct invocation *invocation, const char *wrong) {
     return EXIT_STATUS_USAGE;
 }
 
+bool lock_needs_tcp(const struct arguments *arguments) {
+    return arguments->command->run == run_lock ||
+           (arguments->command->run == run_elect && !arguments->show);
+}
+
 static const char *wrong_name(const struct arguments *arguments) {
     const char *name = arguments->positional[0];
 
@@ -21,7 +26,7 @@ static const char *wrong_name(const struct arguments *arguments) {
         return "NAME must not be empty.";
     if (strchr(name, '/'))
         return "NAME must not contain \"/\".";
-    if (arguments->bus && !arguments->show)
+    if (arguments->bus && lock_needs_tcp(arguments))
         return "locks and elections work only over TCP; remove --bus=.";
     return NULL;
 }

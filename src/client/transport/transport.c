@@ -98,15 +98,6 @@ int transport_get_status(struct transport *transport, bool cluster, Raftkv__V1__
     return transport_call_checked(transport, &request, ret, failure);
 }
 
-char *endpoint_next(char **list) {
-    char *endpoint;
-
-    do
-        endpoint = strsep(list, ", \t\n");
-    while (endpoint && !*endpoint);
-    return endpoint;
-}
-
 char *endpoints_join(const char *const *endpoints, size_t count, size_t first) {
     struct buffer text = BUFFER_NULL;
 

@@ -89,12 +89,7 @@ static inline struct transport *transport_free(struct transport *transport) {
     return NULL;
 }
 
-/*
- * Cuts the next endpoint off a list, in place. They are separated by commas or white space, as
- * people write them. NULL: there is none left.
- */
-char *endpoint_next(char **list);
-/* Puts them together again, beginning with this one; to be freed. */
+/* Joins endpoints with commas, starting with `first`. Returns a malloc'd string. */
 char *endpoints_join(const char *const *endpoints, size_t count, size_t first);
 
 /* Monotonic milliseconds. */

@@ -24,7 +24,7 @@ _raftkvd() {
         ;;
     *)
         for file in /etc/raftkv/*.conf; do
-            [ ! -e "$file" ] || names+=" $(basename "$file" .conf)"
+            [[ ! -e $file || $file == */client.conf ]] || names+=" $(basename "$file" .conf)"
         done
         mapfile -t COMPREPLY < <(compgen -W "$names" -- "$current")
         ;;

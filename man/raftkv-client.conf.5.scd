@@ -1,0 +1,62 @@
+raftkv-client.conf(5)
+
+# NAME
+
+raftkv-client.conf - configuration of raftkvctl
+
+# SYNOPSIS
+
+_/etc/raftkv/client.conf_
+
+_$XDG\_CONFIG\_HOME/raftkv/client.conf_, by default _~/.config/raftkv/client.conf_
+
+# DESCRIPTION
+
+These files tell *raftkvctl*(1) where to connect, and as whom. Both are optional. For each key, the user's file overrides
+the machine's, an environment variable overrides both, and an option overrides the variable. An empty value cancels an
+earlier one.
+
+*--config*=_FILE_ or _$RAFTKV\_CONFIG_ names one file to read instead of these two, and _none_ reads no file. The files
+are not read with *--bus*=, or by *check* and *backup-etcd*. *raftkv-bench*(1) and *libraftkv*(3) do not read them.
+
+The syntax, the drop-ins in _client.conf.d_ and the checks are those of *raftkv.conf*(5). After an error, *raftkvctl* exits
+with status 2. A default file that the user may not read is skipped with a warning.
+
+A node refuses a file that has a [Client] section. If _/etc/raftkv/client.conf_ has a [Node] section instead, it belongs
+to a node named _client_, and *raftkvctl* does not read it as its own.
+
+# [CLIENT] SECTION
+
+*Endpoints*=
+	The nodes to connect to, in order: _HOST:PORT_, separated by spaces or commas. Overridden by _$RAFTKV\_ENDPOINTS_
+	and *--endpoints*=. Default: the node of this machine, as described in *raftkvctl*(1).
+
+*User*=
+	Log in as this user, with a password. A certificate needs no login. Overridden by _$RAFTKV\_USER_, even if that is
+	empty, and by *--user*=. Default: no login.
+
+*PasswordFile*=
+	The absolute path of a file whose first line is the password or token. If _User_= is set in the same or an earlier
+	file, it is used only for that user. It is refused if other users have access to it: its mode must be 0600 or less,
+	or 0640 if root owns it. Overridden by _$RAFTKV\_PASSWORD\_FILE_ and *--password-file*=. Default: prompt on the
+	terminal.
+
+*TLS*=
+	The absolute path of the directory with _ca.crt_, and optionally _tls.crt_, _tls.key_ and _ca.crl_; or _no_ to disable
+	TLS. Overridden by _$RAFTKV\_TLS_. The value in the machine's file does not apply to a user who has
+	_~/.config/raftkv/ca.crt_, or to *raftkvctl certificate*. Default: the first of _~/.config/raftkv_ and
+	_/etc/raftkv/client_ that has a _ca.crt_.
+
+# EXAMPLE
+
+```
+[Client]
+Endpoints=db1.example:4711 db2.example:4711 db3.example:4711
+User=shop
+PasswordFile=/etc/shop/raftkv.password
+TLS=/etc/shop/raftkv
+```
+
+# SEE ALSO
+
+*raftkvctl*(1), *raftkv.conf*(5), *raftkv*(7)

@@ -1,0 +1,165 @@
+#include "client/settings/local_route.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "base/address.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "client/core/invocation.h"
+#include "client/dbus/bus.h"
+#include "config/local_nodes.h"
+#include "config/parser.h"
+#include "tls/user.h"
+
+enum { PROBE_TIMEOUT_MS = 2000 };
+
+/* ---- what the files say ---- */
+
+static unsigned split(const char *address, char ret_host[static ADDRESS_MAX + 1]) {
+    unsigned port;
+
+    check(address_split(address, ret_host, &port) == 0);
+    return port;
+}
+
+static bool listens_at_default(const struct local_node *node) {
+    char host[ADDRESS_MAX + 1];
+
+    if (!node->is_readable || split(node->listen_clients, host) != ENDPOINT_DEFAULT_PORT)
+        return false;
+    return address_is_wildcard(node->listen_clients) || host_is_localhost(host) ||
+           strcmp(node->listen_clients, ENDPOINT_DEFAULT) == 0;
+}
+
+/* The node of the default endpoint, or else the only one. NULL if there is no such node. */
+static const struct local_node *choose_node(const struct local_node *nodes, size_t count) {
+    const struct local_node *chosen = NULL;
+
+    if (count == 1)
+        return nodes[0].is_readable ? nodes : NULL;
+    for (size_t i = 0; i < count; i++) {
+        if (!listens_at_default(&nodes[i]))
+            continue;
+        if (chosen)
+            return NULL;
+        chosen = &nodes[i];
+    }
+    return chosen;
+}
+
+/* A certificate is valid for the advertised address, but maybe not for any other. */
+static char *endpoint_of(const struct local_node *node) {
+    char host[ADDRESS_MAX + 1];
+
+    if (node->has_tls)
+        return xstrdup(node->advertise_clients);
+    if (address_is_wildcard(node->listen_clients))
+        return xasprintf("localhost:%u", split(node->listen_clients, host));
+    return xstrdup(node->listen_clients);
+}
+
+static bool can_access(const char *directory, const char *name, int mode) {
+    _cleanup_free_ char *path = xasprintf("%s/%s", directory, name);
+
+    return access(path, mode) == 0;
+}
+
+static bool user_has_tls_files_for(const struct local_node *node) {
+    _cleanup_free_ char *directory = tls_directory_of_user();
+
+    if (!directory)
+        return node->allows_plain;
+    if (can_access(directory, "tls.crt", F_OK))
+        return can_access(directory, "tls.key", R_OK);
+    return !node->requires_certificate;
+}
+
+static char *describe_nodes(const struct local_node *nodes, size_t count) {
+    _cleanup_free_ char *list = xstrdup("");
+
+    for (size_t i = 0; i < count; i++) {
+        _cleanup_free_ char *start = list;
+        _cleanup_free_ char *endpoint = nodes[i].is_readable ? endpoint_of(&nodes[i]) : NULL;
+
+        list = xasprintf("%s%s%s (%s)", start, i > 0 ? ", " : "", nodes[i].name,
+                         endpoint ? endpoint : "its configuration is invalid or unreadable");
+    }
+    return xasprintf("Choose a node with --endpoints=. This machine has: %s.", list);
+}
+
+/* ---- what answers ---- */
+
+static bool default_port_is_closed(void) {
+    const struct sockaddr_in address = {.sin_family = AF_INET,
+                                        .sin_port = htons(ENDPOINT_DEFAULT_PORT),
+                                        .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    const struct timeval limit = {.tv_sec = PROBE_TIMEOUT_MS / 1000};
+    _cleanup_close_ int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+    return fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit) == 0 &&
+           connect(fd, (const struct sockaddr *)&address, sizeof address) < 0 &&
+           errno == ECONNREFUSED;
+}
+
+/* Frees the transport. Returns as transport_call(). */
+static int probe(struct transport *transport) {
+    _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
+    struct failure failure;
+    int r = transport_get_status(transport, false, &response, &failure);
+
+    transport_free(transport);
+    return r;
+}
+
+/* A node that is only slow or busy has not refused. */
+static bool default_refuses(void) {
+    static const char *const endpoint = ENDPOINT_DEFAULT;
+    uint64_t deadline = transport_now() + PROBE_TIMEOUT_MS;
+    int r = probe(transport_tcp_new(&endpoint, 1, deadline));
+
+    return r == ERROR_UNAUTHENTICATED || (r < 0 && transport_left(deadline) > 0);
+}
+
+static bool is_on_bus(const struct local_node *node) {
+    uint64_t deadline = transport_now() + PROBE_TIMEOUT_MS;
+
+    return probe(transport_bus_new(LOCAL_ROUTE_BUS, node->name, deadline)) >= 0;
+}
+
+/* ---- the choice ---- */
+
+static struct local_route route_to(const struct local_node *node, bool may_use_bus) {
+    struct local_route route = {0};
+    _cleanup_free_ char *endpoint = endpoint_of(node);
+    bool wants_bus = may_use_bus && node->has_tls && !user_has_tls_files_for(node);
+    bool is_default = listens_at_default(node);
+
+    if (!is_default && !default_port_is_closed())
+        return route;
+    route.origin = xasprintf("The node is configured in " CONFIG_DIRECTORY "/%s.conf; see "
+                             "\"systemctl status raftkv@%s\".",
+                             node->name, node->name);
+    if (is_default && (!node->has_tls || (!wants_bus && strcmp(endpoint, ENDPOINT_DEFAULT) == 0)))
+        return route;
+    /* A node uses a new certificate only from its next start. */
+    if (is_default && !default_refuses())
+        return route;
+    if (wants_bus && is_on_bus(node))
+        route.bus_node = xstrdup(node->name);
+    else
+        route.endpoint = TAKE(endpoint);
+    return route;
+}
+
+struct local_route local_route_find(bool may_use_bus) {
+    _cleanup_free_ struct local_node *nodes = NULL;
+    size_t count = local_nodes_list(&nodes);
+    const struct local_node *node = choose_node(nodes, count);
+
+    if (node)
+        return route_to(node, may_use_bus);
+    return (struct local_route){.origin = count > 0 ? describe_nodes(nodes, count) : NULL};
+}

@@ -1,0 +1,118 @@
+#include "client/settings/settings.h"
+
+#include <string.h>
+#include <sys/stat.h>
+#include <syslog.h>
+
+#include "base/check.h"
+#include "base/memory.h"
+#include "client/core/invocation.h"
+#include "client/settings/local_route.h"
+#include "tls/user.h"
+
+static void report(void *data, int priority, const char *file, unsigned line, const char *message) {
+    const char *severity = priority == LOG_WARNING ? "warning: " : "";
+
+    (void)data;
+    if (line)
+        fprintf(stderr, "raftkvctl: %s%s:%u: %s\n", severity, file, line, message);
+    else
+        fprintf(stderr, "raftkvctl: %s%s: %s\n", severity, file, message);
+}
+
+static bool tls_is_chosen(void) {
+    const char *value = getenv("RAFTKV_TLS");
+
+    return value && *value;
+}
+
+/* The variable reaches libraftkv, here and in the commands that lock, elect and watch run. */
+static void apply_tls(const struct client_options *options, bool writes_tls) {
+    _cleanup_free_ char *own = NULL;
+
+    if (!options->tls || tls_is_chosen())
+        return;
+    own = tls_directory_in_home();
+    if (!options->tls_is_of_machine || !(own || writes_tls))
+        setenv("RAFTKV_TLS", options->tls, true);
+}
+
+int settings_load(struct settings *settings, const struct arguments *arguments, bool writes_tls) {
+    const char *file = arguments->config;
+
+    if (file && strcmp(file, CONFIG_NONE) == 0)
+        return 0;
+    if (client_options_load(&settings->options, file, report, NULL) != 0)
+        return EXIT_STATUS_USAGE;
+    settings->is_of_machine = !file;
+    apply_tls(&settings->options, writes_tls);
+    return 0;
+}
+
+/* Root may share a password with a group. A file that is missing is reported when it is read. */
+static int check_password_file(const char *path) {
+    struct stat status;
+
+    if (stat(path, &status) < 0 || !S_ISREG(status.st_mode) ||
+        !(status.st_mode & (status.st_uid == 0 ? S_IWGRP | S_IRWXO : S_IRWXG | S_IRWXO)))
+        return 0;
+    fprintf(stderr,
+            "raftkvctl: The password file %s is accessible to other users (mode %04o). Use \"chmod "
+            "600\", or 640 if root owns it.\n",
+            path, (unsigned)status.st_mode & 07777);
+    return EXIT_STATUS_LOCAL;
+}
+
+static int apply_user(const struct client_options *options, struct arguments *arguments) {
+    const char *user;
+
+    /* An empty $RAFTKV_USER selects no user. */
+    if (!arguments->login.user && !getenv("RAFTKV_USER"))
+        arguments->login.user = options->user;
+    user = arguments->login.user;
+    if (!user || arguments->password_file || !options->password_file ||
+        (options->password_user && strcmp(options->password_user, user) != 0))
+        return 0;
+    arguments->password_file = options->password_file;
+    return check_password_file(options->password_file);
+}
+
+static void apply_local_route(struct settings *settings, struct arguments *arguments,
+                              bool needs_tcp) {
+    /* D-Bus would ignore a user or a certificate that was asked for. */
+    struct local_route route =
+        local_route_find(!needs_tcp && !arguments->login.user && !tls_is_chosen());
+
+    if (route.endpoint)
+        check(arguments_set_endpoints(arguments, route.endpoint) == 0);
+    free(route.endpoint);
+    if (route.bus_node)
+        arguments->bus = LOCAL_ROUTE_BUS;
+    arguments->node = settings->node = route.bus_node;
+    settings->endpoints_origin = route.origin;
+    if (route.origin)
+        arguments->endpoints_origin = route.origin;
+}
+
+int settings_apply(struct settings *settings, struct arguments *arguments, bool needs_tcp) {
+    const struct client_options *options = &settings->options;
+    int status = apply_user(options, arguments);
+
+    if (status != 0 || !arguments->endpoints_are_default)
+        return status;
+    if (options->endpoints) {
+        check(arguments_set_endpoints(arguments, options->endpoints) == 0);
+        settings->endpoints_origin =
+            xasprintf("The endpoints are set in %s.", options->endpoints_origin);
+        arguments->endpoints_origin = settings->endpoints_origin;
+    } else if (settings->is_of_machine) {
+        apply_local_route(settings, arguments, needs_tcp);
+    }
+    return 0;
+}
+
+void settings_deinit(struct settings *settings) {
+    client_options_deinit(&settings->options);
+    free(settings->node);
+    free(settings->endpoints_origin);
+}

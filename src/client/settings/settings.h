@@ -1,0 +1,26 @@
+/*
+ * settings: decides where and as whom to connect if the command line and the environment do not
+ * say, from the configuration files and the nodes of this machine. It implements no command. May
+ * use core, dbus and transport.
+ */
+#pragma once
+
+#include "client/core/options.h"
+#include "config/client_options.h"
+
+/* Owns the strings that the functions below put into the arguments. Starts zeroed. */
+struct settings {
+    struct client_options options;
+    bool is_of_machine; /* no other configuration was named, so /etc/raftkv applies */
+    char *node;
+    char *endpoints_origin;
+};
+
+/*
+ * Reads the configuration files, and sets $RAFTKV_TLS from them. `writes_tls`: the command writes
+ * the user's TLS files, which must not go to the machine's directory. Returns an exit status.
+ */
+int settings_load(struct settings *settings, const struct arguments *arguments, bool writes_tls);
+/* Fills in the user and the endpoints or bus, after settings_load(). Returns an exit status. */
+int settings_apply(struct settings *settings, struct arguments *arguments, bool needs_tcp);
+void settings_deinit(struct settings *settings);

@@ -1,0 +1,183 @@
+#include "config/client_options.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <syslog.h>
+#include <unistd.h>
+
+#include "base/address.h"
+#include "base/error.h"
+#include "base/memory.h"
+#include "base/token.h"
+#include "config/local_nodes.h"
+#include "config/parser.h"
+#include "tls/user.h"
+
+enum { ENDPOINTS, USER, PASSWORD_FILE, TLS, KEYS_COUNT };
+
+struct loading {
+    struct client_options options;
+    struct config_parser parser;
+    bool in_machine_file;
+    bool has_password_file; /* the current file has set it */
+};
+
+/* ---- keys ---- */
+
+static bool are_endpoints(const char *value) {
+    _cleanup_free_ char *copy = xstrdup(value);
+    char *rest = copy, *endpoint;
+    size_t count = 0;
+
+    for (; (endpoint = endpoint_next(&rest)); count++)
+        if (!address_valid(endpoint))
+            return false;
+    return count > 0;
+}
+
+static bool is_user(const char *value) {
+    return !strchr(value, ':') && !is_token(value);
+}
+
+static bool is_absolute(const char *value) {
+    return value[0] == '/';
+}
+
+static bool is_tls(const char *value) {
+    return is_absolute(value) || strcmp(value, TLS_OF_NOBODY) == 0;
+}
+
+static const struct {
+    struct config_key key;
+    size_t offset;
+    bool (*is_valid)(const char *value);
+    const char *allowed;
+} keys[KEYS_COUNT] = {
+    [ENDPOINTS] =
+        {{CONFIG_CLIENT_SECTION, "Endpoints", .is_confidential = true},
+         offsetof(struct client_options, endpoints),
+         are_endpoints,
+         "addresses (HOST:PORT) separated by spaces or commas, such as db1.example.org:4711"},
+    [USER] = {{CONFIG_CLIENT_SECTION, "User", .is_confidential = true},
+              offsetof(struct client_options, user),
+              is_user,
+              "a user name; put the password or token in the file that PasswordFile= names"},
+    [PASSWORD_FILE] = {{CONFIG_CLIENT_SECTION, "PasswordFile", .is_path = true,
+                        .is_confidential = true},
+                       offsetof(struct client_options, password_file),
+                       is_absolute,
+                       "the absolute path of a file that contains the password"},
+    [TLS] = {{CONFIG_CLIENT_SECTION, "TLS", .is_path = true},
+             offsetof(struct client_options, tls),
+             is_tls,
+             "the absolute path of a directory that contains ca.crt, or " TLS_OF_NOBODY},
+};
+
+static struct config_key describe_key(size_t index) {
+    return keys[index].key;
+}
+
+static void replace(char **text, const char *value) {
+    free(*text);
+    *text = value && *value ? xstrdup(value) : NULL;
+}
+
+static bool set_key(void *values, size_t index, const char *value,
+                    char ret_allowed[static CONFIG_ALLOWED_SIZE]) {
+    struct loading *loading = values;
+
+    if (*value && !keys[index].is_valid(value)) {
+        snprintf(ret_allowed, CONFIG_ALLOWED_SIZE, "%s", keys[index].allowed);
+        return false;
+    }
+    replace((char **)(void *)((char *)&loading->options + keys[index].offset), value);
+    if (index == TLS)
+        loading->options.tls_is_of_machine = loading->in_machine_file;
+    loading->has_password_file |= index == PASSWORD_FILE;
+    return true;
+}
+
+static const struct config_schema schema = {
+    .keys_count = KEYS_COUNT,
+    .key = describe_key,
+    .set = set_key,
+    .foreign_section = "Node",
+    .foreign_error = "[Node] makes this the configuration of a node; raftkvctl's settings belong "
+                     "under [" CONFIG_CLIENT_SECTION "] in a file of their own",
+};
+
+/* ---- files ---- */
+
+static void read_file(struct loading *loading, const char *file) {
+    loading->has_password_file = false;
+    config_parse_file(&loading->parser, file);
+    config_parse_drop_ins(&loading->parser, file);
+    if (loading->has_password_file)
+        replace(&loading->options.password_user, loading->options.user);
+}
+
+/* A file that is meant for root must not stop the commands of other users. */
+static void read_optional_file(struct loading *loading, const char *file) {
+    if (access(file, F_OK) < 0)
+        return;
+    if (access(file, R_OK) < 0)
+        config_report(&loading->parser, LOG_WARNING, file, 0, "%s, ignored", strerror(errno));
+    else
+        read_file(loading, file);
+}
+
+/* As in the XDG Base Directory Specification. NULL if the user has no home. */
+static char *file_of_user(void) {
+    const char *base = getenv("XDG_CONFIG_HOME"), *home = getenv("HOME");
+
+    if (base && is_absolute(base))
+        return xasprintf("%s/raftkv/" CONFIG_CLIENT_FILE, base);
+    return home && *home ? xasprintf("%s/.config/raftkv/" CONFIG_CLIENT_FILE, home) : NULL;
+}
+
+static void read_default_files(struct loading *loading) {
+    _cleanup_free_ char *own = file_of_user();
+
+    loading->in_machine_file = true;
+    if (!local_node_is_named_client())
+        read_optional_file(loading, CONFIG_DIRECTORY "/" CONFIG_CLIENT_FILE);
+    loading->in_machine_file = false;
+    if (own)
+        read_optional_file(loading, own);
+}
+
+static void loading_deinit(struct loading *loading) {
+    config_parser_deinit(&loading->parser);
+    client_options_deinit(&loading->options);
+}
+
+int client_options_load(struct client_options *ret, const char *file, option_report report,
+                        void *data) {
+    _cleanup_(loading_deinit) struct loading loading = {0};
+    const struct config_place *place;
+
+    config_parser_init(&loading.parser, &schema, &loading, report, data);
+    if (file)
+        read_file(&loading, file);
+    else
+        read_default_files(&loading);
+    if (loading.parser.failed)
+        return ERROR_INVALID_ARGUMENT;
+    place = &loading.parser.places[ENDPOINTS];
+    if (place->file)
+        loading.options.endpoints_origin = xasprintf("%s:%u", place->file, place->line);
+    *ret = loading.options;
+    loading.options = (struct client_options){0};
+    return 0;
+}
+
+void client_options_deinit(struct client_options *options) {
+    free(options->endpoints);
+    free(options->endpoints_origin);
+    free(options->user);
+    free(options->password_file);
+    free(options->password_user);
+    free(options->tls);
+    *options = (struct client_options){0};
+}

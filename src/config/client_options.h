@@ -1,0 +1,23 @@
+/* The configuration of raftkvctl; see raftkv-client.conf(5). */
+#pragma once
+
+#include "config/options_file.h"
+
+/* All strings are malloc'd, or NULL if they are not set. */
+struct client_options {
+    char *endpoints;
+    char *endpoints_origin; /* FILE:LINE */
+    char *user;
+    char *password_file;
+    char *password_user;    /* the only user that password_file is for */
+    char *tls;              /* as $RAFTKV_TLS */
+    bool tls_is_of_machine; /* and not from the user's own file */
+};
+
+/*
+ * Reads `file`, or with NULL those of the machine and of the user that exist, each with its
+ * drop-ins. Returns 0, or ERROR_INVALID_ARGUMENT after reporting all errors.
+ */
+int client_options_load(struct client_options *ret, const char *file, option_report report,
+                        void *data);
+void client_options_deinit(struct client_options *options);
