@@ -452,6 +452,31 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 		Also fail, with 22 (Unavailable), unless it is safe to stop a member. The cluster must be healthy, all members must catch
 		up within half of the timeout, and the failure of a voter must be tolerated, which takes at least three voters.
 
+*member* _ACTION_ [_ARGUMENT_...]
+	Each action is another name for one of the commands below, and has the same output:
+
+	*add* _NAME_ _PEER-ADDRESS_
+		*add-voter*.
+
+	*remove* _NAME_
+		*remove-server*.
+
+	*list* [_MEMBER_]
+		*members*.
+
+	*--nonvoter*
+		For *add*: act as *add-nonvoter*.
+
+	*--expected-index*=_INDEX_
+		For *add* and *remove*.
+
+	*--force*
+		For *remove*.
+
+	*--stale*
+	*--pending*
+		For *list*.
+
 *members* [_MEMBER_]
 	Lists the committed membership and its configuration index, for use with *--expected-index*=. _MEMBER_ selects one member by
 	name or ID. An ID can be given as 16 hexadecimal digits, as shown here and in the journal, or in decimal, as on D-Bus.
@@ -708,7 +733,7 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 *help* [_COMMAND_]
 	Lists the commands and global options, or describes one command.
 
-The command names of etcdctl, such as *del*, *member list* and *snapshot save*, are not accepted. The error names the equivalent.
+The command names of etcdctl, such as *del*, *endpoint status* and *snapshot save*, are not accepted. The error names the equivalent.
 
 # OPTIONS
 

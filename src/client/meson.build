@@ -22,6 +22,7 @@ lib_client = static_library(
     'commands/inspect.c',
     'commands/keys.c',
     'commands/lease.c',
+    'commands/member.c',
     'commands/monitor.c',
     'commands/transaction.c',
     'commands/watch.c',

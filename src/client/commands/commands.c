@@ -120,7 +120,8 @@ const struct command commands[] = {
      "The command's environment contains RAFTKV_LOCK_NAME, RAFTKV_LOCK_KEY and RAFTKV_LOCK_TOKEN, "
      "a fencing token that increases with each new holder. \"raftkvctl list locks/NAME/\" shows "
      "the holder and the waiters.",
-     OPTION_BIT(OPTION_TTL) | OPTION_BIT(OPTION_NONBLOCK) | OPTION_BIT(OPTION_KILL_DESCENDANTS), 1, INT_MAX, run_lock},
+     OPTION_BIT(OPTION_TTL) | OPTION_BIT(OPTION_NONBLOCK) | OPTION_BIT(OPTION_KILL_DESCENDANTS), 1,
+     INT_MAX, run_lock},
     {"elect", "NAME [-- COMMAND...]", "Take part in an election, or show its winner",
      "With --value, waits until it is elected and then runs the command as lock does. Without a "
      "command, it stays elected until it receives a signal. --show and --follow observe the "
@@ -143,6 +144,14 @@ const struct command commands[] = {
      "Unavailable unless it is safe to stop a member: the cluster must be healthy, and tolerate "
      "the failure of a voter.",
      OPTION_BIT(OPTION_STRICT), 0, 0, run_health},
+    {"member", "ACTION [ARGUMENT...]", "Add, remove or list members",
+     "Each action is another name for a command:\n\n"
+     "  add NAME PEER-ADDRESS  add-voter, or add-nonvoter with --nonvoter\n"
+     "  remove NAME            remove-server\n"
+     "  list [MEMBER]          members",
+     OPTION_BIT(OPTION_NONVOTER) | OPTION_BIT(OPTION_EXPECTED_INDEX) | OPTION_BIT(OPTION_FORCE) |
+         OPTION_BIT(OPTION_STALE) | OPTION_BIT(OPTION_PENDING),
+     1, INT_MAX, run_member},
     {"members", "[MEMBER]", "List the members",
      "Lists the committed membership and its configuration index, for use with --expected-index. "
      "MEMBER selects one member by name or by ID (hexadecimal, or decimal as on D-Bus).",

@@ -16,6 +16,9 @@ extern const struct command commands[];
 int run_exchange(struct invocation *invocation, const struct arguments *arguments);
 int run_members(struct invocation *invocation, const struct arguments *arguments);
 
+/* member.c */
+int run_member(struct invocation *invocation, const struct arguments *arguments);
+
 /* keys.c */
 int run_put(struct invocation *invocation, const struct arguments *arguments);
 int run_get(struct invocation *invocation, const struct arguments *arguments);

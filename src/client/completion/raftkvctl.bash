@@ -19,7 +19,7 @@ __raftkvctl_listed() {
 }
 
 _raftkvctl() {
-    local commands='accept add-nonvoter add-voter auth await backup backup-etcd barrier cancel certificate check clients compact delete demote-voter elect get health help history import lease list lock members metrics operations put reject remove-server role snapshot stats status transfer-leadership txn usage user verify verify-leader watch whoami'
+    local commands='accept add-nonvoter add-voter auth await backup backup-etcd barrier cancel certificate check clients compact delete demote-voter elect get health help history import lease list lock member members metrics operations put reject remove-server role snapshot stats status transfer-leadership txn usage user verify verify-leader watch whoami'
     local global='--endpoints= --bus= --node= --output= --timeout= --user= --password-file= --config= --help --version'
     local -A own=(
         [accept]='--nonvoter --expected-index='
@@ -38,6 +38,7 @@ _raftkvctl() {
         [import]='--prefix= --skip='
         [list]='--stale --min-revision= --revision= --consistent --from= --to= --reverse --limit= --keys-only --count'
         [lock]='--ttl= --nonblock --kill-descendants'
+        [member]='--nonvoter --expected-index= --force --stale --pending'
         [members]='--stale --pending'
         [put]='--file= --if-absent --if-revision= --if-value= --previous --lease='
         [remove-server]='--expected-index= --force'
@@ -46,7 +47,7 @@ _raftkvctl() {
         [user]='--account= --file='
         [watch]='--prefix= --from= --to= --from-revision= --previous --keys-only --kill-descendants'
     )
-    local current=${COMP_WORDS[COMP_CWORD]} command= positional=0 word i words
+    local current=${COMP_WORDS[COMP_CWORD]} command= action= positional=0 word i words
 
     # bash splits --option=host:port at "=" and ":"; put it together again.
     local line=() glue=
@@ -75,7 +76,7 @@ _raftkvctl() {
             if [ -z "$command" ]; then
                 command=${COMP_WORDS[i]}
             else
-                positional=$((positional + 1))
+                action=${action:-${COMP_WORDS[i]}} positional=$((positional + 1))
             fi
             ;;
         esac
@@ -116,11 +117,15 @@ _raftkvctl() {
         compopt -o filenames && mapfile -t COMPREPLY < <(compgen -f -- "$current")
         return
     fi
+    case $command:$action:$positional in
+    member:remove:1 | member:list:1) command=members positional=0 ;;
+    esac
     [ "$positional" = 0 ] || return 0
     case $command in
     auth) words='enable disable status' ;;
     certificate) words='authority node user request sign install renew revoke show' ;;
     lease) words='grant renew revoke show list' ;;
+    member) words='add remove list' ;;
     role) words='set remove list' ;;
     user) words='set password token remove list' ;;
     help) words=$commands ;;

@@ -82,6 +82,7 @@ def ask_everything(cluster, door, newcomer, directory):
     assert ask("lease", "grant", "60")["lease"]
     assert len(ask("status")["members"]) == len(cluster.nodes)
     assert len(ask("members")["members"]) == len(cluster.nodes)
+    assert len(ask("member", "list")["members"]) == len(cluster.nodes)
     door.ask("user", "set", "ada", "admin", "--account=4711")
     assert [user["name"] for user in ask("user", "list")["users"]] == ["ada"]
     door.ask("user", "remove", "ada")

@@ -100,6 +100,7 @@ def test_commands_and_options_are_completed(completer):
     assert completer.offers("raftkvctl", "--endpoints", "127.0.0.1:4711", "rem") == ["remove-server"]
     assert completer.offers("raftkvctl", "-o", "json", "get", "--st") == ["--stale"]
     assert completer.offers("raftkvctl", "--output", "j") == ["json"]
+    assert completer.offers("raftkvctl", "member", "rem") == ["remove"]
     assert completer.offers("raftkvctl", "certificate", "ren") == ["renew"]
     assert completer.offers("raftkvctl", "certificate", "node", "--add") == ["--address="]
 
@@ -115,6 +116,7 @@ def test_names_of_members_are_completed(cluster, completer):
     node, names = cluster.nodes[0], [member.name for member in cluster.nodes]
     wait_until_offered(completer, ["raftkvctl", "remove-server", ""], names)
     wait_until_offered(completer, ["raftkvctl", "transfer-leadership", names[1]], [names[1]])
+    wait_until_offered(completer, ["raftkvctl", "member", "remove", ""], names)
     completer.variables["RAFTKV_ENDPOINTS"] = "127.0.0.1:1"
     wait_until_offered(completer, ["raftkvctl", f"--endpoints={node.client_address}", "demote-voter", "n"], names)
     wait_until_offered(completer, ["raftkvctl", "--endpoints", node.client_address, "demote-voter", "n"], names)

@@ -185,6 +185,20 @@ def test_members_are_added_demoted_and_removed(cluster, ctl):
     node.stop()
 
 
+def test_member_adds_lists_and_removes(cluster):
+    ctl, node = OverTcp(cluster), cluster.make_node("added")
+    node.start()
+    for options, role in ((["--nonvoter"], "nonvoter"), ([], "voter")):
+        done(ctl("member", "add", "added", node.peer_address, *options))
+        assert cluster.member_roles()["added"] == role
+    assert done(ctl("member", "list", "added")) == done(ctl("members", "added"))
+    assert parsed(ctl("member", "list", "--pending", "--output=json")) == {"nodes": []}
+    assert ctl("member", "remove", "added", "--expected-index=1").returncode == 25
+    done(ctl("member", "remove", "added"))
+    assert "added" not in cluster.member_roles()
+    node.stop()
+
+
 def test_leadership_is_transferred(cluster, ctl):
     for name in ("nodeA", "nodeC"):
         assert done(ctl("transfer-leadership", name)) == f"leader {name}\n"
@@ -265,6 +279,8 @@ def test_without_a_leader_a_command_ends_at_its_timeout(make_cluster):
         ["--bus=system", "--node=nodeA", "--endpoints=a:1", "status"],
         ["--no-such-option", "status"],
         ["list", "--limit=0"],
+        ["member", "add", "nodeA"],
+        ["member", "rename"],
         ["remove-server", "--expected-index=x", "nodeA"],
     ],
     ids=" ".join,
