@@ -731,7 +731,7 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 ## Help
 
 *help* [_COMMAND_]
-	Lists the commands and global options, or describes one command.
+	Lists the commands and global options, or describes one command and gives examples.
 
 The command names of etcdctl, such as *del*, *endpoint status* and *snapshot save*, are not accepted. The error names the equivalent.
 

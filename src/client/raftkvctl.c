@@ -16,6 +16,7 @@
 #include "base/version.h"
 #include "client/certificates/certificate.h"
 #include "client/commands/commands.h"
+#include "client/core/help.h"
 #include "client/core/option_rules.h"
 #include "client/dbus/bus.h"
 #include "client/lock/lock.h"
@@ -32,7 +33,7 @@ static int run_help(const struct arguments *arguments) {
     const struct command *command = name ? command_find(commands, name) : NULL;
 
     if (name && !command) {
-        command_report_unknown(name, NULL);
+        command_report_unknown(commands, name, NULL);
         return EXIT_STATUS_USAGE;
     }
     help_print(stdout, commands, command);

@@ -19,22 +19,31 @@ const struct command commands[] = {
      "CompareFailed.",
      OPTION_BIT(OPTION_FILE) | OPTION_BIT(OPTION_IF_ABSENT) | OPTION_BIT(OPTION_IF_REVISION) |
          OPTION_BIT(OPTION_IF_VALUE) | OPTION_BIT(OPTION_PREVIOUS) | OPTION_BIT(OPTION_LEASE),
-     1, 2, run_put},
+     1, 2, run_put, GROUP_KEYS,
+     "raftkvctl put app/colour blue\n"
+     "raftkvctl put app/owner alice --if-absent\n"
+     "raftkvctl put app/host --file=/etc/hostname"},
     {"get", "[KEY]", "Print the value of a key",
      "Prints the value, followed by a newline. On a terminal, a value that is not text is escaped. "
      "With --prefix instead of KEY, get works like list and accepts the same options.",
-     OPTION_BIT(OPTION_RAW) | OPTION_BIT(OPTION_PREFIX) | OPTIONS_OF_LIST, 0, 1, run_get},
-    {"delete", "[KEY]", "Delete a key or a range of keys",
-     "Deletes the key. A key that does not exist is not an error. With --prefix, or --from and "
-     "--to, deletes all selected keys atomically and prints their number.",
-     OPTION_BIT(OPTION_IF_REVISION) | OPTION_BIT(OPTION_PREVIOUS) | OPTION_BIT(OPTION_PREFIX) |
-         OPTION_BIT(OPTION_FROM) | OPTION_BIT(OPTION_TO),
-     0, 1, run_delete},
+     OPTION_BIT(OPTION_RAW) | OPTION_BIT(OPTION_PREFIX) | OPTIONS_OF_LIST, 0, 1, run_get,
+     GROUP_KEYS,
+     "raftkvctl get app/colour\n"
+     "raftkvctl get app/colour --output=json  # with its revisions and version\n"
+     "raftkvctl get app/host --raw > host.txt"},
     {"list", "[PREFIX]", "List keys and their values",
      "Lists all keys, or those that start with PREFIX, in byte order. A long list is read in "
      "pages, and later pages may include later writes. In a pipe, --keys-only prints one key per "
      "line and escapes keys that are not text.",
-     OPTIONS_OF_LIST, 0, 1, run_list},
+     OPTIONS_OF_LIST, 0, 1, run_list, GROUP_KEYS,
+     "raftkvctl list app/\n"
+     "raftkvctl list app/ --keys-only --limit=10\n"
+     "raftkvctl list --count"},
+    {"history", "KEY", "Show the versions of a key",
+     "Lists the puts and deletes of the key that the history still has, newest first.",
+     OPTION_BIT(OPTION_LIMIT) | OPTION_BIT(OPTION_REVISION) | OPTION_BIT(OPTION_KEYS_ONLY) |
+         OPTION_BIT(OPTION_STALE),
+     1, 1, run_history, GROUP_KEYS, "raftkvctl history app/colour --limit=10"},
     {"txn", "", "Run a transaction",
      "Reads comparisons and operations from standard input, one per line. If all comparisons are "
      "true, runs the operations atomically.\n\n"
@@ -51,14 +60,16 @@ const struct command commands[] = {
      "status is 3. Without that branch, it fails with CompareFailed. "
      "Use double quotes around a word that contains spaces. See raftkvctl(1) for the "
      "JSON format.",
-     OPTION_BIT(OPTION_FILE), 0, 0, run_transaction},
-    {"import", "FILE", "Import keys from a backup or a JSON file",
-     "Writes the keys in FILE (\"-\" for standard input), which is a raftkv backup or the output "
-     "of \"raftkvctl list --output=json\", \"etcdctl get -w json\" or \"consul kv export\". "
-     "--prefix selects keys from a backup. Existing keys are overwritten, and keys that have a "
-     "lease in the input are skipped. A backup or a regular file is validated before anything is "
-     "written. An import that stops early reports what it wrote and how to resume with --skip.",
-     OPTION_BIT(OPTION_PREFIX) | OPTION_BIT(OPTION_SKIP), 1, 1, run_import},
+     OPTION_BIT(OPTION_FILE), 0, 0, run_transaction, GROUP_KEYS,
+     "printf '%s\\n' 'if app/colour value = blue' 'put app/colour green' | raftkvctl txn"},
+    {"delete", "[KEY]", "Delete a key or a range of keys",
+     "Deletes the key. A key that does not exist is not an error. With --prefix, or --from and "
+     "--to, deletes all selected keys atomically and prints their number.",
+     OPTION_BIT(OPTION_IF_REVISION) | OPTION_BIT(OPTION_PREVIOUS) | OPTION_BIT(OPTION_PREFIX) |
+         OPTION_BIT(OPTION_FROM) | OPTION_BIT(OPTION_TO),
+     0, 1, run_delete, GROUP_KEYS,
+     "raftkvctl delete app/colour\n"
+     "raftkvctl delete --prefix=app/"},
     {"watch", "[KEY...] [-- COMMAND...]", "Watch keys for changes",
      "Watches the given keys and the range selected by --prefix, --from and --to. Prints one line "
      "per change: revision, put or delete, key and value, separated by tabs. If a node fails, the "
@@ -69,16 +80,22 @@ const struct command commands[] = {
      OPTION_BIT(OPTION_PREFIX) | OPTION_BIT(OPTION_FROM) | OPTION_BIT(OPTION_TO) |
          OPTION_BIT(OPTION_FROM_REVISION) | OPTION_BIT(OPTION_PREVIOUS) |
          OPTION_BIT(OPTION_KEYS_ONLY) | OPTION_BIT(OPTION_KILL_DESCENDANTS),
-     0, INT_MAX, run_watch},
-    {"history", "KEY", "Show the versions of a key",
-     "Lists the puts and deletes of the key that the history still has, newest first.",
-     OPTION_BIT(OPTION_LIMIT) | OPTION_BIT(OPTION_REVISION) | OPTION_BIT(OPTION_KEYS_ONLY) |
-         OPTION_BIT(OPTION_STALE),
-     1, 1, run_history},
+     0, INT_MAX, run_watch, GROUP_KEYS,
+     "raftkvctl watch --prefix=app/\n"
+     "raftkvctl watch app/colour -- systemctl reload shop"},
+    {"import", "FILE", "Import keys from a backup or a JSON file",
+     "Writes the keys in FILE (\"-\" for standard input), which is a raftkv backup or the output "
+     "of \"raftkvctl list --output=json\", \"etcdctl get -w json\" or \"consul kv export\". "
+     "--prefix selects keys from a backup. Existing keys are overwritten, and keys that have a "
+     "lease in the input are skipped. A backup or a regular file is validated before anything is "
+     "written. An import that stops early reports what it wrote and how to resume with --skip.",
+     OPTION_BIT(OPTION_PREFIX) | OPTION_BIT(OPTION_SKIP), 1, 1, run_import, GROUP_KEYS,
+     "raftkvctl import keys.json\n"
+     "raftkvctl import saved.raftkv --prefix=app/"},
     {"compact", "REVISION", "Discard the history before a revision",
      "Discards old versions on all members. REVISION itself can still be read and watched from. "
      "Nodes also compact automatically, according to HistorySec= and HistoryBytes=.",
-     0, 1, 1, run_compact},
+     0, 1, 1, run_compact, GROUP_KEYS, "raftkvctl compact 1000"},
     {"lease", "ACTION [SECONDS|ID]", "Manage leases",
      "A lease expires unless it is renewed within its time to live. Keys attached to it are "
      "deleted when it expires or is revoked.\n\n"
@@ -87,31 +104,10 @@ const struct command commands[] = {
      "  revoke ID      delete a lease and its keys\n"
      "  show ID        show a lease and its keys\n"
      "  list           list all leases",
-     0, 1, 2, run_lease},
-    {"user", "ACTION [ARGUMENT...]", "Manage users",
-     "Once a role exists, a request must come from a user with a role that allows it.\n\n"
-     "  set NAME [ROLE...]  create a user, or replace the user's roles and --account\n"
-     "  password NAME       set the password, read from the terminal or --file\n"
-     "  token NAME          set and print a random password, for use by a program\n"
-     "  remove NAME         remove a user\n"
-     "  list                list all users",
-     OPTION_BIT(OPTION_ACCOUNT) | OPTION_BIT(OPTION_FILE), 1, INT_MAX, run_user},
-    {"role", "ACTION [ARGUMENT...]", "Manage roles",
-     "A role is a set of permissions. read:PREFIX, write:PREFIX and read-write:PREFIX apply to the "
-     "keys that start with PREFIX, or to all keys if it is empty. administer allows everything.\n\n"
-     "  set NAME PERMISSION...  create a role, or replace its permissions\n"
-     "  remove NAME             remove a role; removing the last one turns access control off\n"
-     "  list                    list all roles",
-     0, 1, INT_MAX, run_role},
-    {"auth", "ACTION", "Turn access control on or off",
-     "Access control is on from the first \"role set\", unless it has been disabled.\n\n"
-     "  disable  allow every request, but keep the users and roles\n"
-     "  enable   enforce the roles again\n"
-     "  status   print enabled or disabled",
-     0, 1, 1, run_auth},
-    {"whoami", "", "Show the current user and roles",
-     "Shows which user you are authenticated as, your roles, and whether you are an administrator.",
-     0, 0, 0, run_exchange},
+     0, 1, 2, run_lease, GROUP_LEASES,
+     "raftkvctl lease grant 60  # prints the ID, for put --lease=\n"
+     "raftkvctl lease renew 1234\n"
+     "raftkvctl lease list"},
     {"lock", "NAME -- COMMAND...", "Run a command while holding a lock",
      "Acquires the lock NAME, runs the command, and exits with the command's status. Waits "
      "indefinitely unless --timeout or --nonblock is given; the exit status is 5 if it gives up. "
@@ -121,142 +117,49 @@ const struct command commands[] = {
      "a fencing token that increases with each new holder. \"raftkvctl list locks/NAME/\" shows "
      "the holder and the waiters.",
      OPTION_BIT(OPTION_TTL) | OPTION_BIT(OPTION_NONBLOCK) | OPTION_BIT(OPTION_KILL_DESCENDANTS), 1,
-     INT_MAX, run_lock},
+     INT_MAX, run_lock, GROUP_LEASES,
+     "raftkvctl lock report -- ./write-report\n"
+     "raftkvctl lock report --nonblock -- ./write-report  # unless it runs elsewhere"},
     {"elect", "NAME [-- COMMAND...]", "Take part in an election, or show its winner",
      "With --value, waits until it is elected and then runs the command as lock does. Without a "
      "command, it stays elected until it receives a signal. --show and --follow observe the "
      "election without taking part.",
      OPTION_BIT(OPTION_VALUE) | OPTION_BIT(OPTION_TTL) | OPTION_BIT(OPTION_NONBLOCK) |
          OPTION_BIT(OPTION_KILL_DESCENDANTS) | OPTION_BIT(OPTION_SHOW) | OPTION_BIT(OPTION_FOLLOW),
-     1, INT_MAX, run_elect},
-    {"status", "", "Show the state of every member",
-     "Shows each member's role, state, term and revision, how far it lags behind the highest "
-     "commit index, and whether it responds. A second table shows snapshot transfers in progress. "
-     "A lost majority is reported on standard error, but the exit status is still 0; use health in "
-     "scripts.",
-     0, 0, 0, run_exchange},
-    {"health", "", "Check whether a majority follows a leader",
-     "Exits with 0, and prints \"healthy\": true in JSON, if a majority of the voters follows a "
-     "leader. Otherwise exits with the status of the error. Status 0 does not mean that writes "
-     "succeed: disks may be full or hang. A monitor should read \"state\" from --output=json "
-     "(healthy, degraded, unavailable or unknown), and a load balancer should use /readyz. "
-     "The default timeout is 5 seconds. With --strict, also fails with "
-     "Unavailable unless it is safe to stop a member: the cluster must be healthy, and tolerate "
-     "the failure of a voter.",
-     OPTION_BIT(OPTION_STRICT), 0, 0, run_health},
-    {"member", "ACTION [ARGUMENT...]", "Add, remove or list members",
-     "Each action is another name for a command:\n\n"
-     "  add NAME PEER-ADDRESS  add-voter, or add-nonvoter with --nonvoter\n"
-     "  remove NAME            remove-server\n"
-     "  list [MEMBER]          members",
-     OPTION_BIT(OPTION_NONVOTER) | OPTION_BIT(OPTION_EXPECTED_INDEX) | OPTION_BIT(OPTION_FORCE) |
-         OPTION_BIT(OPTION_STALE) | OPTION_BIT(OPTION_PENDING),
-     1, INT_MAX, run_member},
-    {"members", "[MEMBER]", "List the members",
-     "Lists the committed membership and its configuration index, for use with --expected-index. "
-     "MEMBER selects one member by name or by ID (hexadecimal, or decimal as on D-Bus).",
-     OPTION_BIT(OPTION_STALE) | OPTION_BIT(OPTION_PENDING), 0, 1, run_members},
-    {"add-voter", "NAME PEER-ADDRESS", "Add a node to the cluster as a voter",
-     "Connects to PEER-ADDRESS (HOST:PORT), verifies that the node there is NAME, and adds it as a "
-     "non-voter. Returns when the node has caught up and has been promoted to voter.",
-     OPTION_BIT(OPTION_EXPECTED_INDEX), 2, 2, run_exchange},
-    {"add-nonvoter", "NAME PEER-ADDRESS", "Add a node to the cluster as a non-voter",
-     "Connects to PEER-ADDRESS (HOST:PORT), verifies that the node there is NAME, and adds it as a "
-     "non-voter, which replicates the data but does not count towards a majority. Does not wait "
-     "for the node to catch up. Use add-voter to promote it.",
-     OPTION_BIT(OPTION_EXPECTED_INDEX), 2, 2, run_exchange},
-    {"accept", "NAME", "Accept a request to join the cluster",
-     "Adds a node that is waiting to join (see \"members --pending\"). Works like add-voter, or "
-     "like add-nonvoter with --nonvoter.",
-     OPTION_BIT(OPTION_NONVOTER) | OPTION_BIT(OPTION_EXPECTED_INDEX), 1, 1, run_exchange},
-    {"reject", "NAME", "Reject a request to join the cluster",
-     "Rejects a node that is waiting to join. The current leader stops listing it as pending, but "
-     "accept can still add it.",
-     0, 1, 1, run_exchange},
-    {"remove-server", "NAME", "Remove a member",
-     "Removes the member from the cluster. Fails with WouldLoseQuorum unless a majority of the "
-     "remaining voters responds. --force starts the removal anyway; it and all writes are then "
-     "blocked until enough voters return. If they never do, the cluster is lost.",
-     OPTION_BIT(OPTION_EXPECTED_INDEX) | OPTION_BIT(OPTION_FORCE), 1, 1, run_exchange},
-    {"demote-voter", "NAME", "Demote a voter to a non-voter",
-     "Demotes the voter to a non-voter, which replicates the data but does not count towards a "
-     "majority. The WouldLoseQuorum check and --force work as for remove-server.",
-     OPTION_BIT(OPTION_EXPECTED_INDEX) | OPTION_BIT(OPTION_FORCE), 1, 1, run_exchange},
-    {"transfer-leadership", "[NAME]", "Transfer leadership to another voter",
-     "Transfers leadership to NAME, or to the most up-to-date voter, and returns when the new "
-     "leader is known. If the voter does not catch up in time, the command fails with Timeout and "
-     "the leader stays the same.",
-     0, 0, 1, run_exchange},
-    {"stats", "", "Show the statistics of a node",
-     "Shows the node's statistics since it started: Raft, log, state, snapshots, requests and "
-     "connections. Over D-Bus, units and descriptions are omitted; see org.raftkv1(5).",
-     0, 0, 0, run_exchange},
-    {"metrics", "", "Print the metrics of a node",
-     "Prints the node's metrics in the Prometheus text format, as served at /metrics. Works "
-     "without "
-     "ListenMetrics= and without a leader.",
-     0, 0, 0, run_metrics},
-    {"clients", "", "List the client connections of a node",
-     "Lists the node's TCP, etcd and D-Bus connections with their user, request rate, bytes, "
-     "watches and leases, busiest first. For administrators. The default limit is 1000.",
-     OPTION_BIT(OPTION_LIMIT), 0, 0, run_clients},
-    {"usage", "[PREFIX]", "Show which prefixes take the most space",
-     "Adds up the keys that start with PREFIX, and their history, in groups that end at the next "
-     "separator, like du. Shows the 50 largest groups, or up to 1000 with --limit, and the total. "
-     "Sizes are those of keys and values, not of files.",
-     OPTION_BIT(OPTION_DEPTH) | OPTION_BIT(OPTION_SEPARATOR) | OPTION_BIT(OPTION_LIMIT) |
-         OPTION_BIT(OPTION_STALE),
-     0, 1, run_usage},
-    {"verify", "", "Compare the data of all members",
-     "Compares the keys, users and roles of all members at one revision while they serve. A member "
-     "that differs gets the alarm data-differs, and one that agrees loses it. The exit status is 6 "
-     "if a member differs, and otherwise 7 if one could not be checked.",
-     0, 0, 0, run_verify},
-    {"operations", "", "List long-running operations",
-     "Lists the node's membership changes, leadership transfers, snapshots and backups that are "
-     "running or finished in the last 5 minutes. Each has a token for use with await and cancel.",
-     0, 0, 0, run_exchange},
-    {"await", "TOKEN", "Wait for an operation to finish",
-     "Waits for an operation on the node to finish, and reports the same result or error as the "
-     "command that started it. For a backup, reports only that it was read completely.",
-     0, 1, 1, run_exchange},
-    {"cancel", "TOKEN", "Cancel an operation",
-     "Reports the operation as cancelled to all clients that wait for it. A backup is aborted, and "
-     "an operation that is still waiting for a leader is dropped. Other work that has started "
-     "continues; use remove-server to undo the addition of a member.",
-     0, 1, 1, run_exchange},
-    {"barrier", "", "Wait until all earlier writes are applied",
-     "Appends an empty log entry, waits until the leader has applied it, and prints its index.", 0,
-     0, 0, run_exchange},
-    {"verify-leader", "", "Confirm which node is the leader",
-     "Asks the leader to confirm its leadership with a majority of the voters, and prints its name "
-     "and term.",
-     0, 0, 0, run_exchange},
-    {"snapshot", "", "Compact the log of a node",
-     "Compacts the node's log, keeping the last TrailingEntries= entries. This does not create a "
-     "backup. Prints the index of the snapshot and the time taken. Nodes also take "
-     "snapshots automatically.",
-     0, 0, 0, run_exchange},
-    {"backup", "FILE", "Save a backup to a file",
-     "Writes a consistent copy of all data to FILE, or to standard output for \"-\", while writes "
-     "continue. The backup holds every write that was acknowledged before the command started. "
-     "Without a leader it holds what the node has, and a warning is printed. FILE is replaced only "
-     "by a complete backup, and only its owner can read it. --timeout= applies to each step, not "
-     "to the whole backup. To restore it, use \"raftkvd --restore\". With --keep, a leader is "
-     "required, and the oldest backups are removed after the new one has been verified.",
-     OPTION_BIT(OPTION_KEEP) | OPTION_BIT(OPTION_REQUIRE_LEADER) | OPTION_BIT(OPTION_STALE), 1, 1,
-     run_backup},
-    {"backup-etcd", "URL FILE", "Save a running etcd as a backup",
-     "Copies all keys of the etcd at URL, with their revisions, versions and leases, into a backup "
-     "for \"raftkvd --restore\". Verifies the copy, reports whether etcd was written to meanwhile, "
-     "and prints the commands that create its users and roles. --user and --password-file log in "
-     "to etcd. Needs no node, and does not change etcd.",
-     OPTION_BIT(OPTION_CACERT) | OPTION_BIT(OPTION_CERT) | OPTION_BIT(OPTION_KEY), 2, 2,
-     run_backup_etcd},
-    {"check", "FILE", "Verify a backup",
-     "Verifies the backup in FILE, or on standard input for \"-\", and shows what it holds and "
-     "when it was taken. Needs no node. A damaged backup fails with InvalidArgument.",
-     0, 1, 1, run_check},
+     1, INT_MAX, run_elect, GROUP_LEASES,
+     "raftkvctl elect primary --value=web1 -- ./serve\n"
+     "raftkvctl elect primary --show"},
+    {"user", "ACTION [ARGUMENT...]", "Manage users",
+     "Once a role exists, a request must come from a user with a role that allows it.\n\n"
+     "  set NAME [ROLE...]  create a user, or replace the user's roles and --account\n"
+     "  password NAME       set the password, read from the terminal or --file\n"
+     "  token NAME          set and print a random password, for use by a program\n"
+     "  remove NAME         remove a user\n"
+     "  list                list all users",
+     OPTION_BIT(OPTION_ACCOUNT) | OPTION_BIT(OPTION_FILE), 1, INT_MAX, run_user, GROUP_ACCESS,
+     "raftkvctl user set shop app\n"
+     "raftkvctl user token shop > shop.token\n"
+     "raftkvctl user list"},
+    {"role", "ACTION [ARGUMENT...]", "Manage roles",
+     "A role is a set of permissions. read:PREFIX, write:PREFIX and read-write:PREFIX apply to the "
+     "keys that start with PREFIX, or to all keys if it is empty. administer allows everything.\n\n"
+     "  set NAME PERMISSION...  create a role, or replace its permissions\n"
+     "  remove NAME             remove a role; removing the last one turns access control off\n"
+     "  list                    list all roles",
+     0, 1, INT_MAX, run_role, GROUP_ACCESS,
+     "raftkvctl role set app read:config/ read-write:app/\n"
+     "raftkvctl role set admin administer"},
+    {"auth", "ACTION", "Turn access control on or off",
+     "Access control is on from the first \"role set\", unless it has been disabled.\n\n"
+     "  disable  allow every request, but keep the users and roles\n"
+     "  enable   enforce the roles again\n"
+     "  status   print enabled or disabled",
+     0, 1, 1, run_auth, GROUP_ACCESS, "raftkvctl auth status"},
+    {"whoami", "", "Show the current user and roles",
+     "Shows which user you are authenticated as, your roles, and whether you are an administrator.",
+     0, 0, 0, run_exchange, GROUP_ACCESS,
+     "raftkvctl whoami\n"
+     "raftkvctl --user=alice whoami"},
     {"certificate", "ACTION [ARGUMENT...]", "Manage TLS certificates",
      "Manages keys and certificates for mutual TLS. Does not connect to a node.\n\n"
      "  authority [NAME]        create a certificate authority (CA)\n"
@@ -273,8 +176,167 @@ const struct command commands[] = {
      "~/.config/raftkv. Only renew and revoke replace existing files without --force.",
      OPTION_BIT(OPTION_ADDRESS) | OPTION_BIT(OPTION_AUTHORITY) | OPTION_BIT(OPTION_DAYS) |
          OPTION_BIT(OPTION_DIRECTORY) | OPTION_BIT(OPTION_FORCE),
-     1, INT_MAX, run_certificate},
+     1, INT_MAX, run_certificate, GROUP_ACCESS,
+     "raftkvctl certificate authority\n"
+     "raftkvctl certificate node db1 --address=db1.example\n"
+     "raftkvctl certificate request user alice > alice.csr\n"
+     "raftkvctl certificate sign alice.csr > alice.crt\n"
+     "raftkvctl certificate install alice.crt"},
+    {"member", "ACTION [ARGUMENT...]", "Add, remove or list members",
+     "Each action is another name for a command:\n\n"
+     "  add NAME PEER-ADDRESS  add-voter, or add-nonvoter with --nonvoter\n"
+     "  remove NAME            remove-server\n"
+     "  list [MEMBER]          members",
+     OPTION_BIT(OPTION_NONVOTER) | OPTION_BIT(OPTION_EXPECTED_INDEX) | OPTION_BIT(OPTION_FORCE) |
+         OPTION_BIT(OPTION_STALE) | OPTION_BIT(OPTION_PENDING),
+     1, INT_MAX, run_member, GROUP_MEMBERS,
+     "raftkvctl member add db2 db2.example:4712\n"
+     "raftkvctl member list\n"
+     "raftkvctl member remove db2"},
+    {"members", "[MEMBER]", "List the members",
+     "Lists the committed membership and its configuration index, for use with --expected-index. "
+     "MEMBER selects one member by name or by ID (hexadecimal, or decimal as on D-Bus).",
+     OPTION_BIT(OPTION_STALE) | OPTION_BIT(OPTION_PENDING), 0, 1, run_members, GROUP_MEMBERS,
+     "raftkvctl members\n"
+     "raftkvctl members --pending"},
+    {"add-voter", "NAME PEER-ADDRESS", "Add a node to the cluster as a voter",
+     "Connects to PEER-ADDRESS (HOST:PORT), verifies that the node there is NAME, and adds it as a "
+     "non-voter. Returns when the node has caught up and has been promoted to voter.",
+     OPTION_BIT(OPTION_EXPECTED_INDEX), 2, 2, run_exchange, GROUP_MEMBERS,
+     "raftkvctl add-voter db2 db2.example:4712\n"
+     "raftkvctl add-voter db2 db2.example:4712 --timeout=30min  # with much data"},
+    {"add-nonvoter", "NAME PEER-ADDRESS", "Add a node to the cluster as a non-voter",
+     "Connects to PEER-ADDRESS (HOST:PORT), verifies that the node there is NAME, and adds it as a "
+     "non-voter, which replicates the data but does not count towards a majority. Does not wait "
+     "for the node to catch up. Use add-voter to promote it.",
+     OPTION_BIT(OPTION_EXPECTED_INDEX), 2, 2, run_exchange, GROUP_MEMBERS,
+     "raftkvctl add-nonvoter db4 db4.example:4712"},
+    {"accept", "NAME", "Accept a request to join the cluster",
+     "Adds a node that is waiting to join (see \"members --pending\"). Works like add-voter, or "
+     "like add-nonvoter with --nonvoter.",
+     OPTION_BIT(OPTION_NONVOTER) | OPTION_BIT(OPTION_EXPECTED_INDEX), 1, 1, run_exchange,
+     GROUP_MEMBERS,
+     "raftkvctl accept db2\n"
+     "raftkvctl accept db4 --nonvoter"},
+    {"reject", "NAME", "Reject a request to join the cluster",
+     "Rejects a node that is waiting to join. The current leader stops listing it as pending, but "
+     "accept can still add it.",
+     0, 1, 1, run_exchange, GROUP_MEMBERS, "raftkvctl reject db2"},
+    {"remove-server", "NAME", "Remove a member",
+     "Removes the member from the cluster. Fails with WouldLoseQuorum unless a majority of the "
+     "remaining voters responds. --force starts the removal anyway; it and all writes are then "
+     "blocked until enough voters return. If they never do, the cluster is lost.",
+     OPTION_BIT(OPTION_EXPECTED_INDEX) | OPTION_BIT(OPTION_FORCE), 1, 1, run_exchange,
+     GROUP_MEMBERS, "raftkvctl remove-server db2"},
+    {"demote-voter", "NAME", "Demote a voter to a non-voter",
+     "Demotes the voter to a non-voter, which replicates the data but does not count towards a "
+     "majority. The WouldLoseQuorum check and --force work as for remove-server.",
+     OPTION_BIT(OPTION_EXPECTED_INDEX) | OPTION_BIT(OPTION_FORCE), 1, 1, run_exchange,
+     GROUP_MEMBERS, "raftkvctl demote-voter db2"},
+    {"transfer-leadership", "[NAME]", "Transfer leadership to another voter",
+     "Transfers leadership to NAME, or to the most up-to-date voter, and returns when the new "
+     "leader is known. If the voter does not catch up in time, the command fails with Timeout and "
+     "the leader stays the same.",
+     0, 0, 1, run_exchange, GROUP_MEMBERS,
+     "raftkvctl transfer-leadership\n"
+     "raftkvctl transfer-leadership db2"},
+    {"status", "", "Show the state of every member",
+     "Shows each member's role, state, term and revision, how far it lags behind the highest "
+     "commit index, and whether it responds. A second table shows snapshot transfers in progress. "
+     "A lost majority is reported on standard error, but the exit status is still 0; use health in "
+     "scripts.",
+     0, 0, 0, run_exchange, GROUP_MONITORING,
+     "raftkvctl status\n"
+     "raftkvctl --endpoints=db1.example:4711 status --output=json"},
+    {"health", "", "Check whether a majority follows a leader",
+     "Exits with 0, and prints \"healthy\": true in JSON, if a majority of the voters follows a "
+     "leader. Otherwise exits with the status of the error. Status 0 does not mean that writes "
+     "succeed: disks may be full or hang. A monitor should read \"state\" from --output=json "
+     "(healthy, degraded, unavailable or unknown), and a load balancer should use /readyz. "
+     "The default timeout is 5 seconds. With --strict, also fails with "
+     "Unavailable unless it is safe to stop a member: the cluster must be healthy, and tolerate "
+     "the failure of a voter.",
+     OPTION_BIT(OPTION_STRICT), 0, 0, run_health, GROUP_MONITORING,
+     "raftkvctl health\n"
+     "raftkvctl health --strict  # before you stop a member"},
+    {"stats", "", "Show the statistics of a node",
+     "Shows the node's statistics since it started: Raft, log, state, snapshots, requests and "
+     "connections. Over D-Bus, units and descriptions are omitted; see org.raftkv1(5).",
+     0, 0, 0, run_exchange, GROUP_MONITORING, "raftkvctl stats"},
+    {"metrics", "", "Print the metrics of a node",
+     "Prints the node's metrics in the Prometheus text format, as served at /metrics. Works "
+     "without "
+     "ListenMetrics= and without a leader.",
+     0, 0, 0, run_metrics, GROUP_MONITORING, "raftkvctl metrics | grep raftkv_alarm"},
+    {"clients", "", "List the client connections of a node",
+     "Lists the node's TCP, etcd and D-Bus connections with their user, request rate, bytes, "
+     "watches and leases, busiest first. For administrators. The default limit is 1000.",
+     OPTION_BIT(OPTION_LIMIT), 0, 0, run_clients, GROUP_MONITORING, "raftkvctl clients --limit=10"},
+    {"usage", "[PREFIX]", "Show which prefixes take the most space",
+     "Adds up the keys that start with PREFIX, and their history, in groups that end at the next "
+     "separator, like du. Shows the 50 largest groups, or up to 1000 with --limit, and the total. "
+     "Sizes are those of keys and values, not of files.",
+     OPTION_BIT(OPTION_DEPTH) | OPTION_BIT(OPTION_SEPARATOR) | OPTION_BIT(OPTION_LIMIT) |
+         OPTION_BIT(OPTION_STALE),
+     0, 1, run_usage, GROUP_MONITORING,
+     "raftkvctl usage\n"
+     "raftkvctl usage app/ --depth=2"},
+    {"verify-leader", "", "Confirm which node is the leader",
+     "Asks the leader to confirm its leadership with a majority of the voters, and prints its name "
+     "and term.",
+     0, 0, 0, run_exchange, GROUP_MONITORING, "raftkvctl verify-leader"},
+    {"backup", "FILE", "Save a backup to a file",
+     "Writes a consistent copy of all data to FILE, or to standard output for \"-\", while writes "
+     "continue. The backup holds every write that was acknowledged before the command started. "
+     "Without a leader it holds what the node has, and a warning is printed. FILE is replaced only "
+     "by a complete backup, and only its owner can read it. --timeout= applies to each step, not "
+     "to the whole backup. To restore it, use \"raftkvd --restore\". With --keep, a leader is "
+     "required, and the oldest backups are removed after the new one has been verified.",
+     OPTION_BIT(OPTION_KEEP) | OPTION_BIT(OPTION_REQUIRE_LEADER) | OPTION_BIT(OPTION_STALE), 1, 1,
+     run_backup, GROUP_BACKUP,
+     "raftkvctl backup saved.raftkv\n"
+     "raftkvctl backup --keep=7 /var/backups/shop"},
+    {"check", "FILE", "Verify a backup",
+     "Verifies the backup in FILE, or on standard input for \"-\", and shows what it holds and "
+     "when it was taken. Needs no node. A damaged backup fails with InvalidArgument.",
+     0, 1, 1, run_check, GROUP_BACKUP, "raftkvctl check saved.raftkv"},
+    {"backup-etcd", "URL FILE", "Save a running etcd as a backup",
+     "Copies all keys of the etcd at URL, with their revisions, versions and leases, into a backup "
+     "for \"raftkvd --restore\". Verifies the copy, reports whether etcd was written to meanwhile, "
+     "and prints the commands that create its users and roles. --user and --password-file log in "
+     "to etcd. Needs no node, and does not change etcd.",
+     OPTION_BIT(OPTION_CACERT) | OPTION_BIT(OPTION_CERT) | OPTION_BIT(OPTION_KEY), 2, 2,
+     run_backup_etcd, GROUP_BACKUP,
+     "raftkvctl backup-etcd http://etcd1.example:2379 etcd.raftkv\n"
+     "raftkvctl backup-etcd https://etcd1.example:2379 etcd.raftkv --cacert=ca.crt"},
+    {"verify", "", "Compare the data of all members",
+     "Compares the keys, users and roles of all members at one revision while they serve. A member "
+     "that differs gets the alarm data-differs, and one that agrees loses it. The exit status is 6 "
+     "if a member differs, and otherwise 7 if one could not be checked.",
+     0, 0, 0, run_verify, GROUP_MAINTENANCE, "raftkvctl verify"},
+    {"snapshot", "", "Compact the log of a node",
+     "Compacts the node's log, keeping the last TrailingEntries= entries. This does not create a "
+     "backup. Prints the index of the snapshot and the time taken. Nodes also take "
+     "snapshots automatically.",
+     0, 0, 0, run_exchange, GROUP_MAINTENANCE, "raftkvctl --endpoints=db2.example:4711 snapshot"},
+    {"barrier", "", "Wait until all earlier writes are applied",
+     "Appends an empty log entry, waits until the leader has applied it, and prints its index.", 0,
+     0, 0, run_exchange, GROUP_MAINTENANCE, "raftkvctl barrier"},
+    {"operations", "", "List long-running operations",
+     "Lists the node's membership changes, leadership transfers, snapshots and backups that are "
+     "running or finished in the last 5 minutes. Each has a token for use with await and cancel.",
+     0, 0, 0, run_exchange, GROUP_MAINTENANCE, "raftkvctl operations"},
+    {"await", "TOKEN", "Wait for an operation to finish",
+     "Waits for an operation on the node to finish, and reports the same result or error as the "
+     "command that started it. For a backup, reports only that it was read completely.",
+     0, 1, 1, run_exchange, GROUP_MAINTENANCE, "raftkvctl await 00003f9a1c2b7d40 --timeout=10min"},
+    {"cancel", "TOKEN", "Cancel an operation",
+     "Reports the operation as cancelled to all clients that wait for it. A backup is aborted, and "
+     "an operation that is still waiting for a leader is dropped. Other work that has started "
+     "continues; use remove-server to undo the addition of a member.",
+     0, 1, 1, run_exchange, GROUP_MAINTENANCE, "raftkvctl cancel 00003f9a1c2b7d40"},
     {"help", "[COMMAND]", "Show help",
-     "Lists the commands and global options, or describes one command.", 0, 0, 1, NULL},
+     "Lists the commands and global options, or describes one command.", 0, 0, 1, NULL,
+     GROUP_MAINTENANCE, "raftkvctl help put"},
     {0},
 };

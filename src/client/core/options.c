@@ -10,6 +10,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "client/core/etcdctl_names.h"
+#include "client/core/suggestions.h"
 #include "client/transport/transport.h"
 
 enum { LOCK_TTL_DEFAULT_MS = 10 * 1000 };
@@ -135,6 +136,10 @@ const char *option_name(enum option_id id) {
     return descriptions[id].name;
 }
 
+void options_print(FILE *file, uint64_t set) {
+    command_line_print_options(file, descriptions, OPTION_COUNT, set);
+}
+
 const struct command *command_find(const struct command *commands, const char *name) {
     for (; commands->name; commands++)
         if (strcmp(commands->name, name) == 0)
@@ -142,10 +147,12 @@ const struct command *command_find(const struct command *commands, const char *n
     return NULL;
 }
 
-int command_report_unknown(const char *name, const char *action) {
+int command_report_unknown(const struct command *commands, const char *name, const char *action) {
+    _cleanup_free_ char *suggestion = suggest_commands(commands, name);
+
     if (etcdctl_name_report(stderr, name, action))
         return -EINVAL;
-    return wrong("Unknown command \"%s\". See \"raftkvctl help\".", name);
+    return wrong("Unknown command \"%s\".%s See \"raftkvctl help\".", name, suggestion);
 }
 
 uint64_t number_parse(const char *text) {
@@ -492,7 +499,7 @@ int command_arguments_parse(struct arguments *arguments, int argc, char **argv,
         return wrong("No command given. See \"raftkvctl help\".");
     arguments->command = command_find(commands, name);
     if (!arguments->command)
-        return command_report_unknown(name, word_after(argv, name));
+        return command_report_unknown(commands, name, word_after(argv, name));
     r = parse_command(arguments, &line);
     if (r == 0 && (arguments->help || arguments->version))
         return 0;
@@ -515,48 +522,4 @@ void arguments_deinit(struct arguments *arguments) {
     free(arguments->positional);
     password_free(arguments->login.password);
     *arguments = (struct arguments){0};
-}
-
-static void print_commands(FILE *file, const struct command *commands) {
-    for (; commands->name; commands++) {
-        _cleanup_free_ char *left = xasprintf("%s%s%s", commands->name,
-                                              *commands->arguments ? " " : "", commands->arguments);
-
-        fprintf(file, "  %-34s%s\n", left, commands->summary);
-    }
-}
-
-void help_print(FILE *file, const struct command *commands, const struct command *command) {
-    if (command) {
-        fprintf(file, "Usage: raftkvctl [OPTION...] %s%s%s\n\n", command->name,
-                *command->arguments ? " " : "", command->arguments);
-        command_line_print_text(file, command->details, 0);
-        if (command->options) {
-            fputs("\nOptions:\n", file);
-            command_line_print_options(file, descriptions, OPTION_COUNT, command->options);
-        }
-        if (command->run)
-            fputs("\n"
-                  "See \"raftkvctl --help\" for the global options.\n",
-                  file);
-        return;
-    }
-    fputs("Usage: raftkvctl [OPTION...] COMMAND [ARGUMENT...]\n\n"
-          "Reads, writes and administers a raftkv cluster.\n\nCommands:\n",
-          file);
-    print_commands(file, commands);
-    fputs("\nOptions:\n", file);
-    command_line_print_options(file, descriptions, OPTION_COUNT, OPTIONS_GLOBAL);
-    fputs(
-        "\n"
-        "Exit status:\n"
-        "  0    success\n"
-        "  1    no node could be reached, or another local failure\n"
-        "  2    invalid command line or configuration\n"
-        "  3    txn: a comparison failed and the \"otherwise\" branch ran\n"
-        "  4    lock, elect: the lock was lost\n"
-        "  5    lock, elect: the lock was not acquired in time\n"
-        "  11+  the request failed: 12 NotFound, 14 CompareFailed, 15 NoLeader, 17 Timeout, ...\n\n"
-        "See \"raftkvctl COMMAND --help\" and raftkvctl(1) for details.\n",
-        file);
 }

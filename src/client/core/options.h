@@ -78,6 +78,18 @@ enum option_id {
 struct invocation;
 struct arguments;
 
+/* The sections of the help, in order. */
+enum command_group {
+    GROUP_KEYS,
+    GROUP_LEASES,
+    GROUP_ACCESS,
+    GROUP_MEMBERS,
+    GROUP_MONITORING,
+    GROUP_BACKUP,
+    GROUP_MAINTENANCE,
+    GROUP_COUNT
+};
+
 /* One command; the table of all drives parsing and help. */
 struct command {
     const char *name;
@@ -88,6 +100,8 @@ struct command {
     int arguments_min, arguments_max;
     /* Returns the exit status. NULL: help, which needs no node. */
     int (*run)(struct invocation *invocation, const struct arguments *arguments);
+    enum command_group group;
+    const char *examples; /* shell command lines, separated by newlines */
 };
 
 struct arguments {
@@ -148,15 +162,16 @@ int arguments_set_endpoints(struct arguments *arguments, const char *list);
 /* The name of an option, without the dashes. */
 const char *option_name(enum option_id id);
 
+/* Lists a set of options for the help. */
+void options_print(FILE *file, uint64_t set);
+
 /* Reads a time as --timeout= takes it, seconds or numbers with units. Returns milliseconds, or 0
  * when the text is neither. */
 uint64_t time_parse(const char *text);
 /* Returns 0 unless the text is a positive decimal integer. */
 uint64_t number_parse(const char *text);
 
-/* The help of one command, or with NULL that of raftkvctl. */
-void help_print(FILE *file, const struct command *commands, const struct command *command);
 /* NULL: there is none of this name. The table ends with a NULL name. */
 const struct command *command_find(const struct command *commands, const char *name);
 /* Prints the error for a name that was not found. `action` is the next word, or NULL. -EINVAL. */
-int command_report_unknown(const char *name, const char *action);
+int command_report_unknown(const struct command *commands, const char *name, const char *action);

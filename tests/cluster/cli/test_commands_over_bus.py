@@ -39,8 +39,8 @@ def make_door(cluster, kind):
 
 
 def known_commands():
-    listed = run(RAFTKVCTL, "--help").stdout.partition("Commands:\n")[2].partition("\n\n")[0]
-    return {line.split()[0] for line in listed.splitlines()}
+    listed = run(RAFTKVCTL, "--help").stdout.partition("\nOptions:\n")[0]
+    return {line.split()[0] for line in listed.splitlines() if line.startswith("  ")}
 
 
 def shape(value):

@@ -6,13 +6,16 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <wordexp.h>
 
 #include <cmocka.h>
 
 #include "base/base64.h"
+#include "base/memory.h"
 #include "base/utf8.h"
 #include "client/certificates/certificate.h"
 #include "client/commands/commands.h"
+#include "client/core/help.h"
 #include "client/core/option_rules.h"
 #include "client/output/output.h"
 #include "client/output/text.h"
@@ -331,6 +334,42 @@ static void every_command_has_help(void **state) {
     }
 }
 
+static void check_example(const struct command *command, char *example) {
+    char *line = strstr(example, "raftkvctl "), *warnings = NULL;
+    size_t size;
+    FILE *errors = open_memstream(&warnings, &size);
+    struct arguments arguments;
+    wordexp_t words;
+
+    line[strcspn(line, "|>#")] = 0;
+    assert_int_equal(wordexp(line, &words, WRDE_NOCMD), 0);
+    assert_int_equal(
+        command_arguments_parse(&arguments, (int)words.we_wordc, words.we_wordv, commands), 0);
+    assert_ptr_equal(arguments.command, command);
+    assert_int_equal(option_rules_check(&arguments, errors), 0);
+    fclose(errors);
+    assert_string_equal(warnings, "");
+    if (strncmp(command->arguments, "ACTION", strlen("ACTION")) == 0) {
+        _cleanup_free_ char *action = xasprintf("\n  %s ", arguments.positional[0]);
+
+        assert_non_null(strstr(command->details, action));
+    }
+    free(warnings);
+    arguments_deinit(&arguments);
+    wordfree(&words);
+}
+
+static void every_command_has_valid_examples(void **state) {
+    (void)state;
+    for (const struct command *c = commands; c->name; c++) {
+        _cleanup_free_ char *examples = xstrdup(c->examples);
+        char *rest = examples, *example;
+
+        while ((example = strsep(&rest, "\n")))
+            check_example(c, example);
+    }
+}
+
 static bool utf8(const char *text, size_t size) {
     return utf8_is_text((const uint8_t *)text, size);
 }
@@ -618,6 +657,7 @@ int main(void) {
         cmocka_unit_test(a_lease_has_an_action_with_its_argument),
         cmocka_unit_test(a_lock_has_a_name_and_a_command),
         cmocka_unit_test(every_command_has_help),
+        cmocka_unit_test(every_command_has_valid_examples),
         cmocka_unit_test(only_valid_utf8_without_nul_is_text),
         cmocka_unit_test(what_could_steer_a_terminal_is_escaped),
         cmocka_unit_test(base64_is_padded),

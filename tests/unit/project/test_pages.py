@@ -50,9 +50,9 @@ def names(options):
 
 def commands_of(raftkvctl):
     """Command -> its arguments and options, as its help says."""
-    listed = output(raftkvctl, "--help").partition("Commands:\n")[2].partition("\n\n")[0]
+    listed = output(raftkvctl, "--help").partition("\nOptions:\n")[0]
     commands = {}
-    for line in listed.splitlines():
+    for line in re.findall(r"^  .*", listed, re.MULTILINE):
         usage, _, _ = line.strip().partition("  ")
         name, _, arguments = usage.partition(" ")
         own = output(raftkvctl, "help", name) if name != "help" else ""
