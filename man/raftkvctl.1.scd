@@ -98,6 +98,7 @@ unless it is a number.
 	*--keys-only*
 	*--count*
 	*--consistent*
+	*--full*
 
 *delete* [_KEY_]
 	Deletes the key. A key that does not exist is not an error.
@@ -157,6 +158,9 @@ unless it is a number.
 	*--count*
 		Print only the number of keys.
 
+	*--full*
+		Show long values whole. By default, they are shortened to fit a terminal; a pipe always gets them whole.
+
 *txn*
 	Reads a transaction from standard input and runs it atomically. See *TRANSACTIONS* for the text and JSON formats. Each
 	operation prints the same output as the command of that name. The JSON output is one object with _revision_, _succeeded_ and
@@ -164,6 +168,9 @@ unless it is a number.
 
 	*--file*=_PATH_
 		Read the transaction from this file.
+
+	*--full*
+		As for *list*.
 
 *import* _FILE_
 	Writes the keys in _FILE_ ("-" for standard input) and prints how many. The input is a raftkv backup or the output of
@@ -207,6 +214,9 @@ unless it is a number.
 
 	*--stale*
 		Read the node's local data, which may be out of date.
+
+	*--full*
+		As for *list*.
 
 *compact* _REVISION_
 	Discards the history before _REVISION_ on all members. That revision can still be read and watched from. Fails with Compacted

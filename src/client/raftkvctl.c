@@ -119,6 +119,8 @@ static int run(const struct arguments *arguments) {
     int status;
 
     invocation.output.over_bus = arguments->bus != NULL;
+    if (arguments->full)
+        invocation.output.line_width = 0;
     invocation.transport = new_transport(arguments);
     if (progress_is_enabled())
         invocation.transport->progress = progress_show_operation;

@@ -9,7 +9,7 @@
     (OPTION_BIT(OPTION_FROM) | OPTION_BIT(OPTION_TO) | OPTION_BIT(OPTION_REVERSE) |             \
      OPTION_BIT(OPTION_LIMIT) | OPTION_BIT(OPTION_KEYS_ONLY) | OPTION_BIT(OPTION_COUNT_KEYS) |  \
      OPTION_BIT(OPTION_STALE) | OPTION_BIT(OPTION_MIN_REVISION) | OPTION_BIT(OPTION_REVISION) | \
-     OPTION_BIT(OPTION_CONSISTENT))
+     OPTION_BIT(OPTION_CONSISTENT) | OPTION_BIT(OPTION_FULL))
 
 const struct command commands[] = {
     {"put", "KEY VALUE", "Set a key",
@@ -42,7 +42,7 @@ const struct command commands[] = {
     {"history", "KEY", "Show the versions of a key",
      "Lists the puts and deletes of the key that the history still has, newest first.",
      OPTION_BIT(OPTION_LIMIT) | OPTION_BIT(OPTION_REVISION) | OPTION_BIT(OPTION_KEYS_ONLY) |
-         OPTION_BIT(OPTION_STALE),
+         OPTION_BIT(OPTION_STALE) | OPTION_BIT(OPTION_FULL),
      1, 1, run_history, GROUP_KEYS, "raftkvctl history app/colour --limit=10"},
     {"txn", "", "Run a transaction",
      "Reads comparisons and operations from standard input, one per line. If all comparisons are "
@@ -60,7 +60,7 @@ const struct command commands[] = {
      "status is 3. Without that branch, it fails with CompareFailed. "
      "Use double quotes around a word that contains spaces. See raftkvctl(1) for the "
      "JSON format.",
-     OPTION_BIT(OPTION_FILE), 0, 0, run_transaction, GROUP_KEYS,
+     OPTION_BIT(OPTION_FILE) | OPTION_BIT(OPTION_FULL), 0, 0, run_transaction, GROUP_KEYS,
      "printf '%s\\n' 'if app/colour value = blue' 'put app/colour green' | raftkvctl txn"},
     {"delete", "[KEY]", "Delete a key or a range of keys",
      "Deletes the key. A key that does not exist is not an error. With --prefix, or --from and "

@@ -53,6 +53,8 @@ static const struct command_option descriptions[OPTION_COUNT] = {
     [OPTION_LIMIT] = {"limit", "NUMBER", .help = "Show at most this many results",
                       .repeat = REPEAT_OVERRIDES},
     [OPTION_KEYS_ONLY] = {"keys-only", NULL, .help = "Omit the values"},
+    [OPTION_FULL] = {"full", NULL, .help = "Do not shorten long values on a terminal",
+                     .exact = true},
     [OPTION_EXPECTED_INDEX] = {"expected-index", "INDEX",
                                .help =
                                    "Only if this is the current configuration index (see members)"},
@@ -347,6 +349,7 @@ static const struct {
     [OPTION_FROM] = PLAIN(from),
     [OPTION_LIMIT] = PLAIN(limit),
     [OPTION_KEYS_ONLY] = PLAIN(keys_only),
+    [OPTION_FULL] = PLAIN(full),
     [OPTION_EXPECTED_INDEX] = PLAIN(expected_index),
     [OPTION_FORCE] = PLAIN(force),
     [OPTION_PENDING] = PLAIN(pending),

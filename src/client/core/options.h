@@ -30,6 +30,7 @@ enum option_id {
     OPTION_FROM,
     OPTION_LIMIT,
     OPTION_KEYS_ONLY,
+    OPTION_FULL,
     OPTION_EXPECTED_INDEX,
     OPTION_FORCE,
     OPTION_PENDING,
@@ -121,7 +122,7 @@ struct arguments {
     uint32_t timeout_ms;
     bool timeout_given;
     const char *file;
-    bool raw, stale, keys_only, force, pending, nonvoter, require_leader, strict;
+    bool raw, stale, keys_only, full, force, pending, nonvoter, require_leader, strict;
     const char *from, *to, *prefix;
     uint64_t limit;          /* of a list; 0: none */
     uint64_t expected_index; /* 0: any */

@@ -4,6 +4,7 @@
 #include <json-c/json.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -14,6 +15,14 @@
 #include "client/output/output_history.h"
 #include "client/output/text.h"
 
+static size_t terminal_width(void) {
+    enum { USUAL_WIDTH = 80 };
+    struct winsize size = {0};
+
+    return ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 0 ? size.ws_col
+                                                                           : USUAL_WIDTH;
+}
+
 struct output output_standard(bool json) {
     const char *no_color = getenv("NO_COLOR");
     const char *terminal_name = getenv("TERM");
@@ -21,6 +30,7 @@ struct output output_standard(bool json) {
 
     output.color = output.terminal && !(no_color && *no_color) &&
                    !(terminal_name && strcmp(terminal_name, "dumb") == 0);
+    output.line_width = output.terminal ? terminal_width() : 0;
     return output;
 }
 

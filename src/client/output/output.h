@@ -91,6 +91,7 @@ struct output {
     bool json;
     bool terminal; /* the file is one: escape what could steer it */
     bool color;
+    size_t line_width; /* to which tables of values are shortened; 0: they are not */
     bool over_bus; /* which does not say what statistics mean */
 };
 
@@ -172,6 +173,10 @@ struct output_list {
     struct json_array array;
     struct table *table; /* NULL: JSON, or one key a line */
 };
+/* Starts its table, for an output that is not JSON. */
+void output_list_open_table(struct output_list *list, const char *const *headers);
+/* Mentions --full if a value was shortened, and frees the table, if any. */
+void output_list_close_table(struct output_list *list);
 void output_list_begin(struct output_list *list, const struct output *output, bool keys_only);
 void output_list_page(struct output_list *list, const Raftkv__V1__ListResponse *page);
 /* `more`: the list was cut at a limit, and there are further items. `next`: the key with which the

@@ -48,10 +48,12 @@ void output_history_page(struct output_list *list, const Raftkv__V1__HistoryResp
         return;
     }
     if (!list->table)
-        list->table = table_new(list->keys_only ? without_values : with_values);
+        output_list_open_table(list, list->keys_only ? without_values : with_values);
     for (size_t i = 0; i < page->n_events; i++)
         add_row(list, page->events[i]);
     table_print(list->table, list->output->file, list->output->color);
+    if (is_last)
+        output_list_close_table(list);
     if (is_last && page->next > 0 && list->output->terminal)
         fprintf(list->output->file, "There are more: --revision=%" PRIu64 "\n", page->next);
 }

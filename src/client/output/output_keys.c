@@ -125,6 +125,17 @@ void output_count(const struct output *output, uint64_t count, uint64_t revision
     fprintf(output->file, "%" PRIu64 "\n", count);
 }
 
+void output_list_open_table(struct output_list *list, const char *const *headers) {
+    list->table = table_new(headers);
+    table_limit_width(list->table, list->output->line_width);
+}
+
+void output_list_close_table(struct output_list *list) {
+    if (list->table && table_is_shortened(list->table))
+        fputs("Long values are shortened; --full shows them whole.\n", list->output->file);
+    list->table = table_free(list->table);
+}
+
 void output_list_begin(struct output_list *list, const struct output *output, bool keys_only) {
     static const char *const with_values[] = {"KEY", "REVISION", "VERSION", "VALUE", NULL};
     static const char *const without_values[] = {"KEY", "REVISION", "VERSION", NULL};
@@ -133,7 +144,7 @@ void output_list_begin(struct output_list *list, const struct output *output, bo
     if (output->json)
         json_array_print(output, &list->array, "items", NULL);
     else if (!keys_only || output->terminal)
-        list->table = table_new(keys_only ? without_values : with_values);
+        output_list_open_table(list, keys_only ? without_values : with_values);
 }
 
 /* Escapes the key, so that it takes one line even if it contains a newline. */
@@ -181,6 +192,7 @@ void output_list_end(struct output_list *list, uint64_t revision, bool more,
                      const ProtobufCBinaryData *next, const char *option) {
     FILE *file = list->output->file;
 
+    output_list_close_table(list);
     if (list->output->json) {
         fprintf(file, " ], \"revision\": %" PRIu64 ", \"more\": %s", revision,
                 more ? "true" : "false");
@@ -192,7 +204,6 @@ void output_list_end(struct output_list *list, uint64_t revision, bool more,
 
         fprintf(file, "There are more: %s=%s\n", option, word);
     }
-    list->table = table_free(list->table);
 }
 
 void output_import(const struct output *output, uint64_t count, uint64_t leased,

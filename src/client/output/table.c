@@ -1,10 +1,18 @@
 #include "client/output/table.h"
 
 #include <stdarg.h>
+#include <sys/param.h>
 
 #include "base/check.h"
 #include "base/memory.h"
 #include "client/output/text.h"
+
+#define ELLIPSIS "..."
+
+enum {
+    COLUMN_GAP = 2,
+    SHORTENED_WIDTH_MIN = 24, /* even if the other columns already fill the line */
+};
 
 struct table {
     const char *const *headers;
@@ -13,7 +21,9 @@ struct table {
     char **cells;
     size_t count;
     size_t capacity;
+    size_t line_width; /* 0: no limit */
     bool headers_printed;
+    bool shortened;
 };
 
 struct table *table_new(const char *const *headers) {
@@ -59,11 +69,37 @@ static void print_cell(const struct table *table, FILE *file, size_t column, con
 
     fputs(text, file);
     if (!last)
-        fprintf(file, "%*s", (int)(table->widths[column] - text_width(text) + 2), "");
+        fprintf(file, "%*s", (int)(table->widths[column] - text_width(text) + COLUMN_GAP), "");
+}
+
+void table_limit_width(struct table *table, size_t line_width) {
+    table->line_width = line_width;
+}
+
+bool table_is_shortened(const struct table *table) {
+    return table->shortened;
+}
+
+static void shorten_last_column(struct table *table) {
+    size_t used = 0, width;
+
+    for (size_t i = 0; i + 1 < table->columns; i++)
+        used += table->widths[i] + COLUMN_GAP;
+    width = MAX(table->line_width, used + SHORTENED_WIDTH_MIN) - used;
+    for (size_t i = table->columns - 1; i < table->count; i += table->columns) {
+        char *cell = table->cells[i];
+
+        if (text_width(cell) <= width)
+            continue;
+        memcpy(cell + text_prefix_size(cell, width - strlen(ELLIPSIS)), ELLIPSIS, sizeof ELLIPSIS);
+        table->shortened = true;
+    }
 }
 
 void table_print(struct table *table, FILE *file, bool bold) {
     check(table->count % table->columns == 0);
+    if (table->line_width > 0)
+        shorten_last_column(table);
     if (!table->headers_printed) {
         fputs(bold ? "\033[1m" : "", file);
         for (size_t i = 0; i < table->columns; i++)

@@ -16,5 +16,9 @@ void table_add_format(struct table *table, const char *format, ...)
 /* Prints the rows, with the headers the first time, and drops the rows. Column widths only grow
  * from one printing to the next. `bold`: for a terminal. */
 void table_print(struct table *table, FILE *file, bool bold);
+/* Makes table_print() shorten the last column, so that lines fit this width. 0: no limit. */
+void table_limit_width(struct table *table, size_t line_width);
+/* Whether a cell has been printed in part. */
+bool table_is_shortened(const struct table *table);
 /* Takes NULL; returns NULL. */
 struct table *table_free(struct table *table);

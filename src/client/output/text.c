@@ -80,6 +80,15 @@ size_t text_width(const char *text) {
     return width;
 }
 
+size_t text_prefix_size(const char *text, size_t width) {
+    size_t size = 0;
+
+    for (; text[size]; size++)
+        if (((uint8_t)text[size] & 0xc0) != 0x80 && width-- == 0)
+            break;
+    return size;
+}
+
 char *text_shell_word(const uint8_t *data, size_t size) {
     _cleanup_free_ char *text = text_escape(data, size);
     struct buffer word = BUFFER_NULL;

@@ -21,3 +21,5 @@ char *text_cell(const char *text);
 char *text_base64(const uint8_t *data, size_t size);
 /* How many characters the UTF-8 text has: its width on a terminal, near enough for a table. */
 size_t text_width(const char *text);
+/* The size in bytes of the first `width` characters. */
+size_t text_prefix_size(const char *text, size_t width);

@@ -108,6 +108,20 @@ def test_a_person_is_shown_how_a_list_goes_on(cluster, directory):
         assert shell.run(f"raftkvctl list more/ --keys-only {option}") == [r"more/b '\xff"]
 
 
+@pytest.mark.parametrize("words", [["list", "long/"], ["history", "long/a"]], ids=["list", "history"])
+def test_long_values_are_shortened_only_on_a_terminal(cluster, words):
+    node, value = cluster.nodes[0], "x" * 500
+    with node.client() as client:
+        client.put(b"long/a", value.encode())
+    command = [RAFTKVCTL, f"--endpoints={node.client_address}", *words]
+    with Terminal(*command) as terminal:
+        *_, row, remark = terminal.wait().splitlines()
+    assert len(row) == 80 and row.endswith("xx...") and "--full" in remark
+    with Terminal(*command, "--full") as terminal:
+        assert terminal.wait().rstrip().endswith(f" {value}")
+    assert run(*command).stdout.endswith(f" {value}\n")
+
+
 def test_a_stale_get_waits_for_a_revision(ctl):
     for number in range(20):
         revision = parsed(ctl("-o", "json", "put", "awaited", str(number)))["revision"]

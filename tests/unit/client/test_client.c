@@ -609,6 +609,22 @@ static void keys_alone_are_lines_in_a_pipe_and_a_table_on_a_terminal(void **stat
                             "b           0         0\n");
 }
 
+static void a_cell_is_shortened_between_characters(void **state) {
+    static const char *const headers[] = {"A", "B", NULL};
+    struct output output = output_to_memory(false);
+    struct table *table = table_new(headers);
+
+    (void)state;
+    table_limit_width(table, 10); /* the last column still gets 24 */
+    table_add_format(table, "1");
+    table_add_format(table, "01234567890123456789üüüü");
+    table_add_format(table, "2");
+    table_add_format(table, "01234567890123456789üüüüü");
+    table_print(table, output.file, false);
+    table_free(table);
+    assert_printed(&output, "A  B\n1  01234567890123456789üüüü\n2  01234567890123456789ü...\n");
+}
+
 static void a_count_is_a_number_alone(void **state) {
     struct output output = output_to_memory(false);
 
@@ -668,6 +684,7 @@ int main(void) {
         cmocka_unit_test(what_a_key_was_before_is_shown),
         cmocka_unit_test(a_list_of_several_pages_is_one_output),
         cmocka_unit_test(keys_alone_are_lines_in_a_pipe_and_a_table_on_a_terminal),
+        cmocka_unit_test(a_cell_is_shortened_between_characters),
         cmocka_unit_test(a_count_is_a_number_alone),
         cmocka_unit_test(an_error_of_a_node_has_its_own_exit_status),
     };
