@@ -434,7 +434,8 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 
 *status*
 	Shows each member's role, state, term and revision, how many log entries it lags behind, and whether it responds. A second
-	table shows snapshot transfers in progress.
+	table shows snapshot transfers in progress. On a terminal, two more columns show its version and its alarms; in a pipe,
+	the alarms follow "yes:" under ANSWERS.
 
 	On a terminal, a line shows the first revision, age and size of the history. In JSON, these are
 	_compacted\_revision_, _history\_milliseconds_ and _history\_bytes_. With *--bus*=, they are 0 for all other

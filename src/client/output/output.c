@@ -100,15 +100,15 @@ static struct json_object *json_alarms(const Raftkv__V1__MemberStatus *member) {
     return alarms;
 }
 
-static void add_alarms_cell(struct table *table, const Raftkv__V1__MemberStatus *member) {
-    _cleanup_free_ char *names = xstrdup(member->alarm);
+static char *join_alarms(const Raftkv__V1__MemberStatus *member) {
+    char *names = xstrdup(member->alarm);
 
     for (size_t i = 1; i < member->n_alarms; i++) {
         _cleanup_free_ char *start = names;
 
         names = xasprintf("%s, %s", start, member->alarms[i]->name);
     }
-    table_add_format(table, "yes: %s", names);
+    return names;
 }
 
 static struct json_object *json_member_status(const Raftkv__V1__MemberStatus *member) {
@@ -143,7 +143,10 @@ static struct json_object *json_member_status(const Raftkv__V1__MemberStatus *me
     return object;
 }
 
-static void add_status_row(struct table *table, const Raftkv__V1__MemberStatus *member) {
+/* Scripts rely on the columns in a pipe, where the alarms are part of ANSWERS. */
+static void add_status_row(struct table *table, const Raftkv__V1__MemberStatus *member,
+                           bool terminal) {
+    _cleanup_free_ char *alarms = join_alarms(member);
     bool answers = member->answers;
 
     table_add(table, text_cell(member->name));
@@ -153,8 +156,12 @@ static void add_status_row(struct table *table, const Raftkv__V1__MemberStatus *
     table_add(table, number_cell(answers, member->applied_index));
     table_add(table, number_cell(answers, member->lag));
     table_add(table, text_cell(member->client_address));
-    if (answers && *member->alarm)
-        add_alarms_cell(table, member);
+    if (terminal) {
+        table_add(table, text_cell(member->version));
+        table_add(table, text_cell(answers ? alarms : ""));
+    }
+    if (answers && *alarms && !terminal)
+        table_add_format(table, "yes: %s", alarms);
     else if (answers || !*member->error)
         table_add_format(table, "%s", answers ? "yes" : "no");
     else
@@ -203,6 +210,9 @@ void output_status(const struct output *output, const Raftkv__V1__StatusResponse
                    const Raftkv__V1__Health *health) {
     static const char *const headers[] = {"NAME", "ROLE",    "STATE",   "TERM", "REVISION",
                                           "LAG",  "ADDRESS", "ANSWERS", NULL};
+    static const char *const on_terminal[] = {"NAME",     "ROLE",    "STATE",   "TERM",
+                                              "REVISION", "LAG",     "ADDRESS", "VERSION",
+                                              "ALARMS",   "ANSWERS", NULL};
     struct table *table;
 
     /* A node that is in no cluster yet knows no members, but itself. */
@@ -224,9 +234,9 @@ void output_status(const struct output *output, const Raftkv__V1__StatusResponse
         json_print(output, object);
         return;
     }
-    table = table_new(headers);
+    table = table_new(output->terminal ? on_terminal : headers);
     for (size_t i = 0; i < count; i++)
-        add_status_row(table, members[i]);
+        add_status_row(table, members[i], output->terminal);
     table_print(table, output->file, output->color);
     table_free(table);
     output_history_reach(output, response->self);

@@ -46,6 +46,9 @@ def test_all_interfaces_agree_as_members_fail(make_cluster):
     wait_for_verdict(first, "healthy", 1)
     assert "The cluster is healthy, and tolerates the failure of 1 voter." in on_terminal(first, "status")
     assert ctl(first, "health", "--strict").returncode == 0
+    version = ctl(first, "--version").stdout.split()[1]
+    assert on_terminal(first, "status").count(f" {version} ") == 3
+    assert version not in ctl(first, "status").stdout
 
     second.stop()
     wait_for_verdict(first, "degraded", 0)
