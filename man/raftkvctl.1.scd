@@ -30,6 +30,9 @@ the terminal or into a pipe.
 On a terminal, control characters in values are escaped. Control characters are always escaped in
 tables, JSON and messages. Output to a pipe is plain text in a stable format.
 
+After a common error, and when *status* shows an alarm, a line on standard error that starts with "raftkvctl: hint:" says what to
+do next. Scripts should rely on the exit status, not on messages.
+
 # THE LOCAL NODE
 
 If no endpoint is set, *raftkvctl* connects to 127.0.0.1:4711. If nothing listens there and _/etc/raftkv_ configures exactly one

@@ -30,6 +30,7 @@ lib_client = static_library(
     'commands/writes.c',
     'core/etcdctl_names.c',
     'core/help.c',
+    'core/hints.c',
     'core/invocation.c',
     'core/option_rules.c',
     'core/options.c',

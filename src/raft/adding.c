@@ -160,7 +160,11 @@ static int check_request(const struct member *member, const struct change *chang
     const struct server *named = configuration_find_name(configuration, change->name);
 
     if (named && strcmp(named->peer_address, change->peer_address) != 0)
-        return membership_refuse_taken(named, "name", change->name, failure);
+        return failure_set(
+            failure, ERROR_ALREADY_EXISTS,
+            "The name %s is in use: that member is at %s. To replace it, remove it first. To move "
+            "it, restart it with its new address. Otherwise choose another name.",
+            change->name, named->peer_address);
     for (size_t i = 0; i < configuration->count; i++)
         if (&configuration->servers[i] != named &&
             strcmp(configuration->servers[i].peer_address, change->peer_address) == 0)

@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "base/without_const.h"
 #include "client/commands/commands.h"
+#include "client/core/hints.h"
 #include "client/output/output_health.h"
 
 typedef Raftkv__V1__Request Request;
@@ -95,6 +96,8 @@ static int show_status(struct invocation *invocation, const Response *response) 
         response->status->n_members > 0)
         report_health(invocation, health);
     report_unprotected(invocation->errors, response->status);
+    if (!invocation->output.json)
+        hints_for_alarms(invocation->errors, response->status);
     return 0;
 }
 

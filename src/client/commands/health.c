@@ -139,8 +139,7 @@ static int report_unanswered(struct invocation *invocation, int r, bool has_lead
                      failure->message, health);
     if (r > 0)
         return report_failure(invocation->errors, failure);
-    fprintf(invocation->errors, "raftkvctl: no node could be reached: %s\n", failure->message);
-    return EXIT_STATUS_LOCAL;
+    return report_unreachable(invocation, failure);
 }
 
 static int report_unsafe(struct invocation *invocation, const Raftkv__V1__Health *health) {

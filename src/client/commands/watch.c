@@ -79,12 +79,9 @@ static int fill(Raftkv__V1__WatchRequest *request, const struct arguments *argum
 static int report(const struct watch *watch, const struct follow *follow, int r,
                   const struct failure *failure) {
     FILE *errors = watch->invocation->errors;
-    int status = EXIT_STATUS_LOCAL;
+    int status =
+        r > 0 ? report_failure(errors, failure) : report_unreachable(watch->invocation, failure);
 
-    if (r > 0)
-        status = report_failure(errors, failure);
-    else
-        fprintf(errors, "raftkvctl: no node could be reached: %s\n", failure->message);
     if (r != ERROR_COMPACTED && follow->next > 0)
         fprintf(errors, "raftkvctl: to resume, use --from-revision=%" PRIu64 ".\n", follow->next);
     return status;

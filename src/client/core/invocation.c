@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "client/core/hints.h"
 #include "client/core/invocation.h"
 #include "client/output/text.h"
 #include "proto/bytes.h"
@@ -17,6 +18,7 @@ static int report(FILE *file, enum error_code code, const char *message, bool ou
         message = escaped = text_escape((const uint8_t *)message, strlen(message));
     fprintf(file, "raftkvctl: %s: %s%s\n", error_name(code), message,
             outcome_unknown ? addition : "");
+    hint_for_error(file, code, message);
     return error_exit_status(code);
 }
 
@@ -28,13 +30,18 @@ int report_failure(FILE *file, const struct failure *failure) {
     return report(file, failure->code, failure->message, failure->outcome_unknown);
 }
 
+int report_unreachable(const struct invocation *invocation, const struct failure *failure) {
+    fprintf(invocation->errors, "raftkvctl: no node could be reached: %s\n", failure->message);
+    hint_for_unreachable(invocation->errors, failure->message,
+                         invocation->arguments->endpoints_origin);
+    return EXIT_STATUS_LOCAL;
+}
+
 int report_call(struct invocation *invocation, int r, const Raftkv__V1__Response *response,
                 const struct failure *failure) {
     progress_set_waiting(false);
-    if (r < 0) {
-        fprintf(invocation->errors, "raftkvctl: no node could be reached: %s\n", failure->message);
-        return EXIT_STATUS_LOCAL;
-    }
+    if (r < 0)
+        return report_unreachable(invocation, failure);
     if (r > 0)
         return report_failure(invocation->errors, failure);
     return response->error ? report_error(invocation->errors, response->error) : 0;

@@ -29,6 +29,8 @@ struct invocation {
  */
 int report_error(FILE *file, const Raftkv__V1__Error *error);
 int report_failure(FILE *file, const struct failure *failure);
+/* The same if no node could be reached. */
+int report_unreachable(const struct invocation *invocation, const struct failure *failure);
 
 /* The same for a result of transport_call(). Returns 0 if it is not an error. */
 int report_call(struct invocation *invocation, int r, const Raftkv__V1__Response *response,

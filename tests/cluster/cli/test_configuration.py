@@ -195,7 +195,8 @@ def test_a_stopped_node_is_not_replaced_by_another(machine):
     result = machine.ctl("put", "key", "value")
     assert result.returncode == 1 and "127.0.0.1:4711: Connection refused" in result.stderr
     write(machine.etc / "first.conf", "[Node]", "ListenClients=127.0.0.1:4731")
-    assert machine.ctl("put", "key", "value").returncode == 1
+    result = machine.ctl("put", "key", "value")
+    assert result.returncode == 1 and "first (127.0.0.1:4731), second (127.0.0.1:4721)" in result.stderr
 
 
 @needs_mounts

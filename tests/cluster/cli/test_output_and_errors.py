@@ -246,7 +246,7 @@ def test_without_a_leader_a_command_ends_at_its_timeout(make_cluster):
     # That one may have been sent while it still led; now it knows. Of the time half a second is left for its answer
     # to come, which on a busy machine may take longer.
     ask = lambda: raftkvctl("--timeout=5", "put", "k", "v", endpoints=last.client_address)  # noqa: E731
-    wait_until("it says so", lambda: (result := ask()).returncode == 15 and "NoLeader" in result.stderr)
+    wait_until("it says so", lambda: (result := ask()).returncode == 15 and "hint: A majority" in result.stderr)
     ill = raftkvctl("-o", "json", "--timeout=2s", "health", endpoints=last.client_address)
     assert ill.returncode in (15, 17) and json.loads(ill.stdout)["healthy"] is False
     status = raftkvctl("status", endpoints=last.client_address)

@@ -8,6 +8,7 @@ from documents import blocks, commands, section
 from lib.cluster import RAFTKVCTL, run
 from lib.damage import FRAGILE, damage_unnoticed
 from lib.secured import reload, says
+from lib.terminal import Terminal
 from lib.waiting import PATIENT, wait_until
 from lib.writers import Writers
 
@@ -121,7 +122,10 @@ def test_the_periodic_comparison_names_the_member_that_differs(make_cluster):
     says(leader, f"Member {damaged.name} failed the comparison")
     wait_for_alarms(cluster, [damaged.name])
     assert verify(damaged, DIFFERS)[damaged.name]["detail"] == "Its keys differ."
-    assert "data-differs" in ctl(leader, "status").stdout
+    status = ctl(leader, "status")
+    assert "yes: data-differs" in status.stdout and 'Run "raftkvctl verify"' in status.stderr
+    with Terminal(RAFTKVCTL, f"--endpoints={leader.client_address}", "status") as terminal:
+        assert " data-differs  yes" in terminal.wait()
     health = ctl(leader, "health", "--strict")
     assert health.returncode != 0 and damaged.name in health.stdout + health.stderr
     assert 'raftkv_alarm{alarm="data-differs"} 1' in ctl(damaged, "metrics").stdout

@@ -1,0 +1,138 @@
+/*
+ * Hints name raftkvctl's commands and options, so they are not part of the messages, which all
+ * clients share. They are selected by a part of the message, which works with older nodes too.
+ * tests/cluster/cli/test_hints.py provokes the errors.
+ */
+#include "client/core/hints.h"
+
+#include <string.h>
+
+#include "base/alarm.h"
+#include "proto/health.h"
+
+#define GET_CERTIFICATE                                                                            \
+    "To get one, see \"raftkvctl help certificate\". On the node's machine, root needs none with " \
+    "--bus=system --node=NAME."
+#define SEE_ROLES "See \"raftkvctl whoami\" for your roles, and \"raftkvctl help role\"."
+
+/* The first match counts. */
+struct hint {
+    enum error_code code; /* ERROR_OK: any */
+    const char *part;     /* of the message */
+    const char *text;
+};
+
+static const struct hint of_errors[] = {
+    {ERROR_UNAUTHENTICATED, "this port requires TLS",
+     "Put ca.crt, and your certificate and key, in ~/.config/raftkv or "
+     "$RAFTKV_TLS. " GET_CERTIFICATE},
+    {ERROR_UNAUTHENTICATED, "There is no user ",
+     "The name in your certificate is not a user. An administrator can add it with \"raftkvctl "
+     "user set NAME ROLE\"; on a node's machine, root can with --bus=system --node=NODE."},
+    {ERROR_UNAUTHENTICATED, "log in with a password",
+     "Use --user=NAME, or set User= in raftkv-client.conf(5)."},
+    {ERROR_UNAUTHENTICATED, "does not belong to one",
+     "An administrator can assign it with \"raftkvctl user set NAME ROLE --account=ID\"."},
+    {ERROR_UNAUTHENTICATED, "Invalid user name or password",
+     "To set a new password, run \"raftkvctl --bus=system --node=NODE user password NAME\" as root "
+     "on a node's machine."},
+    {ERROR_PERMISSION_DENIED, " may not read ", SEE_ROLES},
+    {ERROR_PERMISSION_DENIED, " may not write ", SEE_ROLES},
+    {ERROR_PERMISSION_DENIED, "is not an administrator", SEE_ROLES},
+    {ERROR_PERMISSION_DENIED, "polkit", "Run the command as root, or connect with --endpoints=."},
+    {ERROR_PERMISSION_DENIED, "interactive authentication",
+     "Run the command as root, or connect with --endpoints=."},
+    {ERROR_ALREADY_EXISTS, "is in use by member",
+     "See \"raftkvctl member list\". To replace that member, run \"raftkvctl member remove NAME\" "
+     "first."},
+    {ERROR_NO_LEADER, "No leader was",
+     "A majority of the voters must be running and connected. See \"raftkvctl status\"."},
+    {ERROR_WOULD_LOSE_QUORUM, "are responding",
+     "Start the voters that do not answer in \"raftkvctl status\", or remove those first."},
+    {ERROR_CONFIGURATION_CONFLICT, "",
+     "The members have changed. Check \"raftkvctl member list\", and use its configuration index."},
+    {ERROR_NO_SPACE, "",
+     "\"raftkvctl status\" shows whose disk is full, and \"raftkvctl usage\" which keys are "
+     "large."},
+    {0},
+};
+
+static const struct hint of_tls[] = {
+    {.part = "the other side requires a certificate",
+     "Put your certificate and key (tls.crt, tls.key) next to ca.crt. " GET_CERTIFICATE},
+    {.part = "the data from the other side is not TLS",
+     "You have a ca.crt, but the node does not use TLS. Restart it if it has a certificate by now, "
+     "or set RAFTKV_TLS=no."},
+    {.part = "is from an untrusted CA",
+     "Your ca.crt lacks the node's CA. Check the endpoint, or get the cluster's ca.crt."},
+    {.part = "does not match the host name or address",
+     "Connect with a name or address that the node's certificate lists. \"raftkvctl certificate "
+     "show\" prints them."},
+    {.part = "does not trust the CA of our certificate",
+     "You need a certificate from this cluster's CA. " GET_CERTIFICATE},
+    {.part = "reports that our certificate has", "You need a new certificate. " GET_CERTIFICATE},
+    {0},
+};
+
+static const struct hint of_addresses[] = {
+    {.part = "Connection refused",
+     "Nothing listens there. Check that the node is running, and its ListenClients=."},
+    {.part = "Connection timed out",
+     "Check that the machine is up, and that no firewall blocks the port."},
+    {.part = "No route to host",
+     "Check that the machine is up, and that no firewall blocks the port."},
+    {.part = "Name or service not known", "Check the host name."},
+    {.part = "There is no node ",
+     "Check that the node is running. \"busctl list\" shows it as org.raftkv1.NAME."},
+    {0},
+};
+
+static const char *const of_alarms[ALARM_COUNT] = {
+    [ALARM_DATA_DIFFERS] =
+        "The member's data differs from that of the others. Run \"raftkvctl verify\". If it still "
+        "differs, stop it, remove it, and add it again with an empty data directory.",
+    [ALARM_FILE_DAMAGED] = "The member's journal names the file. Stop the member, remove it, and "
+                           "add it again with an empty data directory.",
+    [ALARM_DISK_SLOW] = "Check the member's storage and its kernel log.",
+    [ALARM_NO_SPACE] =
+        "Free some space on the member's disk, or delete keys; see \"raftkvctl usage\".",
+    [ALARM_CERTIFICATE_ENDS] = "Run \"raftkvctl certificate renew NAME\", and reload the node. Its "
+                               "journal says if a CA expires instead.",
+    [ALARM_NO_SPACE_FOR_SNAPSHOT] =
+        "Free enough space on the member's disk for a second copy of the data.",
+};
+
+static bool print_hint(FILE *file, const struct hint *hints, enum error_code code,
+                       const char *message) {
+    for (; hints->text; hints++)
+        if ((hints->code == ERROR_OK || hints->code == code) && strstr(message, hints->part)) {
+            fprintf(file, "raftkvctl: hint: %s\n", hints->text);
+            return true;
+        }
+    return false;
+}
+
+void hint_for_error(FILE *file, enum error_code code, const char *message) {
+    print_hint(file, of_errors, code, message);
+}
+
+void hint_for_unreachable(FILE *file, const char *message, const char *origin) {
+    if (print_hint(file, of_tls, ERROR_OK, message))
+        return;
+    print_hint(file, of_addresses, ERROR_OK, message);
+    if (origin)
+        fprintf(file, "raftkvctl: hint: %s\n", origin);
+}
+
+static bool any_member_has(const Raftkv__V1__StatusResponse *status, enum alarm alarm) {
+    for (size_t i = 0; i < status->n_members; i++)
+        if (health_has_alarm(status->members[i], alarm))
+            return true;
+    return health_has_alarm(status->self, alarm);
+}
+
+void hints_for_alarms(FILE *file, const Raftkv__V1__StatusResponse *status) {
+    for (enum alarm alarm = 0; alarm < ALARM_COUNT; alarm++)
+        if (any_member_has(status, alarm))
+            fprintf(file, "raftkvctl: hint: Alarm %s: %s\n", alarm_name(alarm), of_alarms[alarm]);
+}

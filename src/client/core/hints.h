@@ -1,0 +1,14 @@
+/* What to do after a common error: a line on standard error that follows the error itself. */
+#pragma once
+
+#include <stdio.h>
+
+#include "base/error.h"
+#include "proto/unpack.h"
+
+/* For an error that a node has returned. */
+void hint_for_error(FILE *file, enum error_code code, const char *message);
+/* If no node could be reached. `origin` says where the endpoints come from, and may be NULL. */
+void hint_for_unreachable(FILE *file, const char *message, const char *origin);
+/* For each kind of alarm that a member has. */
+void hints_for_alarms(FILE *file, const Raftkv__V1__StatusResponse *status);

@@ -1,0 +1,64 @@
+"""Common errors say what to do next."""
+
+import shutil
+
+from lib.certificates import Authority
+from lib.cluster import RAFTKVCTL, free_port, run
+from lib.secured import ask
+
+TOKEN = "raftkv-token-" + "0" * 64
+
+
+def hints(result):
+    assert result.returncode != 0 and not result.stdout
+    return " ".join(line for line in result.stderr.splitlines() if line.startswith("raftkvctl: hint: "))
+
+
+def test_a_refused_connection_says_where_the_endpoint_comes_from(tmp_path):
+    nobody = f"127.0.0.1:{free_port()}"
+    for words in (["get", "k"], ["health"], ["watch", "k", "--timeout=0.1"], ["lock", "l", "--", "true"]):
+        text = hints(run(RAFTKVCTL, *words, variables={"RAFTKV_ENDPOINTS": nobody}))
+        assert "Check that the node is running" in text and "$RAFTKV_ENDPOINTS" in text, words
+    (tmp_path / "file").write_text(f"[Client]\nEndpoints={nobody}\n")
+    assert f"{tmp_path}/file:2" in hints(run(RAFTKVCTL, f"--config={tmp_path}/file", "status"))
+
+
+def test_errors_of_tls_and_users(secured, directory):
+    secured.start(1)
+    node, alice = secured.cluster.nodes[0], secured.user
+    only_ca = directory / "only-ca"
+    only_ca.mkdir()
+    shutil.copy(alice / "ca.crt", only_ca)
+    stranger = Authority(directory, "foreign").sign(directory / "stranger", "stranger", "clientAuth")
+    assert "Put ca.crt" in hints(ask(node, "no", "status"))
+    assert "Put your certificate" in hints(ask(node, only_ca, "status"))
+    assert "lacks the node's CA" in hints(ask(node, stranger, "status"))
+    shutil.copy(alice / "ca.crt", stranger)
+    assert "from this cluster's CA" in hints(ask(node, stranger, "status"))
+
+    with node.client() as client:
+        client.call("set_user", user={"name": "alice", "roles": ["admin"]}, password=TOKEN)
+        client.call("set_role", role={"name": "admin", "administer": True})
+    bob = secured.authority.sign(directory / "bob", "bob", "clientAuth")
+    assert "raftkvctl user set" in hints(ask(node, bob, "get", "k"))
+    assert ask(node, alice, "user", "set", "bob").returncode == 0
+    for words in (["get", "k"], ["put", "k", "v"], ["compact", "1"]):
+        assert "raftkvctl whoami" in hints(ask(node, bob, *words))
+
+
+def test_errors_of_a_plain_node(make_cluster, authority, directory):
+    cluster = make_cluster(1)
+    node, other = cluster.nodes[0], f"127.0.0.1:{free_port()}"
+    assert "RAFTKV_TLS=no" in hints(ask(node, authority.sign(directory / "alice", "alice"), "status"))
+    assert "To replace it, remove it first" in ask(node, "no", "add-voter", "nodeA", other).stderr
+    assert "member remove" in hints(ask(node, "no", "add-voter", "other", node.peer_address))
+    assert "member list" in hints(ask(node, "no", "remove-server", "nodeA", "--expected-index=999"))
+    assert "busctl list" in hints(run(RAFTKVCTL, f"--bus={cluster.bus.address}", "--node=other", "status"))
+
+    with node.client() as client:
+        client.call("set_user", user={"name": "alice", "roles": ["admin"]}, password=TOKEN)
+        client.call("set_role", role={"name": "admin", "administer": True})
+    assert "--user=NAME" in hints(ask(node, "no", "get", "k"))
+    (directory / "wrong").write_text(TOKEN.replace("0", "1"))
+    login = ["--user=alice", f"--password-file={directory}/wrong"]
+    assert "user password" in hints(ask(node, "no", *login, "get", "k"))
