@@ -191,6 +191,16 @@ def test_binary_and_large_data_are_not_altered(page, client):
     page.wait("the value is saved", lambda: (page.downloads / "large").read_bytes() == large)
 
 
+def test_a_long_key_is_shortened_in_lists_and_whole_on_its_page(page, client):
+    name = "a" + "é" * 2000
+    client.put(f"long/{name}".encode(), b"value")
+    page.go("keys", prefix="long/")
+    shown = f"a{'é' * 24}…{'é' * 13}"
+    page.lists("Keys", "Key", [shown])
+    page.click(shown)
+    page.shows(name, "nav.breadcrumbs")
+
+
 def test_locks_and_leases_show_their_holders_and_exact_ids(page, client):
     etcd, waiter, holder = 2**53 + 1, 2**64 - 3, 2**63 - 2
     for lease, key, value in [

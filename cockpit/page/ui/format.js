@@ -4,6 +4,8 @@ import { head, toEscaped, toHex, toText } from "../model/bytes.js";
 import { h } from "./dom.js";
 
 const PREVIEW_BYTES = 80;
+const KEY_START_BYTES = 50;
+const KEY_END_BYTES = 25;
 const SHOWN_BYTES = 64 * 1024;
 
 export const NONE = "–";
@@ -38,8 +40,19 @@ export function href(view, options = {}) {
 
 export const link = (label, view, options) => h("a", { href: href(view, options) }, label);
 export const code = bytes => h("code", toEscaped(bytes));
-export const keyLink = (key, label = key) => link(code(label), "key", { key: toEscaped(key) });
-export const prefixLink = (prefix, label = prefix) => link(code(label), "keys", { prefix: toEscaped(prefix) });
+
+// Long keys often differ only at the end, so the middle is left out. The tooltip has the whole key.
+function shortKey(key) {
+    if (key.length <= PREVIEW_BYTES)
+        return code(key);
+
+    const end = key.slice(head(key, key.length - KEY_END_BYTES).length);
+
+    return h("code", { title: toEscaped(key) }, `${toEscaped(head(key, KEY_START_BYTES))}…${toEscaped(end)}`);
+}
+
+export const keyLink = (key, label = key) => link(shortKey(label), "key", { key: toEscaped(key) });
+export const prefixLink = (prefix, label = prefix) => link(shortKey(label), "keys", { prefix: toEscaped(prefix) });
 export const leaseLink = id => id ? link(String(id), "lease", { id: String(id) }) : NONE;
 
 export function preview(value) {
