@@ -105,11 +105,15 @@ bool kv_next_change(struct bytes *changes, struct kv_change *ret) {
 
 /* ---- lists of events ---- */
 
+uint8_t *kv_changes_reserve(struct kv_changes *changes, size_t size) {
+    changes->bytes += size;
+    return arena_take(&changes->memory, size);
+}
+
 struct bytes kv_changes_copy(struct kv_changes *changes, struct bytes bytes) {
     if (bytes.size == 0)
         return (struct bytes){0};
-    changes->bytes += bytes.size;
-    bytes.data = memcpy(arena_take(&changes->memory, bytes.size), bytes.data, bytes.size);
+    bytes.data = memcpy(kv_changes_reserve(changes, bytes.size), bytes.data, bytes.size);
     return bytes;
 }
 

@@ -93,6 +93,8 @@ struct kv_changes {
 
 /* Appends an event with a copy of the change, and all parts missing. Valid until the next one. */
 struct kv_event *kv_changes_add(struct kv_changes *changes, const struct kv_change *change);
+/* Memory that the list owns. */
+uint8_t *kv_changes_reserve(struct kv_changes *changes, size_t size);
 struct bytes kv_changes_copy(struct kv_changes *changes, struct bytes bytes);
 void kv_event_set_value(struct kv_changes *changes, struct kv_event *event, struct bytes value);
 void kv_event_set_previous(struct kv_changes *changes, struct kv_event *event,

@@ -21,6 +21,7 @@ struct slice {
     struct deletes *deletes;
     struct kv_interests interests;
     struct kv_changes *events;
+    struct buffer values; /* of struct state_value: they are read together, at the end */
     struct kv_position from, next;
     uint64_t floor;    /* the oldest revision that the slice reads */
     uint64_t revision; /* of the last change */
@@ -50,13 +51,33 @@ static struct bytes later_key(struct bytes a, struct bytes b) {
 
 /* ---- single keys ---- */
 
-/* Reads the version that a revision wrote. */
-static int get_version(struct slice *slice, struct bytes key, uint64_t revision, bool with_value,
-                       struct state_record *ret) {
-    int r = state_get_at(slice->state, key, MAX(revision, slice->floor), !with_value, ret);
+/* Copies a value into the slice. One that is in a value file is only given its space for now. */
+static struct bytes keep_value(struct slice *slice, struct bytes key,
+                               const struct state_record *record, uint64_t id) {
+    struct state_value value = {.key = key, .id = id, .size = record->value_size};
+
+    if (id == 0)
+        return kv_changes_copy(slice->events, (struct bytes){record->value, record->value_size});
+    value.to = kv_changes_reserve(slice->events, value.size);
+    buffer_append(&slice->values, &value, sizeof value);
+    return (struct bytes){value.to, value.size};
+}
+
+/* Reads the version of the event's key that a revision wrote; its value unless ret_value is NULL.
+ */
+static int get_version(struct slice *slice, const struct kv_event *event, uint64_t revision,
+                       struct state_record *ret, struct bytes *ret_value) {
+    uint64_t at = MAX(revision, slice->floor), id = 0;
+    struct bytes key = event->change.key;
+    int r = ret_value ? state_locate_at(slice->state, key, at, ret, &id)
+                      : state_get_at(slice->state, key, at, true, ret);
 
     slice->work += LOOKUP_WORK;
-    return r == 0 && ret->modify_revision != revision ? ERROR_NOT_FOUND : r;
+    if (r != 0 || ret->modify_revision != revision)
+        return r ?: ERROR_NOT_FOUND;
+    if (ret_value)
+        *ret_value = keep_value(slice, key, ret, id);
+    return 0;
 }
 
 static int add_key(struct slice *slice, const struct kv_change *change) {
@@ -75,22 +96,20 @@ static int add_key(struct slice *slice, const struct kv_change *change) {
         return 0;
     event = kv_changes_add(slice->events, change);
     parts = interest->parts & event->missing;
+    event->missing &= ~parts;
     if (parts & KV_VALUE) {
-        r = get_version(slice, change->key, change->revision, true, &record);
+        r = get_version(slice, event, change->revision, &record, &event->value);
         if (r != 0)
             return r < 0 ? r : -EIO;
-        kv_event_set_value(slice->events, event, (struct bytes){record.value, record.value_size});
     }
     if (!(parts & (KV_PREVIOUS_LEASE | KV_PREVIOUS_VALUE)))
         return 0;
-    r = get_version(slice, change->key, change->previous_revision, parts & KV_PREVIOUS_VALUE,
-                    &record);
+    r = get_version(slice, event, change->previous_revision, &record,
+                    parts & KV_PREVIOUS_VALUE ? &event->previous : NULL);
     if (r < 0)
         return r;
     event->previous_lost = r > 0;
-    if (event->previous_lost)
-        record = (struct state_record){0};
-    kv_event_set_previous(slice->events, event, &record, parts & KV_PREVIOUS_VALUE);
+    event->previous_lease = event->previous_lost ? 0 : record.lease;
     return 0;
 }
 
@@ -224,5 +243,10 @@ int kv_read_events(struct state *state, struct kv_position from,
     if (!slice.ended)
         slice.next.revision = (r == ERROR_COMPACTED ? state_floor(state) : result->applied) + 1;
     result->next = slice.next;
-    return r != 0 ? r : slice.result;
+    if (r == 0)
+        r = slice.result
+                ?: state_read_values(state, (struct state_value *)slice.values.data,
+                                     slice.values.size / sizeof(struct state_value));
+    buffer_deinit(&slice.values);
+    return r;
 }

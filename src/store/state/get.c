@@ -2,6 +2,7 @@
 #include "store/state/state_internal.h"
 
 #include "base/defect.h"
+#include "store/lsm/value_batch.h"
 #include "store/lsm/value_file.h"
 
 int state_check_revision(const struct state *state, uint64_t revision) {
@@ -107,6 +108,42 @@ static int get(struct state *state, const struct row_key *key, uint64_t revision
 int state_get_at(struct state *state, struct bytes key, uint64_t revision, bool headers_only,
                  struct state_record *ret) {
     return get(state, &(struct row_key){SPACE_KEYS, key, ROW_CURRENT}, revision, headers_only, ret);
+}
+
+int state_locate_at(struct state *state, struct bytes key, uint64_t revision,
+                    struct state_record *ret, uint64_t *ret_id) {
+    const struct row_key wanted = {SPACE_KEYS, key, ROW_CURRENT};
+    int r = state_check_revision(state, revision)
+                ?: state_find(state, &wanted, revision, &state->found);
+    struct row row = state->found.row;
+
+    if (r != 0)
+        return r;
+    *ret_id = state_value_is_in_file(state, &row) ? row.value_id : 0;
+    r = state_complete_row(state, &state->value, *ret_id != 0, &row);
+    *ret = row.record;
+    return r;
+}
+
+static int compare_values(const void *left, const void *right) {
+    const struct state_value *a = left, *b = right;
+
+    return bytes_compare(a->key, b->key) ?: (a->id > b->id) - (a->id < b->id);
+}
+
+int state_read_values(struct state *state, struct state_value *values, size_t count) {
+    _cleanup_(value_batch_deinit) struct value_batch batch = {0};
+
+    if (count == 0)
+        return 0;
+    qsort(values, count, sizeof *values, compare_values);
+    for (const struct state_value *value = values; value < values + count; value++) {
+        const struct row row = {
+            .key.bytes = value->key, .record.value_size = value->size, .value_id = value->id};
+
+        value_batch_add(&batch, &row, value->to);
+    }
+    return value_batch_read(&batch, &state->reader, state->layout, false);
 }
 
 int state_get(struct state *state, const void *key, size_t key_size, struct state_record *ret) {

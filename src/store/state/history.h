@@ -45,6 +45,22 @@ uint64_t state_complete_from(const struct state *state);
 int state_get_at(struct state *state, struct bytes key, uint64_t revision, bool headers_only,
                  struct state_record *ret);
 
+/* A value that is in a value file. */
+struct state_value {
+    struct bytes key;
+    uint64_t id;
+    size_t size;
+    uint8_t *to; /* where state_read_values() copies it */
+};
+
+/* Like state_get_at(), but a value in a value file is left for state_read_values(). It is then NULL
+ * and *ret_id identifies it; otherwise *ret_id is 0. */
+int state_locate_at(struct state *state, struct bytes key, uint64_t revision,
+                    struct state_record *ret, uint64_t *ret_id);
+/* Reads values file by file, which is much quicker than one by one. The state must not have changed
+ * since they were located. Reorders `values`. */
+int state_read_values(struct state *state, struct state_value *values, size_t count);
+
 /* Bounds the work of scans, also over rows that they do not visit. */
 struct state_budget {
     /* Reduced by 1 for each row examined and each 256 bytes read; a unit takes about 0.1 to 0.3

@@ -232,6 +232,33 @@ static void a_scan_fills_in_the_values_that_are_requested(void **fixture) {
     check_requests();
 }
 
+/* As a watch with previous values needs them: in the order of writing, and each twice. */
+static void located_values_are_read_in_one_pass(void **fixture) {
+    enum { SIZE = 3000, KEYS = DATA_SIZE / SIZE, COUNT = 2 * KEYS };
+    static struct state_value values[COUNT];
+    static char keys[KEYS][32];
+    _cleanup_free_ uint8_t *memory = xcalloc(COUNT, SIZE);
+
+    (void)fixture;
+    load(SIZE);
+    settle(MERGE_BUSY);
+    for (size_t i = 0; i < COUNT; i++) {
+        struct state_record record;
+
+        snprintf(keys[i / 2], sizeof *keys, "k/%010u", (unsigned)(i / 2 * SHUFFLE % KEYS));
+        values[i] = (struct state_value){
+            .key = {(const uint8_t *)keys[i / 2], KEY_SIZE}, .size = SIZE, .to = memory + i * SIZE};
+        assert_int_equal(
+            state_locate_at(test.state, values[i].key, i / 2 + 1, &record, &values[i].id), 0);
+        assert_true(values[i].id != 0 && !record.value && record.value_size == SIZE);
+    }
+    system_call_hook = count_reads;
+    assert_int_equal(state_read_values(test.state, values, COUNT), 0);
+    assert_in_range(test.bytes_read, DATA_SIZE / 2, DATA_SIZE + DATA_SIZE / 4);
+    for (size_t i = 0; i < COUNT; i++)
+        assert_memory_equal(memory + i * SIZE, keys[i / 2], KEY_SIZE);
+}
+
 static void values_can_be_requested_from_files_of_format_5(void **fixture) {
     (void)fixture;
     test.protocol = PROTOCOL_V5;
@@ -322,6 +349,7 @@ int main(void) {
         TEST(a_list_of_many_value_files_reads_each_page_once),
         TEST(more_value_files_than_can_be_open_are_combined_once_writes_pause),
         TEST(a_scan_fills_in_the_values_that_are_requested),
+        TEST(located_values_are_read_in_one_pass),
         TEST(values_can_be_requested_from_files_of_format_5),
         TEST(a_scan_reads_no_values_that_are_not_requested),
         TEST(a_scan_reads_neighbouring_values_together),
