@@ -111,12 +111,11 @@ size_t http_unsent(const struct http_stream *stream) {
     return http_queued(stream) + connection_pending(&stream->client->connection);
 }
 
-static bool has_capacity(const struct http_stream *stream) {
+static bool has_capacity(const struct http_stream *stream, size_t window) {
     struct http_client *client = stream->client;
 
     return client->connection.owner_output < HTTP_CLIENT_OUTPUT_MAX &&
-           backpressure_allows(&client->server->port.backpressure, http_unsent(stream),
-                               HTTP_STREAM_OUTPUT_MAX);
+           backpressure_allows(&client->server->port.backpressure, http_unsent(stream), window);
 }
 
 bool http_client_has_capacity(struct http_client *client) {
@@ -131,7 +130,7 @@ static void wait_for_turn(struct http_stream *stream) {
 }
 
 bool http_has_capacity(struct http_stream *stream) {
-    if (has_capacity(stream))
+    if (has_capacity(stream, HTTP_STREAM_OUTPUT_MAX))
         return true;
     wait_for_turn(stream);
     return false;
@@ -143,7 +142,8 @@ void http_wake(struct http_stream *stream) {
     connection_touch(&stream->client->connection);
 }
 
-/* Streams that are still full keep their place ahead of those that have just had a turn. */
+/* A stream is woken once half of its window is free, so that it produces output in few large steps.
+ * Streams that are still full keep their place ahead of those that have just had a turn. */
 void http_wake_streams(struct http_client *client) {
     struct list streams, skipped, *link;
 
@@ -153,7 +153,7 @@ void http_wake_streams(struct http_client *client) {
     while ((link = list_pop(&streams))) {
         struct http_stream *stream = container_of(link, struct http_stream, waiting_link);
 
-        if (!stream->woken && !has_capacity(stream)) {
+        if (!stream->woken && !has_capacity(stream, HTTP_STREAM_OUTPUT_MAX / 2)) {
             list_append(&skipped, link);
             continue;
         }
