@@ -47,6 +47,20 @@ def test_only_watches_that_ask_get_periodic_progress(etcd):
     assert response.watch_id == 2 and not response.events and response.header.revision >= revision
 
 
+def test_each_of_many_watches_gets_the_events_in_the_form_that_it_asked_for(etcd):
+    forms = [dict(key=b"many/a"), dict(key=b"many/a", prev_kv=True), dict(key=b"many/b"), prefix(b"many/")]
+    forms = [form for form in forms for _ in range(3)]
+    etcd.call("Put", key=b"many/a", value=b"0")
+    stream = watch(etcd, *forms)
+    for old, new in (b"0", b"1"), (b"1", b"2"):
+        puts = [dict(request_put=dict(key=key, value=new)) for key in (b"many/a", b"many/b")]
+        etcd.call("Txn", success=puts)
+        responses = sorted((stream.receive() for _ in forms), key=lambda response: response.watch_id)
+        seen = [[(e.kv.key, e.kv.value, e.prev_kv.value) for e in each.events] for each in responses]
+        a, b = (b"many/a", new, b""), (b"many/b", new, b"")
+        assert seen == 3 * [[a]] + 3 * [[(b"many/a", new, old)]] + 3 * [[b]] + 3 * [[a, b]]
+
+
 def test_a_watch_waits_for_a_future_revision(etcd):
     start = etcd.call("Put", key=b"future").header.revision + 5
     stream = watch(etcd, dict(key=b"future", start_revision=start))

@@ -131,6 +131,8 @@ void rpc_resume(struct rpc_call *call);
 void rpc_reply(struct rpc_call *call, const ProtobufCMessage *message);
 /* Always accepts the message. Ask rpc_has_capacity() before producing unrequested or large ones. */
 void rpc_send(struct rpc_call *call, const ProtobufCMessage *message);
+/* Not for JSON: sends a message together with more of its fields, which are already encoded. */
+void rpc_send_with(struct rpc_call *call, const ProtobufCMessage *message, struct bytes fields);
 bool rpc_has_capacity(struct rpc_call *call);
 void rpc_finish(struct rpc_call *call);
 void rpc_fail(struct rpc_call *call, enum rpc_code code, const char *text);

@@ -23,9 +23,14 @@ struct watch_match {
     uint32_t next;
 };
 
+/* The events of the last response. The next watch often gets the same ones. */
 struct watch_answer {
     struct response_event events[ANSWER_EVENTS_MAX];
     Raftkv__V1__Event *pointers[ANSWER_EVENTS_MAX];
+    const struct kv_event *sources[ANSWER_EVENTS_MAX];
+    size_t count, bytes;
+    unsigned parts;
+    bool without_puts;
 };
 
 /* ---- matching ---- */
@@ -189,6 +194,43 @@ static Raftkv__V1__Event *make_event(const struct watch *watch, const struct kv_
     return response_event(&deleted, watch->parts, memory);
 }
 
+static bool is_last_answer(const struct matching *matching, const struct watch *watch, uint32_t at,
+                           uint32_t end) {
+    const struct watch_answer *answer = matching->service->watches->answer;
+    size_t i = 0;
+
+    for (; at != end && i < answer->count; at = next_match(matching, at), i++)
+        if (answer->sources[i] != event_of(matching, at))
+            return false;
+    return at == end && i == answer->count && answer->parts == watch->parts &&
+           answer->without_puts == watch->without_puts;
+}
+
+static void make_answer(const struct matching *matching, const struct watch *watch, uint32_t at,
+                        uint32_t end) {
+    struct watch_answer *answer = matching->service->watches->answer;
+
+    matching->service->watches->answers++;
+    answer->count = answer->bytes = 0;
+    answer->parts = watch->parts;
+    answer->without_puts = watch->without_puts;
+    for (; at != end; at = next_match(matching, at)) {
+        const struct kv_event *event = event_of(matching, at);
+        size_t i = answer->count++;
+
+        answer->sources[i] = event;
+        answer->pointers[i] = make_event(watch, event, &answer->events[i]);
+        answer->bytes += size_of(watch, event);
+    }
+}
+
+uint64_t watcher_events_id(const struct watcher *watcher,
+                           const Raftkv__V1__WatchResponse *response) {
+    const struct watches *watches = watcher->service->watches;
+
+    return watches->answer && response->events == watches->answer->pointers ? watches->answers : 0;
+}
+
 /* Sends one response with the events from a match on. Returns the next match, or 0. */
 static uint32_t answer_from(struct matching *matching, struct watch *watch, uint32_t at) {
     struct watch_answer *answer = matching->service->watches->answer;
@@ -199,14 +241,11 @@ static uint32_t answer_from(struct matching *matching, struct watch *watch, uint
 
     if (end)
         next = event_of(matching, end)->change.revision;
-    for (; at != end; at = next_match(matching, at)) {
-        const struct kv_event *event = event_of(matching, at);
-        size_t i = response.n_events++;
-
-        answer->pointers[i] = make_event(watch, event, &answer->events[i]);
-        matching->bytes += size_of(watch, event);
-        response.more = event->change.revision == next;
-    }
+    if (!is_last_answer(matching, watch, at, end))
+        make_answer(matching, watch, at, end);
+    matching->bytes += answer->bytes;
+    response.more = answer->sources[answer->count - 1]->change.revision == next;
+    response.n_events = answer->count;
     response.events = answer->pointers;
     response.revision = next - 1;
     watch_send(watch, &response);
@@ -236,6 +275,7 @@ size_t watch_feed_give(struct service *service, const struct watch_feed *feed) {
 
     if (!watches->answer)
         watches->answer = xmalloc(sizeof *watches->answer);
+    watches->answer->count = 0;
     watches->feeds++;
     match_all(&matching);
     for (watch = matching.first; watch; watch = next) {

@@ -40,6 +40,10 @@ void watcher_handle(struct watcher *watcher, Raftkv__V1__Request *request);
 /* Whether all its watches have been sent everything that this node has applied, which is then
  * *ret_revision. That is at least the revision of any read on this node. Takes constant time. */
 bool watcher_is_current(const struct watcher *watcher, uint64_t *ret_revision);
+/* For a response that is being sent: a number that only responses with the same events have, so
+ * that these can be encoded once for all watchers. 0: there is none. */
+uint64_t watcher_events_id(const struct watcher *watcher,
+                           const Raftkv__V1__WatchResponse *response);
 /* Changes the watcher's user, and ends the watches that the new user is not allowed. */
 void watcher_set_asker(struct watcher *watcher, const struct asker *asker);
 /* Reports that the watcher accepts changes again. Cheap if no watch was held back. */

@@ -165,7 +165,7 @@ struct watches {
     /* watch_feed.c */
     struct watch_match *matches;
     struct watch_answer *answer;
-    uint64_t feeds;
+    uint64_t feeds, answers;
 
     struct watch_history history;
     struct watch_slices slices;

@@ -25,6 +25,8 @@ struct etcd {
     struct list tasks;
     uv_timer_t task_timer;
     size_t assembly_bytes;
+    uint64_t events_id;           /* of the events that a watch was sent last */
+    struct buffer encoded_events; /* those events, once a second watch has needed them */
     unsigned open_handles;
 };
 

@@ -6,7 +6,12 @@
  */
 #include "api/etcd/watch/stream.h"
 
-enum { COLLECTED_MAX = 16 * 1024 * 1024 };
+#include "proto/encode.h"
+
+enum {
+    COLLECTED_MAX = 16 * 1024 * 1024,
+    SHARED_MAX = 256 * 1024, /* bytes of events; copying more costs far more than encoding them */
+};
 
 Etcd__WatchResponse etcd_watch_response(struct etcd_stream *stream, int64_t id, uint64_t revision) {
     Etcd__WatchResponse response;
@@ -60,21 +65,58 @@ void etcd_stream_drop_collected(struct etcd_stream *stream) {
     etcd_unreserve(stream->call);
 }
 
-/* Sends the collected events, followed by these. */
+/* Sets the events of a response to the collected ones, followed by these. */
+static void add_events(Etcd__WatchResponse *response, struct arena *arena, struct bytes collected,
+                       const Raftkv__V1__WatchResponse *native) {
+    response->n_events = collected.size / sizeof(void *);
+    response->events = etcd_pointers(arena, response->n_events + native->n_events);
+    if (collected.size > 0)
+        memcpy(response->events, collected.data, collected.size);
+    for (size_t i = 0; i < native->n_events; i++)
+        response->events[response->n_events++] = convert_event(arena, native->events[i]);
+}
+
+static void encode_events(const Raftkv__V1__WatchResponse *native, struct buffer *to) {
+    ARENA_ON_STACK(arena, 4096);
+    Etcd__WatchResponse response;
+    size_t size;
+
+    etcd__watch_response__init(&response);
+    add_events(&response, &arena, (struct bytes){0}, native);
+    size = encoded_size(&response.base);
+    if (size > SHARED_MAX)
+        return;
+    encode_into(&response.base, buffer_reserve(to, size), size);
+    to->size = size;
+}
+
+/* Whether the previous watch got the same events. They are then in etcd->encoded_events. */
+static bool share_events(const struct etcd_watch *watch, const Raftkv__V1__WatchResponse *native) {
+    struct etcd *etcd = watch->stream->call->etcd;
+    uint64_t id = watcher_events_id(watch->watcher, native);
+
+    if (id != etcd->events_id)
+        etcd->encoded_events.size = 0;
+    else if (id != 0 && etcd->encoded_events.size == 0)
+        encode_events(native, &etcd->encoded_events);
+    etcd->events_id = id;
+    return etcd->encoded_events.size > 0;
+}
+
 static void send_events(struct etcd_watch *watch, const Raftkv__V1__WatchResponse *native) {
     ARENA_ON_STACK(arena, 4096);
     Etcd__WatchResponse response = etcd_watch_response(watch->stream, watch->id, native->revision);
     struct etcd_stream *stream = watch->stream;
     const struct buffer *collected = &stream->split.events;
+    struct rpc_call *rpc = stream->call->rpc;
 
-    response.n_events = collected->size / sizeof(void *);
-    response.events = etcd_pointers(&arena, response.n_events + native->n_events);
-    if (collected->size > 0)
-        memcpy(response.events, collected->data, collected->size);
-    for (size_t i = 0; i < native->n_events; i++)
-        response.events[response.n_events++] = convert_event(&arena, native->events[i]);
     response.fragment = native->more;
-    rpc_send(stream->call->rpc, &response.base);
+    if (collected->size == 0 && !rpc_is_json(rpc) && share_events(watch, native)) {
+        rpc_send_with(rpc, &response.base, buffer_bytes(&stream->call->etcd->encoded_events));
+    } else {
+        add_events(&response, &arena, buffer_bytes(collected), native);
+        rpc_send(rpc, &response.base);
+    }
     if (collected->size > 0)
         etcd_stream_drop_collected(stream);
     stream->split.fragmented = native->more;
