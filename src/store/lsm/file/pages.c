@@ -164,8 +164,8 @@ static void close_file(struct pages *pages, struct open_file *open) {
 void pages_close_all(struct pages *pages) {
     DB_ENV *environment = TAKE(pages->environment);
 
-    while (pages->open_count > 0)
-        close_file(pages, pages->open);
+    for (size_t i = pages->open_count; i-- > 0;)
+        close_file(pages, &pages->open[i]);
     if (!environment)
         return;
     environment->set_flags(environment, DB_NOFLUSH, 1);
