@@ -9,6 +9,7 @@ struct lsm_source {
     const struct row_key *start;  /* see struct sorted_run; NULL: a history file */
     size_t file_index;
     struct file_cursor in_file;
+    bool block_is_in_range; /* so the rest of its rows need no comparison */
 };
 
 static struct lsm_source *add_source(struct lsm_cursor *cursor) {
@@ -72,14 +73,23 @@ static int take_table_row(const struct lsm_cursor *cursor, struct lsm_source *so
 static int take_file_row(const struct lsm_cursor *cursor, struct lsm_source *source) {
     struct row_key key = file_cursor_key(&source->in_file);
 
-    if (is_past_end(cursor, source, &key))
+    if (!source->block_is_in_range && is_past_end(cursor, source, &key))
         return ERROR_NOT_FOUND;
     return file_cursor_row(&source->in_file, &source->row);
+}
+
+/* Only going forwards, and not after a seek, which may be for a single row. */
+static void note_next_block(const struct lsm_cursor *cursor, struct lsm_source *source) {
+    const struct block *block = source->in_file.blocks[LEVEL_DATA];
+    const struct row_key last = block_key(block, block->address.count - 1);
+
+    source->block_is_in_range = !cursor->backwards && !is_past_end(cursor, source, &last);
 }
 
 /* Seeks in the files from file_index on. Going backwards, that index ends by wrapping around. */
 static int seek_files(const struct lsm_cursor *cursor, struct lsm_source *source,
                       const struct row_key *key) {
+    source->block_is_in_range = false;
     for (; source->file_index < source->files.count;
          source->file_index += cursor->backwards ? -1 : 1) {
         const struct file *file = source->files.items[source->file_index].file;
@@ -117,6 +127,8 @@ static int step_source(const struct lsm_cursor *cursor, struct lsm_source *sourc
         return take_table_row(cursor, source,
                               table_cursor_step(&source->in_table, cursor->backwards));
     r = file_cursor_step(&source->in_file, cursor->backwards);
+    if (r == 0 && source->in_file.positions[LEVEL_DATA] == 0)
+        note_next_block(cursor, source);
     if (r != ERROR_NOT_FOUND)
         return r != 0 ? r : take_file_row(cursor, source);
     source->file_index += cursor->backwards ? -1 : 1;
@@ -161,7 +173,8 @@ static int advance(struct lsm_cursor *cursor, size_t index) {
     cursor->examined++;
     if (r == ERROR_NOT_FOUND)
         cursor->heap[index] = cursor->heap[--cursor->heap_count];
-    sift_down(cursor, index);
+    if (2 * index + 1 < cursor->heap_count)
+        sift_down(cursor, index);
     return 0;
 }
 
@@ -174,7 +187,7 @@ static int settle(struct lsm_cursor *cursor) {
         return ERROR_NOT_FOUND;
     cursor->row = cursor->heap[0]->row;
     cursor->from_table = cursor->heap[0]->in_table.table;
-    while (r == 0 && (next = first_child(cursor, 0)) != 0 &&
+    while (r == 0 && cursor->heap_count > 1 && (next = first_child(cursor, 0)) != 0 &&
            row_key_compare(&cursor->heap[next]->row.key, &cursor->row.key) == 0) {
         cursor->row.fresh = cursor->heap[next]->row.fresh;
         r = advance(cursor, next);
