@@ -29,10 +29,10 @@ bool row_cache_find(struct row_cache *cache, const struct row_key *key, uint32_t
 
 void row_cache_prefetch(struct row_cache *cache, const uint32_t *hashes, size_t count,
                         unsigned depth) {
-    pthread_mutex_lock(&cache->blocks->lock);
+    futex_lock_acquire(&cache->blocks->lock);
     for (size_t i = 0; i < count; i++)
         block_cache_prefetch(cache->blocks, file_number(cache), hashes[i], depth);
-    pthread_mutex_unlock(&cache->blocks->lock);
+    futex_lock_release(&cache->blocks->lock);
 }
 
 /* Replaces `block`, which may be NULL. It is reused if it has the right size and no reader. */
@@ -69,17 +69,17 @@ static void store(struct row_cache *cache, struct block *block, const struct row
 }
 
 void row_cache_add(struct row_cache *cache, const struct row *row, uint32_t hash) {
-    pthread_mutex_lock(&cache->blocks->lock);
+    futex_lock_acquire(&cache->blocks->lock);
     store(cache, block_cache_peek(cache->blocks, file_number(cache), hash), row, hash);
-    pthread_mutex_unlock(&cache->blocks->lock);
+    futex_lock_release(&cache->blocks->lock);
 }
 
 void row_cache_update(struct row_cache *cache, const struct row *row, uint32_t hash) {
     struct block *block;
 
-    pthread_mutex_lock(&cache->blocks->lock);
+    futex_lock_acquire(&cache->blocks->lock);
     block = block_cache_peek(cache->blocks, file_number(cache), hash);
     if (block)
         store(cache, block, row, hash);
-    pthread_mutex_unlock(&cache->blocks->lock);
+    futex_lock_release(&cache->blocks->lock);
 }

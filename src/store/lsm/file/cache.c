@@ -11,7 +11,6 @@ void block_cache_init(struct block_cache *cache, size_t memory_max) {
     cache->buckets = xcalloc(cache->bucket_count, sizeof(struct block *));
     cache->refused = xcalloc(cache->bucket_count / BUCKETS_PER_REFUSAL, sizeof *cache->refused);
     list_init(&cache->by_use);
-    pthread_mutex_init(&cache->lock, NULL);
 }
 
 static uint32_t hash_of(uint64_t file_number, uint64_t offset) {
@@ -48,16 +47,15 @@ static void shrink(struct block_cache *cache, size_t memory) {
 }
 
 void block_cache_clear(struct block_cache *cache) {
-    pthread_mutex_lock(&cache->lock);
+    futex_lock_acquire(&cache->lock);
     shrink(cache, 0);
-    pthread_mutex_unlock(&cache->lock);
+    futex_lock_release(&cache->lock);
 }
 
 void block_cache_deinit(struct block_cache *cache) {
     block_cache_clear(cache);
     free(TAKE(cache->refused));
     free(TAKE(cache->buckets));
-    pthread_mutex_destroy(&cache->lock);
 }
 
 struct block *block_cache_peek(struct block_cache *cache, uint64_t file_number, uint64_t offset) {
@@ -89,14 +87,14 @@ void block_cache_prefetch(struct block_cache *cache, uint64_t file_number, uint6
 struct block *block_cache_find(struct block_cache *cache, uint64_t file_number, uint64_t offset) {
     struct block *block;
 
-    pthread_mutex_lock(&cache->lock);
+    futex_lock_acquire(&cache->lock);
     block = block_cache_peek(cache, file_number, offset);
     if (block) {
         cache->hits++;
         block->used = true;
         block_ref(block);
     }
-    pthread_mutex_unlock(&cache->lock);
+    futex_lock_release(&cache->lock);
     return block;
 }
 
@@ -124,17 +122,17 @@ void block_cache_add(struct block_cache *cache, struct block *block) {
 
 /* Another lane may have read the same block meanwhile. */
 void block_cache_offer(struct block_cache *cache, struct block *block, enum caching caching) {
-    pthread_mutex_lock(&cache->lock);
+    futex_lock_acquire(&cache->lock);
     cache->misses++;
     if ((caching == CACHE_ALWAYS || (caching == CACHE_IF_ADMITTED && admits(cache, block))) &&
         !block_cache_peek(cache, block->file_number, block->address.offset))
         block_cache_add(cache, block);
-    pthread_mutex_unlock(&cache->lock);
+    futex_lock_release(&cache->lock);
 }
 
 void block_cache_count(struct block_cache *cache, uint64_t *ret_hits, uint64_t *ret_misses) {
-    pthread_mutex_lock(&cache->lock);
+    futex_lock_acquire(&cache->lock);
     *ret_hits = cache->hits;
     *ret_misses = cache->misses;
-    pthread_mutex_unlock(&cache->lock);
+    futex_lock_release(&cache->lock);
 }

@@ -2,12 +2,11 @@
  * grow with the state. Any lane may use it. */
 #pragma once
 
-#include <pthread.h>
-
 #include "store/lsm/file/block.h"
+#include "store/lsm/file/futex_lock.h"
 
 struct block_cache {
-    pthread_mutex_t lock;
+    struct futex_lock lock;
     struct block **buckets;
     size_t bucket_count; /* a power of two */
     struct list by_use;  /* the next candidate for eviction first */
