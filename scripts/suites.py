@@ -27,7 +27,12 @@ THREAD_TESTS = [
     "tests/cluster/keys/test_reads.py",
     "tests/cluster/storage/test_verify_and_usage.py",
 ]
-THREAD_TARGETS = ["src/daemon/raftkvd", "src/client/raftkvctl", "tests/lib/programs/failing-disk.so"]
+THREAD_TARGETS = [
+    "src/daemon/raftkvd",
+    "src/client/raftkvctl",
+    "bench/raftkv-bench",
+    "tests/lib/programs/failing-disk.so",
+]
 
 
 @dataclass
