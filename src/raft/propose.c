@@ -11,6 +11,7 @@ enum {
     FULL_ENTRIES = 256, /* none of so many, */
     GATHER_MS = 2,      /* and none for longer */
     JOINED_BYTES_MAX = 128 * 1024,
+    JOINED_AVERAGE_MAX = 1024, /* larger entries take longer to copy than to free */
 };
 
 static void queue_push(struct proposal_queue *queue, struct proposal *proposal) {
@@ -94,7 +95,7 @@ static void join_entries(struct raft_entry *entries, size_t count) {
 
     for (size_t i = 0; i < count; i++)
         size += entries[i].buf.len;
-    if (count == 1 || size > JOINED_BYTES_MAX)
+    if (count == 1 || size > JOINED_BYTES_MAX || size > count * JOINED_AVERAGE_MAX)
         return;
     block = xmalloc(size);
     for (size_t i = 0, at = 0; i < count; at += entries[i++].buf.len) {
@@ -117,7 +118,7 @@ static void announce_submission(struct member *member, size_t count) {
 
 static void submit_gathered(struct member *member) {
     size_t count = submission_size(member);
-    _cleanup_free_ struct raft_entry *entries = xcalloc(count, sizeof *entries);
+    struct raft_entry entries[APPEND_ENTRIES_MAX];
     struct raft_event event = {
         .time = member_now(member),
         .type = RAFT_SUBMIT,

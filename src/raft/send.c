@@ -200,7 +200,7 @@ static void note_commit_index(struct sender *sender, uint64_t commit_index, uint
 /* Encodes and sends one AppendEntries of `count` entries. */
 static void send_entries(struct member *member, struct sender *sender, uint64_t first_index,
                          const struct log_entry *entries, size_t count) {
-    _cleanup_free_ struct raft_entry *raft_entries = xcalloc(count, sizeof *raft_entries);
+    struct raft_entry raft_entries[APPEND_ENTRIES_MAX];
     struct raft_message message = {
         .type = RAFT_APPEND_ENTRIES,
         .server_id = sender->id,
@@ -217,6 +217,7 @@ static void send_entries(struct member *member, struct sender *sender, uint64_t 
     uint8_t *data;
     size_t size;
 
+    check(count <= APPEND_ENTRIES_MAX);
     for (size_t i = 0; i < count; i++)
         raft_entries[i] = (struct raft_entry){
             .term = entries[i].term,

@@ -83,7 +83,8 @@ static int put(struct log_store *log, const uint8_t *data, size_t size, struct p
     if (r < 0)
         return log_keep_failure(log, store_space_error(r));
     log->message[0] = '\0';
-    error = log->environment->log_put(log->environment, &lsn, &record, 0);
+    /* The library would make a copy only to encrypt it, which is not configured. */
+    error = log->environment->log_put(log->environment, &lsn, &record, DB_LOG_NOCOPY);
     if (error != 0)
         return log_keep_failure(log, log_library_error(error));
     check(lsn.file == position.file && lsn.offset == position.offset);
