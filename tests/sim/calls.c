@@ -26,6 +26,7 @@
 #include "base/memory.h"
 #include "disk.h"
 #include "world.h"
+#include "tests/support/store/vector_writes.h"
 
 static long answer(long result) {
     if (result >= 0)

@@ -1,24 +1,33 @@
 #include "store/fs/gather.h"
 
+#include <limits.h>
+
+#include "base/without_const.h"
 #include "store/fs/sync.h"
 
 static _Thread_local struct gather *current;
 
-static void write_gathered(struct gather *gather) {
-    if (gather->error == 0)
-        gather->error =
-            store_write_at(gather->fd, gather->data.data, gather->data.size, gather->start);
-    gather->data.size = 0;
+static size_t count_pages(const struct gather *gather) {
+    return gather->pages.size / sizeof(struct iovec);
 }
 
-void gather_begin(struct gather *gather) {
-    *gather = (struct gather){.fd = -1, .data = gather->data};
+static void write_gathered(struct gather *gather) {
+    if (gather->error == 0 && count_pages(gather) > 0)
+        gather->error = store_write_pieces_at(gather->fd, (const struct iovec *)gather->pages.data,
+                                              count_pages(gather), gather->start);
+    gather->pages.size = 0;
+}
+
+void gather_begin(struct gather *gather, bool copies) {
+    *gather = (struct gather){.fd = -1, .copies = copies};
     current = gather;
 }
 
 int gather_end(struct gather *gather) {
     current = NULL;
     write_gathered(gather);
+    buffer_deinit(&gather->pages);
+    arena_deinit(&gather->memory);
     return gather->error;
 }
 
@@ -30,15 +39,18 @@ bool gather_seek(off_t offset) {
 
 bool gather_write(int fd, const void *data, size_t size) {
     struct gather *gather = current;
+    struct iovec page = {without_const(data), size};
 
     if (!gather)
         return false;
-    if (fd != gather->fd || gather->position != gather->start + (off_t)gather->data.size) {
+    if (fd != gather->fd || gather->position != gather->end || count_pages(gather) == IOV_MAX) {
         write_gathered(gather);
         gather->fd = fd;
         gather->start = gather->position;
     }
-    buffer_append(&gather->data, data, size);
-    gather->position += (off_t)size;
+    if (gather->copies)
+        page.iov_base = memcpy(arena_take(&gather->memory, size), data, size);
+    buffer_append(&gather->pages, &page, sizeof page);
+    gather->end = gather->position += (off_t)size;
     return true;
 }

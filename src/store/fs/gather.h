@@ -6,18 +6,23 @@
 
 #include <sys/types.h>
 
+#include "base/arena.h"
 #include "base/memory.h"
 
 struct gather {
     int fd;
-    off_t start, position; /* of the data, and of the library's next write */
-    struct buffer data;
+    off_t start, end;    /* of the gathered pages */
+    off_t position;      /* of the library's next write */
+    struct buffer pages; /* struct iovec */
+    bool copies;
+    struct arena memory; /* for the copies */
     int error;
 };
 
 /* Until gather_end(), the library's writes on this thread are deferred and seem to succeed. Their
- * file must stay open. */
-void gather_begin(struct gather *gather);
+ * file must stay open. Unless it `copies`, the pages must also stay where they are: that holds for
+ * those of the buffer pool, but a page with the library's checksum is written from a temporary. */
+void gather_begin(struct gather *gather, bool copies);
 /* Writes the rest. After an error (a negative errno) the file must be discarded. */
 int gather_end(struct gather *gather);
 

@@ -115,6 +115,27 @@ int store_write_at(int fd, const void *data, size_t size, off_t offset) {
     return write_at(fd, data, size, offset, true);
 }
 
+int store_write_pieces_at(int fd, const struct iovec *pieces, size_t count, off_t offset) {
+    ssize_t n;
+    int r = 0;
+
+    do
+        n = pwritev(fd, pieces, (int)count, offset);
+    while (n < 0 && (errno == EINTR || store_finds_space(fd)));
+    if (n < 0)
+        return store_space_error(-errno);
+    /* A short write is rare, so its rest is written piece by piece. */
+    for (size_t i = 0, written = (size_t)n; r == 0 && i < count; i++) {
+        size_t size = pieces[i].iov_len, done = written < size ? written : size;
+
+        r = store_write_at(fd, (const char *)pieces[i].iov_base + done, size - done,
+                           offset + (off_t)done);
+        written -= done;
+        offset += (off_t)size;
+    }
+    return r;
+}
+
 int store_write_if_free(int fd, const void *data, size_t size, off_t offset) {
     return write_at(fd, data, size, offset, false);
 }

@@ -9,6 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>
+#include <sys/uio.h>
 
 /*
  * Sets the function that ends the process after a failed sync. Berkeley DB would otherwise retry,
@@ -43,6 +44,8 @@ int store_read_through(const char *path);
 /* Writes all of it. Negative errno (-ENOSPC also for a quota, when the ballast has nothing to give
  * up either); how much was written is unknown then. */
 int store_write_at(int fd, const void *data, size_t size, off_t offset);
+/* The same for at most IOV_MAX adjacent pieces. */
+int store_write_pieces_at(int fd, const struct iovec *pieces, size_t count, off_t offset);
 /* The same for what can do without: it takes nothing from the ballast. */
 int store_write_if_free(int fd, const void *data, size_t size, off_t offset);
 /* After a write that has set errno: whether it found no space, and is worth a second try, as the

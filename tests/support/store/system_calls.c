@@ -15,6 +15,8 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "tests/support/store/vector_writes.h"
+
 int (*system_call_hook)(const struct system_call *call);
 
 bool system_call_syncs(const struct system_call *call) {

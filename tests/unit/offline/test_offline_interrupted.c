@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "tests/support/store/vector_writes.h"
 
 enum { NEW_MEMBER = 99, NEW_CLUSTER = 5678, INTERRUPTED = 42 };
 

@@ -78,6 +78,36 @@ static void a_read_that_cannot_evict_a_page_reports_the_full_disk(void **state) 
     assert_true(failures > 0);
 }
 
+/* Reading a large file evicts every page that it can. A failed read writes the dirty pages. */
+static void reads_between_the_parts_of_a_record_lose_none_of_them(void **state) {
+    struct file_error error = {.lock = PTHREAD_MUTEX_INITIALIZER};
+    char *directory = make_directory_in_memory();
+    struct pages *pages = pages_new(directory, 4, &error);
+    struct file *missing = file_new(FILE_KEYS), *input, *output;
+    uint8_t data[3];
+
+    (void)state;
+    usual.library_checksum = false;
+    input = begin_file(pages, 1, INPUT_PAGES);
+    assert_int_equal(pages_finish(pages), 0);
+    output = begin_file(pages, 2, 0);
+    assert_int_equal(pages_append(pages, (struct bytes){(const uint8_t *)"a", 1}), 0);
+    for (uint64_t i = 0; i < INPUT_PAGES; i++)
+        assert_int_equal(pages_read(pages, input, i * page_content_size(usual), data, 1, true), 0);
+    assert_int_equal(pages_append(pages, (struct bytes){(const uint8_t *)"b", 1}), 0);
+    assert_int_equal(pages_read(pages, missing, 0, data, 1, true), -EIO);
+    assert_int_equal(pages_append(pages, (struct bytes){(const uint8_t *)"c", 1}), 0);
+    assert_int_equal(pages_finish(pages), 0);
+    pages_close_all(pages);
+    assert_int_equal(pages_read(pages, output, 0, data, sizeof data, true), 0);
+    assert_memory_equal(data, "abc", sizeof data);
+    pages_free(pages);
+    file_unref(missing);
+    file_unref(input);
+    file_unref(output);
+    remove_directory(directory);
+}
+
 /* ---- damaged headers ---- */
 
 enum { PAGE = PAGE_SIZE_MIN, PAGES = 3, CONTENT_SIZE = PAGE + 100 };
@@ -208,6 +238,7 @@ static void a_file_that_ends_with_a_batch_of_pages_can_be_opened(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_read_that_cannot_evict_a_page_reports_the_full_disk),
+        cmocka_unit_test(reads_between_the_parts_of_a_record_lose_none_of_them),
         cmocka_unit_test(a_file_that_ends_with_a_batch_of_pages_can_be_opened),
         cmocka_unit_test(no_damaged_header_byte_crashes_or_misleads_the_library),
     };

@@ -56,8 +56,7 @@ struct pages {
         struct file *file;
         int descriptor;
         DB *database;
-        struct gather gather;
-        uint8_t *record;
+        uint8_t *page; /* of an incomplete record; pinned in the pool */
         struct page_format format;
         size_t content_size, batch_pages, filled;
         db_recno_t records;
@@ -96,12 +95,13 @@ static int write_failed(struct pages *pages, int result) {
 
 static int write_dirty_pages(struct pages *pages) {
     DB_MPOOLFILE *pool = pages->output.database->get_mpf(pages->output.database);
+    struct gather gather;
     int r, written;
 
     store_skip_library_syncs(true);
-    gather_begin(&pages->output.gather);
+    gather_begin(&gather, pages->output.format.library_checksum);
     r = pool->sync(pool);
-    written = gather_end(&pages->output.gather);
+    written = gather_end(&gather);
     store_skip_library_syncs(false);
     if (r == 0)
         r = -written;
@@ -180,6 +180,8 @@ static int set_format(DB *database, struct page_format format) {
     if (r == 0)
         r = database->set_re_len(database,
                                  (uint32_t)page_content_size(format) + PAGE_CHECKSUM_SIZE);
+    if (r == 0)
+        r = database->set_re_pad(database, 0);
     return r == 0 && format.library_checksum ? database->set_flags(database, DB_CHKSUM) : r;
 }
 
@@ -458,7 +460,6 @@ int pages_create(struct pages *pages, struct file *file, struct page_format form
     pages->writes = true;
     *output = (struct page_output){
         .file = file,
-        .record = xmalloc(format.page_size),
         .format = format,
         .content_size = page_content_size(format),
         .batch_pages = BATCH_PAGES * usual_page_size / format.page_size,
@@ -472,26 +473,62 @@ int pages_create(struct pages *pages, struct file *file, struct page_format form
     return r == 0 ? 0 : write_failed(pages, r);
 }
 
-static int put_record(struct pages *pages) {
+/* With ENOMEM, writing the pages shows why none could be evicted. */
+static int pool_failed(struct pages *pages, int result) {
+    return result == ENOMEM ? write_dirty_pages(pages) ?: -ENOSPC : write_failed(pages, result);
+}
+
+/* Stores a whole record, which the library pads, or a part of one. */
+static int put_record(struct pages *pages, DBT value) {
+    DB *database = pages->output.database;
+    DBT key = {.data = &pages->output.records, .size = sizeof pages->output.records};
+    int r = database->put(database, NULL, &key, &value, 0);
+
+    return r == 0 ? 0 : pool_failed(pages, r);
+}
+
+/* The rest of the content goes directly into the record's page, which saves a copy. */
+static int begin_record(struct pages *pages, struct bytes start) {
     struct page_output *output = &pages->output;
-    db_recno_t record = ++output->records;
-    DBT key = {.data = &record, .size = sizeof record};
-    DBT value = {.data = output->record,
-                 .size = (uint32_t)output->content_size + PAGE_CHECKSUM_SIZE};
-    uint32_t checksum;
+    DB_MPOOLFILE *pool = output->database->get_mpf(output->database);
+    db_pgno_t number = ++output->records;
+    int r =
+        put_record(pages, (DBT){.data = without_const(start.data), .size = (uint32_t)start.size});
+
+    if (r != 0)
+        return r;
+    r = pool->get(pool, &number, NULL, 0, &output->page);
+    return r == 0 ? 0 : pool_failed(pages, r);
+}
+
+static uint8_t *content_of(const struct page_output *output) {
+    return output->page + page_content_offset(output->format);
+}
+
+static void unpin_output(struct page_output *output) {
+    DB_MPOOLFILE *pool = output->page ? output->database->get_mpf(output->database) : NULL;
+
+    if (pool)
+        pool->put(pool, TAKE(output->page), DB_PRIORITY_UNCHANGED, 0);
+}
+
+/* The page may have been written while it was incomplete. Only a put marks it as dirty again. */
+static int end_record(struct pages *pages) {
+    struct page_output *output = &pages->output;
+    uint32_t checksum = page_checksum(output->file, output->records,
+                                      (struct bytes){content_of(output), output->content_size});
     int r;
 
-    memset(output->record + output->filled, 0, output->content_size - output->filled);
+    unpin_output(output);
     output->filled = 0;
-    checksum =
-        page_checksum(output->file, record, (struct bytes){output->record, output->content_size});
-    memcpy(output->record + output->content_size, &checksum, PAGE_CHECKSUM_SIZE);
-    r = output->database->put(output->database, NULL, &key, &value, 0);
-    if (r == ENOMEM) /* find out why no page could be written */
-        return write_dirty_pages(pages) ?: -ENOSPC;
+    r = put_record(pages, (DBT){.data = &checksum,
+                                .size = PAGE_CHECKSUM_SIZE,
+                                .dlen = PAGE_CHECKSUM_SIZE,
+                                .doff = (uint32_t)output->content_size,
+                                .flags = DB_DBT_PARTIAL});
     if (r != 0)
-        return write_failed(pages, r);
-    if ((record + 1) % output->batch_pages != 0) /* page 0 holds no record */
+        return r;
+    if ((output->records + 1) % output->batch_pages != 0) /* page 0 holds no record */
         return 0;
     r = write_dirty_pages(pages);
     if (r == 0)
@@ -504,30 +541,33 @@ int pages_append(struct pages *pages, struct bytes data) {
     int r = 0;
 
     while (r == 0 && data.size > 0) {
-        size_t part = MIN(data.size, output->content_size - output->filled);
+        const struct bytes part = {data.data,
+                                   MIN(data.size, output->content_size - output->filled)};
 
-        memcpy(output->record + output->filled, data.data, part);
-        output->filled += part;
-        data = (struct bytes){data.data + part, data.size - part};
-        if (output->filled == output->content_size)
-            r = put_record(pages);
+        if (output->page)
+            memcpy(content_of(output) + output->filled, part.data, part.size);
+        else
+            r = begin_record(pages, part);
+        output->filled += part.size;
+        data = (struct bytes){data.data + part.size, data.size - part.size};
+        if (r == 0 && output->filled == output->content_size)
+            r = end_record(pages);
     }
     return r;
 }
 
 static void close_output(struct page_output *output) {
+    unpin_output(output);
     store_skip_library_syncs(true);
     if (output->database)
         output->database->close(output->database, DB_NOSYNC);
     store_skip_library_syncs(false);
     if (output->descriptor >= 0)
         close(output->descriptor);
-    buffer_deinit(&output->gather.data);
-    free(output->record);
     *output = (struct page_output){0};
 }
 
-/* Written directly: the library skips a sync if only this page has changed since the last one. */
+/* Written directly, because the pool ignores a request to mark a page as dirty. */
 static int seal_header(struct pages *pages) {
     DB_MPOOLFILE *pool = pages->output.database->get_mpf(pages->output.database);
     uint8_t header[PAGE_SIZE_MIN];
@@ -546,7 +586,7 @@ static int seal_header(struct pages *pages) {
 
 int pages_finish(struct pages *pages) {
     struct page_output *output = &pages->output;
-    int r = output->filled > 0 ? put_record(pages) : 0;
+    int r = output->page ? end_record(pages) : 0;
 
     if (r == 0)
         r = write_dirty_pages(pages);
