@@ -83,6 +83,14 @@ struct service_stream {
     service_page page;
 };
 
+/* A request that stays the caller's. It must be valid until release(), which may follow the answer
+ * or service_cancel(). */
+struct service_loan {
+    void (*release)(void *owner); /* NULL: there is no loan */
+    void *owner;
+    size_t bytes; /* that it keeps allocated */
+};
+
 /* Who asks, and how to reach them. */
 struct service_caller {
     const char *door; /* "TCP", "D-Bus": for the list of operations; static */
@@ -93,12 +101,13 @@ struct service_caller {
     service_reply reply;           /* the one answer */
     service_reply progress; /* NULL, or called before that with progress, if the request wants it */
     const struct service_stream *stream; /* only for a list; may be NULL; it is copied */
+    struct service_loan loan;
     void *data;
 };
 /*
- * Takes over a decoded request (from unpack()) and answers it through `reply`, at the latest at its
- * deadline. `id` is echoed. Returns a handle for service_cancel(), or NULL when it was answered
- * already.
+ * Takes over a decoded request (from unpack()), unless it is on loan, and answers it through `reply`,
+ * at the latest at its deadline. `id` is echoed. Returns a handle for service_cancel(), or NULL
+ * when it was answered already.
  */
 struct call *service_handle_for(struct service *service, Raftkv__V1__Request *request,
                                 const struct service_caller *caller);

@@ -11,7 +11,8 @@ struct rpc_call *rpc_call_new(struct rpc_client *client, struct http_stream *str
                               .stream = stream,
                               .encoding = encoding,
                               .method = method,
-                              .context = context};
+                              .context = context,
+                              .references = 1};
     list_init(&call->waiting_link);
     list_init(&call->turn_link);
     arena_init(&call->arena, call->arena_memory, RPC_CALL_SIZE - sizeof *call);
@@ -22,7 +23,19 @@ void rpc_call_release(struct rpc_call *call) {
     rpc_end_turn(call);
     call->stream = NULL;
     rpc_client_release(call);
-    if (call->in_event)
+    if (!call->in_event)
+        rpc_unref_memory(call);
+}
+
+size_t rpc_ref_memory(struct rpc_call *call) {
+    call->references++;
+    return call->input.size + arena_allocated(&call->arena);
+}
+
+void rpc_unref_memory(void *data) {
+    struct rpc_call *call = data;
+
+    if (--call->references > 0)
         return;
     buffer_deinit(&call->input);
     arena_deinit(&call->arena);

@@ -32,9 +32,10 @@ struct rpc_call {
     struct http_stream *stream; /* NULL once the call has ended */
     void *context, *data;
     uint64_t timeout_ms;
-    bool started;    /* the method knows of it */
-    bool open_ended; /* see rpc_set_open_ended() */
-    bool in_event;   /* so it must not be freed yet */
+    bool started;        /* the method knows of it */
+    bool open_ended;     /* see rpc_set_open_ended() */
+    bool in_event;       /* so it must not be freed yet */
+    unsigned references; /* to its memory; one lasts until it has ended */
 
     struct buffer input;
     struct json_scanner scanner;

@@ -103,6 +103,10 @@ void rpc_set_data(struct rpc_call *call, void *data);
 void *rpc_data(const struct rpc_call *call);
 /* Memory that is freed when the call ends. The first few hundred bytes cost no allocation. */
 struct arena *rpc_arena(struct rpc_call *call);
+/* Keeps the request and the arena valid beyond the end of the call, until rpc_unref_memory(call).
+ * Returns their size in bytes. */
+size_t rpc_ref_memory(struct rpc_call *call);
+void rpc_unref_memory(void *call);
 /* By lower-case name, or NULL. With JSON, the header NAME or Grpc-Metadata-NAME. */
 const char *rpc_metadata(const struct rpc_call *call, const char *name);
 /* The client's grpc-timeout, rounded up; 0 if there is none. A second later, the call is cancelled

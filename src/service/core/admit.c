@@ -133,7 +133,7 @@ static struct call *start(struct call *call) {
 
 struct call *service_handle_for(struct service *service, Raftkv__V1__Request *request,
                                 const struct service_caller *caller) {
-    struct call *call = call_new(service, request, caller->reply, caller->data);
+    struct call *call = call_new(service, request, &caller->loan, caller->reply, caller->data);
 
     call->asked_by = caller->door;
     call->asker = caller->asker;

@@ -29,14 +29,16 @@ static void free_request(Raftkv__V1__Request *request) {
         free(request);
 }
 
-struct call *call_new(struct service *service, Raftkv__V1__Request *request, service_reply reply,
-                      void *data) {
+struct call *call_new(struct service *service, Raftkv__V1__Request *request,
+                      const struct service_loan *loan, service_reply reply, void *data) {
     struct call *call = xmalloc(sizeof *call); /* calloc() goes around the thread's cache */
 
     *call = (struct call){.service = service, .request = request, .reply = reply, .data = data};
     call->begun = service->host->now(service->host);
     call->begun_microseconds = service->host->microseconds(service->host);
-    call->bytes = sizeof *call + encoded_size(&request->base);
+    if (loan)
+        call->loan = *loan;
+    call->bytes = sizeof *call + (call->loan.release ? call->loan.bytes : encoded_size(&request->base));
     call->phase = &phase_routing;
     list_init(&call->link);
     list_append(&service->calls, &call->all);
@@ -62,7 +64,10 @@ static void free_if_unused(struct call *call) {
         quota_release(call->service, &call->charge);
         tenant_release(&call->service->tenants, call->tenant);
     }
-    free_request(call->request);
+    if (call->loan.release)
+        call->loan.release(call->loan.owner);
+    else
+        free_request(call->request);
     if (call->stream)
         stream_free(call->stream);
     free(call->profile);

@@ -39,6 +39,7 @@ extern const struct phase phase_routing;
 struct call {
     struct service *service; /* NULL once the service is gone */
     Raftkv__V1__Request *request;
+    struct service_loan loan;
     const struct request_kind *kind;
     const struct request_handler *handler;
     bool writes, grows, needs_leader; /* of this request; see proto/requests.h */
@@ -110,8 +111,9 @@ struct call {
     };
 };
 
-struct call *call_new(struct service *service, Raftkv__V1__Request *request, service_reply reply,
-                      void *data);
+/* `loan` may be NULL. */
+struct call *call_new(struct service *service, Raftkv__V1__Request *request,
+                      const struct service_loan *loan, service_reply reply, void *data);
 void call_hold(struct call *call);
 /* Releasing the last hold of an ended call frees it. */
 void call_release(struct call *call);

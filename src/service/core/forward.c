@@ -440,7 +440,7 @@ struct call *forward_receive(struct service *service, uint64_t from,
         request = xmalloc(sizeof *request);
         raftkv__v1__request__init(request);
     }
-    call = call_new(service, request, send_answer, NULL);
+    call = call_new(service, request, NULL, send_answer, NULL);
     service->forwarded_to_us++;
     call->data = call;
     call->progress = send_answer;

@@ -256,7 +256,8 @@ static bool on_page(void *data, const Raftkv__V1__ListResponse *page,
     return call->page(call, page, extent);
 }
 
-static void submit(struct etcd_call *call, const Raftkv__V1__Request *request,
+/* The service takes the request over, unless it is on loan. */
+static void submit(struct etcd_call *call, Raftkv__V1__Request *request, struct service_loan loan,
                    const struct service_stream *stream, etcd_done done) {
     const struct service_caller caller = {
         .door = ETCD_DOOR,
@@ -266,39 +267,53 @@ static void submit(struct etcd_call *call, const Raftkv__V1__Request *request,
         .flow = rpc_flow(call->rpc),
         .reply = on_response,
         .stream = stream,
+        .loan = loan,
         .data = call,
     };
-    Raftkv__V1__Request *copy = etcd_copy_request(request);
     struct call *pending;
 
     check(!call->pending);
-    if (copy->timeout_ms == 0)
-        copy->timeout_ms = ETCD_TIMEOUT_MS;
+    if (request->timeout_ms == 0)
+        request->timeout_ms = ETCD_TIMEOUT_MS;
     call->done = done;
     call->pending_writes = request_writes(request);
     call->pending_needs_leader = request_needs_leader(request);
-    pending = service_handle_for(call->etcd->service, copy, &caller);
+    pending = service_handle_for(call->etcd->service, request, &caller);
     if (pending) /* otherwise `done` has run, and the call may be gone */
         call->pending = pending;
 }
 
+static void submit_copy(struct etcd_call *call, const Raftkv__V1__Request *request,
+                        const struct service_stream *stream, etcd_done done) {
+    submit(call, etcd_copy_request(request), (struct service_loan){0}, stream, done);
+}
+
 void etcd_submit(struct etcd_call *call, const Raftkv__V1__Request *request, etcd_done done) {
     call->takes_errors = false;
-    submit(call, request, NULL, done);
+    submit_copy(call, request, NULL, done);
 }
 
 void etcd_try(struct etcd_call *call, const Raftkv__V1__Request *request, etcd_done done) {
     call->takes_errors = true;
-    submit(call, request, NULL, done);
+    submit_copy(call, request, NULL, done);
+}
+
+void etcd_try_in_place(struct etcd_call *call, const Raftkv__V1__Request *request, etcd_done done) {
+    Raftkv__V1__Request *kept = arena_take(rpc_arena(call->rpc), sizeof *kept);
+    const struct service_loan loan = {rpc_unref_memory, call->rpc, rpc_ref_memory(call->rpc)};
+
+    *kept = *request;
+    call->takes_errors = true;
+    submit(call, kept, loan, NULL, done);
 }
 
 void etcd_list(struct etcd_call *call, Raftkv__V1__ListRequest *list,
                const struct etcd_list_stream *stream, etcd_done done) {
     call->takes_errors = false;
     call->page = stream ? stream->page : NULL;
-    submit(call, NATIVE(LIST, list, list, .timeout_ms = ETCD_LONG_TIMEOUT_MS),
-           stream ? &(struct service_stream){stream->limit, stream->item_size, on_page} : NULL,
-           done);
+    submit_copy(call, NATIVE(LIST, list, list, .timeout_ms = ETCD_LONG_TIMEOUT_MS),
+                stream ? &(struct service_stream){stream->limit, stream->item_size, on_page} : NULL,
+                done);
 }
 
 struct watcher *etcd_start_watcher(struct etcd_call *call, Raftkv__V1__WatchRequest *request,

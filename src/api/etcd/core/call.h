@@ -107,6 +107,8 @@ void etcd_hold_revision(struct etcd_call *call, uint64_t revision);
 void etcd_submit(struct etcd_call *call, const Raftkv__V1__Request *request, etcd_done done);
 /* The same, but `done` also gets errors. */
 void etcd_try(struct etcd_call *call, const Raftkv__V1__Request *request, etcd_done done);
+/* The same without a copy. The body must lie in rpc_arena(), and may point into call->request. */
+void etcd_try_in_place(struct etcd_call *call, const Raftkv__V1__Request *request, etcd_done done);
 
 /* As struct service_stream. A stream that has paused continues when the call is writable again. */
 struct etcd_list_stream {

@@ -83,10 +83,12 @@ static void on_put(struct etcd_call *call, const Raftkv__V1__Response *native) {
 }
 
 static void handle_put(struct etcd_call *call) {
-    ARENA_ON_STACK(arena, SCRATCH_SIZE);
+    Raftkv__V1__PutRequest *put;
 
-    if (!refuses(call, etcd_validate_put(call->request)))
-        etcd_try(call, NATIVE(PUT, put, etcd_native_put(&arena, call->request)), on_put);
+    if (refuses(call, etcd_validate_put(call->request)))
+        return;
+    put = etcd_native_put(rpc_arena(call->rpc), call->request);
+    etcd_try_in_place(call, NATIVE(PUT, put, put), on_put);
 }
 
 /* ---- DeleteRange ---- */
@@ -210,14 +212,13 @@ static bool hold_range(const Raftkv__V1__TransactionOperation *operation, void *
 }
 
 static void handle_txn(struct etcd_call *call) {
-    ARENA_ON_STACK(arena, SCRATCH_SIZE);
     Raftkv__V1__TransactionRequest *transaction;
 
     if (refuses(call, etcd_validate_txn(call->request)))
         return;
-    transaction = native_txn(&arena, call);
+    transaction = native_txn(rpc_arena(call->rpc), call);
     transaction_any(transaction, hold_range, call);
-    etcd_try(call, NATIVE(TRANSACTION, transaction, transaction), on_txn);
+    etcd_try_in_place(call, NATIVE(TRANSACTION, transaction, transaction), on_txn);
 }
 
 /* ---- Compact ---- */
