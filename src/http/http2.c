@@ -361,6 +361,7 @@ static void raise_queue_limit(nghttp2_option *option) {
 
 static void new_session(struct http2 *h) {
     nghttp2_session_callbacks *callbacks;
+    nghttp2_mem allocator = recycler_allocator(&h->client->server->recycler);
     nghttp2_option *option;
 
     check(nghttp2_session_callbacks_new(&callbacks) == 0 && nghttp2_option_new(&option) == 0);
@@ -377,7 +378,7 @@ static void new_session(struct http2 *h) {
     nghttp2_option_set_no_closed_streams(option, 1);
     nghttp2_option_set_stream_reset_rate_limit(option, HTTP_RESETS_BURST, HTTP_RESETS_PER_SECOND);
     raise_queue_limit(option);
-    check(nghttp2_session_server_new2(&h->session, callbacks, h, option) == 0);
+    check(nghttp2_session_server_new3(&h->session, callbacks, h, option, &allocator) == 0);
     nghttp2_option_del(option);
     nghttp2_session_callbacks_del(callbacks);
 }

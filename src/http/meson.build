@@ -6,7 +6,10 @@ has_queue_option = cc.has_header_symbol(
 
 lib_http = static_library(
   'http',
-  ['client.c', 'close.c', 'framing.c', 'http1.c', 'http2.c', 'memory.c', 'request.c', 'response.c', 'route.c', 'server.c', 'timeouts.c'],
+  [
+    'client.c', 'close.c', 'framing.c', 'http1.c', 'http2.c', 'memory.c', 'recycler.c', 'request.c', 'response.c', 'route.c',
+    'server.c', 'timeouts.c',
+  ],
   c_args: '-DHAVE_NGHTTP2_QUEUE_OPTION=@0@'.format(has_queue_option.to_int()),
   link_with: [lib_net],
   dependencies: [libuv, libnghttp2, libhttp_parser],

@@ -5,6 +5,7 @@
 #include "base/complaints.h"
 #include "base/list.h"
 #include "http/limits.h"
+#include "http/recycler.h"
 #include "http/server.h"
 
 struct http_page;
@@ -24,6 +25,7 @@ struct http_server {
     struct deadline client_review, stream_review;
     uint64_t request_timeout_ms, stall_timeout_ms, idle_timeout_ms;
     struct complaints complaints;
+    struct recycler recycler;
     const char *refusal; /* set once it is draining */
     uint64_t draining_since;
     void (*closed)(void *data); /* set once it is closing */

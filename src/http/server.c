@@ -11,6 +11,7 @@ static void on_closed(struct port *port) {
     void (*closed)(void *data) = server->closed;
     void *data = server->closed_data;
 
+    recycler_deinit(&server->recycler);
     free(server->pages);
     free(server);
     closed(data);

@@ -1,0 +1,19 @@
+/*
+ * recycler: an allocator for libnghttp2, which takes and returns seven small blocks for each
+ * request. malloc() caches only a few of each size, too few for a connection's concurrent requests.
+ */
+#pragma once
+
+#include <nghttp2/nghttp2.h>
+
+enum { RECYCLED_SIZES = 4 };
+
+/* Zero-initialized is ready. It keeps at most 256 KiB, and belongs to one thread. */
+struct recycler {
+    struct recycled_block *free[RECYCLED_SIZES];
+    size_t bytes;
+};
+
+nghttp2_mem recycler_allocator(struct recycler *recycler);
+/* All blocks must have been returned. */
+void recycler_deinit(struct recycler *recycler);
