@@ -17,6 +17,9 @@ raftkv_bench = executable(
 # For the scenario slow-disk of compare; not installed.
 shared_module('slow-disk', 'slow_disk.c', name_prefix: '')
 
+# For copies; not installed.
+count_copies = shared_module('count-copies', 'count_copies.c', name_prefix: '', c_args: '-fno-builtin')
+
 # The other side of the comparison; not installed.
 if get_option('etcd_bench').allowed()
   lib_etcd_bench = static_library(
@@ -25,8 +28,9 @@ if get_option('etcd_bench').allowed()
     dependencies: [dep_etcd_proto, openssl],
     include_directories: includes,
   )
+  etcd_benches = []
   foreach name : ['etcd-bench', 'kubernetes-bench']
-    executable(
+    etcd_benches += executable(
       name,
       name + '.c',
       link_with: [lib_etcd_bench, lib_bench, client_libraries],

@@ -15,3 +15,14 @@ test(
   suite: 'cost',
   timeout: 240,
 )
+
+if get_option('etcd_bench').allowed()
+  test(
+    'copies',
+    find_program('test_copies.py'),
+    args: [files('../../bench/copies'), meson.project_build_root()],
+    depends: [raftkvd, raftkvctl, count_copies, etcd_benches],
+    suite: 'cost',
+    timeout: 240,
+  )
+endif
