@@ -13,6 +13,9 @@ enum {
     LINGER_MS = 2000,
     /* Sharing costs an extra copy, which pays only when the network has this much to send. */
     SHARE_FROM = 16 * 1024 * 1024,
+    /* Of one read from a client, which bounds its turn. A node's frames are often this large, so
+     * it gets the whole scratch buffer: a frame that two reads divide must be copied. */
+    CLIENT_READ_SIZE = 64 * 1024,
     SLICE_SIZE = 60 * 1024, /* of the queue in one write; encrypted, it still fits in 64 KiB */
 };
 
@@ -80,10 +83,10 @@ static void deliver(struct connection *c) {
 
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buffer) {
     struct connection *c = handle->data;
+    size_t size = c->reader.kind == FRAME_CHECKED ? NETWORK_SCRATCH_SIZE : CLIENT_READ_SIZE;
 
     (void)suggested;
-    *buffer = uv_buf_init((char *)c->network->scratch,
-                          (unsigned)secure_read_size(c, NETWORK_SCRATCH_SIZE));
+    *buffer = uv_buf_init((char *)c->network->scratch, (unsigned)secure_read_size(c, size));
 }
 
 static void receive(struct connection *c, const uint8_t *data, size_t size) {

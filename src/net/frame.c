@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <stdbool.h>
+#include <sys/param.h>
 
 #include "base/check.h"
 #include "base/crc32c.h"
@@ -22,17 +23,39 @@ static bool matches(const uint8_t *checksum, const uint8_t *data, size_t size) {
     return get_number(checksum) == crc32c(0, data, size) || DEFECT(DAMAGE_ACCEPTED);
 }
 
+static void hold(struct frame_reader *reader, size_t size) {
+    size = MIN(size, reader->fresh_size);
+    if (size == 0)
+        return;
+    buffer_append(&reader->held, reader->fresh, size);
+    reader->fresh += size;
+    reader->fresh_size -= size;
+}
+
+/* Adds only the rest of the first held frame, so that later ones can be read where they lie. */
+static void complete_held_frame(struct frame_reader *reader) {
+    size_t held = reader->held.size - reader->start, size;
+
+    if (held == 0 || reader->fresh_size == 0)
+        return;
+    if (held < FRAME_HEADER_SIZE)
+        hold(reader, FRAME_HEADER_SIZE - held);
+    held = reader->held.size - reader->start;
+    if (held < FRAME_HEADER_SIZE)
+        return;
+    size = frame_header_size(reader->kind) +
+           MIN(get_number(reader->held.data + reader->start), reader->frame_max);
+    if (held < size)
+        hold(reader, size - held);
+}
+
 void frame_reader_feed(struct frame_reader *reader, const uint8_t *data, size_t size) {
     check(reader->fresh_size == 0);
-    if (reader->held.size > reader->start) {
-        buffer_append(&reader->held, data, size);
-        return;
-    }
     reader->fresh = data;
     reader->fresh_size = size;
 }
 
-int frame_reader_next(struct frame_reader *reader, const uint8_t **ret, size_t *ret_size) {
+static int take_frame(struct frame_reader *reader, const uint8_t **ret, size_t *ret_size) {
     size_t held = reader->held.size - reader->start;
     const uint8_t *data = held ? reader->held.data + reader->start : reader->fresh;
     size_t size = held ? held : reader->fresh_size;
@@ -65,20 +88,22 @@ int frame_reader_next(struct frame_reader *reader, const uint8_t **ret, size_t *
     return 1;
 }
 
+int frame_reader_next(struct frame_reader *reader, const uint8_t **ret, size_t *ret_size) {
+    complete_held_frame(reader);
+    return take_frame(reader, ret, ret_size);
+}
+
 void frame_reader_keep(struct frame_reader *reader) {
     struct buffer rest = BUFFER_NULL;
 
-    if (reader->fresh_size == 0 && reader->start == 0)
-        return;
-    if (reader->fresh_size > 0)
-        buffer_append(&rest, reader->fresh, reader->fresh_size);
-    else
+    if (reader->start > 0) {
         buffer_append(&rest, reader->held.data + reader->start, reader->held.size - reader->start);
-    buffer_deinit(&reader->held);
-    reader->held = rest;
-    reader->start = 0;
+        buffer_deinit(&reader->held);
+        reader->held = rest;
+        reader->start = 0;
+    }
+    hold(reader, reader->fresh_size);
     reader->fresh = NULL;
-    reader->fresh_size = 0;
 }
 
 size_t frame_reader_memory(const struct frame_reader *reader) {

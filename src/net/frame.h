@@ -27,7 +27,7 @@ struct frame_reader {
     size_t frame_max; /* bytes that a frame's content may have */
     struct buffer held;
     size_t start;         /* of `held`: what was read already */
-    const uint8_t *fresh; /* what was received last, while nothing is held */
+    const uint8_t *fresh; /* what was received last; it follows what is held */
     size_t fresh_size;
 };
 

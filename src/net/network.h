@@ -18,7 +18,7 @@
 #include "net/secure.h"
 #include "net/send_queue.h"
 
-enum { NETWORK_SCRATCH_SIZE = 64 * 1024 };
+enum { NETWORK_SCRATCH_SIZE = 256 * 1024 };
 
 /* Something to do at the end of the turn. Embed it; zero-initialised, with `run` set. */
 struct turn_task {

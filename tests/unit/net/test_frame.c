@@ -128,6 +128,32 @@ static void the_longest_frame_is_taken(void **state) {
     buffer_deinit(&stream);
 }
 
+static void frames_after_a_divided_one_are_read_in_place(void **state) {
+    struct buffer stream = BUFFER_NULL;
+    size_t frame_size = FRAME_HEADER_SIZE + 100;
+
+    (void)state;
+    for (int i = 0; i < 2; i++)
+        append_frame(&stream, FRAME_PLAIN, 100, 7);
+    for (size_t first = 1; first < frame_size; first++) {
+        struct frame_reader reader = {.frame_max = FRAME_MAX};
+        const uint8_t *frame;
+        size_t size;
+
+        frame_reader_feed(&reader, stream.data, first);
+        assert_int_equal(frame_reader_next(&reader, &frame, &size), 0);
+        frame_reader_keep(&reader);
+        frame_reader_feed(&reader, stream.data + first, stream.size - first);
+        assert_int_equal(frame_reader_next(&reader, &frame, &size), 1);
+        assert_memory_equal(frame, stream.data + FRAME_HEADER_SIZE, size);
+        assert_int_equal(frame_reader_next(&reader, &frame, &size), 1);
+        assert_ptr_equal(frame, stream.data + frame_size + FRAME_HEADER_SIZE);
+        frame_reader_keep(&reader);
+        assert_int_equal(frame_reader_memory(&reader), 0);
+    }
+    buffer_deinit(&stream);
+}
+
 static void a_promised_length_takes_no_memory(void **state) {
     struct frame_reader reader = {.frame_max = FRAME_MAX};
     struct buffer stream = BUFFER_NULL;
@@ -174,6 +200,7 @@ int main(void) {
         cmocka_unit_test(any_flipped_bit_of_a_checked_frame_is_found),
         cmocka_unit_test(a_length_above_the_limit_is_refused_at_once),
         cmocka_unit_test(the_longest_frame_is_taken),
+        cmocka_unit_test(frames_after_a_divided_one_are_read_in_place),
         cmocka_unit_test(a_promised_length_takes_no_memory),
         cmocka_unit_test(what_was_not_read_yet_is_kept_in_order),
     };
