@@ -5,12 +5,17 @@
 #include "service/keys/range_deletes.h"
 #include "service/keys/totals.h"
 
+/* Each entry costs every member a sync, and each key a few microseconds of the state lane. */
+enum { DELETE_LATER_STEP_KEYS = 1000 };
+
 static void init(struct service *service, const struct service_options *options) {
     service->range_deletes = xcalloc(1, sizeof *service->range_deletes);
     service->range_deletes->step = (struct kv_step){
         options->delete_step_keys ? options->delete_step_keys : DELETE_STEP_KEYS,
         DELETE_STEP_BYTES,
     };
+    service->range_deletes->later_step =
+        (struct kv_step){options->delete_step_keys ?: DELETE_LATER_STEP_KEYS, DELETE_STEP_BYTES};
     range_deletes_init(service);
     service->totals = totals_new();
 }

@@ -154,7 +154,7 @@ static void step_done(struct proposal *proposal, const struct failure *failure,
 static void propose_step(struct service *service, struct range_delete_work *work) {
     work->proposal.type = ENTRY_COMMAND;
     work->proposal.done = step_done;
-    kv_encode_continue_delete(service->range_deletes->next, &service->range_deletes->step,
+    kv_encode_continue_delete(service->range_deletes->next, &service->range_deletes->later_step,
                               &work->proposal.data, &work->proposal.size);
     member_propose(service->member, &work->proposal);
 }

@@ -19,10 +19,11 @@ struct kv_result;
 struct range_delete_work;
 
 struct range_deletes {
-    struct kv_step step;            /* how much of a range one entry removes */
-    uint64_t term;                  /* in which this member is the serving leader; otherwise 0 */
-    bool known;                     /* the state has been read in this term */
-    uint64_t next;                  /* revision of the delete that needs an entry; 0: none does */
+    struct kv_step step,
+        later_step; /* how much of a range its first entry removes, and the others */
+    uint64_t term;  /* in which this member is the serving leader; otherwise 0 */
+    bool known;     /* the state has been read in this term */
+    uint64_t next;  /* revision of the delete that needs an entry; 0: none does */
     struct range_delete_work *work; /* in flight; NULL: none */
     struct list calls;              /* waiting for their deletes to finish */
     /* The most recently finished deletes, because a call may start to wait after its delete has

@@ -203,8 +203,12 @@ static int visit_row(struct scanner *scanner, struct row *row, state_visit visit
 }
 
 static int pass_current_key(struct scanner *scanner, state_visit visit, void *data) {
-    int r = scanner->cursor.row.deleted ? 0 : visit_row(scanner, &scanner->cursor.row, visit, data);
+    struct row row = scanner->cursor.row;
+    int r;
 
+    scanner->state->visited = scanner->state->in_transaction ? &scanner->cursor.row : NULL;
+    r = row.deleted ? 0 : visit_row(scanner, &row, visit, data);
+    scanner->state->visited = NULL;
     return r != 0 ? r : scanner_next(scanner);
 }
 

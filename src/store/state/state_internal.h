@@ -75,6 +75,7 @@ struct state {
     struct row_cache rows;
     struct deleted_ranges deleted;
     struct saved_key absent; /* not in the runs; a put of a new key follows a get of it */
+    const struct row *visited; /* by a scan in a transaction, whose callback may replace it */
     struct file_error error;
 
     bool in_transaction, in_part;

@@ -51,12 +51,15 @@ void state_prefetch(struct state *state, const struct bytes *keys, size_t count)
 static int find_node(struct state *state, const struct row_key *key, uint32_t hash,
                      struct table_node **ret, struct row *ret_row) {
     _cleanup_(found_row_deinit) struct found_row found = {0};
-    int r;
+    int r = 0;
 
     *ret = table_node_for(state->tables[STATE_ACTIVE], key, hash);
     if (table_node_latest(*ret, ret_row))
         return ret_row->deleted ? ERROR_NOT_FOUND : 0;
-    r = state_find_below(state, key, hash, &found);
+    if (state->visited && row_key_compare(&state->visited->key, key) == 0)
+        found.row = *state->visited;
+    else
+        r = state_find_below(state, key, hash, &found);
     if (r != 0)
         return r;
     table_inherit(state->tables[STATE_ACTIVE], *ret, &found.row);

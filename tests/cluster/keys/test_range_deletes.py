@@ -104,7 +104,7 @@ def test_a_new_leader_goes_on_with_a_delete(make_cluster: Callable[..., Cluster]
             watch.receive()
     assert sorted(event.item.key for event in watch.events) == [b"many/%07d" % i for i in range(count)]
     with follower.client() as client:
-        last_step = watch.events[0].item.modify_revision + count // 100 - 1
+        last_step = watch.events[0].item.modify_revision + count // 1000
         wait_until("all keys are removed", lambda: client.status().self.applied_index >= last_step)
     leader.start()
     cluster.wait_until_all_are_equal()
@@ -134,7 +134,7 @@ def test_watches_see_a_large_delete_at_one_revision(cluster: Cluster, in_transac
         events = live.until(answer.revision)
         assert [event.item.key for event in events] == keys
         assert {(e.item.modify_revision, e.previous.value) for e in events} == {(answer.revision, b"value")}
-        wait_until("the rest is removed", lambda: node.status().applied_index >= answer.revision + 150)
+        wait_until("the rest is removed", lambda: node.status().applied_index >= answer.revision + 15)
     with Watch(cluster.nodes[2].client_port, **watched, from_revision=answer.revision) as late:
         assert late.until(answer.revision) == events
 

@@ -74,7 +74,7 @@ static void a_large_range_is_answered_when_all_keys_are_removed(void **state) {
     finish(30, 1000, true);
     for (unsigned i = 1; i <= 3; i++) {
         assert_int_equal(caller.answers, 0);
-        assert_proposed("go on with 30, 100 keys");
+        assert_proposed("go on with 30, 1000 keys");
         finish(30 + i, 1000 + i, i < 3);
     }
     assert_deleted(&caller, 1003, false);
@@ -92,7 +92,7 @@ static void at_its_deadline_a_delete_is_answered_with_what_is_counted(void **sta
     finish(31, 2000, true);
     pass(500);
     assert_deleted(&caller, 2000, true);
-    assert_proposed("go on with 30, 100 keys");
+    assert_proposed("go on with 30, 1000 keys");
     finish(32, 2001, false);
     assert_int_equal(world.proposed_count, 0);
     caller_clear(&caller);
@@ -116,7 +116,7 @@ static void a_new_leader_goes_on_with_what_an_earlier_one_has_left(void **state)
     (void)state;
     world.next_range_delete = 30;
     become_leader();
-    assert_proposed("go on with 30, 100 keys");
+    assert_proposed("go on with 30, 1000 keys");
     finish(31, 5000, false);
     assert_int_equal(world.proposed_count, 0);
 }
@@ -161,7 +161,7 @@ static void a_refused_entry_is_proposed_again(void **state) {
     fail_proposal(ERROR_BUSY, false);
     assert_int_equal(world.proposed_count, 0);
     apply_result(&(struct kv_result){.revision = 40});
-    assert_proposed("go on with 30, 100 keys");
+    assert_proposed("go on with 30, 1000 keys");
     finish(41, 5000, false);
 }
 
