@@ -1,4 +1,5 @@
 /* Validates transactions: first their size and each part, then that no key is written twice. */
+#include "base/crc32c.h"
 #include "base/limits.h"
 #include "base/without_const.h"
 #include "kv/kv.h"
@@ -111,17 +112,33 @@ static bool collides(const Raftkv__V1__TransactionOperation *operation, void *da
 static int validate_writes(const Raftkv__V1__TransactionRequest *transaction,
                            struct failure *failure);
 
+/* Two operations with different hashes cannot collide, unless one is 0. */
+static uint32_t hash_of_put(const Raftkv__V1__TransactionOperation *operation) {
+    if (operation->body_case != RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT)
+        return 0;
+    return crc32c(0, operation->put->key.data, operation->put->key.len);
+}
+
+static bool operations_collide(const Raftkv__V1__TransactionOperation *operation,
+                               Raftkv__V1__TransactionOperation *other) {
+    return operation_is_nested(operation) ? transaction_any(operation->transaction, collides, other)
+                                          : collides(operation, other);
+}
+
 static int validate_branch_writes(struct branch branch, struct failure *failure) {
+    uint32_t hashes[OPERATIONS_OF_TRANSACTION_MAX];
+
     for (size_t i = 0; i < branch.count; i++) {
         const Raftkv__V1__TransactionOperation *operation = branch.operations[i];
-        bool nested = operation_is_nested(operation);
-        int r = nested ? validate_writes(operation->transaction, failure) : 0;
+        int r =
+            operation_is_nested(operation) ? validate_writes(operation->transaction, failure) : 0;
 
         if (r != 0)
             return r;
+        hashes[i] = hash_of_put(operation);
         for (size_t j = 0; j < i; j++)
-            if (nested ? transaction_any(operation->transaction, collides, branch.operations[j])
-                       : collides(operation, branch.operations[j]))
+            if ((hashes[i] == hashes[j] || hashes[i] == 0 || hashes[j] == 0) &&
+                operations_collide(operation, branch.operations[j]))
                 return failure_set_reason(
                     failure, ERROR_INVALID_ARGUMENT, REASON(DUPLICATE_KEY),
                     "Operations %zu and %zu of the transaction write the same key; "
