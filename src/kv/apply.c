@@ -36,7 +36,10 @@ static int apply_body(const struct writer *writer, const Raftkv__V1__Command *co
     case RAFTKV__V1__COMMAND__BODY_DELETE:
         return write_delete(writer, bytes_of(command->delete_->key), &result->existed);
     case RAFTKV__V1__COMMAND__BODY_TRANSACTION:
-        return transaction_execute(writer, command->transaction, &result->transaction)
+        /* A session stores the response. */
+        return transaction_execute(writer, command->transaction,
+                                   writer->unawaited && !command->session ? NULL
+                                                                          : &result->transaction)
                    ?: delete_range_find(writer->state, result);
     case RAFTKV__V1__COMMAND__BODY_GRANT_LEASE:
         result->granted_ttl_ms = command->grant_lease->ttl_ms;
@@ -231,9 +234,10 @@ static void prefetch(struct state *state, const struct log_entry *entries, size_
 /* Returns how many entries were applied, in the open transaction. */
 static int apply_entries(struct state *state, struct recorder *recorder, uint64_t first_index,
                          const struct log_entry *entries, size_t count, uint64_t weight_max,
-                         struct kv_result *results, size_t *ret_done) {
+                         bool awaits, struct kv_result *results, size_t *ret_done) {
     size_t answered = 0;
-    struct writer writer = {.state = state, .answered = &answered, .recorder = recorder};
+    struct writer writer = {
+        .state = state, .answered = &answered, .recorder = recorder, .unawaited = !awaits};
     uint64_t weight = state_weight(state);
     size_t done = 0;
     int r = kv_current_time(state, &recorder->time);
@@ -261,8 +265,8 @@ static int apply_entries(struct state *state, struct recorder *recorder, uint64_
 }
 
 int kv_apply_some(struct state *state, uint64_t first_index, const struct log_entry *entries,
-                  size_t count, uint64_t weight_max, struct kv_result *results, size_t *ret_count,
-                  struct kv_changes *ret_changes) {
+                  size_t count, uint64_t weight_max, bool awaits, struct kv_result *results,
+                  size_t *ret_count, struct kv_changes *ret_changes) {
     struct recorder recorder = {.state = state, .wanted = ret_changes};
     uint64_t applied_index, applied_term;
     size_t done;
@@ -274,7 +278,8 @@ int kv_apply_some(struct state *state, uint64_t first_index, const struct log_en
     r = state_begin(state);
     if (r < 0)
         return r;
-    r = apply_entries(state, &recorder, first_index, entries, count, weight_max, results, &done);
+    r = apply_entries(state, &recorder, first_index, entries, count, weight_max, awaits, results,
+                      &done);
     recorder_deinit(&recorder);
     if (r < 0)
         state_abort(state);
@@ -291,5 +296,6 @@ int kv_apply(struct state *state, uint64_t first_index, const struct log_entry *
              size_t count, struct kv_result *results) {
     size_t done;
 
-    return kv_apply_some(state, first_index, entries, count, UINT64_MAX, results, &done, NULL);
+    return kv_apply_some(state, first_index, entries, count, UINT64_MAX, true, results, &done,
+                         NULL);
 }

@@ -39,11 +39,12 @@ int kv_apply(struct state *state, uint64_t first_index, const struct log_entry *
  * The same for as many of them, at least one, as add about `weight_max` to state_weight():
  * a few bytes that delete, replace or return a large value weigh as much as the value, and an entry
  * that scans many keys weighs by its work, so that reads can run in between. What they
- * change goes to *ret_changes too, unless that is NULL.
+ * change goes to *ret_changes too, unless that is NULL. Unless a caller `awaits` the results, those
+ * of transactions may lack the response.
  */
 int kv_apply_some(struct state *state, uint64_t first_index, const struct log_entry *entries,
-                  size_t count, uint64_t weight_max, struct kv_result *results, size_t *ret_count,
-                  struct kv_changes *ret_changes);
+                  size_t count, uint64_t weight_max, bool awaits, struct kv_result *results,
+                  size_t *ret_count, struct kv_changes *ret_changes);
 
 /* The version of the peers' protocol that a member must speak to understand what was applied; on
  * any thread. */

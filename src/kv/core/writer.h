@@ -18,4 +18,5 @@ struct writer {
      * know into the log, where all members must ignore them. */
     bool extended;
     uint32_t response_limit; /* as in Command */
+    bool unawaited;          /* no caller on this member waits for the result */
 };

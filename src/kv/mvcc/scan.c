@@ -48,8 +48,8 @@ static int count_key(struct kv_slice *slice, size_t bytes) {
     return slice->bytes > TRANSACTION_SCAN_BYTES_MAX ? KV_LIMIT_SCANNED_BYTES : 0;
 }
 
-int kv_lookup(struct kv_slice *slice, struct bytes key, bool headers_only,
-              struct state_record *ret) {
+static int lookup(struct kv_slice *slice, struct bytes key, bool headers_only, bool counts_value,
+                  struct state_record *ret) {
     struct state_record record;
     struct deletes *deletes;
     size_t bytes;
@@ -66,10 +66,19 @@ int kv_lookup(struct kv_slice *slice, struct bytes key, bool headers_only,
         return r;
     if (deletes_find(deletes, key, record.modify_revision, slice->revision + 1))
         return ERROR_NOT_FOUND;
-    bytes = key.size + (headers_only ? 0 : record.value_size);
+    bytes = key.size + (counts_value ? record.value_size : 0);
     kv_slice_spend(slice, bytes / KV_BYTES_PER_WORK);
     *ret = record;
     return count_key(slice, bytes);
+}
+
+int kv_lookup(struct kv_slice *slice, struct bytes key, bool headers_only,
+              struct state_record *ret) {
+    return lookup(slice, key, headers_only, !headers_only, ret);
+}
+
+int kv_lookup_size(struct kv_slice *slice, struct bytes key, struct state_record *ret) {
+    return lookup(slice, key, true, true, ret);
 }
 
 void kv_scan_skip(struct kv_scan *scan, struct bytes key) {

@@ -51,6 +51,8 @@ uint64_t kv_generation(const struct state *state);
  * `headers_only`, only the size of the value is valid. */
 int kv_lookup(struct kv_slice *slice, struct bytes key, bool headers_only,
               struct state_record *ret);
+/* Does not read the value, but counts it against the limits as if it did. */
+int kv_lookup_size(struct kv_slice *slice, struct bytes key, struct state_record *ret);
 
 struct kv_scan {
     struct kv_range range;

@@ -1,6 +1,7 @@
 /* One slice of a transaction; a transaction in the log has only one. Private to this folder. */
 #pragma once
 
+#include "base/arena.h"
 #include "kv/write/delete_range.h"
 #include "kv/transaction/read.h"
 #include "kv/write/write.h"
@@ -10,11 +11,18 @@ struct execution {
     struct kv_slice *slice;
     struct writer writer;
     bool logged;
+    /* If set, the response is not wanted: it only records the progress, and has no items. */
+    struct arena *scratch;
     struct allowance allowance;
     size_t kept_bytes; /* of the values that puts with ignore_value have written again */
     /* From the first read at an unavailable revision. As in etcd, write errors take precedence. */
     int revision_error;
 };
+
+/* For a part of the response. */
+static inline void *execution_allocate(const struct execution *execution, size_t size) {
+    return execution->scratch ? arena_take(execution->scratch, size) : xmalloc(size);
+}
 
 /* Both return KV_AGAIN if they must be called again in the next slice. */
 int compare_evaluate(struct execution *execution, const Raftkv__V1__Compare *compare,

@@ -47,26 +47,31 @@ static int get_item(struct execution *execution, ProtobufCBinaryData key,
                     Raftkv__V1__KeyValue **ret) {
     struct state_record record;
     struct kv_item item;
-    int r = kv_lookup(execution->slice, bytes_of(key), false, &record);
+    int r = execution->scratch ? kv_lookup_size(execution->slice, bytes_of(key), &record)
+                               : kv_lookup(execution->slice, bytes_of(key), false, &record);
 
     if (r != 0)
         return r == ERROR_NOT_FOUND ? 0 : r;
-    item = item_borrow(bytes_of(key), &record, true);
     r = count_item(execution, key.len, record.value_size);
-    if (r == 0)
-        *ret = new_item(&item);
-    return r;
+    if (r != 0 || execution->scratch)
+        return r;
+    item = item_borrow(bytes_of(key), &record, true);
+    *ret = new_item(&item);
+    return 0;
 }
 
 static int take_items(struct execution *execution, const struct kv_list *list, size_t *ret_count,
                       Raftkv__V1__KeyValue ***ret) {
-    *ret = xcalloc(list->count + 1, sizeof **ret);
+    if (!execution->scratch)
+        *ret = xcalloc(list->count + 1, sizeof **ret);
     for (size_t i = 0; i < list->count; i++) {
         const struct kv_item *item = &list->items[i];
         int r = count_item(execution, item->key_size, item->value_size);
 
         if (r != 0)
             return r;
+        if (execution->scratch)
+            continue;
         (*ret)[i] = new_item(item);
         *ret_count = i + 1;
     }
@@ -75,7 +80,7 @@ static int take_items(struct execution *execution, const struct kv_list *list, s
 
 static int execute_get(struct execution *execution, const Raftkv__V1__GetRequest *request,
                        Raftkv__V1__TransactionResult *result) {
-    Raftkv__V1__GetResponse *get = xmalloc(sizeof *get);
+    Raftkv__V1__GetResponse *get = execution_allocate(execution, sizeof *get);
 
     raftkv__v1__get_response__init(get);
     result->body_case = RAFTKV__V1__TRANSACTION_RESULT__BODY_GET;
@@ -112,7 +117,7 @@ static int execute_list(struct execution *execution, const Raftkv__V1__ListReque
 
     if (r != 0)
         return r;
-    response = xmalloc(sizeof *response);
+    response = execution_allocate(execution, sizeof *response);
     raftkv__v1__list_response__init(response);
     result->body_case = RAFTKV__V1__TRANSACTION_RESULT__BODY_LIST;
     result->list = response;
@@ -120,7 +125,7 @@ static int execute_list(struct execution *execution, const Raftkv__V1__ListReque
     response->total = list->total;
     if (execution->writer.extended && request->revision > 0)
         response->current_revision = execution->writer.revision;
-    if (list->more) {
+    if (list->more && !execution->scratch) {
         response->continuation = copy(list->last.data, list->last.size);
         response->next = copy(list->next.data, list->next.size);
     }
@@ -183,7 +188,7 @@ static int update(struct execution *execution, const Raftkv__V1__PutRequest *req
 
 static int execute_put(struct execution *execution, const Raftkv__V1__PutRequest *request,
                        Raftkv__V1__TransactionResult *result) {
-    Raftkv__V1__PutResponse *put = xmalloc(sizeof *put);
+    Raftkv__V1__PutResponse *put = execution_allocate(execution, sizeof *put);
     bool existed = false;
     int r = 0;
 
@@ -253,7 +258,7 @@ static int delete_range(struct execution *execution, const Raftkv__V1__DeleteReq
 
 static int execute_delete(struct execution *execution, const Raftkv__V1__DeleteRequest *request,
                           Raftkv__V1__TransactionResult *result) {
-    Raftkv__V1__DeleteResponse *response = xmalloc(sizeof *response);
+    Raftkv__V1__DeleteResponse *response = execution_allocate(execution, sizeof *response);
     int r;
 
     raftkv__v1__delete_response__init(response);

@@ -11,7 +11,7 @@
 #include "proto/transactions.h"
 
 static Raftkv__V1__TransactionResponse *new_response(const struct execution *execution) {
-    Raftkv__V1__TransactionResponse *response = xmalloc(sizeof *response);
+    Raftkv__V1__TransactionResponse *response = execution_allocate(execution, sizeof *response);
 
     raftkv__v1__transaction_response__init(response);
     response->revision = execution->writer.revision;
@@ -20,10 +20,11 @@ static Raftkv__V1__TransactionResponse *new_response(const struct execution *exe
 
 static void add_results(const struct execution *execution, struct branch branch,
                         Raftkv__V1__TransactionResponse *response) {
-    response->results = xmalloc((branch.count + 1) * sizeof *response->results);
+    response->results =
+        execution_allocate(execution, (branch.count + 1) * sizeof *response->results);
     response->n_results = branch.count;
     for (size_t i = 0; i < branch.count; i++) {
-        Raftkv__V1__TransactionResult *result = xmalloc(sizeof *result);
+        Raftkv__V1__TransactionResult *result = execution_allocate(execution, sizeof *result);
 
         raftkv__v1__transaction_result__init(result);
         response->results[i] = result;
@@ -66,6 +67,18 @@ static int decide(struct execution *execution, const Raftkv__V1__TransactionRequ
     return r;
 }
 
+/* For the puts among the next operations. */
+static void prefetch(const struct execution *execution, struct branch branch, size_t first) {
+    struct bytes keys[STATE_PREFETCH_MAX];
+    size_t found = 0;
+
+    for (size_t i = first; i < branch.count && i < first + STATE_PREFETCH_MAX; i++)
+        if (branch.operations[i]->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT)
+            keys[found++] = bytes_of(branch.operations[i]->put->key);
+    if (found > 1)
+        state_prefetch(execution->writer.state, keys, found);
+}
+
 static int execute(struct execution *execution, const Raftkv__V1__TransactionRequest *request,
                    Raftkv__V1__TransactionResponse *response) {
     int r = DEFECT(NESTED_COMPARE_AFTER_WRITES) ? decide(execution, request, response) : 0;
@@ -75,6 +88,8 @@ static int execute(struct execution *execution, const Raftkv__V1__TransactionReq
         const Raftkv__V1__TransactionOperation *operation = branch.operations[i];
         Raftkv__V1__TransactionResult *result = response->results[i];
 
+        if (execution->logged && i % STATE_PREFETCH_MAX == 0)
+            prefetch(execution, branch, i);
         if (operation_is_nested(operation))
             r = execute(execution, operation->transaction, result->transaction);
         else if (result->body_case == RAFTKV__V1__TRANSACTION_RESULT__BODY__NOT_SET)
@@ -109,6 +124,7 @@ void kv_transaction_deinit(struct kv_transaction *transaction) {
 
 int transaction_execute(const struct writer *writer, const Raftkv__V1__TransactionRequest *request,
                         Raftkv__V1__TransactionResponse **ret) {
+    ARENA_ON_STACK(scratch, 1024);
     _cleanup_(kv_transaction_deinit) struct kv_transaction transaction = {0};
     struct kv_slice slice = {
         .state = writer->state,
@@ -122,6 +138,7 @@ int transaction_execute(const struct writer *writer, const Raftkv__V1__Transacti
         .slice = &slice,
         .writer = *writer,
         .logged = true,
+        .scratch = ret ? NULL : &scratch,
         .allowance = {.keys = RANGE_DELETE_KEYS_MAX, .bytes = RANGE_DELETE_BYTES_MAX},
     };
     int r = execute_slice(&execution, request);
@@ -129,7 +146,9 @@ int transaction_execute(const struct writer *writer, const Raftkv__V1__Transacti
     writer->result->work += UINT64_MAX - slice.work;
     if (writer->answered)
         *writer->answered += transaction.bytes;
-    if (r == 0)
+    if (!ret)
+        transaction.response = NULL;
+    else if (r == 0)
         *ret = TAKE(transaction.response);
     return r;
 }

@@ -7,7 +7,7 @@
 /*
  * Executes a transaction at the writer's revision, in the state's open transaction. Returns a
  * kv_limit if it exceeds one, or ERROR_NOT_FOUND if a put names a lease that does not exist. After
- * an error the caller undoes its writes.
+ * an error the caller undoes its writes. If `ret` is NULL, no response is built.
  */
 int transaction_execute(const struct writer *writer, const Raftkv__V1__TransactionRequest *request,
                         Raftkv__V1__TransactionResponse **ret);

@@ -90,7 +90,7 @@ static void run_apply(struct job *job) {
     storage->apply_result = kv_apply_some(
         node->state, storage->apply_first + storage->apply_done,
         storage->apply_entries + storage->apply_done, storage->apply_count - storage->apply_done,
-        storage->apply_weight_max,
+        storage->apply_weight_max, storage->apply_awaited,
         storage->apply_results[storage->apply_turn].items + storage->apply_done,
         &storage->apply_part, storage->apply_wants_changes ? &storage->apply_changes : NULL);
     storage->apply_backlog = state_get_backlog(node->state);
@@ -180,6 +180,8 @@ static void submit_apply(struct node *node) {
         return;
     storage->apply_look.wanted = space_wants_look(node);
     storage->apply_weight_max = space_for_table(node) / 4;
+    storage->apply_awaited =
+        member_awaits_results(node->member, storage->apply_first + storage->apply_count - 1);
     kv_changes_deinit(&storage->apply_changes);
     storage->apply_wants_changes =
         node->service && service_wants_changes(node->service, &storage->apply_changes.wanted);

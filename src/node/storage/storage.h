@@ -159,7 +159,7 @@ struct storage {
     struct history_extent apply_history;        /* after this part */
     struct space_look apply_look;
     struct kv_changes apply_changes; /* of this part, for watches */
-    bool apply_wants_changes;
+    bool apply_wants_changes, apply_awaited;
     uint64_t apply_pin; /* for kv_retain_from() */
     int apply_result;
     bool apply_held; /* while a merge is behind */

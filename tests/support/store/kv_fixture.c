@@ -30,8 +30,8 @@ struct kv_result kv_fixture_apply(struct kv_fixture *fixture, struct command com
     size_t count;
 
     kv_changes_deinit(&fixture->changes);
-    assert_int_equal(kv_apply_some(fixture->state, fixture->next, &entry, 1, UINT64_MAX, &result,
-                                   &count, &fixture->changes),
+    assert_int_equal(kv_apply_some(fixture->state, fixture->next, &entry, 1, UINT64_MAX, true,
+                                   &result, &count, &fixture->changes),
                      0);
     fixture->next++;
     free(command.data);

@@ -34,8 +34,8 @@ static void apply(struct kv_fixture *fixture, uint8_t *data, size_t size, enum e
     struct kv_result result;
     size_t done;
 
-    assert_int_equal(kv_apply_some(fixture->state, fixture->next++, &entry, 1, UINT64_MAX, &result,
-                                   &done, ret_changes),
+    assert_int_equal(kv_apply_some(fixture->state, fixture->next++, &entry, 1, UINT64_MAX, true,
+                                   &result, &done, ret_changes),
                      0);
     assert_int_equal(result.code, code);
     kv_result_deinit(&result);

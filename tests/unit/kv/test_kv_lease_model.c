@@ -353,8 +353,8 @@ static struct answer apply(struct world *world, uint8_t *data, size_t size,
     struct kv_result result;
     size_t done;
 
-    assert_int_equal(kv_apply_some(world->kv.state, world->kv.next, &entry, 1, UINT64_MAX, &result,
-                                   &done, ret_changes),
+    assert_int_equal(kv_apply_some(world->kv.state, world->kv.next, &entry, 1, UINT64_MAX, true,
+                                   &result, &done, ret_changes),
                      0);
     free(data);
     return take_answer(&result);

@@ -29,7 +29,7 @@ struct delete {
 };
 
 struct world {
-    struct kv_fixture kv;
+    struct kv_fixture kv, follower;
     char keys[KEYS][5];
     struct record records[KEYS];
     struct delete deletes[DELETES];
@@ -55,6 +55,7 @@ static int setup(void **state) {
     struct world *world = xcalloc(1, sizeof *world);
 
     kv_fixture_init(&world->kv);
+    kv_fixture_init(&world->follower);
     make_keys(world);
     *state = world;
     return 0;
@@ -64,6 +65,7 @@ static int teardown(void **state) {
     struct world *world = *state;
 
     kv_fixture_deinit(&world->kv);
+    kv_fixture_deinit(&world->follower);
     free(world);
     return 0;
 }
@@ -327,6 +329,29 @@ static void make_compare(struct world *world, Raftkv__V1__Compare *compare) {
     }
 }
 
+/* A follower builds no response, but must come to the same outcome. */
+static void apply_on_both(struct world *world, const struct log_entry *entry,
+                          struct kv_result *ret) {
+    struct kv_result unawaited;
+    size_t count;
+
+    assert_int_equal(kv_apply(world->kv.state, world->kv.next, entry, 1, ret), 0);
+    assert_int_equal(kv_apply_some(world->follower.state, world->kv.next, entry, 1, UINT64_MAX,
+                                   false, &unawaited, &count, NULL),
+                     0);
+    assert_null(unawaited.transaction);
+    assert_int_equal(unawaited.code, ret->code);
+    assert_int_equal(unawaited.limit, ret->limit);
+}
+
+static void assert_follower_is_equal(const struct world *world) {
+    uint64_t hashes[2];
+
+    assert_int_equal(state_hash(world->kv.state, &hashes[0]), 0);
+    assert_int_equal(state_hash(world->follower.state, &hashes[1]), 0);
+    assert_int_equal(hashes[0], hashes[1]);
+}
+
 static void apply(struct world *world, const Raftkv__V1__TransactionRequest *request,
                   struct kv_result *ret) {
     struct log_entry entry = {.term = 1, .type = ENTRY_COMMAND};
@@ -334,7 +359,7 @@ static void apply(struct world *world, const Raftkv__V1__TransactionRequest *req
 
     kv_encode_transaction(request, &data, &entry.size);
     entry.data = data;
-    assert_int_equal(kv_apply(world->kv.state, world->kv.next, &entry, 1, ret), 0);
+    apply_on_both(world, &entry, ret);
     free(data);
 }
 
@@ -372,7 +397,7 @@ static void execute_one(struct world *world) {
 static void apply_command(struct world *world, uint8_t *data, size_t size, struct kv_result *ret) {
     struct log_entry entry = {.term = 1, .type = ENTRY_COMMAND, .data = data, .size = size};
 
-    assert_int_equal(kv_apply(world->kv.state, world->kv.next, &entry, 1, ret), 0);
+    apply_on_both(world, &entry, ret);
     assert_int_equal(ret->code, ERROR_OK);
     free(data);
     world->kv.next++;
@@ -479,6 +504,7 @@ static void transactions_do_what_the_model_does(void **state) {
         assert_int_equal(state_get_stats(world->kv.state, &stats), 0);
         assert_int_equal(stats.keys, existing);
         assert_int_equal(state_walk_shared(world->kv.state, (struct bytes){0}, is_left, NULL), 0);
+        assert_follower_is_equal(world);
         teardown((void **)&world);
     }
     (void)state;
