@@ -20,11 +20,20 @@ struct value {
 
 /* ---- reading ---- */
 
+/* Nearly all tags, and most numbers and lengths, have one byte. */
+static inline bool take_number(struct bytes *rest, size_t size_max, uint64_t *ret) {
+    if (rest->size == 0 || rest->data[0] >= 0x80)
+        return varint_take_within(rest, size_max, ret);
+    *ret = rest->data[0];
+    *rest = (struct bytes){rest->data + 1, rest->size - 1};
+    return true;
+}
+
 static bool take_value(struct bytes *rest, unsigned wire_type, struct value *ret) {
     if (wire_type == PROTOBUF_C_WIRE_TYPE_VARINT)
-        return varint_take(rest, &ret->number);
+        return take_number(rest, VARINT_SIZE_MAX, &ret->number);
     if (wire_type == PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED)
-        return varint_take_within(rest, 4, &ret->number) &&
+        return take_number(rest, 4, &ret->number) &&
                wire_take_bytes(rest, ret->number, &ret->bytes);
     if (wire_type != PROTOBUF_C_WIRE_TYPE_64BIT ||
         !wire_take_bytes(rest, sizeof ret->number, &ret->bytes))
@@ -63,8 +72,9 @@ static void store_bytes(const struct decoder *decoder, struct bytes bytes,
 static ProtobufCMessage *decode_message(struct decoder *decoder,
                                         const ProtobufCMessageDescriptor *type, struct bytes rest);
 
-static bool store(struct decoder *decoder, const ProtobufCFieldDescriptor *field,
-                  const struct value *value, void *place) {
+__attribute__((always_inline)) static inline bool store(struct decoder *decoder,
+                                                        const ProtobufCFieldDescriptor *field,
+                                                        const struct value *value, void *place) {
     switch (field->type) {
     case PROTOBUF_C_TYPE_INT64:
     case PROTOBUF_C_TYPE_UINT64:
@@ -122,7 +132,7 @@ static bool decode_field(struct decoder *decoder, ProtobufCMessage *message, str
     void *place, *quantifier;
     uint64_t tag, bit;
 
-    if (decoder->fields_left-- == 0 || !varint_take_within(rest, 2, &tag))
+    if (decoder->fields_left-- == 0 || !take_number(rest, 2, &tag))
         return false;
     field = wire_find_field(message->descriptor, tag >> 3);
     if (!field || (tag & 7) != wire_type_of(field->type) || !take_value(rest, tag & 7, &value))

@@ -12,25 +12,30 @@ enum {
     CACHED_TYPES = 64,
 };
 
-/* The last `size` bytes before `end` are written. Without `end`, they are only counted. */
+/* All steps for one message are compiled into two functions: one that counts, and one that writes.
+ * Calls between them would take longer than most fields do. */
+#define STEP __attribute__((always_inline)) static inline
+
+/* The last `size` bytes before `end` are written, or only counted. */
 struct output {
+    bool writes;
     uint8_t *end;
     size_t size;
 };
 
-static inline void prepend(struct output *output, const void *data, size_t size) {
+STEP void prepend(struct output *output, const void *data, size_t size) {
     output->size += size;
-    if (output->end && size > 0)
+    if (output->writes && size > 0)
         memcpy(output->end - output->size, data, size);
 }
 
-static inline void prepend_varint(struct output *output, uint64_t number) {
-    output->size += (size_t)(63 - __builtin_clzll(number | 1)) / 7 + 1;
-    if (output->end)
+STEP void prepend_varint(struct output *output, uint64_t number) {
+    output->size += number < 0x80 ? 1 : (size_t)(63 - __builtin_clzll(number)) / 7 + 1;
+    if (output->writes)
         varint_put(output->end - output->size, number);
 }
 
-static inline bool is_default(ProtobufCType type, const void *value) {
+STEP bool is_default(ProtobufCType type, const void *value) {
     if (type == PROTOBUF_C_TYPE_STRING)
         return !*(char *const *)value || !**(char *const *)value;
     if (type == PROTOBUF_C_TYPE_BYTES)
@@ -39,9 +44,17 @@ static inline bool is_default(ProtobufCType type, const void *value) {
                                                     : *(const uint64_t *)value == 0;
 }
 
-static void prepend_message(struct output *output, const ProtobufCMessage *message);
+/* Both return the new size of the output. */
+static size_t count_message(size_t size, const ProtobufCMessage *message);
+static size_t write_message(uint8_t *end, size_t size, const ProtobufCMessage *message);
 
-static inline void prepend_value(struct output *output, ProtobufCType type, const void *value) {
+STEP void prepend_nested(struct output *output, const ProtobufCMessage *message) {
+    if (message)
+        output->size = output->writes ? write_message(output->end, output->size, message)
+                                      : count_message(output->size, message);
+}
+
+STEP void prepend_value(struct output *output, ProtobufCType type, const void *value) {
     const ProtobufCBinaryData *bytes = value;
     size_t before = output->size;
 
@@ -72,20 +85,19 @@ static inline void prepend_value(struct output *output, ProtobufCType type, cons
         break;
     default:
         check(type == PROTOBUF_C_TYPE_MESSAGE);
-        if (*(ProtobufCMessage *const *)value)
-            prepend_message(output, *(ProtobufCMessage *const *)value);
+        prepend_nested(output, *(ProtobufCMessage *const *)value);
     }
     prepend_varint(output, output->size - before);
 }
 
-static void prepend_field(struct output *output, const ProtobufCFieldDescriptor *field,
-                          const void *value) {
+STEP void prepend_field(struct output *output, const ProtobufCFieldDescriptor *field,
+                        const void *value) {
     prepend_value(output, field->type, value);
     prepend_varint(output, (uint64_t)field->id << 3 | wire_type_of(field->type));
 }
 
-static void prepend_repeated(struct output *output, const ProtobufCFieldDescriptor *field,
-                             const char *values, size_t count) {
+STEP void prepend_repeated(struct output *output, const ProtobufCFieldDescriptor *field,
+                           const char *values, size_t count) {
     size_t step = size_in_memory(field->type), before = output->size;
 
     if (!(field->flags & PROTOBUF_C_FIELD_FLAG_PACKED)) {
@@ -99,18 +111,20 @@ static void prepend_repeated(struct output *output, const ProtobufCFieldDescript
     }
 }
 
-__attribute__((always_inline)) static inline void
-prepend_if_set(struct output *output, const ProtobufCFieldDescriptor *field, const char *base) {
-    if (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) {
-        if (*(const uint32_t *)(base + field->quantifier_offset) == field->id &&
-            (field->type != PROTOBUF_C_TYPE_MESSAGE || *(void *const *)(base + field->offset)))
-            prepend_field(output, field, base + field->offset);
-    } else if (field->label == PROTOBUF_C_LABEL_REPEATED) {
+STEP bool is_set(const ProtobufCFieldDescriptor *field, const char *base) {
+    if (!(field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF))
+        return !is_default(field->type, base + field->offset);
+    return *(const uint32_t *)(base + field->quantifier_offset) == field->id &&
+           (field->type != PROTOBUF_C_TYPE_MESSAGE || *(void *const *)(base + field->offset));
+}
+
+STEP void prepend_if_set(struct output *output, const ProtobufCFieldDescriptor *field,
+                         const char *base) {
+    if (field->label == PROTOBUF_C_LABEL_REPEATED)
         prepend_repeated(output, field, *(char *const *)(base + field->offset),
                          *(const size_t *)(base + field->quantifier_offset));
-    } else if (!is_default(field->type, base + field->offset)) {
+    else if (is_set(field, base))
         prepend_field(output, field, base + field->offset);
-    }
 }
 
 /* The first oneof of a message type. */
@@ -151,7 +165,7 @@ static uint64_t possible_fields(const ProtobufCMessage *message) {
     return oneof->others | (body ? UINT64_C(1) << (body - type->fields) : 0);
 }
 
-static void prepend_message(struct output *output, const ProtobufCMessage *message) {
+STEP void prepend_message(struct output *output, const ProtobufCMessage *message) {
     const ProtobufCFieldDescriptor *fields = message->descriptor->fields;
     size_t count = message->descriptor->n_fields;
 
@@ -174,16 +188,24 @@ static void prepend_message(struct output *output, const ProtobufCMessage *messa
     }
 }
 
-size_t encoded_size(const ProtobufCMessage *message) {
-    struct output output = {0};
+static size_t count_message(size_t size, const ProtobufCMessage *message) {
+    struct output output = {.size = size};
 
     prepend_message(&output, message);
     return output.size;
 }
 
-void encode_into(const ProtobufCMessage *message, uint8_t *to, size_t size) {
-    struct output output = {.end = to + size};
+static size_t write_message(uint8_t *end, size_t size, const ProtobufCMessage *message) {
+    struct output output = {.writes = true, .end = end, .size = size};
 
     prepend_message(&output, message);
-    check(output.size == size);
+    return output.size;
+}
+
+size_t encoded_size(const ProtobufCMessage *message) {
+    return count_message(0, message);
+}
+
+void encode_into(const ProtobufCMessage *message, uint8_t *to, size_t size) {
+    check(write_message(to + size, 0, message) == size);
 }

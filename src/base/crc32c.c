@@ -8,7 +8,7 @@
 
 static uint32_t table[8][256];
 static pthread_once_t once = PTHREAD_ONCE_INIT;
-static bool have_instruction;
+static _Atomic bool have_instruction; /* set once the tables are complete */
 
 #if defined(__x86_64__)
 /* The instruction takes three cycles, but one can start in each. So three stripes are summed side
@@ -46,8 +46,8 @@ static void make_table(void) {
         for (int k = 1; k < 8; k++)
             table[k][n] = table[0][table[k - 1][n] & 0xff] ^ (table[k - 1][n] >> 8);
 #if defined(__x86_64__)
-    have_instruction = __builtin_cpu_supports("sse4.2");
     make_stripe_table();
+    have_instruction = __builtin_cpu_supports("sse4.2");
 #endif
 }
 
@@ -93,7 +93,8 @@ static uint32_t with_table(uint32_t crc, const uint8_t *p, size_t size) {
 }
 
 uint32_t crc32c(uint32_t crc, const void *data, size_t size) {
-    check(pthread_once(&once, make_table) == 0);
+    if (!have_instruction)
+        check(pthread_once(&once, make_table) == 0);
 #if defined(__x86_64__)
     if (have_instruction)
         return ~with_instruction(~crc, data, size);

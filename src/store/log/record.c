@@ -42,10 +42,6 @@ static uint32_t checksum(const void *header, const uint8_t *content, size_t size
     return crc32c(crc, content, size);
 }
 
-static void add_u8(struct buffer *buffer, uint8_t number) {
-    buffer_append(buffer, &number, sizeof number);
-}
-
 static void add_u32(struct buffer *buffer, uint32_t number) {
     number = htole32(number);
     buffer_append(buffer, &number, sizeof number);
@@ -83,9 +79,14 @@ void record_add_batch(struct buffer *buffer, uint64_t first_index, const struct 
     add_u64(buffer, first_index);
     add_u32(buffer, count);
     for (uint32_t i = 0; i < count; i++) {
-        add_u64(buffer, entries[i].term);
-        add_u8(buffer, entries[i].type);
-        add_u32(buffer, (uint32_t)entries[i].size);
+        const struct __attribute__((packed)) {
+            uint64_t term;
+            uint8_t type;
+            uint32_t size;
+        } header = {htole64(entries[i].term), entries[i].type, htole32((uint32_t)entries[i].size)};
+
+        _Static_assert(sizeof header == RECORD_ENTRY_HEADER_SIZE, "it is the header on disk");
+        buffer_append(buffer, &header, sizeof header);
         buffer_append(buffer, entries[i].data, entries[i].size);
     }
 }
