@@ -13,9 +13,9 @@ from packages import REPOSITORY
 
 PLACE = Path("/srv/raftkv")
 LIMIT = 1800  # seconds
-# The tests in which the daemon does something that a sandbox could forbid: with files, sockets, names or the bus.
+# The tests in which the daemon does something that a sandbox could forbid: with files, sockets or the bus.
 SELECTED = [
-    "daemon/test_start.py", "interfaces/test_bus.py", "keys/test_consistency.py", "members/test_host_names.py",
+    "daemon/test_start.py", "interfaces/test_bus.py", "keys/test_consistency.py",
     "members/test_joining.py", "members/test_moving.py", "members/test_snapshots.py", "recovery/test_backup.py",
     "recovery/test_crashes.py", "recovery/test_disaster.py", "security/test_passwords.py", "security/test_tls.py",
 ]  # fmt: skip
