@@ -190,7 +190,7 @@ foreach defect, how : {
   # A watch becomes live before it has caught up. Symptom: a missed change.
   'watch-skips-at-the-switch': ['60'],
   # A watch uses a slice of the history that has only some of its keys. Symptom: a missed change.
-  'shared-slice-lacks-keys': ['100'],
+  'shared-slice-lacks-keys': ['150'],
   # A node that loses its leader sends its watches nothing. Symptom: a watch that is not told in time.
   'watch-silent-without-leader': ['60'],
   # A new leader treats the leases that it inherits as expired. Symptom: a lease that ended early.

@@ -3,8 +3,9 @@
  * them that has all its keys, so neither a watch that starts a little later than others nor one
  * whose connection was full for a moment makes the node read them again.
  *
- * No watch holds a slice. When they take too much memory the least recently used one is dropped,
- * and the watches that still needed it read the history again.
+ * No watch holds a slice. When they take too much memory the oldest is dropped, and the watches
+ * that still needed it read the history again. The least recently used one would often be the next
+ * that the slower watches of a group need.
  */
 #include <sys/param.h>
 
@@ -69,7 +70,7 @@ void watch_slices_add(struct service *service, struct watch_slice *slice) {
     slices->bytes += size_of(slice);
     while (slices->count == WATCH_SLICES_MAX ||
            (slices->count > 0 && slices->bytes > SLICES_BYTES_MAX))
-        drop(slices, least_recently_used(slices));
+        drop(slices, 0);
     slice->used_at = service->host->now(service->host);
     slices->items[slices->count++] = slice;
     slices->may_serve = true;

@@ -121,7 +121,7 @@ struct watch_slice {
     uint64_t used_at;  /* host time */
 };
 
-enum { WATCH_SLICES_MAX = 8 };
+enum { WATCH_SLICES_MAX = 32 };
 
 struct watch_slices {
     struct watch_slice *items[WATCH_SLICES_MAX]; /* in the order in which they were read */
