@@ -83,11 +83,12 @@ int backups_end(void *data, uint64_t token, struct failure *failure) {
 /* By when the client has to have asked for the next chunk. To ask for the same one again is no
  * progress. */
 static uint64_t deadline_of(const struct backup *backup) {
-    uint64_t idle = backup->advanced + BACKUP_IDLE_MS;
-    uint64_t pace = backup->begun + BACKUP_GRACE_MS + backup->taken * 1000 / BACKUP_PACE;
+    uint64_t idle, pace;
 
     if (backup->token == 0 || backup->job_under_way)
         return UINT64_MAX;
+    idle = backup->advanced + BACKUP_IDLE_MS;
+    pace = backup->begun + BACKUP_GRACE_MS + backup->taken * 1000 / BACKUP_PACE;
     return idle < pace ? idle : pace;
 }
 

@@ -359,11 +359,13 @@ int directory_open(struct directory *ret, const char *path, const char *name, ui
     return 0;
 }
 
+/* Leaves the members before member_id alone, because other lanes may be reading them. */
 int directory_replace_identity(struct directory *directory, const struct directory *changed) {
+    const size_t start = offsetof(struct directory, member_id);
     int r = directory_write_identity(changed);
 
     if (r == 0)
-        *directory = *changed;
+        memcpy((char *)directory + start, (const char *)changed + start, sizeof *changed - start);
     return r;
 }
 
