@@ -212,7 +212,7 @@ foreach defect, how : {
   # A progress mark is sent while a watch is behind. Symptom: a mark ahead of the events.
   'progress-while-behind': ['60'],
   # A watch without puts is not told of a deleted key that is put again before it is removed. Symptom: a missed change.
-  'delete-hidden-by-put': ['500'],
+  'delete-hidden-by-put': ['800'],
   # A write takes effect although the roles have changed since it was allowed. Symptom: a write that the model has refused.
   'allowed-by-older-roles': ['100'],
   # A node answers from its own state although it knows that its roles are out of date. Symptom: an answer older than the roles that the node has heard of.
