@@ -2,6 +2,7 @@
  */
 #pragma once
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/uio.h>
@@ -15,8 +16,10 @@ ssize_t pwritev(int fd, const struct iovec *pieces, int count, off_t offset) {
     for (int i = 0; i < count; i++)
         size += pieces[i].iov_len;
     data = malloc(size + 1);
-    if (!data)
+    if (!data) { /* as xmalloc() does, which tests of failing allocations expect */
+        fputs("Out of memory, exiting.\n", stderr);
         abort();
+    }
     size = 0;
     for (int i = 0; i < count; size += pieces[i++].iov_len)
         memcpy(data + size, pieces[i].iov_base, pieces[i].iov_len);
