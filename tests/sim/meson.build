@@ -176,7 +176,7 @@ foreach defect, how : {
   # Later slices of a read use the latest revision. Symptom: a list differs from the model at its revision.
   'slice-reads-latest': ['100'],
   # A held revision is not pinned. Symptom: a read of that revision fails as compacted.
-  'hold-ignored': ['200'],
+  'hold-ignored': ['500'],
   # A stream does not pin its revision between pages. Symptom: a later page fails as compacted.
   'stream-not-pinned': ['200'],
   # The leader proposes expensive writes at once. Symptom: a write waits for another connection's burst.
