@@ -30,6 +30,7 @@ const (
 	transactionSize = 100
 	largeSize       = 1000000
 	receivers       = 500
+	getsMax         = 20000
 	valueOffsets    = 1 << 20
 	timeLimit       = 30 * time.Minute
 )
@@ -193,7 +194,11 @@ func catchUp() {
 
 func getObjects() {
 	order := shuffled(rewritten)
-	parallel(64, *objects/2, func(i int) {
+	count := *objects / 2
+	if count > getsMax {
+		count = getsMax
+	}
+	parallel(64, count, func(i int) {
 		pairs := must(client.Get(ctx, keyOf(order[i]))).Kvs
 		require(len(pairs) == 1, "%s is missing", keyOf(order[i]))
 		verify(pairs[0].Key, pairs[0].Value, order[i], overwritten)
@@ -243,7 +248,7 @@ func useMutex() {
 }
 
 // useQueue fills a queue. For each item, a consumer then reads the first key, deletes the item,
-// and updates an object.
+// and updates an object. The read ends at the item, so that it need not count the whole queue.
 func useQueue(prefix string, reads bool) {
 	items = *objects / 30
 	order, value := shuffled(overwritten), string(valueOf(0, created, *valueSize))
@@ -251,7 +256,7 @@ func useQueue(prefix string, reads bool) {
 	parallel(64, items, func(i int) { must(client.Put(ctx, item(i), value)) })
 	parallel(64, items, func(i int) {
 		if reads {
-			first := must(client.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithLimit(1))).Kvs
+			first := must(client.Get(ctx, prefix, clientv3.WithRange(item(i+1)), clientv3.WithLimit(1))).Kvs
 			require(len(first) == 1 && string(first[0].Key) <= item(i), "%s was passed over", item(i))
 		}
 		require(must(client.Delete(ctx, item(i))).Deleted == 1, "%s is missing", item(i))

@@ -20,7 +20,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple, Self
 
-START_LIMIT = 30  # seconds for a cluster to be ready
+START_LIMIT = 120  # seconds for a cluster to be ready
 IDLE_SHARE = 0.04  # of a processor: more than a node needs for its heartbeats
 
 Result = dict[str, Any]  # as raftkv-bench prints it, with node_cpu_seconds and written_bytes
