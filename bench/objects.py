@@ -90,7 +90,8 @@ def profiled(side: Side, work: str) -> Iterator[None]:
 def compare(sides: list[Side], works: list[str], rounds: int) -> None:
     first, *others = (side.title for side in sides)
     ratios = [f"{name} : {first}" for name in others]
-    print_head("", f"CPU s: {first}", *others, *ratios, f"elapsed s: {first}", *others, *ratios)
+    data = f"{sides[0].options.objects:,} objects of {sides[0].options.object_size:,} B"
+    print_head(data, f"CPU s: {first}", *others, *ratios, f"elapsed s: {first}", *others, *ratios)
     for work in works:
         repeats = 1 if work == "delete" else rounds
         with profiled(sides[-1], work):
