@@ -1,11 +1,13 @@
-"""The scenarios of bench/compare on what a single node reads from its files and writes to them."""
+"""The scenarios of bench/compare on the bytes that a single node reads, writes and copies."""
 
 import signal
+import subprocess
 import sys
 from argparse import Namespace
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from functools import partial
+from pathlib import Path
 
 import cgroups
 import objects
@@ -135,4 +137,14 @@ def uncached(options: Namespace) -> Rows:
                 yield f"{MEMORY_LIMIT >> 20} MiB of memory: {objects.ALL[work]}, {unit}", figures
 
 
-ALL = {"reading": reading, "slow-disk": slow_disk, "queue": queue, "uncached": uncached}
+def copies(options: Namespace) -> Rows:
+    if "raftkv" not in options.sides:
+        return
+    words = [f"--build={options.build}", f"--directory={options.directory}", "--ports=etcd"]
+    table = subprocess.check_output([str(Path(__file__).with_name("copies")), *words], text=True)
+    copied, allocated = map(float, table.splitlines()[-1].split("|")[2:4])
+    yield "copies of the value in a put of 4 KiB on the etcd port", {"raftkv": copied}
+    yield "allocations for that put", {"raftkv": allocated}
+
+
+ALL = {"reading": reading, "slow-disk": slow_disk, "queue": queue, "uncached": uncached, "copies": copies}
