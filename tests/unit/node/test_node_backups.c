@@ -8,6 +8,7 @@
 #include "base/version.h"
 #include "format/backup.h"
 #include "node/parts.h"
+#include "store/state/state_internal.h"
 #include "tests/support/fake_host.h"
 
 enum { KEYS = 40, VALUE = 20000 };
@@ -392,7 +393,7 @@ static void a_state_that_is_replaced_ends_it(void **state) {
     (void)state;
     fill();
     token = begin();
-    world.node.state = state_close(world.node.state);
+    state_detach_views(world.node.state); /* as installing a snapshot does */
     assert_int_equal(ask(&token, 1), 0);
     assert_int_equal(world.failure.code, ERROR_UNAVAILABLE);
     assert_int_equal(ask(&token, 1), ERROR_NOT_FOUND);
