@@ -6,6 +6,8 @@
 #include "base/limits.h"
 #include "kv/mvcc/item.h"
 
+enum { LATER_PAGE_BYTES = 512 * 1024 }; /* stays in the CPU's cache until it is sent */
+
 struct reading {
     const struct kv_reader *reader;
     const struct kv_list_options *options;
@@ -125,7 +127,7 @@ static struct kv_list_options page_options(const struct reading *reading) {
     options.behind = buffer_bytes(&reader->last);
     /* Small pages save memory, but in other orders each page costs a scan of the whole range. */
     if (is_in_key_order(&options))
-        options.max_bytes = MIN(options.max_bytes, LIST_BYTES_DEFAULT);
+        options.max_bytes = MIN(options.max_bytes, LATER_PAGE_BYTES);
     return options;
 }
 
