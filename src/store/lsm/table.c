@@ -146,16 +146,25 @@ static struct table_node *successor(const struct table_node *before, const struc
     return node;
 }
 
+static bool directly_follows(const struct table_node *node, const struct row_key *key) {
+    const struct table_node *next = node->next[0];
+
+    return row_key_compare(&node->key, key) < 0 && (!next || row_key_compare(key, &next->key) < 0);
+}
+
+/* Adjacent keys, such as those of a deleted range, continue on the path of the previous one. */
 void table_sort(struct table *table) {
     struct table_node **nodes = (struct table_node **)table->unsorted.data, *path[LEVELS_MAX];
 
     if (table->unsorted.size == 0) /* other lanes may be reading */
         return;
     for (size_t i = 0; i < table->unsorted.size / sizeof *nodes; i++) {
-        descend(table, &nodes[i]->key, path);
+        if (i == 0 || !directly_follows(nodes[i - 1], &nodes[i]->key))
+            descend(table, &nodes[i]->key, path);
         for (size_t level = 0; level < nodes[i]->levels; level++) {
             PUBLISH(nodes[i]->next[level], path[level]->next[level]);
             PUBLISH(path[level]->next[level], nodes[i]);
+            path[level] = nodes[i];
         }
     }
     table->unsorted.size = 0;
