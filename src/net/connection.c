@@ -309,6 +309,11 @@ void connection_send(struct connection *c, const ProtobufCMessage *message) {
     connection_touch(c);
 }
 
+void connection_reserve(struct connection *c, size_t size) {
+    buffer_reserve(&c->output, size);
+    count_unsent(c);
+}
+
 uint8_t *connection_append(struct connection *c, size_t size) {
     uint8_t *data = buffer_reserve(&c->output, size);
 

@@ -95,6 +95,8 @@ bool connection_unanswered(const struct connection *connection);
 
 /* Adds a message as one frame to the output. */
 void connection_send(struct connection *connection, const ProtobufCMessage *message);
+/* Before sending many messages: saves the copies that growing the output in steps would make. */
+void connection_reserve(struct connection *connection, size_t size);
 /* For FRAME_NONE: adds bytes to the output, and returns where the caller must put them at once.
  * Outside events->turn(), call connection_touch() too. */
 uint8_t *connection_append(struct connection *connection, size_t size);

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/check.h"
 #include "base/journal.h"
@@ -219,6 +220,8 @@ static void on_turn(void *data, struct connection *connection) {
 
     if (link->state != LINK_OUT_UP || connection_pending(connection) > 0)
         return;
+    if (link->queue.bulk.size > FRAGMENT_SIZE_MAX)
+        connection_reserve(connection, MIN(link->queue.bulk.size, BATCH_SIZE + FRAGMENT_SIZE_MAX));
     while (connection_pending(connection) < BATCH_SIZE &&
            link_queue_peek(&link->queue, &fragment)) {
         send_fragment(connection, &fragment);
