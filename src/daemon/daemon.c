@@ -11,6 +11,7 @@
 #include <unistd.h>
 #include <uv.h>
 
+#include "base/allocator.h"
 #include "base/check.h"
 #include "base/journal.h"
 #include "base/memory.h"
@@ -91,6 +92,7 @@ void daemon_prepare(void) {
     fill_standard_descriptors();
     store_set_sync_failed(sync_failed);
     lanes_share_memory();
+    allocator_keep_freed();
     signal(SIGPIPE, SIG_IGN);
 }
 

@@ -6,9 +6,9 @@
  * slow disk delays every write a little instead of stopping all of them for a whole step.
  */
 #include <errno.h>
-#include <malloc.h>
 #include <sys/param.h>
 
+#include "base/allocator.h"
 #include "node/storage/storage.h"
 #include "store/fs/ballast.h"
 
@@ -84,6 +84,8 @@ static void finish_work(struct job *job) {
     storage->merge.step.backlog = state_get_backlog(node->state);
     if (storage->merge.step.look.wanted || storage->merge.step.result == -ENOSPC)
         storage->merge.step.look = space_look(node);
+    if (storage->merge.step.trims) /* on this lane, whose arena has held the tables */
+        allocator_trim();
 }
 
 static void finish_done(struct job *job) {
@@ -116,8 +118,6 @@ static void step_work(struct job *job) {
 
     state_run_step(node->state);
     node->storage->merge.step.microseconds = node->host->microseconds(node->host) - begun;
-    if (node->storage->merge.step.trims)
-        malloc_trim(0);
 }
 
 static void step_done(struct job *job) {

@@ -1,0 +1,33 @@
+#include "base/allocator.h"
+
+#include <malloc.h>
+#include <stdbool.h>
+
+#include "base/memory.h"
+
+enum {
+    MAPPED_MIN = 12 * 1024 * 1024, /* bytes of an allocation; above the largest message */
+    KEPT_MAX = 16 * 1024 * 1024,   /* free bytes at the end of an arena */
+    TRIGGER_SIZE = 128 * 1024,     /* freeing this much makes malloc check the end of the arena */
+};
+
+/* Setting one threshold stops malloc from adapting the other. So neither is set if the first is
+ * refused, as it is on 32-bit systems. */
+static bool keep_at_most(int bytes) {
+    return mallopt(M_MMAP_THRESHOLD, MAPPED_MIN) == 1 && mallopt(M_TRIM_THRESHOLD, bytes) == 1;
+}
+
+void allocator_keep_freed(void) {
+    keep_at_most(KEPT_MAX);
+}
+
+/* malloc_trim() shortens only the main arena. Only free() shortens the others. */
+void allocator_trim(void) {
+    if (keep_at_most(0)) {
+        void *volatile trigger = xmalloc(TRIGGER_SIZE);
+
+        free(trigger);
+        allocator_keep_freed();
+    }
+    malloc_trim(0);
+}
