@@ -85,6 +85,31 @@ static void a_read_that_must_not_wait_fails_without_harm(void **fixture) {
     }
 }
 
+/* Berkeley DB makes this call, so the lock of the open files is held. */
+static int get_meanwhile(const struct system_call *call) {
+    if (strcmp(call->name, "preadv2") == 0) {
+        system_call_hook = NULL;
+        assert_int_equal(get(test.state, 20), -EAGAIN);
+    }
+    return 0;
+}
+
+static void a_read_that_must_not_wait_does_not_wait_for_another_lane(void **fixture) {
+    struct state *view;
+
+    (void)fixture;
+    for (unsigned i = 0; i < 40; i++)
+        write_key(i, VALUE_SIZE);
+    assert_int_equal(state_flush(test.state), 0);
+    view = state_view_open(test.state);
+    assert_int_equal(get(view, 0), 0); /* opens the files */
+    state_refuse_waiting(test.state, 1);
+    system_call_hook = get_meanwhile;
+    assert_int_equal(get(view, 20), 0);
+    assert_true(system_call_hook == NULL);
+    state_view_close(view);
+}
+
 static void what_a_view_has_read_is_cached_for_its_owner(void **fixture) {
     struct state *view;
 
@@ -194,6 +219,7 @@ static void views_stay_the_same_while_their_owner_writes_and_merges(void **fixtu
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_read_that_must_not_wait_fails_without_harm),
+        TEST(a_read_that_must_not_wait_does_not_wait_for_another_lane),
         TEST(what_a_view_has_read_is_cached_for_its_owner),
         TEST(a_large_value_takes_one_wait),
         TEST(a_view_skips_only_the_deleted_ranges_of_its_time),

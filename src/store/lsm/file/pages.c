@@ -438,7 +438,11 @@ int pages_read(struct pages *pages, const struct file *file, uint64_t offset, ui
         return raw_pages_read(pages->raw, pages->directory, file, offset, data, size) < size
                    ? pages_damaged(pages, file, "a page is unreadable")
                    : 0;
-    pthread_mutex_lock(&pages->lock);
+    /* The lane that has the lock may be opening a file, or waiting for a CPU. */
+    if (read.may_wait)
+        pthread_mutex_lock(&pages->lock);
+    else if (pthread_mutex_trylock(&pages->lock) != 0)
+        return -EAGAIN;
     read.open = find_open(pages, file);
     r = read_pages(&read, offset, data, size);
     pthread_mutex_unlock(&pages->lock);
