@@ -38,6 +38,7 @@ struct job {
     void (*run)(struct job *job);  /* on the lane; must not touch anything of the loop thread */
     void (*done)(struct job *job); /* on the loop thread, after run, in the order of the lane */
     struct job *next;              /* the host's */
+    bool low_priority;             /* on LANE_READERS: other threads get the CPU first */
 };
 
 /* Of how many starts of a node others can tell whether they are in the past of a later one. */

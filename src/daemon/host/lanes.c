@@ -2,9 +2,12 @@
 
 #include <malloc.h>
 #include <sys/param.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "base/memory.h"
+
+enum { LOW_PRIORITY_NICE = 10 };
 
 void lanes_share_memory(void) {
     /* One for the loop, one for the lanes. With one each, every lane would keep what its largest
@@ -18,10 +21,19 @@ unsigned lanes_count_readers(void) {
     return MIN(MAX(wanted, READER_LANES_MIN), READER_LANES_MAX);
 }
 
+/* Linux applies this to the calling thread. If it is not permitted, writes are only slower. */
+static void lower_priority(void) {
+    int ignored = nice(LOW_PRIORITY_NICE);
+
+    (void)ignored;
+}
+
 /* The semaphore and `finished` order memory between the lane's thread and the loop. */
 static void run_lane(void *data) {
     struct lane_queue *queue = data;
 
+    if (queue->low_priority)
+        lower_priority();
     for (uv_sem_wait(&queue->work); queue->running; uv_sem_wait(&queue->work)) {
         for (struct job *job = queue->running; job; job = job->next) {
             queue->since = uv_hrtime();
@@ -66,10 +78,11 @@ static void on_finished(uv_async_t *handle) {
 }
 
 /* False: the process may have no more threads. */
-static bool add_lane(struct lanes *lanes) {
+static bool add_lane(struct lanes *lanes, bool low_priority) {
     struct lane_queue *queue = &lanes->queues[lanes->count];
 
-    *queue = (struct lane_queue){.lanes = lanes, .waiting_end = &queue->waiting};
+    *queue = (struct lane_queue){
+        .lanes = lanes, .low_priority = low_priority, .waiting_end = &queue->waiting};
     check(uv_sem_init(&queue->work, 0) == 0);
     if (uv_thread_create(&queue->thread, run_lane, queue) != 0) {
         uv_sem_destroy(&queue->work);
@@ -84,7 +97,7 @@ void lanes_init(struct lanes *lanes, uv_loop_t *loop) {
     uv_unref((uv_handle_t *)&lanes->finished);
     lanes->count = 0;
     while (lanes->count < LANE_COUNT)
-        check(add_lane(lanes));
+        check(add_lane(lanes, false));
 }
 
 void lanes_close(struct lanes *lanes) {
@@ -100,17 +113,18 @@ void lanes_close(struct lanes *lanes) {
 }
 
 /* An idle one if possible. Preferring the first keeps the number of threads low. */
-static struct lane_queue *choose_reader(struct lanes *lanes) {
+static struct lane_queue *choose_reader(struct lanes *lanes, bool low_priority) {
     for (size_t i = LANE_READERS; i < lanes->count; i++)
-        if (!lanes->queues[i].running)
+        if (!lanes->queues[i].running && lanes->queues[i].low_priority == low_priority)
             return &lanes->queues[i];
-    if (lanes->count < LANE_READERS + READER_LANES_MAX)
-        (void)add_lane(lanes);
+    if (lanes->count < LANE_READERS + 2 * READER_LANES_MAX)
+        (void)add_lane(lanes, low_priority);
     return &lanes->queues[lanes->count - 1];
 }
 
 void lanes_submit(struct lanes *lanes, enum lane lane, struct job *job) {
-    struct lane_queue *queue = lane == LANE_READERS ? choose_reader(lanes) : &lanes->queues[lane];
+    struct lane_queue *queue =
+        lane == LANE_READERS ? choose_reader(lanes, job->low_priority) : &lanes->queues[lane];
 
     job->next = NULL;
     *queue->waiting_end = job;

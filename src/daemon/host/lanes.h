@@ -24,6 +24,7 @@ unsigned lanes_count_readers(void);
 struct lane_queue {
     struct lanes *lanes;
     uv_thread_t thread;
+    bool low_priority;        /* a thread cannot raise it again, so it takes only such jobs */
     uv_sem_t work;            /* posted for each batch of jobs, and without one to end the thread */
     struct job *running;      /* the batch; NULL: the lane is idle */
     atomic_bool finished;     /* it has run, and its done() calls are due */
@@ -36,8 +37,8 @@ struct lane_queue {
 
 struct lanes {
     uv_async_t finished; /* keeps the loop alive only while a lane is busy */
-    struct lane_queue queues[LANE_READERS + READER_LANES_MAX];
-    size_t count; /* of those that have a thread */
+    struct lane_queue queues[LANE_READERS + 2 * READER_LANES_MAX]; /* of either priority */
+    size_t count;                                                  /* of those that have a thread */
 };
 
 /* `lanes` must stay where it is. */

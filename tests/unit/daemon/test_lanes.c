@@ -7,6 +7,8 @@
 
 #include <pthread.h>
 #include <stdlib.h>
+#include <sys/param.h>
+#include <sys/resource.h>
 #include <time.h>
 
 #include "base/memory.h"
@@ -60,6 +62,7 @@ struct work {
     struct gate *opens, *waits_for;
     bool gave_up; /* on waits_for */
     pthread_t ran_on;
+    int nice;
     struct work *submits; /* in done() */
 };
 
@@ -97,6 +100,7 @@ static void run(struct job *job) {
     struct fixture *f = work->fixture;
 
     work->ran_on = pthread_self();
+    work->nice = getpriority(PRIO_PROCESS, 0);
     if (work->lane != LANE_READERS)
         f->ran[work->lane][f->ran_count[work->lane]++] = work->number;
     if (work->opens)
@@ -183,6 +187,22 @@ static void the_reader_lanes_run_side_by_side(void **state) {
     uv_run(&f->loop, UV_RUN_DEFAULT);
     for (int i = 0; i < count; i++)
         assert_false(work[i].gave_up);
+}
+
+static void only_the_jobs_that_ask_for_it_run_at_a_low_priority(void **state) {
+    struct fixture *f = *state;
+    int usual = getpriority(PRIO_PROCESS, 0);
+
+    for (int i = 0; i < 4; i++) {
+        struct work work = make(f, LANE_READERS, i);
+
+        work.job.low_priority = i % 2 == 0;
+        submit(&work);
+        uv_run(&f->loop, UV_RUN_DEFAULT);
+        assert_int_equal(work.nice, work.job.low_priority ? MIN(usual + 10, 19) : usual);
+    }
+    assert_int_equal(getpriority(PRIO_PROCESS, 0), usual);
+    assert_int_equal(f->lanes.count, LANE_COUNT + 1);
 }
 
 static void jobs_that_gather_while_one_runs_are_one_batch(void **state) {
@@ -292,6 +312,7 @@ int main(void) {
         TEST(a_lane_runs_and_completes_its_jobs_in_order),
         TEST(the_lanes_run_side_by_side),
         TEST(the_reader_lanes_run_side_by_side),
+        TEST(only_the_jobs_that_ask_for_it_run_at_a_low_priority),
         TEST(jobs_that_gather_while_one_runs_are_one_batch),
         TEST(a_job_submitted_from_done_goes_behind_those_that_wait),
         TEST(a_job_may_be_submitted_again_from_its_done),

@@ -56,6 +56,7 @@ static void a_cached_get_does_not_wait_for_cold_ones(void **state) {
     assert_int_equal(world.reads, 0);
     assert_int_equal(running(), world.host.base.reader_lanes);
     assert_int_equal(world.views, running() + 1);
+    assert_true(world.host.lanes[LANE_READERS].first->low_priority);
     world.is_cold = false;
     ask_gets(CALLERS - 1, CALLERS);
     assert_body(&callers[CALLERS - 1], RAFTKV__V1__RESPONSE__BODY_GET);
@@ -74,6 +75,7 @@ static void large_cold_values_leave_lanes_for_small_ones(void **state) {
     while (world.service->reads.cold_batches > 0 && run_one(LANE_READERS))
         run_state_lane();
     assert_int_equal(running(), reader_lanes_load(world.reader_lanes)->bulk_lanes);
+    assert_false(world.host.lanes[LANE_READERS].first->low_priority);
     world.value_size = 1;
     ask_gets(3, 4);
     assert_int_equal(running(), world.host.base.reader_lanes);
