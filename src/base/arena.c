@@ -18,7 +18,7 @@ void arena_init(struct arena *arena, uint8_t *memory, size_t size) {
 
 void *arena_take(struct arena *arena, size_t size) {
     size = (size + ALIGNMENT - 1) & ~(size_t)(ALIGNMENT - 1);
-    if (size > arena->left) {
+    if (size > arena->left || !arena->free) {
         size_t spare = 2 * arena->last_size;
         struct piece *piece;
 
