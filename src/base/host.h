@@ -103,7 +103,8 @@ struct host {
     uint64_t (*random)(struct host *host);
     /* Runs a job on a lane. */
     void (*submit)(struct host *host, enum lane lane, struct job *job);
-    /* Milliseconds for which the lane's oldest job has been running; 0: the lane is idle. */
+    /* Milliseconds for which the lane's oldest job has been running; 0: the lane is idle. On a
+     * reader lane, each page that is read starts the time again. */
     uint64_t (*job_age)(struct host *host, enum lane lane);
     /* Has node_tick() called at that time (of now()), or soon after; replaces what was asked
      * before. */

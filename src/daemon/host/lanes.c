@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/progress.h"
 
 enum { LOW_PRIORITY_NICE = 10 };
 
@@ -28,15 +29,23 @@ static void lower_priority(void) {
     (void)ignored;
 }
 
+static void restart_age(void *data) {
+    struct lane_queue *queue = data;
+
+    queue->since = uv_hrtime();
+}
+
 /* The semaphore and `finished` order memory between the lane's thread and the loop. */
 static void run_lane(void *data) {
     struct lane_queue *queue = data;
 
     if (queue->low_priority)
         lower_priority();
+    if (queue >= &queue->lanes->queues[LANE_READERS])
+        progress_listen(restart_age, queue);
     for (uv_sem_wait(&queue->work); queue->running; uv_sem_wait(&queue->work)) {
         for (struct job *job = queue->running; job; job = job->next) {
-            queue->since = uv_hrtime();
+            restart_age(queue);
             job->run(job);
         }
         queue->since = 0;

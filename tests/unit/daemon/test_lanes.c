@@ -12,6 +12,7 @@
 #include <time.h>
 
 #include "base/memory.h"
+#include "base/progress.h"
 #include "daemon/host/lanes.h"
 
 enum { JOBS = 200, WAIT_SECONDS = 10 };
@@ -305,6 +306,37 @@ static void a_job_that_hangs_is_seen(void **state) {
     assert_int_equal(lanes_longest(&f->lanes), 0);
 }
 
+struct reporting {
+    struct job job;
+    struct gate reported, seen;
+    uint64_t before_report;
+};
+
+static void report_once(struct job *job) {
+    struct reporting *reporting = container_of(job, struct reporting, job);
+
+    uv_sleep(20); /* so that the start and the report are far apart */
+    reporting->before_report = uv_hrtime();
+    progress_report();
+    gate_open(&reporting->reported);
+    gate_wait(&reporting->seen, WAIT_SECONDS);
+}
+
+static void a_reader_that_reports_progress_does_not_hang(void **state) {
+    struct fixture *f = *state;
+    struct reporting reporting = {.job = {.run = report_once, .done = run_nothing}};
+    uint64_t age;
+
+    gate_init(&reporting.reported, 1);
+    gate_init(&reporting.seen, 1);
+    lanes_submit(&f->lanes, LANE_READERS, &reporting.job);
+    assert_true(gate_wait(&reporting.reported, WAIT_SECONDS));
+    age = lanes_longest(&f->lanes);
+    assert_true(age <= uv_hrtime() - reporting.before_report);
+    gate_open(&reporting.seen);
+    uv_run(&f->loop, UV_RUN_DEFAULT);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
@@ -318,6 +350,7 @@ int main(void) {
         TEST(a_job_may_be_submitted_again_from_its_done),
         TEST(a_job_may_be_freed_in_its_done),
         TEST(a_job_that_hangs_is_seen),
+        TEST(a_reader_that_reports_progress_does_not_hang),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/defect.h"
+#include "base/progress.h"
 #include "base/without_const.h"
 #include "store/fs/fetch.h"
 #include "store/fs/gather.h"
@@ -385,6 +386,7 @@ static int read_page(struct page_read *read, db_pgno_t number, size_t start, uin
     }
     if (r != 0)
         return read_failed(read->pages, read->file, r);
+    progress_report();
     content = page + page_content_offset(format);
     is_intact = page_content_is_intact(read->file, number, (struct bytes){content, content_size});
     memcpy(data, content + start, MIN(size, content_size - start));
