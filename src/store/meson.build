@@ -31,6 +31,7 @@ lib_store = static_library(
     'lsm/file/file.c',
     'lsm/file/page_format.c',
     'lsm/file/pages.c',
+    'lsm/file/pages_read.c',
     'lsm/file/raw_pages.c',
     'lsm/file/reader.c',
     'lsm/file/rescue.c',

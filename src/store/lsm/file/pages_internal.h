@@ -1,0 +1,45 @@
+/* Shared by pages.c and pages_read.c. */
+#pragma once
+
+#include <db.h>
+
+#include "store/lsm/file/pages.h"
+
+struct open_file {
+    uint64_t number;
+    DB *database;
+    struct page_format format;
+    db_pgno_t page;   /* the one in which the last read ended; 0: none */
+    uint8_t *content; /* of that page */
+    unsigned waiters; /* lanes that are using its descriptor without the lock */
+};
+
+struct pages {
+    char *directory;
+    struct file_error *error;
+    struct raw_pages *raw;
+    bool avoids_waiting;  /* in the library, because other lanes need it */
+    pthread_mutex_t lock; /* for the environment and the open files */
+    DB_ENV *environment;  /* opened on demand */
+    bool writes;          /* it has created a file */
+    struct open_file *open;
+    size_t open_count, open_max;
+    uint32_t evictions;
+
+    struct page_output {
+        struct file *file;
+        int descriptor;
+        DB *database;
+        uint8_t *page; /* of an incomplete record; pinned in the pool */
+        struct page_format format;
+        size_t content_size, batch_pages, filled;
+        db_recno_t records;
+    } output;
+};
+
+/* `result` is Berkeley DB's: an errno, or a negative code of its own. */
+int pages_read_failed(struct pages *pages, const struct file *file, int result);
+/* Creates the database if a format is given. */
+int pages_open_database(struct pages *pages, const struct file *file,
+                        const struct page_format *format, DB **ret);
+void pages_close_file(struct pages *pages, struct open_file *open);
