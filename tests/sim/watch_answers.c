@@ -132,12 +132,16 @@ static void check_event(struct watched *watched, const struct machine *machine,
 
 /* ---- answers ---- */
 
+/* A watch that has missed nothing skips to the start of the history before its first response. */
+static bool may_skip_ahead(const struct watched *watched, const struct machine *machine) {
+    return watched->next > 0 && !is_retained(machine, watched->next);
+}
+
 static void check_first(struct watched *watched, const struct machine *machine,
                         const Raftkv__V1__WatchResponse *answer) {
     must(answer->n_events == 0 && !answer->more, "watch #%" PRIu64 " begins with changes",
          id_of(watched));
-    /* A watch that has missed nothing skips to the start of the history. */
-    if (watched->next > 0 && !is_retained(machine, watched->next))
+    if (may_skip_ahead(watched, machine))
         come_to(watched, answer->revision + 1);
     must(watched->next > 0 ? answer->revision + 1 == watched->next
                            : answer->revision >= watched->shown,
@@ -167,8 +171,9 @@ void watch_answers_check(struct watched *watched, const struct machine *machine,
 
 /* ---- ends ---- */
 
-void watch_answers_check_resume(struct watched *watched, uint64_t resume) {
-    if (watched->begun)
+void watch_answers_check_resume(struct watched *watched, const struct machine *machine,
+                                uint64_t resume) {
+    if (watched->begun || may_skip_ahead(watched, machine))
         come_to(watched, resume);
     must(watched->next == resume,
          "watch #%" PRIu64 " ends, and can go on from revision %" PRIu64 ", not %" PRIu64,
@@ -181,7 +186,7 @@ void watch_answers_check_error(struct watched *watched, const struct machine *ma
 
     member_get_view(node_member(machine->node), &view);
     if (error->resume_revision > 0)
-        watch_answers_check_resume(watched, error->resume_revision);
+        watch_answers_check_resume(watched, machine, error->resume_revision);
     switch (error->code) {
     case RAFTKV__V1__ERROR_CODE__ERROR_CODE_COMPACTED:
         if (strstr(error->message, "cannot report changes")) {

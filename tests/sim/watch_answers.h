@@ -24,7 +24,8 @@ void watch_answers_expect(struct watched *watched, Raftkv__V1__Request *request)
 void watch_answers_check(struct watched *watched, const struct machine *machine,
                          const Raftkv__V1__WatchResponse *answer);
 /* The watch has ended, and can go on from `resume`; 0: it has to begin anew. */
-void watch_answers_check_resume(struct watched *watched, uint64_t resume);
+void watch_answers_check_resume(struct watched *watched, const struct machine *machine,
+                                uint64_t resume);
 void watch_answers_check_error(struct watched *watched, const struct machine *machine,
                                const Raftkv__V1__Error *error);
 /* Whether all that was committed has come. */

@@ -78,7 +78,8 @@ static void take_progress(struct reader *reader, const Raftkv__V1__Response *res
          reader->machine->name, wanted);
     for (size_t i = 0; i < reader->count; i++)
         if (reader->watches[i].under_way)
-            watch_answers_check_resume(&reader->watches[i], response->watch_progress->revision + 1);
+            watch_answers_check_resume(&reader->watches[i], reader->machine,
+                                       response->watch_progress->revision + 1);
 }
 
 static void take_answer(void *data, const Raftkv__V1__Response *response) {
@@ -91,7 +92,8 @@ static void take_answer(void *data, const Raftkv__V1__Response *response) {
     }
     if (response->id == UNWATCH_ID) {
         must(!response->error, "%s does not end a watch", reader->machine->name);
-        watch_answers_check_resume(reader->unwatching, response->unwatch->revision + 1);
+        watch_answers_check_resume(reader->unwatching, reader->machine,
+                                   response->unwatch->revision + 1);
         return;
     }
     watched = find(reader, response->id);
