@@ -89,12 +89,17 @@ static void look_at_states(const struct machine *machine, const struct node *nod
     within(machine, "snapshots", snapshots, STREAMS_MAX + BACKUPS_MAX);
 }
 
+static uint64_t allowed_runs[MACHINES_MAX + 1];
+
+void bounds_inherit(const struct machine *copy, const struct machine *original) {
+    allowed_runs[copy->number] = allowed_runs[original->number];
+}
+
 /* Runs accumulate while merges lack space. Afterwards they may only decrease, apart from the output
  * of a merge and the flushes that go on meanwhile. */
 static void look_at_runs(const struct machine *machine, const struct node *node) {
     enum { RUNS_MAX = 64, MARGIN = 8 };
-    static uint64_t allowed[MACHINES_MAX + 1];
-    uint64_t runs = node->state->stats.runs, *limit = &allowed[machine->number];
+    uint64_t runs = node->state->stats.runs, *limit = &allowed_runs[machine->number];
 
     if (node->storage->merge.scratch_retry_at != 0 || node->storage->space.alarm ||
         runs + MARGIN < *limit)

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "raft/configuration.h"
 #include "raft/member_internal.h"
+#include "bounds.h"
 #include "network.h"
 
 static struct {
@@ -91,6 +92,7 @@ void copies_start(struct machine *original) {
         return;
     take_over(copy, original);
     disk_copy(copy->disk, original->disk);
+    bounds_inherit(copy, original);
     record("a copy of %s starts", original->name);
     copies.original = original;
     copies.count++;
