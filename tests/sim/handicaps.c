@@ -40,9 +40,18 @@ static bool write_within(struct machine *machine, uint64_t limit) {
     return done;
 }
 
+/* A job that met a pause waits for its planned end, even if the pause was cut short. */
+static bool has_old_job(struct machine *machine) {
+    for (enum lane lane = 0; lane < LANE_COUNT; lane++)
+        if (machine->host.base.job_age(&machine->host.base, lane) >= SECOND / MS)
+            return true;
+    return false;
+}
+
 static bool is_calm(void) {
     for (unsigned i = 1; i <= machine_count; i++)
-        if (!machine_up(&machines[i]) || machines[i].node->storage->slow_disk.slow)
+        if (!machine_up(&machines[i]) || machines[i].node->storage->slow_disk.slow ||
+            has_old_job(&machines[i]))
             return false;
     return clients_idle() && oracle_agree();
 }
