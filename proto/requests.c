@@ -70,6 +70,18 @@ static const struct request_kind kinds[REQUEST_BODY_LIMIT] = {
     [REQUEST(EDIT_ACCESS)] = {"edit-access", 5, RESPONSE(EDIT_ACCESS),
                               REQUEST_WRITES | REQUEST_LEADER},
 
+    [REQUEST(CREATE_INVITATION)] = {"create-invitation", 6, RESPONSE(CREATE_INVITATION),
+                                    REQUEST_WRITES | REQUEST_LEADER},
+    [REQUEST(INVITATIONS)] = {"invitations", 6, RESPONSE(INVITATIONS), REQUEST_LEADER},
+    [REQUEST(REVOKE_INVITATION)] = {"revoke-invitation", 6, RESPONSE(REVOKE_INVITATION),
+                                    REQUEST_WRITES | REQUEST_LEADER | REQUEST_REPEATABLE},
+    /* These two stay on the connected node, which sends other requests for them. */
+    [REQUEST(USE_INVITATION)] = {"use-invitation", 6, RESPONSE(USE_INVITATION), REQUEST_PINNED},
+    [REQUEST(ADD_INVITED_VOTER)] = {"add-invited-voter", 6, RESPONSE(CONFIGURATION),
+                                    REQUEST_PINNED},
+    [REQUEST(UPDATE_INVITATION)] = {"update-invitation", 6, RESPONSE(UPDATE_INVITATION),
+                                    REQUEST_WRITES | REQUEST_LEADER | REQUEST_REPEATABLE},
+
     [REQUEST(UPDATE_MEMBERS)] = {"update-members", 5, RESPONSE(UPDATE_MEMBERS),
                                  REQUEST_WRITES | REQUEST_LEADER | REQUEST_REPEATABLE},
     [REQUEST(HASH)] = {"hash", 5, RESPONSE(HASH), REQUEST_PINNED},
@@ -143,6 +155,11 @@ bool request_has_password(const Raftkv__V1__Request *request) {
            (request->body_case == REQUEST(SET_USER) && request->set_user->password[0]);
 }
 
+bool request_has_proof(const Raftkv__V1__Request *request) {
+    return request->body_case == REQUEST(USE_INVITATION) ||
+           request->body_case == REQUEST(ADD_INVITED_VOTER);
+}
+
 bool request_may_repeat(const Raftkv__V1__Request *request) {
     return !request_writes(request) || has_flag(request->body_case, REQUEST_REPEATABLE);
 }
@@ -180,6 +197,11 @@ bool response_fits(Raftkv__V1__Request__BodyCase request, bool awaits,
         return response->status->self;
     case REQUEST(USAGE):
         return response->usage->total;
+    case REQUEST(CREATE_INVITATION):
+        return response->create_invitation->invitation;
+    case REQUEST(REVOKE_INVITATION):
+    case REQUEST(UPDATE_INVITATION):
+        return response->revoke_invitation->invitation;
     case REQUEST(OPERATION):
         return response->operation->operation && (!awaits || response->operation->result);
     case REQUEST(HISTORY):

@@ -64,6 +64,8 @@ bool request_is_operation(Raftkv__V1__Request__BodyCase body);
 bool request_is_public(Raftkv__V1__Request__BodyCase body);
 /* Whether it contains a password or a token. */
 bool request_has_password(const Raftkv__V1__Request *request);
+/* Whether it presents the token of an invitation. */
+bool request_has_proof(const Raftkv__V1__Request *request);
 
 /* Whether a client may send it again, outside a session, when its outcome is unknown. */
 bool request_may_repeat(const Raftkv__V1__Request *request);

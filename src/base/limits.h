@@ -52,6 +52,15 @@ enum {
     ACCESS_BYTES_MAX = 2 * 1024 * 1024,      /* of all roles and users */
     ACCESS_RECORD_MAX = 1024 * 1024,         /* of one of them */
     PASSWORDS_WAITING_MAX = 64,              /* to be checked or hashed on one node */
+    INVITATIONS_MAX = 1000,                  /* that a cluster stores */
+    INVITATION_TTL_MIN_SEC = 1,
+    INVITATION_TTL_DEFAULT_SEC = 24 * 3600,
+    INVITATION_TTL_MAX_SEC = 30 * 24 * 3600,
+    INVITATION_KEPT_SEC = 7 * 24 * 3600,     /* after it has expired */
+    INVITED_ADDRESSES_MAX = 16,              /* in the certificate of an invited node */
+    GUESTS_MAX = 128,                        /* connections that can only present a token */
+    GUEST_FRAME_SIZE_MAX = 8 * 1024,         /* bytes of the request on such a connection, */
+    GUEST_TIMEOUT_MS = 5000,                 /* and the time to send it */
     WATCHES_MAX = 50000,                     /* of one node */
     WATCHES_OF_WATCHER_MAX = 10000,          /* on one connection */
     WATCH_KEYS_MAX = 128,                    /* keys and ranges of one watch */
