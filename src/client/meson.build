@@ -81,6 +81,7 @@ lib_client = static_library(
     'settings/local_route.c',
     'settings/settings.c',
     'transport/follow.c',
+    'transport/invitation.c',
     'transport/login.c',
     'transport/tcp.c',
     'transport/transport.c',

@@ -83,7 +83,7 @@ static int check_crls(const struct tls_contents *contents, struct failure *failu
     return 0;
 }
 
-static SSL_CTX *new_context(void) {
+SSL_CTX *tls_context_new(void) {
     SSL_CTX *context = SSL_CTX_new(TLS_method());
 
     check(context);
@@ -106,7 +106,7 @@ int tls_credentials_new(struct tls_credentials **ret, const struct tls_contents 
         xcalloc(1, sizeof *credentials);
     int r;
 
-    credentials->context = new_context();
+    credentials->context = tls_context_new();
     r = use_authorities(credentials->context, contents->trust.authorities, files->authority,
                         failure);
     if (r == 0 && contents->chain)

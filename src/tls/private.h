@@ -16,6 +16,9 @@ struct tls_credentials {
 /* Copies the common name. `ret` is empty unless there is just one, without NUL, that fits. */
 void tls_common_name(X509 *certificate, char ret[static TLS_NAME_MAX + 1]);
 
+/* Returns a context with the settings that all sessions of raftkv share. */
+SSL_CTX *tls_context_new(void);
+
 /* The verification callback of every context. */
 int tls_verify_handshake(X509_STORE_CTX *context, void *unused);
 

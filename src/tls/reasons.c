@@ -12,7 +12,10 @@ const char *tls_explain_certificate(long error, enum tls_role role) {
     case X509_V_ERR_CERT_REVOKED:
         return "the certificate of the other side has been revoked";
     case TRUST_UNKNOWN_ISSUER:
-        return "the certificate of the other side is from an untrusted CA";
+        return role == TLS_DIALS_AS_GUEST
+                   ? "the server is not from the CA that the token names; the token is for "
+                     "another cluster"
+                   : "the certificate of the other side is from an untrusted CA";
     case X509_V_ERR_INVALID_PURPOSE:
         return role == TLS_ACCEPTS_CLIENT
                    ? "the certificate of the other side is not for clients (clientAuth)"

@@ -14,12 +14,17 @@ enum {
     RECORD_OVERHEAD = 512,   /* the most that encryption adds to a record */
 };
 
+/* An ALPN list with the one protocol of guests. */
+static const unsigned char guest_protocol[] = "\021raftkv-invitation";
+
 struct tls {
     SSL *ssl;
     enum tls_role role;
     bool http;
-    struct trust trust; /* until the handshake is done */
-    struct bytes input; /* not read by OpenSSL yet, within tls_receive() */
+    bool admits_guests;
+    uint8_t fingerprint[TLS_FINGERPRINT_SIZE]; /* for TLS_DIALS_AS_GUEST */
+    struct trust trust;                        /* until the handshake is done */
+    struct bytes input;                        /* not read by OpenSSL yet, within tls_receive() */
     struct buffer output;
     struct tls_failure failure;
     bool greeted; /* the handshake is done */
@@ -108,14 +113,34 @@ static int verify(const struct tls *tls, const struct trust *trust, X509 *certif
     return error;
 }
 
+/* A guest trusts only the certificate with its fingerprint, which the other side has to send. */
+static int verify_as_guest(const struct tls *tls, X509 *certificate, STACK_OF(X509) * chain) {
+    _cleanup_(trust_deinit) struct trust trust = {.authorities = sk_X509_new_null()};
+
+    check(trust.authorities);
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        X509 *candidate = sk_X509_value(chain, i);
+        uint8_t digest[TLS_FINGERPRINT_SIZE];
+
+        if (X509_digest(candidate, EVP_sha256(), digest, NULL) == 1 &&
+            memcmp(digest, tls->fingerprint, sizeof digest) == 0)
+            check(X509_add_cert(trust.authorities, candidate, X509_ADD_FLAG_UP_REF) == 1);
+    }
+    return verify(tls, &trust, certificate, chain);
+}
+
 int tls_verify_handshake(X509_STORE_CTX *context, void *unused) {
     SSL *ssl = X509_STORE_CTX_get_ex_data(context, SSL_get_ex_data_X509_STORE_CTX_idx());
     const struct tls *tls = SSL_get_app_data(ssl); /* NULL in the trial of tls_validate() */
-    int error = tls ? verify(tls, &tls->trust, X509_STORE_CTX_get0_cert(context),
-                             X509_STORE_CTX_get0_untrusted(context))
-                    : X509_V_ERR_UNSPECIFIED;
+    X509 *certificate = X509_STORE_CTX_get0_cert(context);
+    STACK_OF(X509) *chain = X509_STORE_CTX_get0_untrusted(context);
+    int error = X509_V_ERR_UNSPECIFIED;
 
     (void)unused;
+    if (tls && tls->role == TLS_DIALS_AS_GUEST)
+        error = verify_as_guest(tls, certificate, chain);
+    else if (tls)
+        error = verify(tls, &tls->trust, certificate, chain);
     X509_STORE_CTX_set_error(context, error);
     return error == X509_V_OK;
 }
@@ -125,6 +150,8 @@ const char *tls_recheck(struct tls *tls, const struct tls_credentials *credentia
     X509 *certificate = SSL_get0_peer_certificate(tls->ssl);
     int error;
 
+    if (tls_is_guest(tls))
+        return NULL;
     if (!certificate)
         return demand == TLS_REQUIRES_CERTIFICATE ? "a client certificate is now required" : NULL;
     /* After a missed renewal, the reload that repairs one node must not cut it off from the rest.
@@ -135,7 +162,7 @@ const char *tls_recheck(struct tls *tls, const struct tls_credentials *credentia
     return error == X509_V_OK ? NULL : tls_explain_certificate(error, tls->role);
 }
 
-/* ---- HTTP ---- */
+/* ---- ALPN ---- */
 
 int tls_select_protocol(SSL *ssl, const unsigned char **ret, unsigned char *ret_size,
                         const unsigned char *offered, unsigned offered_size, void *unused) {
@@ -144,6 +171,13 @@ int tls_select_protocol(SSL *ssl, const unsigned char **ret, unsigned char *ret_
     unsigned char *selected;
 
     (void)unused;
+    if (tls && tls->admits_guests && offered_size == sizeof guest_protocol - 1 &&
+        memcmp(offered, guest_protocol, offered_size) == 0) {
+        SSL_set_verify(ssl, SSL_VERIFY_NONE, NULL);
+        *ret = guest_protocol + 1;
+        *ret_size = guest_protocol[0];
+        return SSL_TLSEXT_ERR_OK;
+    }
     if (!tls || !tls->http ||
         SSL_select_next_proto(&selected, ret_size, supported, sizeof supported - 1, offered,
                               offered_size) != OPENSSL_NPN_NEGOTIATED)
@@ -183,7 +217,7 @@ struct tls *tls_new(const struct tls_credentials *credentials, const struct tls_
     tls->ssl = SSL_new(credentials->context);
     check(tls->ssl);
     SSL_set_bio(tls->ssl, bio, bio);
-    if (options->role != TLS_DIALS_ETCD)
+    if (options->role != TLS_DIALS_ETCD && options->role != TLS_DIALS_AS_GUEST)
         tls->trust = trust_copy(&credentials->trust);
     check(SSL_set_app_data(tls->ssl, tls) == 1);
     SSL_set_verify(tls->ssl, verify_mode(options), NULL);
@@ -191,6 +225,9 @@ struct tls *tls_new(const struct tls_credentials *credentials, const struct tls_
                                         ? X509_PURPOSE_SSL_CLIENT
                                         : X509_PURPOSE_SSL_SERVER) == 1);
     X509_VERIFY_PARAM_set_auth_level(SSL_get0_param(tls->ssl), SSL_get_security_level(tls->ssl));
+    tls->admits_guests = options->admits_guests;
+    if (options->role == TLS_DIALS_AS_GUEST)
+        check(SSL_set_alpn_protos(tls->ssl, guest_protocol, sizeof guest_protocol - 1) == 0);
     tls->http = options->http;
     if (options->http)
         allow_version_1_2(tls->ssl);
@@ -205,6 +242,15 @@ struct tls *tls_new(const struct tls_credentials *credentials, const struct tls_
         check(SSL_do_handshake(tls->ssl) == -1 && tls->output.size > 0);
         ERR_clear_error();
     }
+    return tls;
+}
+
+struct tls *tls_guest_new(const uint8_t fingerprint[static TLS_FINGERPRINT_SIZE]) {
+    const struct tls_credentials none = {.context = tls_context_new()};
+    struct tls *tls = tls_new(&none, &(struct tls_options){.role = TLS_DIALS_AS_GUEST});
+
+    memcpy(tls->fingerprint, fingerprint, sizeof tls->fingerprint);
+    SSL_CTX_free(none.context);
     return tls;
 }
 
@@ -309,6 +355,14 @@ bool tls_is_untrusted(const struct tls *tls) {
 
 const char *tls_peer_name(const struct tls *tls) {
     return tls->peer_name;
+}
+
+bool tls_is_guest(const struct tls *tls) {
+    const unsigned char *selected;
+    unsigned size;
+
+    SSL_get0_alpn_selected(tls->ssl, &selected, &size);
+    return size == guest_protocol[0] && memcmp(selected, guest_protocol + 1, size) == 0;
 }
 
 bool tls_begins_with(uint8_t first) {

@@ -19,6 +19,7 @@ enum tls_role {
     TLS_ACCEPTS_NODE,   /* both sides present a node certificate */
     TLS_DIALS_NODE,     /* the same */
     TLS_DIALS_HOST,     /* as a client: the certificate must match the dialled host */
+    TLS_DIALS_AS_GUEST, /* with tls_guest_new() */
     TLS_DIALS_ETCD,     /* needs tls_credentials_load_for_etcd(); a NULL host is not checked */
 };
 
@@ -30,12 +31,18 @@ struct tls_options {
     enum tls_demand demand;
     const char *host; /* for TLS_DIALS_HOST and _ETCD: a name or an address, without a port */
     bool http; /* for TLS_ACCEPTS_CLIENT: negotiates HTTP by ALPN, and also accepts TLS 1.2 */
+    bool admits_guests; /* for TLS_ACCEPTS_CLIENT: see tls_is_guest() */
 };
+
+enum { TLS_FINGERPRINT_SIZE = 32 };
 
 struct tls;
 
 /* The session may outlive the credentials. A session that dials has output to send immediately. */
 struct tls *tls_new(const struct tls_credentials *credentials, const struct tls_options *options);
+/* Dials as a guest, who has no files yet. The other side must present a node certificate, and in
+ * its chain the CA whose certificate has this SHA-256 hash. The host is not checked. */
+struct tls *tls_guest_new(const uint8_t fingerprint[static TLS_FINGERPRINT_SIZE]);
 /* Accepts NULL, and returns NULL. */
 struct tls *tls_free(struct tls *tls);
 
@@ -68,6 +75,9 @@ bool tls_is_untrusted(const struct tls *tls);
 /* The common name in the certificate of the other side; empty: it has shown none, it has no single
  * name, or the handshake is not done. */
 const char *tls_peer_name(const struct tls *tls);
+/* Whether both sides have agreed, by ALPN, that the client is a guest: it is not asked for a
+ * certificate, whatever the demand, and may only present the token of an invitation. */
+bool tls_is_guest(const struct tls *tls);
 
 /* Verifies the other side of an open session again, against new credentials. Returns NULL if it is
  * still trusted, or a reason like tls_reason(). The expiry of a node certificate is ignored. */

@@ -1,0 +1,251 @@
+#include "client/transport/invitation.h"
+
+#include <endian.h>
+#include <errno.h>
+#include <limits.h>
+#include <poll.h>
+#include <stdio.h>
+#include <sys/param.h>
+
+#include "base/address.h"
+#include "base/check.h"
+#include "base/cleanup.h"
+#include "base/connector.h"
+#include "client/transport/transport.h"
+#include "library/secure.h"
+#include "proto/bytes.h"
+#include "proto/requests.h"
+
+enum {
+    GREETING_MS = 5000,  /* for connecting to one address, and again for the handshake */
+    ATTEMPT_MS = 30000,  /* for the answer of one member, which may hang */
+    ANSWER_MS = 500,     /* the node's deadline is this much earlier, so that its error arrives */
+    PATIENCE_MS = 20000, /* for failures that do not look like work in progress */
+    RETRY_DELAY_MS = 200,
+    HEADER_SIZE = sizeof(uint32_t),
+};
+
+/* The connection to one member. */
+struct attempt {
+    const char *address;
+    uint64_t deadline;
+    int fd;
+    struct tls *tls;
+    struct buffer input;
+    bool may_repeat; /* its failure is temporary */
+};
+
+static void attempt_deinit(struct attempt *attempt) {
+    close_descriptor(&attempt->fd);
+    tls_free(attempt->tls);
+    if (attempt->input.data)
+        explicit_bzero(attempt->input.data, attempt->input.capacity);
+    buffer_deinit(&attempt->input);
+}
+
+/* Returns false at the deadline. */
+static bool wait_for(int fd, short events, uint64_t deadline) {
+    struct pollfd watched = {.fd = fd, .events = events};
+    uint64_t left;
+
+    while ((left = transport_left(deadline)) > 0)
+        if (poll(&watched, 1, (int)MIN(left, INT_MAX)) > 0)
+            return true;
+    return false;
+}
+
+static int unreachable(const struct attempt *attempt, const char *reason, struct failure *failure) {
+    failure_set(failure, ERROR_UNAVAILABLE, "%s: %s.", attempt->address, reason);
+    return -EHOSTUNREACH;
+}
+
+static int dial(struct attempt *attempt, struct failure *failure) {
+    struct host_addresses found;
+    struct connector *connector;
+    char host[ADDRESS_MAX + 1];
+    uint64_t deadline;
+    unsigned port;
+    int r;
+
+    check(address_split(attempt->address, host, &port) == 0);
+    resolve_host(host, &found);
+    if (found.error != 0)
+        return unreachable(attempt, gai_strerror(found.error), failure);
+    r = connector_new(&found, port, &connector);
+    if (r < 0)
+        return unreachable(attempt, strerror(-r), failure);
+    deadline = MIN(attempt->deadline, transport_now() + GREETING_MS);
+    while ((r = connector_step(connector, transport_now())) == -EINPROGRESS &&
+           transport_left(deadline) > 0)
+        wait_for(connector->fd, POLLIN, MIN(deadline, connector->next_at));
+    connector_free(connector);
+    if (r < 0)
+        return unreachable(attempt, strerror(r == -EINPROGRESS ? ETIMEDOUT : -r), failure);
+    attempt->fd = r;
+    return 0;
+}
+
+/* Sends pending output, and reads once. Returns NULL, or why the connection is useless. */
+static const char *exchange(struct attempt *attempt, uint64_t deadline) {
+    ssize_t n;
+
+    secure_write(attempt->tls, attempt->fd, NULL, 0); /* an error shows when reading */
+    if (!wait_for(attempt->fd, POLLIN | (tls_output(attempt->tls)->size > 0 ? POLLOUT : 0),
+                  deadline))
+        n = -ETIMEDOUT;
+    else
+        n = secure_read(attempt->tls, attempt->fd, &attempt->input);
+    if (n > 0 || n == -EAGAIN || n == -EINTR)
+        return NULL;
+    if (n == -EPROTO)
+        return tls_reason(attempt->tls);
+    attempt->may_repeat = true;
+    return n == 0 ? "the server has closed the connection" : strerror((int)-n);
+}
+
+static int greet(struct attempt *attempt, const struct invitation_token *token,
+                 struct failure *failure) {
+    uint64_t deadline = MIN(attempt->deadline, transport_now() + GREETING_MS);
+    const char *reason = NULL;
+
+    attempt->tls = tls_guest_new(token->fingerprint);
+    while (!reason && !tls_is_open(attempt->tls))
+        reason = exchange(attempt, deadline);
+    if (!reason && !tls_is_guest(attempt->tls))
+        reason = "this node does not accept tokens, because it does not have the CA's key";
+    return reason ? unreachable(attempt, reason, failure) : 0;
+}
+
+static void send_request(struct attempt *attempt, Raftkv__V1__Request *request) {
+    uint64_t left = transport_left(attempt->deadline);
+    _cleanup_free_ uint8_t *frame = NULL;
+    uint32_t header;
+    size_t size;
+
+    request->id = 1;
+    request->timeout_ms = (uint32_t)MAX(left - MIN(left / 2, ANSWER_MS), 1);
+    frame = pack(&request->base, HEADER_SIZE, &size);
+    header = htobe32((uint32_t)size);
+    memcpy(frame, &header, HEADER_SIZE);
+    tls_seal(attempt->tls, frame, HEADER_SIZE + size);
+    explicit_bzero(frame, HEADER_SIZE + size);
+}
+
+/* The size of the response's frame with its header, as far as it is known. */
+static size_t frame_size(const struct buffer *input) {
+    uint32_t header = 0;
+
+    if (input->size >= HEADER_SIZE)
+        memcpy(&header, input->data, HEADER_SIZE);
+    return HEADER_SIZE + MIN(be32toh(header), CLIENT_FRAME_SIZE_MAX);
+}
+
+static bool is_temporary(enum error_code code) {
+    return code == ERROR_NO_LEADER || code == ERROR_NOT_LEADER || code == ERROR_TIMEOUT ||
+           code == ERROR_BUSY || code == ERROR_UNAVAILABLE;
+}
+
+static int receive_response(struct attempt *attempt, const Raftkv__V1__Request *request,
+                            Raftkv__V1__Response **ret, struct failure *failure) {
+    Raftkv__V1__Response *response;
+    ProtobufCMessage *message;
+    const char *reason = NULL;
+
+    while (!reason && attempt->input.size < frame_size(&attempt->input))
+        reason = exchange(attempt, attempt->deadline);
+    if (reason)
+        return failure_set(failure, ERROR_UNAVAILABLE, "%s did not answer: %s.", attempt->address,
+                           reason);
+    if (unpack(&raftkv__v1__response__descriptor, attempt->input.data + HEADER_SIZE,
+               frame_size(&attempt->input) - HEADER_SIZE, &unpack_client_limits, &message,
+               &reason) < 0)
+        return failure_set(failure, ERROR_INTERNAL, "%s: %s", attempt->address, reason);
+    response = (Raftkv__V1__Response *)message;
+    if (!response->error && response_fits(request->body_case, false, response)) {
+        *ret = response;
+        return 0;
+    }
+    if (response->error && response->error->code > 0)
+        failure_set(failure, (enum error_code)response->error->code, "%s",
+                    response->error->message);
+    else
+        failure_set(failure, ERROR_INTERNAL, "%s sent an invalid response.", attempt->address);
+    attempt->may_repeat = is_temporary(failure->code);
+    raftkv__v1__response__free_unpacked(response, NULL);
+    return (int)failure->code;
+}
+
+/* The failures of one pass over the token's addresses. */
+struct pass {
+    struct failure answer;                             /* the last one from a member */
+    char unreached[sizeof(struct failure){0}.message]; /* why the others were of no use */
+    bool may_repeat;
+    bool in_progress; /* a member has worked on it for all the time that it was given */
+};
+
+/* Returns 0, an error that every member would give, or -EAGAIN. */
+static int try_addresses(const struct invitation_token *token, Raftkv__V1__Request *request,
+                         uint64_t deadline, Raftkv__V1__Response **ret, struct pass *pass) {
+    for (size_t i = 0; i < token->address_count; i++) {
+        _cleanup_(attempt_deinit) struct attempt attempt = {
+            .address = token->addresses[i],
+            .deadline = MIN(deadline, transport_now() + ATTEMPT_MS),
+            .fd = -1,
+        };
+        size_t length = strlen(pass->unreached);
+        struct failure failure;
+        int r = dial(&attempt, &failure) ?: greet(&attempt, token, &failure);
+
+        if (r == 0) {
+            send_request(&attempt, request);
+            r = receive_response(&attempt, request, ret, &pass->answer);
+        }
+        if (r >= 0 && r != ERROR_UNSUPPORTED && !attempt.may_repeat)
+            return r;
+        if (r < 0)
+            snprintf(pass->unreached + length, sizeof pass->unreached - length, " %.160s",
+                     failure.message);
+        pass->may_repeat |= attempt.may_repeat;
+        pass->in_progress |=
+            r == ERROR_TIMEOUT && transport_left(attempt.deadline) <= 2 * ANSWER_MS;
+        if (transport_left(deadline) <= RETRY_DELAY_MS)
+            break;
+    }
+    return -EAGAIN;
+}
+
+int invitation_call(const struct invitation_token *token, Raftkv__V1__Request *request,
+                    uint64_t deadline, Raftkv__V1__Response **ret, struct failure *failure) {
+    Raftkv__V1__InvitationProof proof = RAFTKV__V1__INVITATION_PROOF__INIT, **field;
+    uint64_t patience = transport_now() + PATIENCE_MS;
+    struct pass pass = {0};
+    int r;
+
+    check(request_has_proof(request));
+    field = request->body_case == RAFTKV__V1__REQUEST__BODY_USE_INVITATION
+                ? &request->use_invitation->proof
+                : &request->add_invited_voter->proof;
+    proof.cluster_id = token->cluster_id;
+    proof.id = token->id;
+    proof.secret = bytes_field(token->secret, sizeof token->secret);
+    *field = &proof;
+    while ((r = try_addresses(token, request, deadline, ret, &pass)) == -EAGAIN &&
+           pass.may_repeat && transport_left(deadline) > 2 * RETRY_DELAY_MS) {
+        if (pass.in_progress)
+            patience = transport_now() + PATIENCE_MS;
+        if (transport_left(patience) == 0)
+            break;
+        pass = (struct pass){.answer = pass.answer};
+        poll(NULL, 0, RETRY_DELAY_MS);
+    }
+    *field = NULL;
+    if (r == 0)
+        return 0;
+    if (pass.answer.code != ERROR_OK) {
+        *failure = pass.answer;
+        return (int)failure->code;
+    }
+    failure_set(failure, ERROR_UNAVAILABLE, "The token was not sent to any member.%.470s",
+                pass.unreached);
+    return -EHOSTUNREACH;
+}

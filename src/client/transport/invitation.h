@@ -1,0 +1,15 @@
+/* Presents the token of an invitation to its cluster, without a certificate. */
+#pragma once
+
+#include "base/invitation_token.h"
+#include "proto/unpack.h"
+
+/*
+ * Sends a use_invitation or add_invited_voter request with the token's proof, and waits for the
+ * answer. It tries the token's addresses in turn, and sends the request only to a server that has
+ * a node certificate of the token's CA. While the cluster is busy or has no leader, it repeats the
+ * request for 20 s, and while a node is catching up until the deadline (see transport_now()).
+ * Returns like transport_call_checked().
+ */
+int invitation_call(const struct invitation_token *token, Raftkv__V1__Request *request,
+                    uint64_t deadline, Raftkv__V1__Response **ret, struct failure *failure);
