@@ -252,6 +252,15 @@ unusable, the node keeps the current ones. systemd credentials change only at a 
 	If _yes_, a node without a certificate refuses to start instead of running without TLS. The example configuration
 	enables this. Default: _no_.
 
+*SigningDirectory*=
+	A directory with the _ca.crt_ and _ca.key_ of a trusted CA, which the node must be able to read. With it, the node issues
+	certificates for invitations, renews those of users, and renews its own after half of its lifetime. A _ca.crl_ in it applies
+	too. *raftkvctl init* and *raftkvctl join* set it to _/etc/raftkv/authority_. Default: none; the node signs nothing.
+
+*CertificateLifetimeSec*=
+	How long the certificates that the node issues or renews are valid. Takes a time span from 2s to 3650d. Default: _365d_.
+	Changes take effect on reload.
+
 *EtcdCertificate*=
 	A separate certificate for the port of _ListenEtcd_=, such as the server certificate of an existing etcd. It may have any
 	common name and issuer. If this file and the next two are absent, the port uses the node's files. Like those, they may be

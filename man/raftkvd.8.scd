@@ -137,6 +137,10 @@ _/var/lib/raftkv/NAME_
 	The default data directory; see _DataDirectory_=. Never copy it to another node or replace it with an older copy. A
 	member that forgets what it has acknowledged can cause the cluster to lose writes.
 
+_/var/lib/raftkv/NAME/tls.crt_
+	The node's latest certificate, if it has renewed it; see _SigningDirectory_=. It is used instead of the configured one while it
+	has the same key, name, addresses and CA, and expires later.
+
 _/var/backups/raftkv/NAME_
 	The default directory of scheduled backups.
 
@@ -206,6 +210,12 @@ _82c7529cce924c62b1b74d910a613b7e_
 
 _c6634ece5ccb4fd8a8e8374488421c03_
 	The node's certificate or a CA expires soon or has expired, or a CRL has expired. RAFTKV_CERTIFICATE_ENDS.
+
+_9d41c7e2a85b4f0693be5a1c70d82f64_
+	The node has renewed its certificate, or that of a user.
+
+_e83a5f10b6c74d29a1f4097c3d6b58e2_
+	A certificate could not be renewed or stored. This is tried again.
 
 ## Elections
 

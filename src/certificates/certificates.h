@@ -1,6 +1,7 @@
 /*
  * certificates: creates, parses and verifies keys, requests, X.509 certificates and CRLs for mutual
- * TLS. It opens no file and no connection. It may use base and OpenSSL's libcrypto.
+ * TLS. It opens no connection, and only files.h opens files. It may use base and OpenSSL's
+ * libcrypto.
  *
  * Functions return 0, a positive enum error_code, or a negative errno if OpenSSL itself fails. For
  * both kinds of error, the failure has a message for the user.
@@ -25,8 +26,10 @@ enum certificate_kind {
 
 enum {
     CERTIFICATE_NAME_MAX = 64, /* characters of a common name (RFC 5280, appendix A) */
+    CERTIFICATE_DAY = 24 * 3600,
     CERTIFICATE_DAYS_MAX = 36500,
-    CERTIFICATE_FILE_MAX = 8 * 1024 * 1024, /* bytes */
+    CERTIFICATE_LIFETIME_DEFAULT = 365 * CERTIFICATE_DAY, /* seconds */
+    CERTIFICATE_FILE_MAX = 8 * 1024 * 1024,               /* bytes */
 };
 
 /* The subject of a certificate. */
@@ -60,12 +63,16 @@ void certificate_summarize_request(const X509_REQ *request, struct certificate_s
 bool certificate_ends_soon(const struct certificate_summary *summary, int64_t now);
 /* When the last tenth of a lifetime starts. */
 int64_t certificate_warn_from(int64_t end, int64_t lifetime);
+/* When a renewal is due: after half of its lifetime, or now if it is not valid yet. */
+int64_t certificate_renewal_due(const X509 *certificate, int64_t now);
 /* Seconds since 1970; 0 for an invalid time. */
 int64_t certificate_seconds(const ASN1_TIME *time);
 /* Whether it names serverAuth. OpenSSL accepts a certificate without extended key usages for any
  * purpose, which would let such a user act as a node. */
 bool certificate_is_of_node(X509 *certificate);
 bool certificates_contain(const STACK_OF(X509) * list, const X509 *wanted);
+/* The SHA-256 of its DER form. */
+void certificate_fingerprint(const X509 *certificate, uint8_t ret[static 32]);
 
 struct certificate_text {
     char text[CERTIFICATE_NAME_MAX + 1];
@@ -99,10 +106,31 @@ int certificate_new(const struct identity *identity, EVP_PKEY *key,
                     const struct authority *authority, unsigned days, X509 **ret,
                     struct failure *failure);
 
-/* Creates a CRL with the entries of `previous` (may be NULL) and these certificates. It is valid
- * for as long as the CA. */
+struct terms {
+    int64_t lifetime;     /* seconds */
+    bool renewable;       /* nodes renew it at its holder's request */
+    int64_t first_issued; /* when the key got its first certificate for this name; 0: now */
+};
+
+#define CERTIFICATE_KEY_REVOKED                                                                  \
+    "The certificate for this key has been revoked. Remove tls.key and tls.crt, and create new " \
+    "ones."
+
+/* As certificate_new(), for a node or user. `crls` are those of the CA, and may be NULL.
+ * InvalidArgument: they would reject the new certificate. */
+int certificate_issue(const struct identity *identity, EVP_PKEY *key,
+                      const struct authority *authority, STACK_OF(X509_CRL) * crls,
+                      const struct terms *terms, X509 **ret, struct failure *failure);
+/* The terms for renewing a certificate. Without a record of them, only the lifetime is set. */
+struct terms certificate_terms(const X509 *certificate, int64_t lifetime);
+
+/*
+ * Creates a CRL with the entries of `previous` (may be NULL) and these certificates. It also
+ * rejects the renewals of renewable ones, and all that were first issued to `holder` (may be NULL)
+ * until now; see serial.h. It is valid for as long as the CA.
+ */
 int crl_new(const struct authority *authority, X509_CRL *previous, STACK_OF(X509) * certificates,
-            X509_CRL **ret, struct failure *failure);
+            const struct identity *holder, X509_CRL **ret, struct failure *failure);
 
 /* Reads to the end of the file. Returns 0 or a negative errno: -EFBIG above CERTIFICATE_FILE_MAX.
  */
@@ -117,6 +145,8 @@ int in_file(const char *path, int code, struct failure *failure);
 int certificates_from_pem(struct bytes text, STACK_OF(X509) * *ret, struct failure *failure);
 int certificate_request_from_pem(struct bytes text, X509_REQ **ret, struct failure *failure);
 int certificate_key_from_pem(struct bytes text, EVP_PKEY **ret, struct failure *failure);
+/* The first certificate, which must exist. */
+int certificate_from_pem(struct bytes text, X509 **ret, struct failure *failure);
 /* Appends to *list, which may start as NULL. */
 int crls_from_pem(struct bytes text, STACK_OF(X509_CRL) * *list, struct failure *failure);
 /* The same for a file of CRLs, which must have at least one and may be in DER format. */

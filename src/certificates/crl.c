@@ -4,11 +4,35 @@
 #include <openssl/x509v3.h>
 
 #include "base/check.h"
+#include "certificates/serial.h"
+
+/* Frees the serial number. Returns 0 if it has no entry. */
+static int64_t date_of_entry(X509_CRL *crl, ASN1_INTEGER *serial) {
+    X509_REVOKED *entry;
+    bool found = X509_CRL_get0_by_serial(crl, &entry, serial) == 1;
+
+    ASN1_INTEGER_free(serial);
+    return found ? certificate_seconds(X509_REVOKED_get0_revocationDate(entry)) : 0;
+}
+
+int64_t crl_name_revoked_at(X509_CRL *crl, const struct identity *identity) {
+    return date_of_entry(crl, serial_of_name(identity));
+}
 
 bool crl_lists(X509_CRL *crl, X509 *certificate) {
+    _cleanup_(certificate_summary_deinit) struct certificate_summary summary = {0};
+    const struct terms terms = certificate_terms(certificate, 0);
     X509_REVOKED *entry;
 
-    return X509_CRL_get0_by_cert(crl, &entry, certificate) == 1;
+    if (X509_CRL_get0_by_cert(crl, &entry, certificate) == 1)
+        return true;
+    if (terms.first_issued == 0 ||
+        X509_NAME_cmp(X509_CRL_get_issuer(crl), X509_get_issuer_name(certificate)) != 0)
+        return false;
+    if (terms.renewable && date_of_entry(crl, serial_of_key(certificate)) > 0)
+        return true;
+    certificate_summarize(certificate, &summary);
+    return terms.first_issued <= crl_name_revoked_at(crl, &summary.identity);
 }
 
 bool crl_names_issuer(X509_CRL *crl, X509 *authority) {

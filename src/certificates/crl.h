@@ -3,8 +3,10 @@
 
 #include "certificates/certificates.h"
 
-/* Whether the CRL has the certificate's issuer name and serial number. */
+/* Whether the CRL has the certificate's issuer name, and an entry that rejects it (serial.h). */
 bool crl_lists(X509_CRL *crl, X509 *certificate);
+/* When the certificates of this name were last revoked; 0: never. */
+int64_t crl_name_revoked_at(X509_CRL *crl, const struct identity *identity);
 /* Whether the CRL claims to come from this CA, by name and key identifier. */
 bool crl_names_issuer(X509_CRL *crl, X509 *authority);
 bool crl_is_signed_by(X509_CRL *crl, X509 *authority);

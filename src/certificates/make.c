@@ -3,14 +3,15 @@
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <string.h>
+#include <time.h>
 
 #include "certificates/certificates.h"
 #include "certificates/crl.h"
+#include "certificates/serial.h"
 
 enum {
     CLOCKS_DIFFER_S = 3600,  /* validity is backdated by this, for clocks that are behind */
     SECURITY_BITS_MIN = 112, /* RSA with 2048 bits; OpenSSL refuses less in TLS, too */
-    SERIAL_BITS = 127,
 };
 
 /* For calls that fail only if OpenSSL is out of memory or misconfigured. */
@@ -137,20 +138,23 @@ int authority_check(const struct authority *authority, struct failure *failure) 
     return 0;
 }
 
-static bool set_serial(X509 *certificate) {
-    BIGNUM *number = BN_new();
-    bool set = number && BN_rand(number, SERIAL_BITS, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) &&
-               BN_to_ASN1_INTEGER(number, X509_get_serialNumber(certificate));
+static bool set_serial(X509 *certificate, const struct terms *terms) {
+    ASN1_INTEGER *serial = serial_new(terms);
+    bool set = serial && X509_set_serialNumber(certificate, serial);
 
-    BN_free(number);
+    ASN1_INTEGER_free(serial);
     return set;
 }
 
-static bool set_times(X509 *certificate, const X509 *issuer, unsigned days) {
+/* A short lifetime is backdated less, because renewals and warnings go by parts of the whole. */
+static bool set_times(X509 *certificate, const X509 *issuer, int64_t lifetime) {
     const ASN1_TIME *last = X509_get0_notAfter(issuer);
+    long early = lifetime / 10 < CLOCKS_DIFFER_S ? (long)(lifetime / 10) : CLOCKS_DIFFER_S;
+    time_t now = time(NULL);
 
-    if (!X509_gmtime_adj(X509_getm_notBefore(certificate), -CLOCKS_DIFFER_S) ||
-        !X509_time_adj_ex(X509_getm_notAfter(certificate), (int)days, 0, NULL))
+    if (!X509_time_adj_ex(X509_getm_notBefore(certificate), 0, -early, &now) ||
+        !X509_time_adj_ex(X509_getm_notAfter(certificate), (int)(lifetime / CERTIFICATE_DAY),
+                          (long)(lifetime % CERTIFICATE_DAY), &now))
         return false;
     return issuer == certificate || ASN1_TIME_compare(X509_get0_notAfter(certificate), last) <= 0 ||
            X509_set1_notAfter(certificate, last);
@@ -179,20 +183,59 @@ static bool set_extensions(X509 *certificate, X509 *issuer, const struct identit
     return true;
 }
 
-int certificate_new(const struct identity *identity, EVP_PKEY *key,
-                    const struct authority *authority, unsigned days, X509 **ret,
-                    struct failure *failure) {
+static int create(const struct identity *identity, EVP_PKEY *key, const struct authority *authority,
+                  const struct terms *terms, X509 **ret, struct failure *failure) {
     _cleanup_(certificate_free) X509 *certificate = X509_new();
     X509 *issuer = authority ? authority->certificate : certificate;
     EVP_PKEY *signer = authority ? authority->key : key;
 
     if (!certificate || !X509_set_version(certificate, X509_VERSION_3) ||
-        !set_serial(certificate) || !set_name(X509_get_subject_name(certificate), identity->name) ||
+        !set_serial(certificate, terms) ||
+        !set_name(X509_get_subject_name(certificate), identity->name) ||
         !X509_set_issuer_name(certificate, X509_get_subject_name(issuer)) ||
-        !set_times(certificate, issuer, days) || !X509_set_pubkey(certificate, key) ||
+        !set_times(certificate, issuer, terms->lifetime) || !X509_set_pubkey(certificate, key) ||
         !set_extensions(certificate, issuer, identity) ||
         !X509_sign(certificate, signer, hash_for(signer)))
         return could_not("certificate", failure);
+    *ret = TAKE(certificate);
+    return 0;
+}
+
+int certificate_new(const struct identity *identity, EVP_PKEY *key,
+                    const struct authority *authority, unsigned days, X509 **ret,
+                    struct failure *failure) {
+    const struct terms terms = {.lifetime = (int64_t)days * CERTIFICATE_DAY,
+                                .first_issued = time(NULL)};
+
+    return create(identity, key, authority, &terms, ret, failure);
+}
+
+/* A time that is after the last revocation of the name, even within the same second. */
+static int64_t after_revocation(X509_CRL *crl, const struct identity *identity, int64_t time) {
+    int64_t revoked = crl_name_revoked_at(crl, identity);
+
+    return time > revoked ? time : revoked + 1;
+}
+
+int certificate_issue(const struct identity *identity, EVP_PKEY *key,
+                      const struct authority *authority, STACK_OF(X509_CRL) * crls,
+                      const struct terms *terms, X509 **ret, struct failure *failure) {
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    struct terms dated = *terms;
+    int r;
+
+    if (terms->first_issued == 0) {
+        dated.first_issued = time(NULL);
+        for (int i = 0; i < sk_X509_CRL_num(crls); i++)
+            dated.first_issued =
+                after_revocation(sk_X509_CRL_value(crls, i), identity, dated.first_issued);
+    }
+    r = create(identity, key, authority, &dated, &certificate, failure);
+    if (r != 0)
+        return r;
+    for (int i = 0; i < sk_X509_CRL_num(crls); i++)
+        if (crl_lists(sk_X509_CRL_value(crls, i), certificate))
+            return failure_set(failure, ERROR_INVALID_ARGUMENT, CERTIFICATE_KEY_REVOKED);
     *ret = TAKE(certificate);
     return 0;
 }
@@ -207,24 +250,43 @@ static bool add_entry(X509_CRL *crl, X509_REVOKED *entry) {
     return false;
 }
 
+/* Takes ownership of the serial number, and replaces the date of an entry that has it already. */
+static bool set_entry(X509_CRL *crl, ASN1_INTEGER *serial, int64_t seconds) {
+    ASN1_TIME *date = ASN1_TIME_set(NULL, (time_t)seconds);
+    X509_REVOKED *entry = NULL;
+    bool set = serial && date;
+
+    if (set && X509_CRL_get0_by_serial(crl, &entry, serial) == 0) {
+        entry = X509_REVOKED_new();
+        set = add_entry(crl, entry) && X509_REVOKED_set_serialNumber(entry, serial);
+    }
+    set = set && X509_REVOKED_set_revocationDate(entry, date);
+    ASN1_INTEGER_free(serial);
+    ASN1_TIME_free(date);
+    return set;
+}
+
 static bool set_entries(X509_CRL *crl, X509_CRL *previous, STACK_OF(X509) * certificates,
-                        ASN1_TIME *now) {
+                        const struct identity *holder) {
     STACK_OF(X509_REVOKED) *entries = previous ? X509_CRL_get_REVOKED(previous) : NULL;
+    int64_t now = time(NULL);
 
     for (int i = 0; i < sk_X509_REVOKED_num(entries); i++)
         if (!add_entry(crl, X509_REVOKED_dup(sk_X509_REVOKED_value(entries, i))))
             return false;
     for (int i = 0; i < sk_X509_num(certificates); i++) {
         X509 *certificate = sk_X509_value(certificates, i);
-        X509_REVOKED *entry;
+        X509_REVOKED *listed;
 
-        if (previous && crl_lists(previous, certificate))
+        if (previous && X509_CRL_get0_by_cert(previous, &listed, certificate) == 1)
             continue;
-        entry = X509_REVOKED_new();
-        if (!add_entry(crl, entry) || !X509_REVOKED_set_revocationDate(entry, now) ||
-            !X509_REVOKED_set_serialNumber(entry, X509_get_serialNumber(certificate)))
+        if (!set_entry(crl, ASN1_INTEGER_dup(X509_get0_serialNumber(certificate)), now) ||
+            (certificate_terms(certificate, 0).renewable &&
+             !set_entry(crl, serial_of_key(certificate), now)))
             return false;
     }
+    if (holder && !set_entry(crl, serial_of_name(holder), after_revocation(crl, holder, now)))
+        return false;
     return X509_CRL_sort(crl);
 }
 
@@ -252,14 +314,14 @@ static bool set_crl_issuer(X509_CRL *crl, X509 *issuer) {
 }
 
 int crl_new(const struct authority *authority, X509_CRL *previous, STACK_OF(X509) * certificates,
-            X509_CRL **ret, struct failure *failure) {
+            const struct identity *holder, X509_CRL **ret, struct failure *failure) {
     _cleanup_(crl_free) X509_CRL *crl = X509_CRL_new();
     ASN1_TIME *now = X509_gmtime_adj(NULL, 0);
     bool made = crl && now && X509_CRL_set_version(crl, X509_CRL_VERSION_2) &&
                 set_crl_issuer(crl, authority->certificate) && set_crl_number(crl, previous) &&
                 X509_CRL_set1_lastUpdate(crl, now) &&
                 X509_CRL_set1_nextUpdate(crl, X509_get0_notAfter(authority->certificate)) &&
-                set_entries(crl, previous, certificates, now) &&
+                set_entries(crl, previous, certificates, holder) &&
                 X509_CRL_sign(crl, authority->key, hash_for(authority->key));
 
     ASN1_TIME_free(now);

@@ -105,6 +105,19 @@ int certificates_from_pem(struct bytes text, STACK_OF(X509) * *ret, struct failu
     return r;
 }
 
+int certificate_from_pem(struct bytes text, X509 **ret, struct failure *failure) {
+    _cleanup_(certificates_free) STACK_OF(X509) *found = NULL;
+    int r = certificates_from_pem(text, &found, failure);
+
+    if (r != 0)
+        return r;
+    if (sk_X509_num(found) == 0)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "There is no certificate in PEM format.");
+    *ret = sk_X509_shift(found);
+    return 0;
+}
+
 static void append_crl(STACK_OF(X509_CRL) * *list, X509_CRL *crl) {
     if (!*list)
         *list = sk_X509_CRL_new_null();

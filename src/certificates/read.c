@@ -5,6 +5,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/check.h"
 #include "base/escape.h"
 #include "certificates/certificates.h"
 
@@ -43,6 +44,10 @@ bool certificates_contain(const STACK_OF(X509) * list, const X509 *wanted) {
         if (X509_cmp(sk_X509_value(list, i), wanted) == 0)
             return true;
     return false;
+}
+
+void certificate_fingerprint(const X509 *certificate, uint8_t ret[static 32]) {
+    check(X509_digest(certificate, EVP_sha256(), ret, NULL));
 }
 
 /* ---- names ---- */
@@ -151,6 +156,13 @@ void certificate_summarize_request(const X509_REQ *request, struct certificate_s
 
 int64_t certificate_warn_from(int64_t end, int64_t lifetime) {
     return end - lifetime / 10;
+}
+
+int64_t certificate_renewal_due(const X509 *certificate, int64_t now) {
+    int64_t from = certificate_seconds(X509_get0_notBefore(certificate));
+    int64_t until = certificate_seconds(X509_get0_notAfter(certificate));
+
+    return now < from ? now : from + (until - from) / 2;
 }
 
 bool certificate_ends_soon(const struct certificate_summary *summary, int64_t now) {

@@ -55,6 +55,8 @@ struct options {
     uint64_t client_certificates; /* enum tls_demand */
     bool allow_plain;
     bool tls_required;
+    char signing_directory[PATH_MAX]; /* empty: the node does not sign */
+    uint64_t certificate_lifetime;    /* ms */
     char etcd_certificate[PATH_MAX];
     char etcd_key[PATH_MAX];
     char etcd_authority[PATH_MAX];
@@ -117,6 +119,8 @@ enum {
     KEY_TLS_CLIENT_CERTIFICATES,
     KEY_TLS_ALLOW_PLAIN,
     KEY_TLS_REQUIRED,
+    KEY_TLS_SIGNING_DIRECTORY,
+    KEY_TLS_CERTIFICATE_LIFETIME,
     KEY_TLS_ETCD_CERTIFICATE,
     KEY_TLS_ETCD_KEY,
     KEY_TLS_ETCD_AUTHORITY,

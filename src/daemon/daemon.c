@@ -18,6 +18,7 @@
 #include "daemon/exit_status.h"
 #include "daemon/host/host_uv.h"
 #include "daemon/ports/ports.h"
+#include "daemon/ports/renewal.h"
 #include "daemon/systemd/notify.h"
 #include "store/fs/owner.h"
 #include "daemon/host/process.h"
@@ -45,6 +46,7 @@ struct daemon {
     struct host_uv host;
     struct notify notify;
     struct certificates certificates;
+    struct renewal renewal;
     uv_prepare_t prepare;
     uv_check_t check;
     uv_signal_t terminate, interrupt, hang_up;
@@ -118,6 +120,7 @@ static void close_doors(struct daemon *daemon) {
     daemon->phase = PHASE_CLOSING;
     host_uv_set_node(&daemon->host, NULL);
     host_uv_set_links(&daemon->host, NULL);
+    renewal_stop(&daemon->renewal);
     ports_close(&daemon->ports);
 }
 
@@ -126,6 +129,7 @@ static void close_rest(struct daemon *daemon) {
     daemon->node = node_close(daemon->node);
     host_uv_close(&daemon->host);
     notify_close(&daemon->notify);
+    renewal_close(&daemon->renewal);
     certificates_close(&daemon->certificates);
     uv_close((uv_handle_t *)&daemon->prepare, NULL);
     uv_close((uv_handle_t *)&daemon->check, NULL);
@@ -170,6 +174,11 @@ static void stop_if_removed(struct daemon *daemon) {
                  "%s was removed from the cluster and exits with status %d. To add it again, start "
                  "it and run raftkvctl add-voter.",
                  daemon->options->name, EXIT_STATUS_REMOVED);
+    if (daemon->certificates.signer)
+        journal(LOG_WARNING,
+                "This machine still has the key of the cluster's CA. Unless the node will be added "
+                "again, delete %s.",
+                daemon->options->signing_directory);
     daemon->status = EXIT_STATUS_REMOVED;
     begin_stop(daemon, daemon->options->stop_timeout);
 }
@@ -325,6 +334,7 @@ static int open_node(struct daemon *daemon) {
     service_set_job_age(node_service(daemon->node), job_age, &daemon->host.lanes);
     service_set_slow_threshold(node_service(daemon->node), daemon->options->slow_request);
     certificates_watch(&daemon->certificates, node_service(daemon->node));
+    renewal_start(&daemon->renewal, &daemon->host.host);
     return 0;
 }
 
@@ -376,6 +386,7 @@ static void told_to_reload(uv_signal_t *handle, int number) {
         service_set_verify_interval(node_service(daemon->node), options->verify_interval);
         ports_reload(&daemon->ports, &newer);
         certificates_replace(&daemon->certificates, &newer);
+        renewal_start(&daemon->renewal, &daemon->host.host);
     }
     notify_reloaded(&daemon->notify);
 }
@@ -387,6 +398,7 @@ static void init_handles(struct daemon *daemon) {
     host_uv_init(&daemon->host, &daemon->loop, fatal);
     notify_init(&daemon->notify, &daemon->loop, &daemon->host.lanes, describe, daemon);
     certificates_init(&daemon->certificates, &daemon->loop);
+    renewal_init(&daemon->renewal, &daemon->loop, &daemon->certificates, daemon->options);
     daemon->ports = (struct ports){
         .loop = &daemon->loop, .options = daemon->options, .certificates = &daemon->certificates};
     check(uv_prepare_init(&daemon->loop, &daemon->prepare) == 0);

@@ -24,6 +24,7 @@ lib_whole = static_library(
     'ports/metrics_port.c',
     'ports/ports.c',
     'ports/probes.c',
+    'ports/renewal.c',
     'reload.c',
     'systemd/notify.c',
     'systemd/start_timeout.c',

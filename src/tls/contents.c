@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static int read_file(const char *path, bool secret, struct buffer *text, struct failure *failure) {
+int tls_read_file(const char *path, bool secret, struct buffer *text, struct failure *failure) {
     /* A FIFO must not block the event loop. */
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
     int r = fd < 0 ? -errno : certificate_text_read(fd, text);
@@ -32,7 +32,7 @@ static int read_file(const char *path, bool secret, struct buffer *text, struct 
 static int read_certificates(const char *path, STACK_OF(X509) * *ret, STACK_OF(X509_CRL) * *crls,
                              struct failure *failure) {
     _cleanup_(secret_buffer_deinit) struct buffer text = BUFFER_NULL; /* may include the key */
-    int r = read_file(path, false, &text, failure);
+    int r = tls_read_file(path, false, &text, failure);
 
     if (r != 0)
         return r;
@@ -47,7 +47,7 @@ static int read_certificates(const char *path, STACK_OF(X509) * *ret, STACK_OF(X
 
 static int read_key(const char *path, EVP_PKEY **ret, struct failure *failure) {
     _cleanup_(secret_buffer_deinit) struct buffer text = BUFFER_NULL;
-    int r = read_file(path, true, &text, failure);
+    int r = tls_read_file(path, true, &text, failure);
 
     if (r != 0)
         return r;
@@ -56,7 +56,7 @@ static int read_key(const char *path, EVP_PKEY **ret, struct failure *failure) {
 
 static int read_crls(const char *path, STACK_OF(X509_CRL) * *crls, struct failure *failure) {
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
-    int r = read_file(path, false, &text, failure);
+    int r = tls_read_file(path, false, &text, failure);
 
     if (r != 0)
         return r;

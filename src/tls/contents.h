@@ -11,6 +11,9 @@ struct tls_contents {
     struct trust trust;
 };
 
+/* Appends a file's contents to `text`. A `secret` one must not be readable by every user. */
+int tls_read_file(const char *path, bool secret, struct buffer *text, struct failure *failure);
+
 /* Fills zero-initialized contents, which need tls_contents_deinit() even after a failure. Fails as
  * tls_credentials_load() does. */
 int tls_contents_read(struct tls_contents *contents, const struct tls_files *files,

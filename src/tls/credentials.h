@@ -7,7 +7,7 @@
 
 enum {
     TLS_NAME_MAX = 64, /* characters of a common name (RFC 5280) */
-    TLS_CRL_FILES_MAX = 3,
+    TLS_CRL_FILES_MAX = 4,
 };
 
 struct tls_files {

@@ -29,7 +29,7 @@ static void make_files(struct buffer files[static FILES]) {
     authority.certificate = issue(CERTIFICATE_AUTHORITY, "ours", authority.key, NULL);
     node = issue(CERTIFICATE_NODE, "nodeA", key, &authority);
     check(sk_X509_push(revoked, issue(CERTIFICATE_USER, "bob", key, &authority)) > 0);
-    check(crl_new(&authority, NULL, revoked, &crl, NULL) == 0);
+    check(crl_new(&authority, NULL, revoked, NULL, &crl, NULL) == 0);
     certificate_to_pem(authority.certificate, &files[0]);
     certificate_to_pem(node, &files[1]);
     certificate_key_to_pem(key, &files[2]);

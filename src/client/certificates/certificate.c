@@ -7,10 +7,11 @@
 
 #include "client/certificates/issuer.h"
 
-enum { DAYS_OF_AUTHORITY = 3650, DAYS_DEFAULT = 365 };
+enum { DAYS_OF_AUTHORITY = 3650 };
 
-unsigned certificate_days(const struct arguments *arguments) {
-    return arguments->days > 0 ? (unsigned)arguments->days : DAYS_DEFAULT;
+int64_t certificate_lifetime(const struct arguments *arguments) {
+    return arguments->days > 0 ? (int64_t)arguments->days * CERTIFICATE_DAY
+                               : CERTIFICATE_LIFETIME_DEFAULT;
 }
 
 int certificate_identity(struct certificate_task *task, enum certificate_kind kind,
@@ -95,12 +96,16 @@ static int make_authority(struct certificate_task *task) {
 
 /* ---- node, user, renew ---- */
 
+/* `old` is the certificate to renew, or NULL. */
 static int sign_and_save(struct certificate_task *task, struct issuer *issuer,
                          const struct identity *identity, const char *directory, EVP_PKEY *key,
-                         bool replace) {
+                         const X509 *old) {
     _cleanup_(certificate_free) X509 *certificate = NULL;
-    int r = issuer_sign(issuer, identity, key, certificate_days(task->arguments), &certificate,
-                        &task->failure);
+    int64_t lifetime = certificate_lifetime(task->arguments);
+    const struct terms terms =
+        old ? certificate_terms(old, lifetime) : (struct terms){.lifetime = lifetime};
+    bool replace = old || task->arguments->force;
+    int r = issuer_sign(issuer, identity, key, &terms, &certificate, &task->failure);
 
     return r != 0 ? r
                   : certificate_save(task, directory, certificate, NULL, &issuer->trust, replace);
@@ -127,7 +132,7 @@ static int make_for(struct certificate_task *task, enum certificate_kind kind) {
         r = certificate_key_save(task, directory, FILE_KEY, kind, key);
     if (r != 0)
         return r;
-    return sign_and_save(task, &issuer, &identity, directory, key, arguments->force);
+    return sign_and_save(task, &issuer, &identity, directory, key, NULL);
 }
 
 static int make_node(struct certificate_task *task) {
@@ -136,17 +141,6 @@ static int make_node(struct certificate_task *task) {
 
 static int make_user(struct certificate_task *task) {
     return make_for(task, CERTIFICATE_USER);
-}
-
-static int load_first(const char *path, X509 **ret, struct failure *failure) {
-    _cleanup_(certificates_free) STACK_OF(X509) *certificates = NULL;
-    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
-    int r = certificates_load(path, &certificates, &text, failure);
-
-    if (r != 0)
-        return r;
-    *ret = sk_X509_shift(certificates);
-    return *ret ? 0 : failure_set(failure, ERROR_NOT_FOUND, "There is no certificate in %s.", path);
 }
 
 /* The key is kept, so that only one file is replaced, and it always matches the key. */
@@ -167,7 +161,7 @@ static int renew(struct certificate_task *task) {
     if (r != 0)
         return r;
     path = certificate_path(directory, FILE_CERTIFICATE);
-    r = load_first(path, &certificate, &task->failure);
+    r = certificate_load(directory, &certificate, &task->failure);
     if (r != 0)
         return r;
     certificate_summarize(certificate, &old);
@@ -182,7 +176,7 @@ static int renew(struct certificate_task *task) {
     if (r != 0)
         return r;
     return sign_and_save(task, &issuer, &old.identity, directory, X509_get0_pubkey(certificate),
-                         true);
+                         certificate);
 }
 
 /* ---- show ---- */

@@ -31,7 +31,7 @@ void certificate_show(const struct output *output, FILE *warnings, const char *p
 
 /*
  * The state of one action. `words` are the arguments after the action's name. Actions return the
- * results described in certificate_files.h, or the exit status for invalid usage.
+ * results described in certificates/files.h, or the exit status for invalid usage.
  */
 struct certificate_task {
     struct invocation *invocation;
@@ -44,8 +44,8 @@ struct certificate_task {
 /* Builds and validates an identity from the name and, for a node, --address=. */
 int certificate_identity(struct certificate_task *task, enum certificate_kind kind,
                          const char *name, struct identity *ret);
-/* The value of --days=, or the default. */
-unsigned certificate_days(const struct arguments *arguments);
+/* The value of --days= in seconds, or the default. */
+int64_t certificate_lifetime(const struct arguments *arguments);
 /* Writes a certificate to its owner's directory, and adds these CAs and CRLs. */
 int certificate_save(struct certificate_task *task, const char *directory, X509 *certificate,
                      STACK_OF(X509) * between, const struct trust *trust, bool replace);

@@ -1,24 +1,8 @@
-/*
- * Where nodes and clients keep their certificates and keys, and how those files are written.
- *
- * Functions return 0, a positive enum error_code, or a negative errno. For both kinds of error, the
- * failure has a message for the user.
- */
+/* The default directories of nodes, users and the CA. Functions return as in files.h. */
 #pragma once
 
-#include "certificates/certificates.h"
+#include "certificates/files.h"
 #include "client/core/options.h"
-
-enum certificate_file {
-    FILE_AUTHORITIES,   /* ca.crt: the trusted CAs; in a CA's directory, its own certificate */
-    FILE_CERTIFICATE,   /* tls.crt, followed by its intermediate CAs */
-    FILE_KEY,           /* tls.key */
-    FILE_AUTHORITY_KEY, /* ca.key */
-    FILE_CRLS,          /* ca.crl */
-    FILE_ISSUED,        /* issued.crt: the certificates that a CA has issued */
-};
-
-char *certificate_path(const char *directory, enum certificate_file file);
 
 /*
  * The value of --directory=, or the default directory of this node, user or CA. InvalidArgument:
@@ -28,32 +12,3 @@ int certificate_directory(const struct arguments *arguments, const struct identi
                           char **ret, struct failure *failure);
 /* The directory of the signing CA. */
 const char *authority_directory(const struct arguments *arguments);
-
-/* Reads a whole file, or for "-" standard input. The failure names it. */
-int certificate_file_read(const char *path, struct buffer *ret, struct failure *failure);
-
-/* Loads tls.key. NotFound: it does not exist. */
-int certificate_key_load(const char *directory, EVP_PKEY **ret, struct failure *failure);
-/* Appends the CRLs in ca.crl, if that exists, to *list. */
-int crls_load(const char *directory, STACK_OF(X509_CRL) * *list, struct failure *failure);
-int authority_load(const char *directory, struct authority *ret, struct failure *failure);
-/* Loads a file's certificates and text. Both are empty if the file does not exist. */
-int certificates_load(const char *path, STACK_OF(X509) * *ret, struct buffer *ret_text,
-                      struct failure *failure);
-
-/*
- * Writes a file atomically and durably, with the required mode and group regardless of the umask.
- * Creates the directory if necessary. AlreadyExists: the file exists, and `replace` is false.
- */
-int certificate_file_write(const char *directory, enum certificate_file file,
-                           enum certificate_kind kind, const struct buffer *text, bool replace,
-                           struct failure *failure);
-/* Returns AlreadyExists if the file exists. */
-int certificate_file_refuse(const char *directory, enum certificate_file file,
-                            struct failure *failure);
-/* Adds the CAs that ca.crt does not contain yet. */
-int authorities_add(const char *directory, enum certificate_kind kind, STACK_OF(X509) * authorities,
-                    struct failure *failure);
-/* Adds CRLs to ca.crl, where they replace their earlier issues. */
-int crls_add(const char *directory, enum certificate_kind kind, STACK_OF(X509_CRL) * crls,
-             struct failure *failure);

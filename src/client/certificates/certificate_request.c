@@ -70,7 +70,8 @@ int certificate_sign(struct certificate_task *task) {
                         &task->failure);
     if (r == 0)
         r = issuer_sign(&issuer, &summary.identity, X509_REQ_get0_pubkey(request),
-                        certificate_days(task->arguments), &certificate, &task->failure);
+                        &(struct terms){.lifetime = certificate_lifetime(task->arguments)},
+                        &certificate, &task->failure);
     if (r != 0)
         return r;
     certificate_to_pem(certificate, &text);

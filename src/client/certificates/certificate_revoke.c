@@ -6,32 +6,34 @@
 #include "client/certificates/certificate.h"
 #include "client/certificates/issuer.h"
 
-static int select_by_name(struct certificate_task *task, const struct issuer *issuer,
-                          STACK_OF(X509) * selected) {
-    const char *kind = task->words[0];
-    const struct identity wanted = {.kind = strcmp(kind, "node") == 0 ? CERTIFICATE_NODE
-                                                                      : CERTIFICATE_USER,
-                                    .name = task->words[1]};
+static int read_holder(struct certificate_task *task, struct identity *ret) {
+    bool is_node = strcmp(task->words[0], "node") == 0;
 
-    if (wanted.kind == CERTIFICATE_USER && strcmp(kind, "user") != 0)
+    if (!is_node && strcmp(task->words[0], "user") != 0)
         return failure_set(&task->failure, ERROR_INVALID_ARGUMENT,
                            "revoke takes one file, \"node NAME\" or \"user NAME\".");
+    return certificate_identity(task, is_node ? CERTIFICATE_NODE : CERTIFICATE_USER, task->words[1],
+                                ret);
+}
+
+static int select_by_name(struct certificate_task *task, const struct issuer *issuer,
+                          const struct identity *wanted, STACK_OF(X509) * selected) {
     for (int i = 0; i < sk_X509_num(issuer->issued); i++) {
         _cleanup_(certificate_summary_deinit) struct certificate_summary summary;
         X509 *certificate = sk_X509_value(issuer->issued, i);
 
         certificate_summarize(certificate, &summary);
-        if (summary.identity.kind == wanted.kind &&
-            identity_same_name(&summary.identity, &wanted) &&
-            issuer_has_signed(issuer, certificate))
+        if (summary.identity.kind == wanted->kind &&
+            identity_same_name(&summary.identity, wanted) && issuer_has_signed(issuer, certificate))
             check(X509_add_cert(selected, certificate, X509_ADD_FLAG_UP_REF));
     }
-    if (sk_X509_num(selected) > 0)
+    /* Nodes keep no record of what they issue. */
+    if (sk_X509_num(selected) > 0 || authority_is_shared(issuer->directory))
         return 0;
     return failure_set(
         &task->failure, ERROR_NOT_FOUND,
         "The CA in %s has no record of a certificate for %s %s. Give the certificate file instead.",
-        issuer->directory, kind, wanted.name);
+        issuer->directory, task->words[0], wanted->name);
 }
 
 /* CAs after the first certificate are its chain, and are not revoked. */
@@ -63,10 +65,10 @@ static int select_from_text(struct bytes text, const struct issuer *issuer,
 }
 
 static void report(struct invocation *invocation, const struct issuer *issuer,
-                   STACK_OF(X509) * revoked) {
+                   STACK_OF(X509) * revoked, const struct identity *holder) {
     _cleanup_free_ char *path = certificate_path(issuer->directory, FILE_CRLS);
     struct certificate_list list;
-    bool key_still_valid = false;
+    bool key_still_valid = false, shared = authority_is_shared(issuer->directory);
 
     certificate_list_begin(&list, &invocation->output, invocation->errors);
     for (int i = 0; i < sk_X509_num(revoked); i++) {
@@ -82,31 +84,38 @@ static void report(struct invocation *invocation, const struct issuer *issuer,
         fputs("raftkvctl: Another certificate for the same key is not revoked. If the key was "
               "stolen, use \"revoke node NAME\" or \"revoke user NAME\".\n",
               invocation->errors);
+    if (shared && holder)
+        fprintf(invocation->errors,
+                "raftkvctl: Revoked all certificates that any node has issued to %s.\n",
+                holder->name);
     fprintf(invocation->errors,
-            "raftkvctl: To apply the revocation, copy %s next to the ca.crt of each node and "
-            "reload the nodes.\n",
-            path);
+            "raftkvctl: To apply the revocation, copy %s %s and reload the nodes.\n", path,
+            shared ? "to the same place on each node's machine"
+                   : "next to the ca.crt of each node");
 }
 
 int certificate_revoke(struct certificate_task *task) {
     _cleanup_(certificates_free) STACK_OF(X509) *selected = sk_X509_new_null();
     _cleanup_(secret_buffer_deinit) struct buffer text = BUFFER_NULL;
     _cleanup_(issuer_close) struct issuer issuer = ISSUER_NULL;
-    bool by_name = task->count == 2;
-    int r = 0;
+    _cleanup_(identity_deinit) struct identity named = {0};
+    const struct identity *holder = task->count == 2 ? &named : NULL;
+    int r;
 
     /* Standard input may take long, so it is read before the CA is locked. */
-    if (!by_name)
+    if (holder)
+        r = read_holder(task, &named);
+    else
         r = certificate_file_read(task->count > 0 ? task->words[0] : "-", &text, &task->failure);
     if (r == 0)
         r = issuer_open(&issuer, authority_directory(task->arguments), task->invocation->errors,
                         &task->failure);
     if (r == 0)
-        r = by_name ? select_by_name(task, &issuer, selected)
-                    : select_from_text(buffer_bytes(&text), &issuer, selected, &task->failure);
+        r = holder ? select_by_name(task, &issuer, holder, selected)
+                   : select_from_text(buffer_bytes(&text), &issuer, selected, &task->failure);
     if (r == 0)
-        r = issuer_revoke(&issuer, selected, &task->failure);
+        r = issuer_revoke(&issuer, selected, holder, &task->failure);
     if (r == 0)
-        report(task->invocation, &issuer, selected);
+        report(task->invocation, &issuer, selected, holder);
     return r;
 }

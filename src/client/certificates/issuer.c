@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "certificates/crl.h"
-#include "client/certificates/certificate_files.h"
+#include "certificates/files.h"
 
 /* Otherwise one of two simultaneous revocations would be lost. */
 static int lock_directory(struct issuer *issuer, struct failure *failure) {
@@ -95,7 +95,7 @@ int issuer_count(const struct issuer *issuer, const EVP_PKEY *key, bool revoked)
 static void save_issued(const struct issuer *issuer) {
     enum { KEPT_DAYS = 30 }; /* after expiry, as a link between nodes can outlive its certificate */
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
-    int64_t oldest = time(NULL) - KEPT_DAYS * 24 * 3600;
+    int64_t oldest = time(NULL) - (int64_t)KEPT_DAYS * CERTIFICATE_DAY;
     struct failure failure;
     int r;
 
@@ -119,14 +119,13 @@ static void save_issued(const struct issuer *issuer) {
 }
 
 int issuer_sign(struct issuer *issuer, const struct identity *identity, EVP_PKEY *key,
-                unsigned days, X509 **ret, struct failure *failure) {
+                const struct terms *terms, X509 **ret, struct failure *failure) {
     int r;
 
     if (issuer_count(issuer, key, true) > 0 && issuer_count(issuer, key, false) == 0)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The certificate for this key has been revoked. Remove tls.key and "
-                           "tls.crt, and create new ones.");
-    r = certificate_new(identity, key, &issuer->authority, days, ret, failure);
+        return failure_set(failure, ERROR_INVALID_ARGUMENT, CERTIFICATE_KEY_REVOKED);
+    r = certificate_issue(identity, key, &issuer->authority, issuer->trust.crls, terms, ret,
+                          failure);
     if (r != 0)
         return r;
     check(X509_add_cert(issuer->issued, *ret, X509_ADD_FLAG_UP_REF));
@@ -134,9 +133,10 @@ int issuer_sign(struct issuer *issuer, const struct identity *identity, EVP_PKEY
     return 0;
 }
 
-int issuer_revoke(struct issuer *issuer, STACK_OF(X509) * certificates, struct failure *failure) {
+int issuer_revoke(struct issuer *issuer, STACK_OF(X509) * certificates,
+                  const struct identity *holder, struct failure *failure) {
     _cleanup_(crl_free) X509_CRL *crl = NULL;
-    int r = crl_new(&issuer->authority, issuer_crl(issuer), certificates, &crl, failure);
+    int r = crl_new(&issuer->authority, issuer_crl(issuer), certificates, holder, &crl, failure);
 
     if (r != 0)
         return r;

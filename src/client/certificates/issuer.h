@@ -1,7 +1,7 @@
 /*
  * issuer: the directory of a CA, locked while it signs or revokes. The CA keeps a copy of what it
  * issues, because the owner of a stolen certificate may not have it any more. Functions return as
- * those of certificate_files.h do.
+ * those of certificates/files.h do.
  */
 #pragma once
 
@@ -33,6 +33,7 @@ int issuer_count(const struct issuer *issuer, const EVP_PKEY *key, bool revoked)
 
 /* Issues and records a certificate. Refuses a key whose certificates have all been revoked. */
 int issuer_sign(struct issuer *issuer, const struct identity *identity, EVP_PKEY *key,
-                unsigned days, X509 **ret, struct failure *failure);
-/* Adds certificates of this CA to its ca.crl. */
-int issuer_revoke(struct issuer *issuer, STACK_OF(X509) * certificates, struct failure *failure);
+                const struct terms *terms, X509 **ret, struct failure *failure);
+/* Adds certificates of this CA to its ca.crl, and all others of `holder`, which may be NULL. */
+int issuer_revoke(struct issuer *issuer, STACK_OF(X509) * certificates,
+                  const struct identity *holder, struct failure *failure);

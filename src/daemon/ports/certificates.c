@@ -82,12 +82,14 @@ struct crl_paths {
     char *configured; /* RevocationList=, or else next to Authority= */
     char *credential;
     char *usual;
+    char *signing; /* in SigningDirectory= */
 };
 
 static void free_crl_paths(struct crl_paths *paths) {
     free(paths->configured);
     free(paths->credential);
     free(paths->usual);
+    free(paths->signing);
 }
 
 static char *find_crl(const char *directory) {
@@ -105,6 +107,8 @@ static struct crl_paths find_crls(const struct options *options, const char *fil
     struct crl_paths paths = {.credential = credentials ? find_crl(credentials) : NULL,
                               .usual = find_crl(directory)};
 
+    if (options->signing_directory[0])
+        paths.signing = find_crl(options->signing_directory);
     if (options->tls_revocation_list[0])
         paths.configured = xstrdup(options->tls_revocation_list);
     else if (authority[0])
@@ -123,8 +127,10 @@ static int load_node(const struct options *options, const char *file, struct tls
     _cleanup_(free_place) struct place authority =
         find(options->tls_authority, "ca.crt", options, file);
     _cleanup_(free_crl_paths) struct crl_paths crls = find_crls(options, file);
-    const struct tls_files files = {
-        certificate.path, key.path, authority.path, {crls.configured, crls.credential, crls.usual}};
+    const struct tls_files files = {certificate.path,
+                                    key.path,
+                                    authority.path,
+                                    {crls.configured, crls.credential, crls.usual, crls.signing}};
     const struct place *missing = !certificate.is_there ? &certificate
                                   : !key.is_there       ? &key
                                                         : &authority;
@@ -155,8 +161,10 @@ static int load_etcd(const struct options *options, const char *file, struct tls
     _cleanup_(free_place) struct place authority =
         find(options->etcd_authority, "etcd-ca.crt", options, file);
     _cleanup_(free_crl_paths) struct crl_paths crls = find_crls(options, file);
-    const struct tls_files files = {
-        certificate.path, key.path, authority.path, {crls.configured, crls.credential, crls.usual}};
+    const struct tls_files files = {certificate.path,
+                                    key.path,
+                                    authority.path,
+                                    {crls.configured, crls.credential, crls.usual, crls.signing}};
     const struct place *missing = !certificate.is_there ? &certificate
                                   : !key.is_there       ? &key
                                                         : &authority;
@@ -173,11 +181,59 @@ static int load_etcd(const struct options *options, const char *file, struct tls
     return tls_credentials_load(ret, &files, failure);
 }
 
+static int renew(struct certificates *certificates, struct failure *failure) {
+    int r;
+
+    if (!certificates->signer)
+        return failure_set(failure, ERROR_UNSUPPORTED,
+                           "The CA in SigningDirectory= was unusable at the last start or reload.");
+    r = tls_renew(certificates->credentials, certificates->signer, &certificates->renewed, failure);
+    certificates->unsaved |= r == 0;
+    return r;
+}
+
+/* The node works without the CA, so a problem with it must not prevent a start or a reload. */
+static void load_signer(const struct options *options, struct certificates *loaded) {
+    struct failure failure;
+
+    if (!loaded->credentials)
+        failure_set(&failure, ERROR_INVALID_ARGUMENT, "TLS is disabled.");
+    else if (tls_signer_open(&loaded->signer, options->signing_directory, loaded->credentials,
+                             &failure) == 0)
+        loaded->signer->lifetime_ms = options->certificate_lifetime;
+    if (!loaded->signer)
+        journal(LOG_WARNING, "SigningDirectory= is unusable, so this node signs nothing: %s",
+                failure.message);
+}
+
+/* The configured certificate may have expired long ago. `current` is NULL unless this is a reload.
+ */
+static void bring_up_to_date(const struct options *options, const struct certificates *current,
+                             struct certificates *loaded) {
+    int64_t now = time(NULL);
+    struct failure ignored; /* renewal.c tries again, and logs it */
+
+    if (!current)
+        tls_renewed_read(options->data_directory, &loaded->renewed);
+    else if (current->renewed.size > 0)
+        buffer_append(&loaded->renewed, current->renewed.data, current->renewed.size);
+    if (tls_adopt_renewed(loaded->credentials, buffer_bytes(&loaded->renewed)))
+        loaded->unsaved = current && current->unsaved;
+    else
+        buffer_deinit(&loaded->renewed);
+    if (tls_renewal_due(loaded->credentials, now) <= now)
+        renew(loaded, &ignored);
+}
+
 /* The caller releases *ret, even after an error. */
-static int load(const struct options *options, const char *file, struct certificates *ret,
-                struct failure *failure) {
+static int load(const struct options *options, const char *file, const struct certificates *current,
+                struct certificates *ret, struct failure *failure) {
     int r = load_node(options, file, &ret->credentials, failure);
 
+    if (r == 0 && options->signing_directory[0])
+        load_signer(options, ret);
+    if (r == 0 && ret->credentials)
+        bring_up_to_date(options, current, ret);
     return r != 0 ? r : load_etcd(options, file, &ret->etcd, failure);
 }
 
@@ -237,7 +293,7 @@ static void review_addresses(const struct certificates *loaded, const struct opt
 
 static int load_valid(const struct options *options, const char *file, enum tls_verdict tolerated,
                       struct certificates *ret, struct failure *failure) {
-    int r = load(options, file, ret, failure);
+    int r = load(options, file, NULL, ret, failure);
 
     if (r == 0 && ret->credentials)
         r = validate(ret->credentials, NULL, options->name, tolerated, failure);
@@ -276,10 +332,12 @@ static int validate_change(struct tls_credentials **newer, const struct tls_cred
 
 int certificates_reread(const struct certificates *certificates, const struct options *options,
                         const char *file, struct certificates *ret, struct failure *failure) {
-    int r = load(options, file, ret, failure);
+    int r = load(options, file, certificates, ret, failure);
 
     if (r == 0)
         r = validate_change(&ret->credentials, certificates->credentials, options->name, failure);
+    if (!ret->credentials)
+        ret->signer = signer_free(ret->signer);
     if (r == 0)
         r = validate_change(&ret->etcd, certificates->etcd, NULL, failure);
     if (r == 0)
@@ -370,7 +428,16 @@ void certificates_init(struct certificates *certificates, uv_loop_t *loop) {
 
 void certificates_watch(struct certificates *certificates, struct service *service) {
     certificates->service = service;
+    service_set_signer(service, certificates->signer);
     check_expiries(&certificates->timer);
+}
+
+int certificates_renew(struct certificates *certificates, struct failure *failure) {
+    int r = renew(certificates, failure);
+
+    if (r == 0)
+        check_expiries(&certificates->timer);
+    return r;
 }
 
 static struct secure_rules rules_with(const struct tls_credentials *credentials,
@@ -395,13 +462,19 @@ struct secure_rules certificates_etcd_rules(const struct certificates *certifica
 void certificates_release(struct certificates *certificates) {
     certificates->credentials = tls_credentials_free(certificates->credentials);
     certificates->etcd = tls_credentials_free(certificates->etcd);
+    certificates->signer = signer_free(certificates->signer);
+    buffer_deinit(&certificates->renewed);
 }
 
 void certificates_replace(struct certificates *certificates, struct certificates *newer) {
     certificates_release(certificates);
     certificates->credentials = TAKE(newer->credentials);
     certificates->etcd = TAKE(newer->etcd);
-    check_expiries(&certificates->timer);
+    certificates->signer = TAKE(newer->signer);
+    certificates->renewed = newer->renewed;
+    certificates->unsaved = newer->unsaved;
+    newer->renewed = BUFFER_NULL;
+    certificates_watch(certificates, certificates->service);
 }
 
 void certificates_close(struct certificates *certificates) {

@@ -7,10 +7,14 @@
 #include "net/secure.h"
 #include "service/service.h"
 #include "tls/expiry.h"
+#include "tls/renewal.h"
 
 struct certificates {
     struct tls_credentials *credentials; /* NULL: TLS is disabled */
     struct tls_credentials *etcd;        /* NULL: the etcd port uses those of the node */
+    struct signer *signer;               /* NULL: no usable SigningDirectory= */
+    struct buffer renewed;               /* the node's own certificate, if that is a renewed one */
+    bool unsaved;                        /* that is not in the data directory yet */
     struct service *service;
     uv_timer_t timer;              /* of the next expiry check */
     int64_t expiries[TLS_CRL + 1]; /* the earliest of each kind, as Unix time; 0: none */
@@ -19,7 +23,8 @@ struct certificates {
 /*
  * The next three load and validate the files that the options name. The others are taken from
  * $CREDENTIALS_DIRECTORY, or else from the directory with the node's name next to its configuration
- * `file`. They log warnings, and return 0 or ERROR_INVALID_ARGUMENT with a failure.
+ * `file`. A certificate that is due is renewed, but not saved. They log warnings, and return 0 or
+ * ERROR_INVALID_ARGUMENT with a failure.
  */
 
 /* For --check-config. */
@@ -27,14 +32,17 @@ int certificates_check(const struct options *options, const char *file, struct f
 /* For the start, after certificates_init(). */
 int certificates_open(struct certificates *certificates, const struct options *options,
                       const char *file, struct failure *failure);
-/* For a reload: refuses files that are worse than those in use. Sets only the credentials of *ret.
+/* For a reload: refuses files that are worse than those in use. Sets only what
+ * certificates_release() frees.
  */
 int certificates_reread(const struct certificates *certificates, const struct options *options,
                         const char *file, struct certificates *ret, struct failure *failure);
 
 void certificates_init(struct certificates *certificates, uv_loop_t *loop);
-/* Starts the daily expiry warnings and the alarm. */
+/* Gives the service the signer, and starts the daily expiry warnings and the alarm. */
 void certificates_watch(struct certificates *certificates, struct service *service);
+/* Renews the node's certificate for new connections. Returns 0 or a positive error code. */
+int certificates_renew(struct certificates *certificates, struct failure *failure);
 void certificates_add_statistics(const struct certificates *certificates,
                                  struct statistics *statistics);
 /* The TLS rules for the client and peer ports, and for the etcd port. */
@@ -44,6 +52,6 @@ struct secure_rules certificates_etcd_rules(const struct certificates *certifica
                                             const struct options *options);
 /* Takes over the credentials of `newer`, once the ports use them. */
 void certificates_replace(struct certificates *certificates, struct certificates *newer);
-/* Frees only the credentials. */
+/* Frees only the credentials, the signer and the renewed certificate. */
 void certificates_release(struct certificates *certificates);
 void certificates_close(struct certificates *certificates);

@@ -32,6 +32,7 @@ struct service {
     struct quotas quotas;
     const struct identity *identity;
     const struct service_node *node;
+    const struct signer *signer; /* NULL: this node cannot sign; a reload replaces it */
     bool asks_to_join;
 
     service_observer observer;

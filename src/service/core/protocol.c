@@ -16,3 +16,19 @@ bool call_require_protocol(struct call *call, uint32_t protocol, const char *wha
                    what, call->service->identity->name);
     return false;
 }
+
+void service_set_signer(struct service *service, const struct signer *signer) {
+    service->signer = signer;
+}
+
+const struct signer *call_require_signer(struct call *call) {
+    const struct signer *signer = call->service->signer;
+
+    if (!signer)
+        call_fail_with(call, ERROR_UNSUPPORTED,
+                       "%s cannot sign certificates, because it has no usable CA in "
+                       "SigningDirectory=. Use a node that was set up with \"raftkvctl init\" or "
+                       "\"raftkvctl join\".",
+                       call->service->identity->name);
+    return signer;
+}

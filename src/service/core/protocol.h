@@ -1,8 +1,12 @@
-/* Checks that all members understand a command before it is written to the log. */
+/* What a request may depend on: the version of all members, and this node's copy of the CA. */
 #pragma once
 
+#include "base/signer.h"
 #include "service/core/call.h"
 
 /* Returns service_members_speak(). If that is false, fails the call with an error that names the
  * feature `what`, in the plural. */
 bool call_require_protocol(struct call *call, uint32_t protocol, const char *what);
+/* Returns the node's signer, which is valid for this turn of the loop. Without one, fails the call
+ * and returns NULL. */
+const struct signer *call_require_signer(struct call *call);

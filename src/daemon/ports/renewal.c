@@ -1,0 +1,126 @@
+#include "daemon/ports/renewal.h"
+
+#include <time.h>
+
+#include "base/check.h"
+#include "base/journal.h"
+
+enum {
+    WAIT_MAX_MS = 60 * 1000, /* the wall clock may jump */
+    MARGIN_MS = 20,          /* time() lags behind the precise clock */
+};
+
+static void advance(uv_timer_t *timer);
+
+static void back_off(struct backoff *backoff, struct renewal *renewal, const char *action,
+                     const struct failure *failure) {
+    unsigned seconds = renewal_retry_seconds(backoff->failures++);
+
+    backoff->until = uv_now(renewal->timer.loop) + (uint64_t)seconds * 1000;
+    journal_with(LOG_ERR, (const char *const[]){MESSAGE_CERTIFICATE_NOT_RENEWED, NULL},
+                 "Cannot %s, trying again in %u s: %s", action, seconds, failure->message);
+}
+
+/* ---- saving ---- */
+
+static void run_save(struct job *job) {
+    struct renewal *renewal = container_of(job, struct renewal, job);
+
+    renewal->result =
+        tls_renewed_write(renewal->options->data_directory, &renewal->text, &renewal->failure);
+}
+
+static void finish_save(struct job *job) {
+    struct renewal *renewal = container_of(job, struct renewal, job);
+    struct certificates *certificates = renewal->certificates;
+
+    renewal->job_runs = false;
+    if (renewal->result != 0) {
+        back_off(&renewal->saving, renewal, "save the renewed certificate, which is in use",
+                 &renewal->failure);
+    } else {
+        renewal->saving = (struct backoff){0};
+        if (bytes_compare(buffer_bytes(&renewal->text), buffer_bytes(&certificates->renewed)) == 0)
+            certificates->unsaved = false;
+        journal_with(LOG_INFO, (const char *const[]){MESSAGE_CERTIFICATE_RENEWED, NULL},
+                     "Renewed the node's certificate, and saved it in %s/tls.crt.",
+                     renewal->options->data_directory);
+    }
+    if (renewal->host)
+        advance(&renewal->timer);
+}
+
+/* These two return the milliseconds until they have more to do. */
+
+static uint64_t save_if_needed(struct renewal *renewal) {
+    const struct certificates *certificates = renewal->certificates;
+    uint64_t now = uv_now(renewal->timer.loop);
+
+    if (!certificates->unsaved || renewal->job_runs)
+        return UINT64_MAX;
+    if (now < renewal->saving.until)
+        return renewal->saving.until - now;
+    renewal->text.size = 0;
+    buffer_append(&renewal->text, certificates->renewed.data, certificates->renewed.size);
+    renewal->job = (struct job){.run = run_save, .done = finish_save};
+    renewal->job_runs = true;
+    renewal->host->submit(renewal->host, LANE_BACKGROUND, &renewal->job);
+    return UINT64_MAX;
+}
+
+/* It never waits for the saving, so a full or hanging disk cannot make the certificate expire. */
+static uint64_t renew_if_due(struct renewal *renewal) {
+    uint64_t now = uv_now(renewal->timer.loop), wall = renewal->host->wall_clock(renewal->host);
+    int64_t seconds = time(NULL);
+    int64_t due = tls_renewal_due(renewal->certificates->credentials, seconds);
+    struct failure failure;
+
+    if (due > seconds)
+        return MARGIN_MS + ((uint64_t)due * 1000 > wall ? (uint64_t)due * 1000 - wall : 0);
+    if (now < renewal->signing.until)
+        return renewal->signing.until - now;
+    if (certificates_renew(renewal->certificates, &failure) == 0)
+        renewal->signing = (struct backoff){0};
+    else
+        back_off(&renewal->signing, renewal, "renew the node's certificate", &failure);
+    return MARGIN_MS;
+}
+
+static void advance(uv_timer_t *timer) {
+    struct renewal *renewal = timer->data;
+    uint64_t renew_in = renew_if_due(renewal), save_in = save_if_needed(renewal);
+    uint64_t wait = renew_in < save_in ? renew_in : save_in;
+
+    check(uv_timer_start(timer, advance, wait < WAIT_MAX_MS ? wait : WAIT_MAX_MS, 0) == 0);
+}
+
+/* ---- start and end ---- */
+
+void renewal_init(struct renewal *renewal, uv_loop_t *loop, struct certificates *certificates,
+                  const struct options *options) {
+    *renewal = (struct renewal){.certificates = certificates, .options = options};
+    check(uv_timer_init(loop, &renewal->timer) == 0);
+    renewal->timer.data = renewal;
+}
+
+void renewal_start(struct renewal *renewal, struct host *host) {
+    struct certificates *certificates = renewal->certificates;
+
+    if (!certificates->credentials || !renewal->options->signing_directory[0])
+        return;
+    if (certificates->signer)
+        certificates->signer->lifetime_ms = renewal->options->certificate_lifetime;
+    renewal->host = host;
+    renewal->signing = renewal->saving = (struct backoff){0};
+    advance(&renewal->timer);
+}
+
+void renewal_stop(struct renewal *renewal) {
+    renewal->host = NULL;
+    uv_timer_stop(&renewal->timer);
+}
+
+void renewal_close(struct renewal *renewal) {
+    buffer_deinit(&renewal->text);
+    uv_close((uv_handle_t *)&renewal->timer, NULL);
+}

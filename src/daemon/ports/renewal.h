@@ -1,0 +1,35 @@
+/*
+ * renewal: renews the node's certificate when it is due, and keeps the result in the data
+ * directory. That is the only place where the node may write, and root never writes there.
+ */
+#pragma once
+
+#include "daemon/ports/certificates.h"
+
+struct backoff {
+    unsigned failures; /* in a row */
+    uint64_t until;    /* loop time */
+};
+
+struct renewal {
+    struct certificates *certificates;
+    const struct options *options;
+    struct host *host; /* NULL: not started, or stopped */
+    uv_timer_t timer;
+    struct backoff signing, saving;
+
+    bool job_runs;
+    struct job job;
+    struct buffer text; /* that the job saves */
+    int result;
+    struct failure failure;
+};
+
+void renewal_init(struct renewal *renewal, uv_loop_t *loop, struct certificates *certificates,
+                  const struct options *options);
+/* Call it once the data directory is open, and after each reload. */
+void renewal_start(struct renewal *renewal, struct host *host);
+/* Submits no more jobs. One that is running still ends. */
+void renewal_stop(struct renewal *renewal);
+/* The lanes must be idle. */
+void renewal_close(struct renewal *renewal);

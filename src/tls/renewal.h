@@ -1,0 +1,26 @@
+/*
+ * renewal: replaces a node's certificate in credentials that are in use. The key, name and
+ * addresses stay the same, so open sessions need no attention. Functions return 0 or a positive
+ * error code.
+ */
+#pragma once
+
+#include "certificates/signer.h"
+#include "tls/credentials.h"
+
+/* signer_open() with the CAs and CRLs of these credentials. */
+int tls_signer_open(struct signer **ret, const char *directory,
+                    const struct tls_credentials *credentials, struct failure *failure);
+
+/* When the certificate should be renewed, in seconds since 1970. */
+int64_t tls_renewal_due(const struct tls_credentials *credentials, int64_t now);
+/* Renews the certificate, and replaces the contents of `pem` with the new one. */
+int tls_renew(struct tls_credentials *credentials, const struct signer *signer, struct buffer *pem,
+              struct failure *failure);
+/* Switches to the result of an earlier renewal, if it is a renewal of this certificate that lasts
+ * longer. Returns whether it did. */
+bool tls_adopt_renewed(struct tls_credentials *credentials, struct bytes pem);
+
+/* Read and atomically replace tls.crt in a directory. `pem` stays empty if it cannot be read. */
+void tls_renewed_read(const char *directory, struct buffer *pem);
+int tls_renewed_write(const char *directory, const struct buffer *pem, struct failure *failure);
