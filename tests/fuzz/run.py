@@ -16,7 +16,10 @@ import tempfile
 from pathlib import Path
 
 REGRESSIONS = Path(__file__).resolve().parent / "regressions"
-LIMITS = ["-timeout=20", "-rss_limit_mb=1024", "-malloc_limit_mb=64", "-print_final_stats=0"]
+LIMITS = ["-timeout=20", "-rss_limit_mb=0", "-malloc_limit_mb=64", "-print_final_stats=0"]
+# ASan enforces this limit, because libFuzzer's thread for it allocates and frees memory as it starts. On a busy machine
+# that can happen while a target measures its own allocations with fuzz_allocated().
+RSS_LIMIT = "hard_rss_limit_mb=1024"
 # By default, libFuzzer copies the operands of comparisons into its inputs. They include addresses and the names of temporary
 # files, which differ between runs. It also rereads its corpus by the clock.
 REPRODUCIBLE = ["-seed=1", "-use_cmp=0", "-use_memmem=0", "-reload=0"]
@@ -27,6 +30,7 @@ def main():
     findings = Path(os.environ.get("RAFTKV_FUZZ_FINDINGS", "."))
     options = [f"-artifact_prefix={findings}/{name}-", f"-max_len={longest}", *LIMITS]
     options += sys.argv[6:]
+    os.environ["ASAN_OPTIONS"] = f"{RSS_LIMIT}:{os.environ.get('ASAN_OPTIONS', '')}"
     with tempfile.TemporaryDirectory(prefix="raftkv-fuzz-corpus-") as temporary:
         subprocess.run([seeds, temporary], check=True)
         dictionary = Path(temporary) / f"{name}.dict"
