@@ -150,12 +150,21 @@ struct call *service_handle_for(struct service *service, Raftkv__V1__Request *re
     return start(call);
 }
 
+/* A call that flow control holds back is in a queue of its connection, and ends with that. */
+static bool outlives_caller(struct call *call) {
+    if (!call->handler || !call->handler->outlives_caller || !call->phase->nothing_begun ||
+        flow_control_holds_back(call))
+        return false;
+    call_orphan(call);
+    return true;
+}
+
 void service_cancel(struct service *service, struct call *call) {
     check(call->service == service);
     call->client = NULL;
     if (!call->ended)
         stats_cancelled(call);
-    if (!call->ended && !operation_outlives(call) && !write_queue_keeps(call))
+    if (!call->ended && !operation_outlives(call) && !outlives_caller(call))
         call_end(call);
 }
 

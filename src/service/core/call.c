@@ -131,7 +131,7 @@ void call_orphan(struct call *call) {
     check(call->reserved == 0);
     call->reply = reply_to_nobody;
     call->progress = NULL;
-    call->flow = NULL;
+    quota_detach_flow(call);
     call->orphaned = true;
 }
 

@@ -35,6 +35,8 @@ struct request_handler {
     /* Unless it writes, followers execute it too, and it is authorized only by the state that
      * `reader` reads. */
     bool reads_state;
+    /* Programs send it as they exit, so it keeps waiting for its turn when its caller is gone. */
+    bool outlives_caller;
 
     /* ---- admission, on each node that the request passes ---- */
 

@@ -168,6 +168,10 @@ bool flow_control_delays(struct call *call) {
     return waits;
 }
 
+bool flow_control_holds_back(const struct call *call) {
+    return call->phase == &phase_queued;
+}
+
 static void repeat_later(struct call *call) {
     flow_control_release_flow(call);
     flow_control_release_node(call);

@@ -21,6 +21,7 @@ void flow_control_resume(struct service *service, void (*dispatch)(struct call *
 
 /* Before the call does any work. True: it now waits. */
 bool flow_control_delays(struct call *call);
+bool flow_control_holds_back(const struct call *call);
 /* Before the call is answered. True: drop the response; the call now waits to be executed again. */
 bool flow_control_defers(struct call *call, const Raftkv__V1__Response *response);
 

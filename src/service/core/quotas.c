@@ -116,6 +116,12 @@ static const struct phase phase_over_quota = {
     .expire = expire,
 };
 
+void quota_detach_flow(struct call *call) {
+    if (call->phase == &phase_over_quota && call->flow)
+        flow_control_release_request(call);
+    call->flow = NULL;
+}
+
 static void start_waiting(struct call *call) {
     struct service *service = call->service;
 

@@ -28,6 +28,8 @@ void quota_release(struct service *service, const struct quota_charge *charge);
 /* Charges a new call, and sets its tenant. False: the call waits for its user's earlier ones, or
  * has been refused because too many wait. */
 bool quota_admits(struct call *call);
+/* The call goes on without its connection, and no longer counts as waiting there. */
+void quota_detach_flow(struct call *call);
 /* Charges the waiting calls that fit now, and passes them to admit(). A stopping node refuses
  * them instead. */
 void quotas_resume(struct service *service, void (*admit)(struct call *call));

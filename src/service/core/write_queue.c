@@ -125,15 +125,6 @@ bool write_queue_delays(struct call *call) {
     return true;
 }
 
-/* A program that exits revokes its leases, and does not wait for the responses. */
-bool write_queue_keeps(struct call *call) {
-    if (call->phase != &phase_queued ||
-        call->request->body_case != RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE)
-        return false;
-    call_orphan(call);
-    return true;
-}
-
 /* ---- measuring ---- */
 
 struct write_measurement {

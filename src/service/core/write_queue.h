@@ -33,8 +33,6 @@ void write_queue_deinit(struct write_queue *queue);
 
 /* Before an authorized write is executed. True: it now waits, and will be routed again. */
 bool write_queue_delays(struct call *call);
-/* Call when the caller is gone. True: the write keeps its place in the queue. */
-bool write_queue_keeps(struct call *call);
 /* Routes the writes whose turn has come, and starts to measure others. */
 void write_queue_resume(struct service *service);
 /* Call when service->seen has changed. If the term is over, the writes wait for the next leader. */

@@ -490,6 +490,7 @@ const struct request_handler lease_handlers[] = {
     },
     {
         .body = RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE,
+        .outlives_caller = true,
         .needs = NEEDS_USER,
         .validate = validate_revoke_lease,
         .work = work_of_revoke,

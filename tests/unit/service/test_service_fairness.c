@@ -188,6 +188,20 @@ static void a_waiting_revoke_outlives_its_caller(void **state) {
     assert_int_equal(callers[OTHER].answers, 0);
 }
 
+static void a_revoke_without_a_caller_waits_for_a_leader(void **state) {
+    Raftkv__V1__RevokeLeaseRequest revoke = RAFTKV__V1__REVOKE_LEASE_REQUEST__INIT;
+
+    (void)state;
+    revoke.lease = 7;
+    follow(0);
+    send_on(&other, OTHER, new_request(RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE, &revoke.base));
+    service_cancel(world.service, callers[OTHER].call);
+    follow(NODE_B);
+    assert_int_equal(world.sent_count, 1);
+    assert_int_equal(question(0)->request->revoke_lease->lease, 7);
+    assert_int_equal(callers[OTHER].answers, 0);
+}
+
 static void the_leader_tells_the_connections_of_a_follower_apart(void **state) {
     (void)state;
     follow(NODE_B);
@@ -300,6 +314,7 @@ int main(void) {
         TEST(large_values_are_proposed_a_few_at_a_time),
         TEST(a_waiting_write_ends_without_effect_or_goes_to_the_next_leader),
         TEST(a_waiting_revoke_outlives_its_caller),
+        TEST(a_revoke_without_a_caller_waits_for_a_leader),
         TEST(the_leader_tells_the_connections_of_a_follower_apart),
         TEST(a_read_does_not_wait_for_the_backlog_of_another_connection),
         TEST(long_reads_take_turns_by_connection),

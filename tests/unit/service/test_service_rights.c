@@ -1127,6 +1127,32 @@ static void a_user_with_too_many_requests_leaves_capacity_for_the_others(void **
     }
 }
 
+static void a_revoke_above_the_quota_outlives_its_connection(void **state) {
+    Raftkv__V1__Request *request = make_request("revoke_lease lease=1");
+    struct caller caller = {0};
+    struct flow flow;
+
+    (void)state;
+    have_users(10, "writes-a", WRITER);
+    assert_int_equal(put_many(WRITER, USER_REQUESTS_MAX, 1), 0);
+    flow_init(&flow, NULL);
+    request->timeout_ms = 2 * REQUEST_TIMEOUT_DEFAULT_MS;
+    caller.call = service_handle_for(world.service, request,
+                                     &(struct service_caller){.door = "",
+                                                              .asker = {.account = WRITER},
+                                                              .flow = &flow,
+                                                              .reply = caller_reply,
+                                                              .data = &caller});
+    assert_true(flow.waiting_bytes > 0);
+    service_cancel(world.service, caller.call);
+    assert_int_equal(flow.waiting_bytes, 0);
+    pass(REQUEST_TIMEOUT_DEFAULT_MS);
+    follow(NODE_B);
+    assert_int_equal(world.sent_count, 1);
+    assert_int_equal(question(0)->request->revoke_lease->lease, 1);
+    assert_int_equal(caller.answers, 0);
+}
+
 static void a_request_above_the_quota_waits_for_an_earlier_one(void **state) {
     const struct asker reader = {.account = READER};
     struct caller *callers = xcalloc(USER_REQUESTS_MAX + 3, sizeof *callers);
@@ -1232,6 +1258,7 @@ int main(void) {
         IN_A_WORLD(a_stale_read_waits_for_the_announced_roles),
         IN_A_WORLD(a_watch_waits_for_the_announced_roles_for_a_limited_time),
         IN_A_WORLD(a_user_with_too_many_requests_leaves_capacity_for_the_others),
+        IN_A_WORLD(a_revoke_above_the_quota_outlives_its_connection),
         IN_A_WORLD(a_request_above_the_quota_waits_for_an_earlier_one),
         IN_A_WORLD(without_roles_there_are_no_quotas),
         IN_A_WORLD(the_watches_of_a_user_count_over_all_connections),
