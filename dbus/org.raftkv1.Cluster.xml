@@ -6,7 +6,7 @@
       @short_description: Cluster membership
 
       Implemented by /org/raftkv1 on each node, under the bus name org.raftkv1.NAME. Any node accepts any method. All
-      methods except GetConfigurationStale require a leader, which performs one change at a time.
+      methods except CreateCluster and GetConfigurationStale require a leader, which performs one change at a time.
 
       A member name consists of up to 63 ASCII letters, digits and underscores, and does not start with a digit. The
       configuration index is the log index of the latest membership change. If expected_configuration_index is neither 0
@@ -26,6 +26,22 @@
       unknown, the message says so.
   -->
   <interface name="org.raftkv1.Cluster">
+    <!--
+        CreateCluster:
+        @options: none are defined
+        @results: cluster_id (t): the ID of the new cluster
+
+        Makes this node, whose data directory must be empty, the only member of a new cluster. The method returns when
+        that is durable. Repeating it changes nothing.
+
+        Errors: org.raftkv1.Error.AlreadyExists (the node belongs to a cluster), ConfigurationConflict (it is configured
+        to join a cluster, is being added to one, or has lost the data of a member), NoSpace.
+    -->
+    <method name="CreateCluster">
+      <arg name="options" type="a{sv}" direction="in"/>
+      <arg name="results" type="a{sv}" direction="out"/>
+    </method>
+
     <!--
         AddVoter:
         @name: the new member's name

@@ -13,7 +13,8 @@ _/etc/raftkv/NAME.conf.d/\*.conf_
 # DESCRIPTION
 
 The node _NAME_ reads its configuration file, and then the drop-ins sorted by name. Later settings override earlier
-ones. The file must exist, but may be empty. Do not name a node _client_: _/etc/raftkv/client.conf_ is for
+ones. Without any file, the node listens on loopback and waits.
+Do not name a node _client_: _/etc/raftkv/client.conf_ is for
 *raftkv-client.conf*(5), and a node refuses a file with a [Client] section.
 
 The files use INI syntax in UTF-8, with section names in brackets and one _Key=value_ per line. An empty value selects

@@ -21,14 +21,15 @@ raftkvd - a node of a replicated key-value store
 *raftkvd* runs the node _NAME_. It stores the log and the data in the node's data directory, replicates them within the
 cluster, and serves requests over TCP and D-Bus. See *raftkv*(7) for an overview.
 
-It reads _/etc/raftkv/NAME.conf_, then the drop-ins _/etc/raftkv/NAME.conf.d/\*.conf_; see *raftkv.conf*(5).
+It reads _/etc/raftkv/NAME.conf_, then the drop-ins _/etc/raftkv/NAME.conf.d/\*.conf_; see *raftkv.conf*(5). All of
+them are optional, but a file that is named with *--config* must exist.
 
 The node reports readiness to the service manager once it has recovered its data and is listening. It does not wait
 until it is a member or has a leader.
 
 If the data directory is empty, the node creates a new cluster (_Bootstrap=yes_), requests to join one (_Join=_, subject
-to the leader's _AllowJoin=_), or waits to be added with *raftkvctl add-voter*. While it waits, requests for data fail
-immediately with _NoLeader_ and a message that explains how to join a cluster.
+to the leader's _AllowJoin=_), or waits. While it waits, requests for data fail immediately with _NoLeader_. A member of a
+cluster can add it with *raftkvctl add-voter*, and the method *CreateCluster* of *org.raftkv1*(5) makes it a new cluster.
 
 To run a node as a service, use *systemctl enable --now raftkv@NAME*. The unit runs as the user raftkv and restarts the
 node after a failure, with no limit on the attempts. Its watchdog terminates the node if the event loop or the disk

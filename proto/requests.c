@@ -43,6 +43,7 @@ static const struct request_kind kinds[REQUEST_BODY_LIMIT] = {
     [REQUEST(OPERATION)] = {"operation", 1, RESPONSE(OPERATION), REQUEST_PINNED},
     [REQUEST(OPERATIONS)] = {"operations", 1, RESPONSE(OPERATIONS),
                              REQUEST_PINNED | REQUEST_PUBLIC},
+    [REQUEST(CREATE_CLUSTER)] = {"create-cluster", 6, RESPONSE(CREATE_CLUSTER), REQUEST_PINNED},
     [REQUEST(ADD_VOTER)] = {"add-voter", 1, RESPONSE(CONFIGURATION),
                             REQUEST_WRITES | REQUEST_LEADER | REQUEST_OPERATION},
     [REQUEST(ADD_NONVOTER)] = {"add-nonvoter", 1, RESPONSE(CONFIGURATION),

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <syslog.h>
 
 #include "base/address.h"
@@ -268,6 +269,14 @@ static void settle_listeners(struct loading *loading, const char *file) {
 
 /* ---- loading ---- */
 
+/* A file that was named explicitly must exist, and so must the target of a symbolic link. */
+static bool is_left_out(const char *name, const char *file) {
+    _cleanup_free_ char *standard = name ? xasprintf(CONFIG_DIRECTORY "/%s.conf", name) : NULL;
+    struct stat status;
+
+    return standard && strcmp(file, standard) == 0 && lstat(file, &status) < 0 && errno == ENOENT;
+}
+
 int options_load(struct options *ret, const char *name, const char *file, option_report report_to,
                  void *data) {
     return options_load_from(ret, name, file, report_to, data, NULL);
@@ -281,7 +290,8 @@ int options_load_from(struct options *ret, const char *name, const char *file,
     for (size_t i = 0; i < KEY_COUNT; i++)
         preset(&loading.options, &option_keys[i]);
     config_parser_init(&loading.parser, &schema, &loading.options, report_to, data);
-    config_parse_file(&loading.parser, file);
+    if (!is_left_out(name, file))
+        config_parse_file(&loading.parser, file);
     config_parse_drop_ins(&loading.parser, file);
     settle_name(&loading, name, file);
     settle_advertised(&loading, KEY_LISTEN_CLIENTS, KEY_ADVERTISE_CLIENTS, file);

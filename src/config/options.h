@@ -166,7 +166,7 @@ void options_take_over(struct options *options, const struct options *newer,
  * wins, and an empty value goes back to the default. `name` is what the node was called on the
  * command line, or NULL when only [Node] Name= says it. Everything that is wrong is reported, not
  * only the first. Returns 0, or ERROR_INVALID_ARGUMENT when an error was reported; *ret is
- * untouched then.
+ * untouched then. Only /etc/raftkv/NAME.conf may be missing.
  */
 int options_load(struct options *ret, const char *name, const char *file, option_report report,
                  void *data);

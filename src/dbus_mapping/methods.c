@@ -90,6 +90,7 @@ const struct mapped_method mapped_methods[] = {
     {KV, "GetUsage", BODY(USAGE), READ, OPTIONS("prefix", "depth", "separator", "limit", "stale"),
      SLOW},
 
+    {CLUSTER, "CreateCluster", BODY(CREATE_CLUSTER), MANAGE, EMPTY_OPTIONS},
     {CLUSTER, "AddVoter", BODY(ADD_VOTER), MANAGE, ADD_MEMBER, SLOW},
     {CLUSTER, "AddNonvoter", BODY(ADD_NONVOTER), MANAGE, ADD_MEMBER},
     {CLUSTER, "RemoveServer", BODY(REMOVE_SERVER), MANAGE, CHANGE_MEMBER},

@@ -29,6 +29,11 @@ bool caller_is_exposed(const struct connection *connection) {
     return !connection_is_secure(connection) && !is_local(&connection->tcp);
 }
 
+bool caller_is_outsider(const struct connection *connection) {
+    return !is_local(&connection->tcp) ||
+           (connection_is_secure(connection) && !caller_user(connection)[0]);
+}
+
 const char *caller_user(const struct connection *connection) {
     const char *name = connection_peer_name(connection);
 

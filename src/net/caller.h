@@ -5,6 +5,8 @@
 
 /* Whether others on the network can read what the client sends: it is remote and uses no TLS. */
 bool caller_is_exposed(const struct connection *connection);
+/* Whether the client is on another machine, or uses TLS without a certificate. */
+bool caller_is_outsider(const struct connection *connection);
 /* The user name in the client's certificate, valid until the connection closes. Empty if there is
  * none, or if it is longer than USER_NAME_MAX: a truncated name could be another user's. */
 const char *caller_user(const struct connection *connection);

@@ -2,6 +2,8 @@ lib_node = static_library(
   'node',
   [
     'core/logging.c',
+    'core/random_id.c',
+    'forming/creation.c',
     'messages.c',
     'node.c',
     'open.c',

@@ -27,7 +27,7 @@ static int receive_raft(struct node *node, uint64_t from, Raftkv__V1__PeerMessag
     uint64_t cluster = known_cluster_of(node, from);
 
     if (node->identity.cluster_id == 0) {
-        if (cluster == 0 || !comes_from_a_leader(message))
+        if (cluster == 0 || !comes_from_a_leader(message) || node->forming->creation.in_flight)
             return 0;
         if (makes_a_member(node, from, message))
             admission_adopt_cluster(node, from);

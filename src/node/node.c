@@ -160,6 +160,7 @@ struct node *node_close(struct node *node) {
     directory_deinit(&node->directory);
     free(node->transfers);
     free(node->storage);
+    free(node->forming);
     free(node->peers);
     free(node);
     return NULL;

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/defect.h"
 #include "node/parts.h"
 #include "store/state/current.h"
 #include "upgrade/upgrade.h"
@@ -13,17 +12,6 @@ enum {
     TABLE_SIZE_DEFAULT = 8 * 1024 * 1024,
     TABLE_SIZE_MAX = 32 * 1024 * 1024,
 };
-
-static uint64_t random_id(struct host *host) {
-    uint64_t id;
-
-    if (DEFECT(WIPED_UNDER_OLD_ID))
-        return 1 + (uint64_t)((uintptr_t)host % 1000003);
-    do
-        id = host->random(host);
-    while (id == 0);
-    return id;
-}
 
 static void take_identity(struct node *node, const struct node_options *options) {
     struct identity *identity = &node->identity;
@@ -38,71 +26,6 @@ static void take_identity(struct node *node, const struct node_options *options)
     snprintf(identity->client_address, sizeof identity->client_address, "%s",
              options->client_address);
 }
-
-/* ---- bootstrap ---- */
-
-/* Writes entry 1 of a new cluster to the log and to `recovery`: a configuration of term 1 with this
- * node as its only member. */
-static int write_first_entry(struct node *node, struct log_recovery *recovery) {
-    struct configuration configuration = {.count = 0};
-    struct server self = {.id = node->identity.member_id, .role = MEMBER_VOTER};
-    struct log_entry *entry = xcalloc(1, sizeof *entry);
-    uint8_t *data;
-    int result;
-
-    strcpy(self.name, node->identity.name);
-    strcpy(self.peer_address, node->identity.peer_address);
-    strcpy(self.client_address, node->identity.client_address);
-    configuration_add(&configuration, &self);
-    *entry = (struct log_entry){.term = 1, .type = ENTRY_CHANGE};
-    configuration_encode(&configuration, &data, &entry->size);
-    entry->data = data;
-    result = log_store_set_vote(node->log, 1, 0);
-    if (result == 0)
-        result = log_store_append(node->log, 1, entry, 1);
-    if (result == 0)
-        result = log_store_flush(node->log);
-    free(recovery->entries);
-    recovery->entries = entry;
-    recovery->term = 1;
-    recovery->last_index = 1;
-    return result;
-}
-
-/*
- * The cluster id is written before the first entry, with a flag that is cleared after it. After a
- * crash in between, the next start completes the bootstrap regardless of Bootstrap=.
- */
-static int bootstrap(struct node *node, struct log_recovery *recovery, struct failure *failure) {
-    uint64_t cluster_id = node->identity.cluster_id;
-    int result = 0;
-
-    if (recovery->last_index == 0) {
-        if (cluster_id == 0)
-            cluster_id = random_id(node->host);
-        result = directory_set_cluster(&node->directory, cluster_id, true);
-        if (result == 0)
-            result = write_first_entry(node, recovery);
-        if (result == 0) {
-            struct journal_event event = JOURNAL_EVENT(MESSAGE_CLUSTER_BEGUN);
-
-            node->identity.cluster_id = cluster_id;
-            second_cluster_suspect(node);
-            node_event(&event, node, 0, NULL);
-            journal_with(LOG_NOTICE, event.fields,
-                         "Created the new cluster %016llx with this node as its first member.",
-                         (unsigned long long)cluster_id);
-        }
-    }
-    if (result == 0)
-        result = directory_set_cluster(&node->directory, cluster_id, false);
-    if (result < 0)
-        return failure_set(failure, ERROR_INTERNAL, "The new cluster can't be written to %s: %s.",
-                           node->directory.path, strerror(-result));
-    return 0;
-}
-
-/* ---- opening ---- */
 
 static int open_log(struct node *node, const struct node_options *node_options,
                     struct log_recovery *recovery, struct failure *failure) {
@@ -190,10 +113,8 @@ static int open_stores(struct node *node, const struct node_options *options,
 
     if (result == 0)
         result = open_log(node, options, recovery, failure);
-    if (result == 0 &&
-        (node->directory.bootstrapping ||
-         (options->bootstrap && node->identity.cluster_id == 0 && recovery->last_index == 0)))
-        result = bootstrap(node, recovery, failure);
+    if (result == 0)
+        result = creation_at_start(node, options->bootstrap, recovery, failure);
     return result;
 }
 
@@ -216,7 +137,7 @@ static int open_all(struct node *node, const struct node_options *options,
                     struct failure *failure) {
     struct log_recovery recovery = {0};
     int result = directory_open(&node->directory, options->data_directory, options->name,
-                                random_id(node->host), failure);
+                                node_random_id(node->host), failure);
 
     if (result != 0)
         return name_failure(result, node, failure);
@@ -317,6 +238,7 @@ static struct node *allocate(struct host *host, const struct node_options *optio
 
     node->host = host;
     node->peers = xcalloc(1, sizeof *node->peers);
+    node->forming = xcalloc(1, sizeof *node->forming);
     node->storage = xcalloc(1, sizeof *node->storage);
     node->transfers = xcalloc(1, sizeof *node->transfers);
     node->peers->node = node->storage->node = node->transfers->node = node;
@@ -356,6 +278,7 @@ int node_open(struct node **ret, struct host *host, const struct node_options *o
     node_set_limits(node, options);
     node->service_node = (struct service_node){
         .data = node,
+        .create_cluster = creation_request,
         .compact = status_compact,
         .compacting = status_compacting,
         .backup_read = backups_read,

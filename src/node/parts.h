@@ -1,6 +1,7 @@
 /* All parts of a node, for the files that tie them together and for tests. */
 #pragma once
 
+#include "node/forming/forming.h"
 #include "node/node.h"
 #include "node/peers/peers.h"
 #include "node/storage/storage.h"

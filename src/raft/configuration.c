@@ -115,6 +115,15 @@ int server_parse(const char *text, struct server *ret) {
     return 0;
 }
 
+struct server server_of_identity(const struct identity *identity, enum member_role role) {
+    struct server server = {.id = identity->member_id, .role = role};
+
+    strcpy(server.name, identity->name);
+    strcpy(server.peer_address, identity->peer_address);
+    strcpy(server.client_address, identity->client_address);
+    return server;
+}
+
 bool server_is_at(const struct server *server, const char *peer_address,
                   const char *client_address) {
     return strcmp(server->peer_address, peer_address) == 0 &&

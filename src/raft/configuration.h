@@ -30,6 +30,8 @@ enum { SERVER_TEXT_MAX = MEMBER_NAME_MAX + 2 * ADDRESS_MAX + 16 };
 void server_format(const struct server *server, char *ret);
 /* The reverse, strictly; id and role are left alone. -EBADMSG. */
 int server_parse(const char *text, struct server *ret);
+/* The server of a node, at the addresses that it advertises. */
+struct server server_of_identity(const struct identity *identity, enum member_role role);
 /* Whether these are its addresses. */
 bool server_is_at(const struct server *server, const char *peer_address,
                   const char *client_address);

@@ -82,6 +82,9 @@ int member_new(struct member **ret, const struct member_options *options, uint64
                uint64_t *ret_vote);
 /* Starts raft; effects and host are called from here on. A negative errno is fatal. */
 int member_start(struct member *member);
+/* Starts a member with an empty log again, after the caller has made this configuration durable as
+ * entry 1, with the member's term or else 1. The entry is copied. */
+void member_restart(struct member *member, const struct log_entry *first);
 /* Ends all proposals and changes with ERROR_UNAVAILABLE. No effect may be under way. Takes NULL;
  * returns NULL. */
 struct member *member_free(struct member *member);

@@ -119,6 +119,21 @@ static int take_state(struct member *member, const struct member_options *option
     return 0;
 }
 
+static void init_raft(struct member *member) {
+    check(raft_init(&member->raft, NULL, NULL, member->id, member->identity->name) == 0);
+    member->raft_initialised = true;
+    member->raft.tracer = NULL; /* with any tracer every step formats text */
+    raft_seed(&member->raft, (unsigned)member->host->random(member->host));
+    raft_set_election_timeout(&member->raft, (unsigned)member->election_timeout);
+    raft_set_heartbeat_timeout(&member->raft, (unsigned)member->heartbeat);
+    raft_set_pre_vote(&member->raft, true);
+    /* Hazard L36: until then libraft waits for the snapshot that it named last, deaf to rejections,
+     * though an older one may be installed, or none on its way. To name one once more costs
+     * nothing: a stream under way goes on. */
+    raft_set_install_snapshot_timeout(&member->raft, (unsigned)member->election_timeout);
+    raft_set_max_inflight_entries(&member->raft, MAX_INFLIGHT_ENTRIES);
+}
+
 int member_new(struct member **ret, const struct member_options *options, uint64_t *ret_term,
                uint64_t *ret_vote) {
     struct member *member = xcalloc(1, sizeof *member);
@@ -142,18 +157,7 @@ int member_new(struct member **ret, const struct member_options *options, uint64
         member_free(member);
         return result;
     }
-    check(raft_init(&member->raft, NULL, NULL, member->id, member->identity->name) == 0);
-    member->raft_initialised = true;
-    member->raft.tracer = NULL; /* with any tracer every step formats text */
-    raft_seed(&member->raft, (unsigned)member->host->random(member->host));
-    raft_set_election_timeout(&member->raft, (unsigned)options->election_timeout);
-    raft_set_heartbeat_timeout(&member->raft, (unsigned)options->heartbeat);
-    raft_set_pre_vote(&member->raft, true);
-    /* Hazard L36: until then libraft waits for the snapshot that it named last, deaf to rejections,
-     * though an older one may be installed, or none on its way. To name one once more costs
-     * nothing: a stream under way goes on. */
-    raft_set_install_snapshot_timeout(&member->raft, (unsigned)options->election_timeout);
-    raft_set_max_inflight_entries(&member->raft, MAX_INFLIGHT_ENTRIES);
+    init_raft(member);
     *ret_term = member->start_term;
     *ret_vote = member->start_vote;
     *ret = member;
@@ -197,6 +201,33 @@ int member_start(struct member *member) {
     confirm_configuration(member);
     member_flush(member);
     return member->failed ? -EIO : 0;
+}
+
+void member_restart(struct member *member, const struct log_entry *first) {
+    const struct member_options options = {
+        .identity = member->identity,
+        .cache_size = member->entries.bytes_max,
+        .term = member->raft.current_term ?: 1,
+        .first_index = 1,
+        .entries = first,
+        .entry_count = 1,
+    };
+
+    check(member->entries.last_index == 0);
+    if (member->failed)
+        return;
+    entries_deinit(&member->entries);
+    copy_entries(member, &options);
+    check(choose_term(member, &options) == 0 && take_state(member, &options) == 0);
+    /* A leader of another cluster may have sent heartbeats. */
+    member->guard = (struct guard){0};
+    member->leader_heard = member->access_revision = 0;
+    member->leader_log.term = member->leader_log.index = 0;
+    raft_close(&member->raft, NULL);
+    init_raft(member);
+    /* Hazard L2: a sole voter's new term reaches the disk no later than its entries. */
+    write_vote(member);
+    (void)member_start(member); /* a failure has been reported as fatal */
 }
 
 struct member *member_free(struct member *member) {

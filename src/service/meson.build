@@ -12,6 +12,7 @@ lib_service = static_library(
     'cluster/alarms.c',
     'cluster/cluster.c',
     'cluster/execute_backup.c',
+    'cluster/execute_create.c',
     'cluster/execute_members.c',
     'cluster/execute_office.c',
     'cluster/execute_operations.c',

@@ -60,6 +60,7 @@ struct asker {
     bool machine;   /* root, the user that the node runs as, or the node: may do everything */
     bool unvouched; /* the node that has forwarded the request is no member */
     bool exposed;   /* what he sends can be read on its way, so he may send no password */
+    bool outsider;  /* a TCP client on another machine, or with TLS but no certificate */
     /* The IP address of a TCP client, for the journal; otherwise empty. */
     char address[46]; /* INET6_ADDRSTRLEN */
 };
@@ -201,6 +202,9 @@ void service_set_verify_interval(struct service *service, uint64_t milliseconds)
 /* What of the node around it the service asks for. */
 struct service_node {
     void *data;
+    /* Begins to make an empty node a cluster, unless that is in flight; service_cluster_created()
+     * tells the end. A positive error code with the failure: it was not begun. */
+    int (*create_cluster)(void *data, struct failure *failure);
     /* Begins a compaction unless one is under way; service_compacted() tells its end. */
     void (*compact)(void *data);
     /* How many bytes of the state it has written, and the expected total; false if unknown. */
@@ -277,6 +281,8 @@ void service_applied(struct service *service, const struct service_batch *batch)
 /* The state is another one now, of this index, with these users and roles (taken over). */
 void service_state_replaced(struct service *service, uint64_t index, struct kv_access *access);
 
+/* What create_cluster() has begun has ended: durably (NULL), or with no effect. */
+void service_cluster_created(struct service *service, const struct failure *failure);
 /* What measure() has begun has ended. */
 void service_measured(struct service *service);
 /* A compaction has ended: 0, or why not (negative errno; -EAGAIN: it came to nothing, which is no

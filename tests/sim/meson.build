@@ -55,7 +55,7 @@ foreach name : [
   'kv/access/access_write', 'kv/write/delete_range', 'kv/mvcc/gaps', 'kv/mvcc/interests', 'kv/core/range', 'kv/mvcc/times',
   'kv/transaction/transaction',
   'net/frame',
-  'node/messages', 'node/open', 'node/peers/admission', 'node/peers/copies', 'node/peers/incarnations',
+  'node/core/random_id', 'node/messages', 'node/peers/admission', 'node/peers/copies', 'node/peers/incarnations',
   'node/peers/second_cluster', 'node/storage/compaction', 'node/storage/storage', 'node/transfer/snapshot_streams',
   'raft/apply', 'raft/codec', 'raft/entries', 'raft/failover', 'raft/guard', 'raft/member', 'raft/send', 'raft/withdrawal',
   'raft/write',

@@ -72,7 +72,9 @@ unit_tests = [
   {'folder': 'node', 'names': ['node_backups', 'node_staging', 'node_storage'], 'link': [support['fake_host'], support['state'], node_libraries]},
   {
     'folder': 'node',
-    'names': ['node-copies', 'node-doors', 'node-history', 'node-merge', 'node-removal', 'node-space', 'node-streams'],
+    'names': [
+      'node-copies', 'node-creation', 'node-doors', 'node-history', 'node-merge', 'node-removal', 'node-space', 'node-streams',
+    ],
     'link': [support['node_world'], node_libraries],
     'timeout': 240,
   },

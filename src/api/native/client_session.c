@@ -132,6 +132,7 @@ static void identify(struct client_session *session) {
     session->identified = true;
     connection_describe(&session->connection, asker->address, sizeof asker->address);
     asker->exposed = !session->sessions->plain_passwords && caller_is_exposed(&session->connection);
+    asker->outsider = caller_is_outsider(&session->connection);
     snprintf(asker->user, sizeof asker->user, "%s", caller_user(&session->connection));
 }
 
@@ -150,6 +151,7 @@ static void take_user(struct client_session *session,
                       const Raftkv__V1__AuthenticateResponse *response) {
     struct asker *asker = &session->asker;
 
+    asker->outsider = caller_is_outsider(&session->connection);
     snprintf(asker->user, sizeof asker->user, "%s", response->user);
     asker->password_revision = response->password_revision;
     if (session->watcher)

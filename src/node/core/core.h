@@ -34,6 +34,7 @@ struct node {
     } limits;
 
     struct peers *peers;
+    struct forming *forming;
     struct storage *storage;
     struct transfers *transfers;
 
@@ -47,6 +48,8 @@ struct node {
     bool transfer_under_way;
 };
 
+/* For a member, an incarnation or a cluster. Never 0. */
+uint64_t node_random_id(struct host *host);
 /* Adds journal fields: the term, the cluster, an index (0: none) and a member's name (or NULL). */
 void node_event(struct journal_event *event, const struct node *node, uint64_t index,
                 const char *about);

@@ -107,6 +107,9 @@ struct second_cluster {
     bool recorded;        /* the attempt to write that to the disk has ended */
     struct job job;
     int result;
+
+    /* While this node is empty: the cluster that last called it as a member, and when. */
+    uint64_t caller_id, called_at;
 };
 
 struct peers {
@@ -185,5 +188,8 @@ int copies_check(struct node *node, const struct identity *from, struct failure 
 /* Stops this node because it runs on a copy. `why` is a sentence for the journal. */
 void copies_found(struct node *node, const char *why);
 
-/* second_cluster.c: Bootstrap= has just created this node's cluster. */
+/* second_cluster.c */
+/* This node has just created its cluster. */
 void second_cluster_suspect(struct node *node);
+/* The cluster whose members keep calling this empty node as one of theirs; 0: none. */
+uint64_t second_cluster_expected_by(const struct node *node);

@@ -4,8 +4,9 @@
  * and expect its former member id. The node stops at the first such connection, and marks its data
  * directory, because clients that list all members would otherwise write to two clusters.
  *
- * This applies only while the cluster has the configuration that Bootstrap= wrote. A restore, a
- * recovery, a new member and a new address each replace that configuration.
+ * This applies only while the cluster has its first configuration. A restore, a recovery, a new
+ * member and a new address each replace that configuration. A node that gets such a connection
+ * while it is still empty does not create a cluster in the first place.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -17,10 +18,17 @@
 enum {
     BOOTSTRAP_INDEX = 1,
     NEW_MS = 10 * 60 * 1000, /* time for the other machines to boot after a power failure */
+    CALLED_MS = 10 * 1000,   /* a member connects again several times within this time */
 };
 
 void second_cluster_suspect(struct node *node) {
     node->peers->second.new_until = node->host->now(node->host) + NEW_MS;
+}
+
+uint64_t second_cluster_expected_by(const struct node *node) {
+    const struct second_cluster *second = &node->peers->second;
+
+    return node->host->now(node->host) < second->called_at + CALLED_MS ? second->caller_id : 0;
 }
 
 /*
@@ -68,6 +76,11 @@ void node_misdialled(struct node *node, const struct identity *from, const struc
     struct second_cluster *second = &node->peers->second;
     struct failure why;
 
+    if (node->identity.cluster_id == 0 && from->cluster_id != 0 &&
+        strcmp(expected->name, node->identity.name) == 0) {
+        second->caller_id = from->cluster_id;
+        second->called_at = node->host->now(node->host);
+    }
     if (second->original_id != 0 || !replaces(node, from, expected) ||
         DEFECT(SECOND_CLUSTER_SERVES))
         return;

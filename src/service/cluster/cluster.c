@@ -7,6 +7,7 @@
 static void init(struct service *service, const struct service_options *options) {
     (void)options;
     service->cluster = xcalloc(1, sizeof *service->cluster);
+    list_init(&service->cluster->creating);
     list_init(&service->cluster->compacting);
     joins_init(service);
     member_records_init(service);
@@ -30,9 +31,8 @@ static void add_statistics(struct service *service, struct statistics *statistic
 }
 
 static const struct request_handler *const handlers[] = {
-    backup_handlers,        join_handlers,   member_handlers,
-    member_record_handlers, office_handlers, operation_handlers,
-    snapshot_handlers,      status_handlers, NULL};
+    backup_handlers,    join_handlers,     member_handlers, member_record_handlers, office_handlers,
+    operation_handlers, snapshot_handlers, status_handlers, create_handlers,        NULL};
 
 const struct feature cluster_feature = {
     .handlers = handlers,

@@ -15,6 +15,7 @@ extern const struct feature cluster_feature;
 /* ---- private to this folder ---- */
 
 extern const struct request_handler backup_handlers[];
+extern const struct request_handler create_handlers[];
 extern const struct request_handler join_handlers[];
 extern const struct request_handler member_handlers[];
 extern const struct request_handler office_handlers[];
@@ -25,6 +26,7 @@ extern const struct request_handler status_handlers[];
 struct cluster {
     struct joins *joins;
     struct member_records records;
+    struct list creating;      /* calls that wait for service_cluster_created() */
     struct list compacting;    /* calls that wait for service_compacted() */
     size_t collections;        /* calls that wait for the status of all members */
     char *alarms[ALARM_COUNT]; /* their messages; NULL: not raised */

@@ -28,8 +28,8 @@ void service_explain_outside(struct service *service, struct failure *failure) {
     const struct identity *identity = service->identity;
 
     failure_set(failure, ERROR_NO_LEADER,
-                "%s is not in a cluster. Set Bootstrap=yes to create one, set Join= to join one, "
-                "or run this on a member: raftkvctl add-voter %s %s",
+                "%s is not in a cluster. Create one with raftkvctl init or Bootstrap=yes, set "
+                "Join= to join one, or run this on a member: raftkvctl add-voter %s %s",
                 identity->name, identity->name, identity->peer_address);
 }
 

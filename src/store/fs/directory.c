@@ -271,10 +271,10 @@ int directory_explain_second_cluster(const char *name, uint64_t original_id,
                                      struct failure *failure) {
     return failure_set(
         failure, ERROR_ALREADY_EXISTS,
-        "Bootstrap=yes has created a second cluster in place of a member of cluster %016" PRIx64
-        ", whose data directory is lost or not mounted. To rejoin, remove Bootstrap=yes, move the "
-        "new data directory away, remove the member, and add it again. To keep the new cluster "
-        "instead, run `raftkvd --recover %s`.",
+        "This node has created a second cluster in place of a member of cluster %016" PRIx64
+        ", whose data directory is lost or not mounted. To rejoin, remove Bootstrap=yes if it is "
+        "set, move the new data directory away, remove the member, and add it again. To keep the "
+        "new cluster instead, run `raftkvd --recover %s`.",
         original_id, name);
 }
 

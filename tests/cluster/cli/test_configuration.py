@@ -163,6 +163,22 @@ def machine(directory):
     made.close()
 
 
+def test_a_node_without_a_file_waits_on_loopback_until_one_call_makes_it_a_cluster(machine):
+    (machine.directory / "lib/raftkv").mkdir(parents=True)
+    assert run(*machine.enter, "mount", "--bind", machine.directory / "lib", "/var/lib").returncode == 0
+    journal, variables = machine.directory / "journal", environment(**machine.variables)
+    machine.nodes["nodeA"] = start_process([RAFTKVD, "nodeA"], journal, variables, machine.enter)
+    wait_until("it waits", lambda: "nodeA is not in a cluster" in journal.read_text())
+    assert "clients on 127.0.0.1:4711, peers on 127.0.0.1:4712" in journal.read_text()
+    wait_until("it is on the bus", lambda: "org.raftkv1.nodeA" in machine.bus.busctl("list").stdout)
+    assert "cluster_id" in machine.bus.call("nodeA", "Cluster.CreateCluster", "a{sv}", "0")[0]
+    assert machine.ctl("put", "key", "value").returncode == 0
+    assert "Request by root: create-cluster nodeA." in journal.read_text()
+
+    (machine.etc / "nodeB.conf").symlink_to("not-mounted")
+    assert run(*machine.enter, RAFTKVD, "--check-config", "nodeB").returncode == 78
+
+
 @needs_mounts
 def test_the_file_of_the_user_overrides_that_of_the_machine(machine):
     machine.start("first", "127.0.0.1:4711")

@@ -1,0 +1,165 @@
+/*
+ * creation: writes a cluster's id and its entry 1, a configuration of term 1, into an empty data
+ * directory: at the start for Bootstrap=, or later for CreateCluster.
+ *
+ * The id is written first, with a flag that is cleared after the entry. After a crash in between,
+ * the next start completes the creation regardless of Bootstrap=.
+ */
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "base/without_const.h"
+#include "node/forming/forming.h"
+#include "store/fs/space.h"
+
+/* The caller frees the entry's data. */
+static struct log_entry entry_of(const struct configuration *configuration) {
+    struct log_entry entry = {.term = 1, .type = ENTRY_CHANGE};
+    uint8_t *data;
+
+    configuration_encode(configuration, &data, &entry.size);
+    entry.data = data;
+    return entry;
+}
+
+static struct log_entry entry_of_self(const struct node *node) {
+    const struct server self = server_of_identity(&node->identity, MEMBER_VOTER);
+    struct configuration configuration = {.count = 0};
+
+    configuration_add(&configuration, &self);
+    return entry_of(&configuration);
+}
+
+static int write_cluster(struct creation *creation) {
+    struct node *node = creation->node;
+    int result = directory_set_cluster(&node->directory, creation->cluster_id, true);
+
+    creation->has_id = result == 0;
+    if (result == 0)
+        result = log_store_set_vote(node->log, creation->term, 0);
+    if (result == 0)
+        result = log_store_append(node->log, 1, &creation->entry, 1);
+    if (result == 0)
+        result = log_store_flush(node->log);
+    if (result == 0)
+        result = directory_set_cluster(&node->directory, creation->cluster_id, false);
+    return result;
+}
+
+static void note_created(struct node *node, uint64_t cluster_id) {
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_CLUSTER_BEGUN);
+
+    node->identity.cluster_id = cluster_id;
+    second_cluster_suspect(node);
+    journal_field(&event, "RAFTKV_CLUSTER=%016" PRIx64, cluster_id);
+    journal_with(LOG_NOTICE, event.fields,
+                 "Created the new cluster %016" PRIx64 " with this node as its first member.",
+                 cluster_id);
+}
+
+static int explain(const struct node *node, int error, struct failure *failure) {
+    return failure_set(
+        failure, store_space_error(error) == -ENOSPC ? ERROR_NO_SPACE : ERROR_INTERNAL,
+        "The new cluster can't be written to %s: %s.", node->directory.path, strerror(-error));
+}
+
+/* ---- at the start ---- */
+
+static int create_now(struct node *node, struct log_recovery *recovery) {
+    struct creation creation = {
+        .node = node,
+        .cluster_id = node->identity.cluster_id ?: node_random_id(node->host),
+        .term = MAX(recovery->term, 1),
+        .entry = entry_of_self(node),
+    };
+    int result = write_cluster(&creation);
+
+    free(recovery->entries);
+    recovery->entries = xmemdup(&creation.entry, sizeof creation.entry);
+    recovery->term = creation.term;
+    recovery->last_index = 1;
+    if (result == 0)
+        note_created(node, creation.cluster_id);
+    return result;
+}
+
+int creation_at_start(struct node *node, bool bootstrap, struct log_recovery *recovery,
+                      struct failure *failure) {
+    bool interrupted = node->directory.bootstrapping;
+    int result = 0;
+
+    if (recovery->last_index == 0 && (interrupted || (bootstrap && node->identity.cluster_id == 0)))
+        result = create_now(node, recovery);
+    else if (interrupted)
+        result = directory_set_cluster(&node->directory, node->identity.cluster_id, false);
+    return result < 0 ? explain(node, result, failure) : 0;
+}
+
+/* ---- on a running node ---- */
+
+static void create_work(struct job *job) {
+    struct creation *creation = container_of(job, struct creation, job);
+
+    creation->result = write_cluster(creation);
+}
+
+static void create_done(struct job *job) {
+    struct creation *creation = container_of(job, struct creation, job);
+    _cleanup_free_ void *data = without_const(creation->entry.data);
+    struct node *node = creation->node;
+    struct failure failure;
+
+    if (creation->result < 0 && creation->has_id) {
+        node_fatal(node, "Cannot write the first entry of the new cluster", creation->result);
+        return;
+    }
+    creation->in_flight = false;
+    if (creation->result < 0) {
+        explain(node, creation->result, &failure);
+        service_cluster_created(node->service, &failure);
+        return;
+    }
+    note_created(node, creation->cluster_id);
+    member_restart(node->member, &creation->entry);
+    service_cluster_created(node->service, NULL);
+}
+
+/* Takes over the entry's data. */
+static void begin(struct node *node, uint64_t cluster_id, struct log_entry entry) {
+    struct creation *creation = &node->forming->creation;
+    struct member_view view;
+
+    member_get_view(node->member, &view);
+    *creation = (struct creation){
+        .node = node,
+        .in_flight = true,
+        .job = {.run = create_work, .done = create_done},
+        .cluster_id = cluster_id,
+        .term = MAX(view.term, 1), /* a leader that tried to add this node has raised it */
+        .entry = entry,
+    };
+    node->host->submit(node->host, LANE_LOG, &creation->job);
+}
+
+int creation_request(void *data, struct failure *failure) {
+    struct node *node = data;
+    uint64_t former = second_cluster_expected_by(node);
+    struct member_view view;
+
+    if (node->forming->creation.in_flight)
+        return 0;
+    member_get_view(node->member, &view);
+    if (view.leader != 0)
+        return failure_set(failure, ERROR_CONFIGURATION_CONFLICT,
+                           "%s is being added to another cluster.", node->identity.name);
+    if (former != 0)
+        return failure_set(failure, ERROR_CONFIGURATION_CONFLICT,
+                           "Cluster %016" PRIx64 " has a member %s at this address, whose data "
+                           "directory is lost or not mounted. Mount it, or remove that member and "
+                           "add this node again.",
+                           former, node->identity.name);
+    begin(node, node_random_id(node->host), entry_of_self(node));
+    return 0;
+}
