@@ -8,7 +8,7 @@
       Implemented by /org/raftkv1 on each node, under the bus name org.raftkv1.NAME. Any node accepts any method. All
       methods except CreateCluster and GetConfigurationStale require a leader, which performs one change at a time.
 
-      A member name consists of up to 63 ASCII letters, digits and underscores, and does not start with a digit. The
+      A member name consists of up to 63 ASCII letters, digits, underscores, dashes and dots, like a host name. The
       configuration index is the log index of the latest membership change. If expected_configuration_index is neither 0
       nor the current index, the method fails with org.raftkv1.Error.ConfigurationConflict and changes nothing.
 

@@ -10,6 +10,8 @@
       org.freedesktop.DBus.ObjectManager, and signals when members are added or removed. PropertiesChanged is emitted at
       most ten times a second per member.
 
+      In the path, each dash and dot of NAME becomes an underscore, and a leading digit gets an underscore before it.
+
       IDs appear in decimal on D-Bus, and as 16 hexadecimal digits in raftkvctl and the journal. Both forms are accepted
       in place of NAME in the path, and by "raftkvctl members".
 

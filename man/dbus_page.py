@@ -26,6 +26,9 @@ The node _NAME_ exports the object _/org/raftkv1_ under the bus name _org.raftkv
 *raftkvd*(8) is started with another *--bus*. Types are given as D-Bus signatures, as shown by
 *busctl introspect org.raftkv1.NAME /org/raftkv1*. Each method replies once, when it has completed.
 
+D-Bus does not allow a digit after a dot, so the bus name has a dash there: the node _db.1a_ is _org.raftkv1.db.-1a_.
+*systemctl service-log-level* does not find such a node.
+
 All error names below have the prefix _org.raftkv1.Error._; see *ERRORS*. The error message explains what was wrong
 and what is allowed.
 

@@ -34,8 +34,10 @@ Changes require a restart, unless the description of the key mentions a reload (
 # [NODE] SECTION
 
 *Name*=
-	The node's name: up to 63 letters, digits and underscores, not starting with a digit. It must match the name on the
-	command line, which is the default.
+	The node's name: up to 63 letters, digits, underscores, dashes and dots in the form of a host name, such as _nodeA_ or
+	_db-1.example_. It must not end in _.conf_, _.conf.d_ or _.key_. Two names that are equal once dashes and dots are read
+	as underscores cannot be in one cluster. The name is used as it is in paths and in _raftkv@NAME.service_, without
+	*systemd-escape*(1). It must match the name on the command line, which is the default.
 
 *ListenClients*=
 	The _HOST:PORT_ on which to listen for clients. Without TLS or roles, anyone who can reach this port can read and write

@@ -10,29 +10,80 @@
 #include <strings.h>
 
 #include "base/limits.h"
+#include "base/memory.h"
 
-bool member_name_valid(const char *name) {
-    size_t length = strlen(name);
-
-    if (length == 0 || length > MEMBER_NAME_MAX || isdigit((unsigned char)name[0]))
-        return false;
-    for (size_t i = 0; i < length; i++)
-        if (!(isascii(name[i]) && (isalnum((unsigned char)name[i]) || name[i] == '_')))
+static bool host_characters_valid(const char *host) {
+    for (; *host; host++)
+        if (!(isascii(*host) && (isalnum((unsigned char)*host) || strchr(".-_", *host))))
             return false;
     return true;
 }
 
-bool member_name_of_host(const char *host, char ret[static MEMBER_NAME_MAX + 1]) {
+static bool ends_with(const char *text, const char *suffix) {
+    size_t length = strlen(text), suffix_length = strlen(suffix);
+
+    return length >= suffix_length && strcmp(text + length - suffix_length, suffix) == 0;
+}
+
+bool member_name_valid(const char *name) {
+    size_t length = strlen(name);
+
+    _Static_assert(MEMBER_NAME_MAX == 63, "MEMBER_NAME_RULE has the number");
+    if (length == 0 || length > MEMBER_NAME_MAX || !host_characters_valid(name))
+        return false;
+    if (name[0] == '-' || name[0] == '.' || strstr(name, ".-") || strstr(name, "..") ||
+        ends_with(name, "."))
+        return false;
+    /* The directory /etc/raftkv/NAME must not take the place of another node's files. */
+    return !ends_with(name, ".conf") && !ends_with(name, ".conf.d") && !ends_with(name, ".key");
+}
+
+uint32_t member_name_protocol(const char *name) {
+    return isdigit((unsigned char)name[0]) || strpbrk(name, "-.") ? PROTOCOL_V6 : PROTOCOL_V1;
+}
+
+struct member_identifier member_name_identifier(const char *name) {
+    struct member_identifier identifier;
+
+    snprintf(identifier.text, sizeof identifier.text, "%s%.*s",
+             isdigit((unsigned char)name[0]) ? "_" : "", MEMBER_NAME_MAX + 1, name);
+    for (char *c = identifier.text; (c = strpbrk(c, "-.")); c++)
+        *c = '_';
+    return identifier;
+}
+
+bool member_names_conflict(const char *a, const char *b) {
+    return strcmp(member_name_identifier(a).text, member_name_identifier(b).text) == 0;
+}
+
+bool member_name_matches_certificate(const char *name, const char *common_name) {
+    if (common_name[0] == '-' || common_name[0] == '.')
+        return false;
+    return strcmp(name, common_name) == 0 ||
+           strcmp(name, member_name_identifier(common_name).text) == 0;
+}
+
+bool member_name_of_certificate(const char *common_name, char ret[static MEMBER_NAME_MAX + 1]) {
+    struct member_identifier identifier = member_name_identifier(common_name);
+    const char *name = member_name_valid(common_name) ? common_name : identifier.text;
+
+    if (!member_name_valid(name) || !member_name_matches_certificate(name, common_name))
+        return false;
+    memcpy(ret, name, strlen(name) + 1);
+    return true;
+}
+
+char *member_bus_name(const char *name) {
+    char escaped[2 * MEMBER_NAME_MAX + 1];
     size_t length = 0;
 
-    if (host[0] == '-' || host[0] == '.')
-        return false;
-    if (isdigit((unsigned char)host[0]))
-        ret[length++] = '_';
-    for (; *host && length < MEMBER_NAME_MAX; host++)
-        ret[length++] = *host == '-' || *host == '.' ? '_' : *host;
-    ret[length] = 0;
-    return !*host && member_name_valid(ret);
+    for (size_t i = 0; name[i] && i < MEMBER_NAME_MAX; i++) {
+        if (isdigit((unsigned char)name[i]) && (i == 0 || name[i - 1] == '.'))
+            escaped[length++] = '-';
+        escaped[length++] = name[i];
+    }
+    escaped[length] = 0;
+    return xasprintf("org.raftkv1.%s", escaped);
 }
 
 static int parse_port(const char *text, unsigned *ret_port) {
@@ -49,13 +100,6 @@ static int parse_port(const char *text, unsigned *ret_port) {
         return -EINVAL;
     *ret_port = port;
     return 0;
-}
-
-static bool host_characters_valid(const char *host) {
-    for (; *host; host++)
-        if (!(isascii(*host) && (isalnum((unsigned char)*host) || strchr(".-_", *host))))
-            return false;
-    return true;
 }
 
 int address_split(const char *address, char *ret_host, unsigned *ret_port) {

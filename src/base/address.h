@@ -2,15 +2,37 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "base/limits.h"
 
-/* Whether this can be a member's name: [A-Za-z_][A-Za-z0-9_]*, at most MEMBER_NAME_MAX characters
- * (D-Bus, too, takes it). */
+/* What member_name_valid() accepts, for messages. */
+#define MEMBER_NAME_RULE                                                                           \
+    "1 to 63 letters, digits and _ - . in the form of a host name, such as db-1.example, that "    \
+    "does not end in .conf, .conf.d or .key"
+
+/* The parts between dots are not empty, and do not start with "-". */
 bool member_name_valid(const char *name);
-/* The member name for the common name of a certificate, which may be a host name: "-" and "."
- * become "_", and a leading digit gets "_" before it. False if the result is not a valid name. */
-bool member_name_of_host(const char *host, char ret[static MEMBER_NAME_MAX + 1]);
+/* The first protocol version whose nodes accept this valid name. Releases before 0.3.0 accept only
+ * identifiers: [A-Za-z_][A-Za-z0-9_]*. */
+uint32_t member_name_protocol(const char *name);
+
+struct member_identifier {
+    char text[MEMBER_NAME_MAX + 3]; /* truncation leaves it longer than any name */
+};
+/* Spells a name or host name as an identifier: "-" and "." become "_", and a leading digit gets "_"
+ * before it. */
+struct member_identifier member_name_identifier(const char *name);
+/* Whether they have the same identifier. One certificate could then serve both, so a cluster may
+ * have only one of them. */
+bool member_names_conflict(const char *a, const char *b);
+/* Whether a valid name is the common name of a certificate, or its identifier. */
+bool member_name_matches_certificate(const char *name, const char *common_name);
+/* The common name if it is a valid name, or else its identifier. False if neither is. */
+bool member_name_of_certificate(const char *common_name, char ret[static MEMBER_NAME_MAX + 1]);
+/* org.raftkv1.NAME, with "-" before each part that starts with a digit, which D-Bus forbids. No two
+ * names have the same bus name. Malloc'd. */
+char *member_bus_name(const char *name);
 
 /*
  * Splits HOST:PORT, where HOST is a DNS name, an IPv4 address, or an IPv6 address in brackets, and

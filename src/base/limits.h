@@ -66,7 +66,7 @@ enum {
     WATCH_KEYS_MAX = 128,                    /* keys and ranges of one watch */
     WATCH_KEYS_BYTES_MAX = 64 * 1024 * 1024, /* of the keys and ranges of all watches of a node */
     WATCH_PROGRESS_REQUESTS_MAX = 64,        /* waiting on one connection */
-    MEMBER_NAME_MAX = 63,                    /* characters: [A-Za-z_][A-Za-z0-9_]* */
+    MEMBER_NAME_MAX = 63,                    /* characters */
     ADDRESS_MAX = 261,                       /* characters of HOST:PORT; a host has at most 253 */
     MEMBERS_MAX = 32,                        /* voters and non-voters of one cluster */
     REQUEST_TIMEOUT_DEFAULT_MS = 20 * 1000,

@@ -14,12 +14,9 @@ void identity_deinit(struct identity *identity) {
 }
 
 bool identity_same_name(const struct identity *a, const struct identity *b) {
-    char first[MEMBER_NAME_MAX + 1], second[MEMBER_NAME_MAX + 1];
-
     if (a->kind != CERTIFICATE_NODE || b->kind != CERTIFICATE_NODE)
         return strcmp(a->name, b->name) == 0;
-    return member_name_of_host(a->name, first) && member_name_of_host(b->name, second) &&
-           strcmp(first, second) == 0;
+    return member_names_conflict(a->name, b->name);
 }
 
 static bool user_name_valid(const char *name) {
@@ -49,7 +46,7 @@ static int check_name(const struct identity *identity, struct failure *failure) 
 
     switch (identity->kind) {
     case CERTIFICATE_NODE:
-        if (member_name_of_host(name, member))
+        if (member_name_of_certificate(name, member))
             return 0;
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "\"%.80s\" is not a valid node name or host name: use at most %d "

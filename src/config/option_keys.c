@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/address.h"
 #include "config/option_values.h"
 #include "config/options.h"
 
@@ -170,10 +171,7 @@ const char *option_allowed(const struct option_key *key, char *buffer, size_t si
 
     switch (key->type) {
     case OPTION_NAME:
-        snprintf(buffer, size,
-                 "a name of letters, digits and _, not beginning with a digit, at most %d "
-                 "characters",
-                 MEMBER_NAME_MAX);
+        snprintf(buffer, size, MEMBER_NAME_RULE);
         break;
     case OPTION_LISTEN:
         snprintf(buffer, size,

@@ -160,9 +160,7 @@ static int check(const struct arguments *arguments) {
     if (!arguments->name && !arguments->config)
         return wrong("the NAME of the node is missing", NULL);
     if (arguments->name && !member_name_valid(arguments->name))
-        return wrong(
-            "NAME must be up to 63 letters, digits and _, and must not start with a digit:",
-            arguments->name);
+        return wrong("NAME must be " MEMBER_NAME_RULE ":", arguments->name);
     return -1;
 }
 

@@ -242,7 +242,7 @@ static void take_welcome(struct attempt *attempt, const Raftkv__V1__Welcome *wel
 static void take_refusal(struct attempt *attempt, const Raftkv__V1__Refusal *refusal) {
     struct failure failure, named;
 
-    hello_get_refusal(refusal, &failure);
+    hello_get_refusal(refusal, attempt->dial->options.self, &failure);
     failure_set(&named, failure.code, "The node at %s refused the link: %.400s",
                 attempt->dial->address, failure.message);
     fail_attempt(attempt, &named);

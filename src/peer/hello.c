@@ -6,6 +6,9 @@
 
 #include "base/address.h"
 
+/* Releases before 0.3.0 refuse a host name with the same words. */
+#define NAME_REFUSED "The peer sent a node name that is not allowed."
+
 /* protobuf-c's strings are not const; nothing writes to them while a message is packed. */
 static char *text(const char *string) {
     union {
@@ -74,8 +77,7 @@ int hello_get_identity(const Raftkv__V1__Identity *message, struct identity *ret
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "The peer sent the invalid member id 0.");
     if (!member_name_valid(message->name))
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The peer sent a node name that is not allowed.");
+        return failure_set(failure, ERROR_INVALID_ARGUMENT, NAME_REFUSED);
     if (!address_valid(message->peer_address) || !address_valid(message->client_address))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "Peer '%s' sent an address that is not HOST:PORT.", message->name);
@@ -95,12 +97,24 @@ int hello_get_identity(const Raftkv__V1__Identity *message, struct identity *ret
 
 int hello_check_certificate(const char *name, const struct identity *identity,
                             struct failure *failure) {
-    char member[MEMBER_NAME_MAX + 1];
-
-    if (!name || (member_name_of_host(name, member) && strcmp(member, identity->name) == 0))
+    if (!name || member_name_matches_certificate(identity->name, name))
         return 0;
     return failure_set(failure, ERROR_UNAUTHENTICATED,
                        "'%s' presented a certificate for another name.", identity->name);
+}
+
+static int refuse_old_node(const char *old, const struct identity *self, struct failure *failure) {
+    return failure_set(failure, ERROR_UNSUPPORTED,
+                       "%s runs an older raftkv that does not accept the node name %s; upgrade it "
+                       "first.",
+                       old, self->name);
+}
+
+int hello_check_own_name(const struct identity *self, const struct identity *from,
+                         struct failure *failure) {
+    return from->protocol < member_name_protocol(self->name)
+               ? refuse_old_node(from->name, self, failure)
+               : 0;
 }
 
 Raftkv__V1__LinkFrame *hello_unpack_frame(struct arena *arena, const uint8_t *data, size_t size,
@@ -125,8 +139,11 @@ static void get_error(const Raftkv__V1__Error *error, struct failure *ret) {
             *c = '?';
 }
 
-void hello_get_refusal(const Raftkv__V1__Refusal *refusal, struct failure *ret) {
+void hello_get_refusal(const Raftkv__V1__Refusal *refusal, const struct identity *self,
+                       struct failure *ret) {
     get_error(refusal->error, ret);
+    if (strcmp(ret->message, NAME_REFUSED) == 0 && member_name_valid(self->name))
+        refuse_old_node("It", self, ret);
     if (ret->code == ERROR_OK)
         ret->code = ERROR_INTERNAL;
 }

@@ -167,6 +167,7 @@ static void take_announcement(struct link_in *link, uint32_t protocol,
 }
 
 static void take_hello(struct link_in *link, const Raftkv__V1__Hello *hello) {
+    const struct links_handler *handler = &link->links->handler;
     struct identity from;
     struct failure failure;
     uint32_t protocol;
@@ -175,6 +176,8 @@ static void take_hello(struct link_in *link, const Raftkv__V1__Hello *hello) {
     r = hello_get_identity(hello->identity, &from, &protocol, &failure);
     if (r == 0)
         r = hello_check_certificate(connection_peer_name(&link->connection), &from, &failure);
+    if (r == 0)
+        r = hello_check_own_name(handler->identity(handler->data), &from, &failure);
     if (r == 0 && hello->purpose == RAFTKV__V1__LINK_PURPOSE__LINK_PURPOSE_IDENTIFY) {
         /* Anyone may ask: who is asked for is how the asking side says what is wrong. */
         answer(link, protocol, NULL);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/address.h"
 #include "raft/member_internal.h"
 
 /* ---- awaiting the promotion ---- */
@@ -76,7 +77,8 @@ static int check_identity(const struct member *member, const struct change *chan
     if (strcmp(identity->name, change->name) != 0)
         return failure_set(failure, ERROR_INVALID_ARGUMENT, "The node at %s is %s, not %s.",
                            change->peer_address, identity->name, change->name);
-    if (identity->protocol < member->required_protocol)
+    if (identity->protocol < member->required_protocol ||
+        identity->protocol < member->names_protocol)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "The node %s at %s runs an older raftkv that cannot read this cluster's "
                            "log; upgrade it first.",
@@ -170,6 +172,12 @@ static int check_request(const struct member *member, const struct change *chang
             strcmp(configuration->servers[i].peer_address, change->peer_address) == 0)
             return membership_refuse_taken(&configuration->servers[i], "address",
                                            change->peer_address, failure);
+    for (size_t i = 0; !named && i < configuration->count; i++)
+        if (member_names_conflict(configuration->servers[i].name, change->name))
+            return failure_set(failure, ERROR_ALREADY_EXISTS,
+                               "The name %s is too similar to that of member %s: certificates do "
+                               "not distinguish \"-\" and \".\" from \"_\". Choose another name.",
+                               change->name, configuration->servers[i].name);
     if (named && change->kind == CHANGE_ADD_NONVOTER && !is_added(change, named))
         return failure_set(failure, ERROR_ALREADY_EXISTS,
                            "Member %s %s; demote it to make it a non-voter.", named->name,

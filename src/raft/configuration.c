@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/address.h"
 #include "base/check.h"
@@ -46,6 +47,15 @@ size_t configuration_voters(const struct configuration *c) {
     return voters;
 }
 
+uint32_t configuration_protocol(const struct configuration *c) {
+    uint32_t protocol = PROTOCOL_MIN;
+
+    for (size_t i = 0; i < c->count; i++) {
+        protocol = MAX(protocol, member_name_protocol(c->servers[i].name));
+    }
+    return protocol;
+}
+
 const char *configuration_taken(const struct configuration *c, const struct server *server) {
     for (size_t i = 0; i < c->count; i++) {
         const struct server *other = &c->servers[i];
@@ -53,7 +63,7 @@ const char *configuration_taken(const struct configuration *c, const struct serv
         if (other->id == server->id) {
             return "two servers have the same id";
         }
-        if (strcmp(other->name, server->name) == 0) {
+        if (member_names_conflict(other->name, server->name)) {
             return "two servers have the same name";
         }
         if (strcmp(other->peer_address, server->peer_address) == 0) {

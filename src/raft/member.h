@@ -107,6 +107,9 @@ void member_note_access(struct member *member, uint64_t revision);
 void member_hold(struct member *member, bool held);
 /* Nodes that speak only older versions of the peers' protocol are not added any more. */
 void member_require_protocol(struct member *member, uint32_t protocol);
+/* The protocol version that a node needs to read the member names in this member's log, including
+ * those of former members. */
+uint32_t member_names_protocol(const struct member *member);
 /* While it abstains it neither votes nor calls an election, but follows a leader. */
 void member_abstain(struct member *member, bool abstains);
 /* Adds the fields of a message in the journal that is about elections, members or snapshots: the

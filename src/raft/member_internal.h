@@ -205,6 +205,7 @@ struct member {
     uint64_t awaited;        /* the standby's id */
     uint64_t identify_cookie;
     uint32_t required_protocol;
+    uint32_t names_protocol; /* see member_names_protocol() */
     uint64_t poll_at; /* host time at which to look at a change again */
 
     /* space.c */
@@ -360,6 +361,8 @@ enum { IDENTIFY_TIMEOUT_MS = 5000 };
 /* ERROR_ALREADY_EXISTS: a server has this already. */
 int membership_refuse_taken(const struct server *server, const char *what, const char *value,
                             struct failure *failure);
+/* To be called for each configuration that is found in the log, applied or installed. */
+void membership_note_names(struct member *member, const struct configuration *configuration);
 void membership_advance(struct member *member);
 void membership_applied(struct member *member, uint64_t index);
 void membership_lost_office(struct member *member);

@@ -77,6 +77,19 @@ int membership_refuse_taken(const struct server *server, const char *what, const
                        what, value, server->name, server->peer_address);
 }
 
+/* ---- names that older nodes refuse ---- */
+
+void membership_note_names(struct member *member, const struct configuration *configuration) {
+    uint32_t protocol = configuration_protocol(configuration);
+
+    if (protocol > member->names_protocol)
+        member->names_protocol = protocol;
+}
+
+uint32_t member_names_protocol(const struct member *member) {
+    return member->names_protocol;
+}
+
 /* ---- writing a configuration ---- */
 
 void membership_commit(struct member *member, const struct configuration *configuration) {

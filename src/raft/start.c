@@ -134,6 +134,21 @@ static void init_raft(struct member *member) {
     raft_set_max_inflight_entries(&member->raft, MAX_INFLIGHT_ENTRIES);
 }
 
+/* The log may name former members. Damage is reported where a configuration is used. */
+static void note_names(struct member *member, const struct member_options *options) {
+    struct configuration configuration;
+    const char *reason;
+
+    membership_note_names(member, &member->committed);
+    for (size_t i = 0; i < options->entry_count; i++) {
+        const struct log_entry *entry = &options->entries[i];
+
+        if (entry->type == ENTRY_CHANGE &&
+            configuration_decode(entry->data, entry->size, &configuration, &reason) == 0)
+            membership_note_names(member, &configuration);
+    }
+}
+
 int member_new(struct member **ret, const struct member_options *options, uint64_t *ret_term,
                uint64_t *ret_vote) {
     struct member *member = xcalloc(1, sizeof *member);
@@ -157,6 +172,7 @@ int member_new(struct member **ret, const struct member_options *options, uint64
         member_free(member);
         return result;
     }
+    note_names(member, options);
     init_raft(member);
     *ret_term = member->start_term;
     *ret_vote = member->start_vote;

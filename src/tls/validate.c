@@ -15,18 +15,23 @@ static int check_node(const struct tls_credentials *credentials, const char *nod
     X509 *own = sk_X509_value(credentials->chain, 0);
     const char *path = credentials->certificate_path;
     char common_name[TLS_NAME_MAX + 1], name[MEMBER_NAME_MAX + 1];
+    struct member_identifier alias;
+    bool has_alias;
 
     tls_common_name(own, common_name);
-    if (!member_name_of_host(common_name, name))
+    if (!member_name_of_certificate(common_name, name))
         return failure_set(
             failure, ERROR_INVALID_ARGUMENT,
             "%.300s: The certificate must have exactly one common name, that of node %s.", path,
             node);
-    if (strcmp(name, node) != 0)
+    alias = member_name_identifier(name);
+    has_alias = strcmp(alias.text, name) != 0 && member_name_valid(alias.text);
+    if (!member_name_matches_certificate(node, common_name))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "%.200s is the certificate of '%s', and this node is %s. Only a node "
-                           "named %s can use it.",
-                           path, common_name, node, name);
+                           "named %s%s%s can use it.",
+                           path, common_name, node, name, has_alias ? " or " : "",
+                           has_alias ? alias.text : "");
     if (!certificate_is_of_node(own))
         return failure_set(
             failure, ERROR_INVALID_ARGUMENT,

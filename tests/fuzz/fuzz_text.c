@@ -135,7 +135,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     take_address(text);
     take_values(text);
     check(!member_name_valid(text) ||
-          (strlen(text) <= MEMBER_NAME_MAX && !isdigit((unsigned char)*text)));
+          (strlen(text) <= MEMBER_NAME_MAX && *text != '.' && !strpbrk(text, "/ ")));
     take_bus_text(text, data, size);
     take_escaped(data, size);
     take_base64(data, size);

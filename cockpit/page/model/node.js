@@ -36,11 +36,20 @@ function toMember(fields) {
     return { name, id, role, state, applied, lag, responds, reason, version, address, alarm };
 }
 
+// A part of a bus name cannot start with a digit, so it gets a dash before it.
+function toBusName(name) {
+    return (BUS_PREFIX + name).replace(/\.(\d)/g, ".-$1");
+}
+
+function toNodeName(busName) {
+    return busName.replace(/\.-/g, ".").slice(BUS_PREFIX.length);
+}
+
 export async function runningNodes() {
     const name = "org.freedesktop.DBus";
     const [names] = await call({ name, path: "/org/freedesktop/DBus", method: `${name}.ListNames` });
 
-    return names.filter(each => each.startsWith(BUS_PREFIX)).map(each => each.slice(BUS_PREFIX.length)).sort();
+    return names.filter(each => each.startsWith(BUS_PREFIX)).map(toNodeName).sort();
 }
 
 export class Node {
@@ -49,7 +58,7 @@ export class Node {
     }
 
     call(method, type, args, timeout) {
-        return call({ name: BUS_PREFIX + this.name, path: "/org/raftkv1", method, type, args, timeout });
+        return call({ name: toBusName(this.name), path: "/org/raftkv1", method, type, args, timeout });
     }
 
     // Calls a method that takes byte strings and options, and returns a dictionary.

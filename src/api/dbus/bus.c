@@ -11,6 +11,7 @@
 #include "api/dbus/flush.h"
 #include "api/dbus/interfaces/log_control.h"
 #include "api/dbus/core/objects.h"
+#include "base/address.h"
 #include "base/memory.h"
 #include "metrics/statistics.h"
 
@@ -19,7 +20,7 @@ enum {
     CLOSE_TIMEOUT_MS = 1000, /* for a bus that does not read the last replies */
 };
 
-#define BUS_NAME_PREFIX "org.raftkv1."
+#define INTERFACE_PREFIX "org.raftkv1."
 /* All nodes of a machine wait in line for it: the policy (dbus/org.raftkv1.conf) names it, as
  * dbus-broker has no rule for names that begin in the same way. It matches all who are in line. */
 #define COMMON_NAME "org.raftkv1"
@@ -84,7 +85,7 @@ static int on_message(sd_bus_message *message, void *userdata, sd_bus_error *err
 
     (void)error;
     if (sd_bus_message_get_type(message, &type) < 0 || type != SD_BUS_MESSAGE_METHOD_CALL ||
-        (interface && strncmp(interface, BUS_NAME_PREFIX, strlen(BUS_NAME_PREFIX)) == 0))
+        (interface && strncmp(interface, INTERFACE_PREFIX, strlen(INTERFACE_PREFIX)) == 0))
         return 0;
     if (strcmp(member, "GetManagedObjects") == 0)
         size = 128 * 1024;
@@ -203,7 +204,7 @@ int bus_begin(struct bus **ret, const struct bus_options *options, struct failur
 
     bus->service = options->service;
     bus->option = xstrdup(options->address);
-    bus->name = xasprintf(BUS_NAME_PREFIX "%s", options->name);
+    bus->name = member_bus_name(options->name);
     bus->has_polkit = strcmp(options->address, "system") == 0;
     senders_init(&bus->senders);
     if (!address)

@@ -51,6 +51,8 @@ int certificate_save(struct certificate_task *task, const char *directory, X509 
     for (int i = 0; i < sk_X509_num(between); i++)
         certificate_to_pem(sk_X509_value(between, i), &text);
     r = certificate_file_write(directory, FILE_CERTIFICATE, kind, &text, replace, &task->failure);
+    if (r == 0 && certificate_is_of_node(certificate) && !task->arguments->directory)
+        r = certificate_directory_link(summary.identity.name, &task->failure);
     if (r == 0)
         certificate_show(&task->invocation->output, task->invocation->errors, path, certificate);
     return r;

@@ -1,5 +1,6 @@
 #include "client/certificates/certificate_files.h"
 
+#include <errno.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -25,8 +26,19 @@ static int directory_of_user(char **ret, struct failure *failure) {
     return 0;
 }
 
+static bool node_file_exists(const char *node, const char *suffix) {
+    _cleanup_free_ char *path = xasprintf(CONFIG_DIRECTORY "/%s%s", node, suffix);
+
+    return access(path, F_OK) == 0;
+}
+
+static bool has_files(const char *node) {
+    return node_file_exists(node, "") || node_file_exists(node, ".conf");
+}
+
 int certificate_directory(const struct arguments *arguments, const struct identity *identity,
                           char **ret, struct failure *failure) {
+    struct member_identifier identifier;
     char member[MEMBER_NAME_MAX + 1];
 
     if (arguments->directory) {
@@ -45,9 +57,26 @@ int certificate_directory(const struct arguments *arguments, const struct identi
                            CONFIG_DIRECTORY
                            "/%s is reserved; choose another name or use --directory=.",
                            identity->name);
-    check(member_name_of_host(identity->name, member)); /* identity_check() has passed */
-    *ret = xasprintf(CONFIG_DIRECTORY "/%s", member);
+    check(member_name_of_certificate(identity->name, member)); /* identity_check() has passed */
+    identifier = member_name_identifier(member);
+    *ret = xasprintf(CONFIG_DIRECTORY "/%s",
+                     !has_files(member) && has_files(identifier.text) ? identifier.text : member);
     return 0;
+}
+
+int certificate_directory_link(const char *common_name, struct failure *failure) {
+    struct member_identifier identifier = member_name_identifier(common_name);
+    _cleanup_free_ char *link = xasprintf(CONFIG_DIRECTORY "/%s", identifier.text);
+    int r;
+
+    if (!member_name_valid(identifier.text) || !node_file_exists(common_name, "") ||
+        node_file_exists(common_name, ".conf") || has_files(identifier.text))
+        return 0;
+    if (symlink(common_name, link) == 0 || errno == EEXIST)
+        return 0;
+    r = -errno;
+    failure_set(failure, ERROR_INTERNAL, "%s: %s", link, strerror(-r));
+    return r;
 }
 
 const char *authority_directory(const struct arguments *arguments) {

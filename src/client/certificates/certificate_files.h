@@ -6,9 +6,13 @@
 
 /*
  * The value of --directory=, or the default directory of this node, user or CA. InvalidArgument:
- * there is no default for this name.
+ * there is no default for this name. A certificate for db-1 belongs to the node db_1 if only that
+ * one has files here.
  */
 int certificate_directory(const struct arguments *arguments, const struct identity *identity,
                           char **ret, struct failure *failure);
+/* While the node of a certificate for db-1 has no configuration, it may yet be named db_1, and must
+ * not start without TLS then. This links that name to its default directory. */
+int certificate_directory_link(const char *common_name, struct failure *failure);
 /* The directory of the signing CA. */
 const char *authority_directory(const struct arguments *arguments);

@@ -108,7 +108,7 @@ static int validate(struct certificate_task *task, struct delivery *delivery,
         .certificate = delivery->name, .key = key, .authority = authority};
     char member[MEMBER_NAME_MAX + 1];
     bool is_node =
-        identity->kind == CERTIFICATE_NODE && member_name_of_host(identity->name, member);
+        identity->kind == CERTIFICATE_NODE && member_name_of_certificate(identity->name, member);
     enum tls_verdict verdict;
     int r = load_installed(directory, &contents, &task->failure);
 

@@ -443,9 +443,7 @@ static int check_transport(struct arguments *arguments) {
     if (arguments->node && !arguments->bus)
         return wrong("--node requires --bus=BUS.");
     if (arguments->node && !member_name_valid(arguments->node))
-        return wrong("Invalid node name \"%s\": use up to %d letters, digits and underscores, and "
-                     "do not start with a digit.",
-                     arguments->node, MEMBER_NAME_MAX);
+        return wrong("Invalid node name \"%s\": use " MEMBER_NAME_RULE ".", arguments->node);
     if (arguments->bus && arguments->endpoints)
         return wrong("--endpoints cannot be used with --bus.");
     if (arguments->bus || arguments->endpoints)

@@ -6,6 +6,7 @@
 #include <systemd/sd-bus.h>
 #include <unistd.h>
 
+#include "base/address.h"
 #include "base/limits.h"
 #include "base/memory.h"
 #include "client/dbus/bus.h"
@@ -310,7 +311,7 @@ struct transport *transport_bus_new(const char *address, const char *node, uint6
     t->base.operations = &operations;
     t->address = xstrdup(address);
     t->node = xstrdup(node);
-    t->destination = xasprintf(BUS_NAME_PREFIX "%s", node);
+    t->destination = member_bus_name(node);
     t->deadline = deadline;
     return &t->base;
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "base/address.h"
 #include "base/memory.h"
 #include "client/dbus/bus.h"
 #include "client/dbus/bus_messages.h"
@@ -268,7 +269,7 @@ static bool may_go_on(const struct bus_follow *f, int r) {
 int follow_over_bus(struct follow *follow, struct failure *failure) {
     struct bus_follow f = {.follow = follow,
                            .failure = failure,
-                           .destination = xasprintf(BUS_NAME_PREFIX "%s", follow->endpoints[0]),
+                           .destination = member_bus_name(follow->endpoints[0]),
                            .turn_ms = follow->timeout_ms};
     int r;
 

@@ -10,7 +10,6 @@
 #include "dbus_mapping/mapping.h"
 
 /* A name that the node has. */
-#define BUS_NAME_PREFIX "org.raftkv1."
 #define BUS_PATH "/org/raftkv1"
 #define BUS_ERROR_PREFIX "org.raftkv1.Error."
 

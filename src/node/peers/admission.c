@@ -50,7 +50,8 @@ int admission_check_identity(struct node *node, const struct identity *from,
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "This node belongs to cluster %016llx, not to %016llx.",
                            (unsigned long long)own_cluster, (unsigned long long)from->cluster_id);
-    if (from->protocol < kv_protocol(node->state))
+    if (from->protocol < kv_protocol(node->state) ||
+        from->protocol < member_names_protocol(node->member))
         return failure_set(
             failure, ERROR_UNSUPPORTED,
             "Member %s runs an older raftkv that cannot read this cluster's log; upgrade it.",

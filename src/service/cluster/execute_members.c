@@ -8,6 +8,7 @@
 #include "service/cluster/cluster.h"
 #include "service/core/core.h"
 #include "service/core/operations.h"
+#include "service/core/protocol.h"
 #include "service/core/read_index.h"
 #include "service/core/response.h"
 #include "service/core/route.h"
@@ -166,10 +167,25 @@ static void describe(struct service *service, const Raftkv__V1__Request *request
     snprintf(change->peer_address, sizeof change->peer_address, "%s", peer_address);
 }
 
+/* Fails the call if it adds a name that some member could not read in the log. */
+static bool members_accept_name(struct call *call, const struct change *change) {
+    uint32_t protocol = member_name_protocol(change->name);
+
+    if (protocol == PROTOCOL_MIN ||
+        (change->kind != CHANGE_ADD_VOTER && change->kind != CHANGE_ADD_NONVOTER))
+        return true;
+    return call_require_protocol(call, protocol,
+                                 "member names with \"-\", \".\" or a leading digit");
+}
+
 void execute_membership_change(struct call *call) {
     struct change_run *run = xcalloc(1, sizeof *run);
 
     describe(call->service, call->request, &run->change);
+    if (!members_accept_name(call, &run->change)) {
+        free(run);
+        return;
+    }
     audit_request(call, run->change.name);
     run->change.deadline = call->deadline.time;
     run->change.done = changed;
@@ -184,9 +200,8 @@ void execute_membership_change(struct call *call) {
 int validate_member_name(const char *name, struct failure *failure) {
     if (!member_name_valid(name))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "'%s' is not a valid member name. Use 1 to %d letters, digits and "
-                           "underscores, not starting with a digit.",
-                           excerpt_of(name).text, MEMBER_NAME_MAX);
+                           "'%s' is not a valid member name. Use " MEMBER_NAME_RULE ".",
+                           excerpt_of(name).text);
     return 0;
 }
 

@@ -196,11 +196,22 @@ def test_the_file_of_the_user_overrides_that_of_the_machine(machine):
 @needs_mounts
 def test_the_only_node_is_found_unless_something_has_the_default_address(machine):
     write(machine.etc / "client.conf", "# not a node")
-    machine.start("db1", "127.0.0.2:4711")
-    assert machine.finds() == "db1"
+    machine.start("db-1.example", "127.0.0.2:4711")
+    assert machine.finds() == "db-1.example"
     assert machine.ctl("--config=none", "status").returncode == 1
     machine.start("tunnel", "127.0.0.1:4711", place=machine.home)
     assert machine.finds() == "tunnel"
+
+
+@needs_mounts
+def test_a_certificate_for_a_host_name_serves_a_node_of_either_spelling(machine):
+    (machine.etc / "old_1").mkdir()
+    write(machine.etc / "new-1.conf")
+    for words in ["authority"], ["node", "old-1"], ["node", "new-1"], ["node", "db-1"], ["renew", "db_1"]:
+        result = machine.ctl("certificate", *words)
+        assert result.returncode == 0, result.stderr
+    assert {path.parent.name for path in machine.etc.glob("*/tls.key")} == {"old_1", "new-1", "db-1", "db_1"}
+    assert os.readlink(machine.etc / "db_1") == "db-1"
 
 
 @needs_mounts

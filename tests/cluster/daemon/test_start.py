@@ -139,7 +139,7 @@ def test_the_name_has_to_agree_with_the_command_line(make_node):
 
 @pytest.mark.parametrize(
     "arguments",
-    [[], ["no-name"], ["a", "b"], ["--bus=nowhere", "a"], ["--config=", "a"], ["--frob", "a"]],
+    [[], ["no/name"], ["a", "b"], ["--bus=nowhere", "a"], ["--config=", "a"], ["--frob", "a"]],
     ids=" ".join,
 )
 def test_wrong_usage_is_said_and_exits_with_2(arguments):

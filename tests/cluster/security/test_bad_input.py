@@ -84,7 +84,7 @@ def test_an_oversized_timeout_is_refused(node):
     assert error.code == "INVALID_ARGUMENT" and "3600000" in error.message
 
 
-@pytest.mark.parametrize("name", ["", "9lives", "no-dash", "x" * 64, "ü", "a b"])
+@pytest.mark.parametrize("name", ["", "..", "-dash", "x" * 64, "ü", "a b"])
 def test_a_name_that_is_none_is_refused(node, name):
     for kind in ("remove_server", "demote_voter"):
         error = refusal(node, kind, name=name)

@@ -128,15 +128,16 @@ def test_expiry_warnings_cover_the_chain_and_follow_the_lifetime(node, secured, 
         says(node, f"The certificate of the issuing CA '{short}' expires at")
 
 
-def test_nodes_can_have_certificates_for_their_host_names(node, secured, authority):
-    other = secured.make_node("db_1_example_org")
-    files = authority.sign(secured.files(other), "db-1.example.org")
+@pytest.mark.parametrize(("name", "host"), [("db_1_example_org", "db-1.example.org"), ("db-2.example",) * 2])
+def test_nodes_can_have_certificates_for_their_host_names(node, secured, authority, name, host):
+    other = secured.make_node(name)
+    files = authority.sign(secured.files(other), host)
     assert install(files, files / "tls.crt").returncode == 0
     other.start()
     secured.cluster.add(other)
     assert ask(other, secured.user, "put", "key", "value").returncode == 0
     authority.sign(files, "db-1.example.com")
-    assert "Only a node named db_1_example_com can use it." in check_config(other).stderr
+    assert "Only a node named db-1.example.com or db_1_example_com can use it." in check_config(other).stderr
 
 
 def test_a_user_certificate_that_nodes_cannot_use_is_not_installed(authority, directory):

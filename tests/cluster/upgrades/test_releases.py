@@ -405,3 +405,40 @@ def test_a_mixed_cluster_bounds_its_history_and_reports_the_same_events(released
         last = [client.put(b"large", bytes(1 << 19)).revision for _ in range(4)][-1]
         wait_until("the new node trims its history", lambda: new.status().history_bytes <= 1 << 20)
         assert new.status().compacted_revision > first and new.status().last_index == last
+
+
+def test_a_host_name_is_added_only_when_all_members_are_upgraded(released_cluster):
+    cluster = released_cluster(LATEST, size=2)
+    old, new = cluster.nodes
+    restart_as(new, RAFTKVD)
+    cluster.program = RAFTKVD
+    named = cluster.make_node("db-1")
+    named.start()
+    addition = ("add-nonvoter", named.name, named.peer_address)
+    for leader, words in (old, "does not accept names with"), (new, "Cannot use member names with"):
+        make_leader(cluster, leader)
+        assert words in ctl(new, "--timeout=1", *addition).stderr
+    restart_as(old, RAFTKVD)
+    wait_until("the name is accepted", lambda: ctl(new, *addition).returncode == 0)
+
+    # Nothing was written, so only the name in the log keeps an old node out.
+    cluster.change("remove_server", name=named.name)
+    named.kill()
+    cluster.kill_all_at_once()
+    cluster.start_all()
+    cluster.program = daemon_of(LATEST)
+    late = cluster.make_node("late")
+    late.start()
+    assert "runs an older raftkv" in ctl(cluster.leader(), "add-voter", late.name, late.peer_address).stderr
+
+
+def test_a_node_with_a_host_name_and_an_old_one_explain_why_they_do_not_link(make_cluster):
+    cluster = make_cluster(0, PATIENT)
+    named = cluster.make_node("db-1", bootstrap=True)
+    cluster.program, cluster.settings = daemon_of(LATEST), [f"Join={named.peer_address}"]
+    old = cluster.make_node("old")
+    named.start()
+    old.start()
+    reason = "runs an older raftkv that does not accept the node name db-1"
+    assert reason in ctl(named, "add-voter", old.name, old.peer_address).stderr
+    wait_until("the old node logs the reason", lambda: reason in old.said())

@@ -2,6 +2,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -47,8 +48,41 @@ static void loopback_is_known_in_every_spelling_and_not_by_its_beginning(void **
         assert_false(address_is_loopback(others[i]));
 }
 
+static void a_member_name_may_be_a_host_name(void **state) {
+    static const char *const old[] = {"nodeA", "_1", "client", "conf"};
+    static const char *const new[] = {"db-1", "db-1.example", "1db", "a.conf.example", "a_.b-"};
+    static const char *const bad[] = {"",     ".",   "..",  ".a",     "a.",       "a..b", "-a",
+                                      "a.-b", "a b", "a/b", "a.conf", "a.conf.d", "a.key"};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof old / sizeof *old; i++)
+        assert_true(member_name_valid(old[i]) && member_name_protocol(old[i]) == PROTOCOL_V1);
+    for (size_t i = 0; i < sizeof new / sizeof *new; i++)
+        assert_true(member_name_valid(new[i]) && member_name_protocol(new[i]) == PROTOCOL_V6);
+    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
+        assert_false(member_name_valid(bad[i]));
+}
+
+static void a_certificate_serves_its_name_and_its_identifier(void **state) {
+    char longer[MEMBER_NAME_MAX + 2] = "", longest[MEMBER_NAME_MAX + 1] = "";
+
+    (void)state;
+    assert_true(member_name_matches_certificate("db-1.example", "db-1.example"));
+    assert_true(member_name_matches_certificate("_1db_example", "1db.example"));
+    assert_false(member_name_matches_certificate("db-1", "db_1"));
+    assert_false(member_name_matches_certificate("db-1", "db.1"));
+    assert_false(member_name_matches_certificate("_db", "-db"));
+    memset(longer, 'a', sizeof longer - 1);
+    memset(longest, 'a', sizeof longest - 1);
+    assert_false(member_name_matches_certificate(longest, longer));
+    assert_true(member_names_conflict("db-1", "db.1"));
+    assert_false(member_names_conflict("db-1", "db1"));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_member_name_may_be_a_host_name),
+        cmocka_unit_test(a_certificate_serves_its_name_and_its_identifier),
         cmocka_unit_test(a_wildcard_is_known_in_every_spelling),
         cmocka_unit_test(loopback_is_known_in_every_spelling_and_not_by_its_beginning),
     };

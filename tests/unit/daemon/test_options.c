@@ -10,6 +10,7 @@
 #include <string.h>
 #include <syslog.h>
 
+#include "base/address.h"
 #include "base/join_policy.h"
 #include "tests/support/options_fixture.h"
 
@@ -99,10 +100,8 @@ static void a_wrong_value_is_an_error_with_place_value_and_what_is_allowed(void 
     static const struct {
         const char *assignment, *allowed;
     } table[] = {
-        {"Name=1a", "a name of letters, digits and _, not beginning with a digit, at most 63 "
-                    "characters"},
-        {"Name=node-A", "a name of letters, digits and _, not beginning with a digit, at most 63 "
-                        "characters"},
+        {"Name=-a", MEMBER_NAME_RULE},
+        {"Name=node.conf", MEMBER_NAME_RULE},
         {"ListenClients=4711", "HOST:PORT with a port from 1 to 65535, such as 127.0.0.1:4711, "
                                "[::1]:4711 or 0.0.0.0:4711"},
         {"ListenPeers=127.0.0.1:0", "HOST:PORT with a port from 1 to 65535, such as "

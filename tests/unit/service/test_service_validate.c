@@ -69,8 +69,8 @@ static void lists_keep_within_their_limits(void **state) {
 }
 
 static void names_are_words(void **state) {
-    char empty[] = "", digit[] = "1a", dash[] = "node-a", good[] = "_Node1", wild[300];
-    char *bad[] = {empty, digit, dash, wild};
+    char empty[] = "", dot[] = "a.", dash[] = "-a", good[] = "1_Node-a.b", wild[300];
+    char *bad[] = {empty, dot, dash, wild};
     Raftkv__V1__RemoveServerRequest removal;
     Raftkv__V1__DemoteVoterRequest demotion;
     Raftkv__V1__TransferLeadershipRequest transfer;

@@ -2,6 +2,7 @@
  * dbus/org.raftkv1.Member.xml. */
 #include <string.h>
 
+#include "base/address.h"
 #include "base/memory.h"
 #include "api/dbus/interfaces/interfaces.h"
 
@@ -15,9 +16,11 @@ static uint64_t id(const void *object) {
     return ((const struct service_member *)object)->id;
 }
 
-/* A member's name can stand in a path as it is. */
+/* The identifiers of a cluster's members are distinct. */
 static char *path(const void *object) {
-    return xasprintf(MEMBERS_PATH "/%s", ((const struct service_member *)object)->name);
+    const struct service_member *member = object;
+
+    return xasprintf(MEMBERS_PATH "/%s", member_name_identifier(member->name).text);
 }
 
 static uint64_t id_in_path(const char *at) {
