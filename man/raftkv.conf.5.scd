@@ -45,6 +45,10 @@ Changes require a restart, unless the description of the key mentions a reload (
 	to; _localhost_ means 127.0.0.1 and ::1. Debian's /etc/hosts maps the machine's own name to 127.0.1.1, which other
 	machines cannot reach; the node logs a warning in that case. Default: _127.0.0.1:4711_.
 
+	This and the other _Listen_ keys take up to 8 addresses, separated by spaces or commas, such as
+	_db-1.example:4711 127.0.0.1:4711_. They may overlap, and the node does not start unless it can listen on each. The
+	addresses of one key share its limits and TLS settings. A later line or drop-in replaces the whole list.
+
 *ListenPeers*=
 	The _HOST:PORT_ on which to listen for other nodes, resolved as for _ListenClients_=. Without TLS, anyone who can reach
 	this port can pose as a member and gain full access. Default: _127.0.0.1:4712_.
@@ -54,17 +58,18 @@ Changes require a restart, unless the description of the key mentions a reload (
 	as for _ListenClients_=, and the settings of the [TLS] section apply. Default: none.
 
 *AdvertiseClients*=
-	The address at which clients reach this node. Required if the node listens on a wildcard address such as 0.0.0.0:4711.
-	Default: the value of _ListenClients_=.
+	The address at which clients reach this node. Required if other machines reach it only through a wildcard such as 0.0.0.0:4711.
+	Default: the first address of _ListenClients_= that is neither loopback nor a wildcard. If all are loopback, it is the first.
 
 *AdvertisePeers*=
-	The address at which other nodes reach this node. Required if the node listens on a wildcard address. Default: the
-	value of _ListenPeers_=.
+	The address at which other nodes reach this node. Required if the node listens on a wildcard address. Default: an
+	address of _ListenPeers_=, chosen in the same way.
 
 *AdvertiseEtcd*=
 	This node's client URL in etcd's member list, which clients such as Patroni connect to. Takes _http://HOST:PORT_,
 	_https://HOST:PORT_, or _HOST:PORT_, which means https if the port has TLS. If _ListenEtcd_= is a wildcard address, the
-	default has the host of _AdvertiseClients_=, or of _AdvertisePeers_= if that is loopback. Default: _ListenEtcd_=.
+	default has the host of _AdvertiseClients_=, or of _AdvertisePeers_= if that is loopback. Default: an address of
+	_ListenEtcd_=, chosen in the same way.
 
 *DataDirectory*=
 	The directory for the log and the state. Takes an absolute path of less than 4096 bytes. With _raftkv@NAME.service_, a

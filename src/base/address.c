@@ -192,11 +192,24 @@ bool url_valid(const char *url) {
     return address && address_valid(address) && !address_is_wildcard(address);
 }
 
+static const char separators[] = ", \t\n";
+
 char *endpoint_next(char **list) {
     char *endpoint;
 
     do
-        endpoint = strsep(list, ", \t\n");
+        endpoint = strsep(list, separators);
     while (endpoint && !*endpoint);
     return endpoint;
+}
+
+bool address_list_next(const char **list, char ret[static ADDRESS_MAX + 1]) {
+    const char *start = *list + strspn(*list, separators);
+    size_t length = strcspn(start, separators);
+
+    *list = start + length;
+    if (length == 0)
+        return false;
+    snprintf(ret, ADDRESS_MAX + 1, "%.*s", length > ADDRESS_MAX ? 0 : (int)length, start);
+    return true;
 }

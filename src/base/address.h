@@ -54,3 +54,6 @@ bool url_valid(const char *url);
 /* Cuts the next endpoint off a list, in place. Commas or white space separate them. Returns NULL at
  * the end. */
 char *endpoint_next(char **list);
+/* Copies the next address of such a list, and advances past it. Returns false at the end. An entry
+ * that is too long comes out empty, which no address is. */
+bool address_list_next(const char **list, char ret[static ADDRESS_MAX + 1]);

@@ -150,6 +150,7 @@ enum {
     OPERATION_KEPT_MS = 5 * 60 * 1000, /* after its end */
     OPERATION_PROGRESS_MS = 500,       /* between two words of how one comes on */
     JOIN_ADDRESSES_MAX = 16,           /* of Join= */
+    LISTEN_ADDRESSES_MAX = 8, /* in one Listen...= */
     ETCD_URL_MAX = 8 + ADDRESS_MAX,    /* characters of https://HOST:PORT */
     VERIFICATIONS_MAX = 4,             /* in flight on the leader */
     VERIFY_SEC_DEFAULT = 24 * 3600,    /* of VerifySec= */

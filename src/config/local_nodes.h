@@ -9,7 +9,7 @@
 struct local_node {
     char name[MEMBER_NAME_MAX + 1];
     bool is_readable; /* false: its files are unreadable or invalid, and the rest is not set */
-    char listen_clients[ADDRESS_MAX + 1];
+    char listen_clients[LISTEN_ADDRESSES_MAX * (ADDRESS_MAX + 1)];
     char advertise_clients[ADDRESS_MAX + 1];
     bool has_tls;
     bool allows_plain;

@@ -13,12 +13,13 @@ const struct option_key option_keys[KEY_COUNT] = {
     [KEY_NAME] = {"Node", "Name", OPTION_NAME, AT(name), "<NAME>", 0, 0,
                   "Name of the node; must match the command line.", .reloads = false},
     [KEY_LISTEN_CLIENTS] = {"Node", "ListenClients", OPTION_LISTEN, AT(listen_clients),
-                            "127.0.0.1:4711", 0, 0, "Address to listen on for clients.",
+                            "127.0.0.1:4711", 0, 0, "Addresses to listen on for clients.",
                             .reloads = false},
     [KEY_LISTEN_PEERS] = {"Node", "ListenPeers", OPTION_LISTEN, AT(listen_peers), "127.0.0.1:4712",
-                          0, 0, "Address to listen on for other nodes.", .reloads = false},
+                          0, 0, "Addresses to listen on for other nodes.", .reloads = false},
     [KEY_LISTEN_ETCD] = {"Node", "ListenEtcd", OPTION_LISTEN, AT(listen_etcd), "<none>", 0, 0,
-                         "Address to listen on for clients of the etcd v3 API.", .reloads = false},
+                         "Addresses to listen on for clients of the etcd v3 API.",
+                         .reloads = false},
     [KEY_ADVERTISE_CLIENTS] =
         {"Node", "AdvertiseClients", OPTION_ADVERTISE, AT(advertise_clients), "<ListenClients=>", 0,
          0, "Address that clients connect to; required when listening on a wildcard address.",
@@ -80,7 +81,8 @@ const struct option_key option_keys[KEY_COUNT] = {
                    "How often the node reads all of its files to find damage. 0 disables.",
                    .reloads = true},
     [KEY_LISTEN_METRICS] = {"Node", "ListenMetrics", OPTION_LISTEN, AT(listen_metrics), "<none>", 0,
-                            0, "Address on which to serve /metrics, /livez and /readyz over HTTP.",
+                            0,
+                            "Addresses on which to serve /metrics, /livez and /readyz over HTTP.",
                             .reloads = false},
     [KEY_SLOW_REQUEST] = {"Node", "SlowRequestSec", OPTION_SPAN, AT(slow_request), "500ms", 0,
                           3600000, "Log requests that take at least this long. 0 disables.",
@@ -176,7 +178,8 @@ const char *option_allowed(const struct option_key *key, char *buffer, size_t si
     case OPTION_LISTEN:
         snprintf(buffer, size,
                  "HOST:PORT with a port from 1 to 65535, such as 127.0.0.1:4711, [::1]:4711 or "
-                 "0.0.0.0:4711");
+                 "0.0.0.0:4711, or up to %d of them",
+                 LISTEN_ADDRESSES_MAX);
         break;
     case OPTION_ADVERTISE:
         snprintf(buffer, size,

@@ -33,27 +33,31 @@ static int text_set(struct options *options, const struct option_key *key, const
     return 0;
 }
 
-static int addresses_set(struct options *options, const char *value) {
-    char joined[sizeof options->join] = "", *rest = NULL;
-    _cleanup_free_ char *copy = xstrdup(value);
-    unsigned count = 0;
-
-    for (char *word = strtok_r(copy, " \t", &rest); word; word = strtok_r(NULL, " \t", &rest)) {
-        if (++count > JOIN_ADDRESSES_MAX || !address_valid(word) || address_is_wildcard(word))
-            return -EINVAL;
-        if (count > 1)
-            strcat(joined, " ");
-        strcat(joined, word); /* an address that is valid is short enough */
-    }
-    strcpy(options->join, joined);
-    return 0;
-}
-
-static bool listen_valid(const char *value) {
+static bool listen_valid(const char *address) {
     char host[ADDRESS_MAX + 1];
     unsigned port;
 
-    return address_split(value, host, &port) == 0 && port != 0;
+    return address_split(address, host, &port) == 0 && port != 0;
+}
+
+static bool can_be_dialed(const char *address) {
+    return address_valid(address) && !address_is_wildcard(address);
+}
+
+/* `ret` has room for `max` addresses. */
+static int addresses_set(char *ret, const char *value, unsigned max,
+                         bool (*is_valid)(const char *address)) {
+    char address[ADDRESS_MAX + 1];
+    unsigned count = 0;
+
+    for (const char *rest = value; address_list_next(&rest, address);)
+        if (++count > max || !is_valid(address))
+            return -EINVAL;
+    if (count == 0)
+        return -EINVAL;
+    for (char *end = ret; address_list_next(&value, address);)
+        end = stpcpy(stpcpy(end, end == ret ? "" : " "), address);
+    return 0;
 }
 
 static int number_set(struct options *options, const struct option_key *key, const char *value) {
@@ -76,16 +80,14 @@ static int value_set(struct options *options, const struct option_key *key, cons
     case OPTION_NAME:
         return member_name_valid(value) ? text_set(options, key, value) : -EINVAL;
     case OPTION_LISTEN:
-        return listen_valid(value) ? text_set(options, key, value) : -EINVAL;
+        return addresses_set((char *)options + key->offset, value, LISTEN_ADDRESSES_MAX,
+                             listen_valid);
     case OPTION_ADVERTISE:
-        return address_valid(value) && !address_is_wildcard(value) ? text_set(options, key, value)
-                                                                   : -EINVAL;
+        return can_be_dialed(value) ? text_set(options, key, value) : -EINVAL;
     case OPTION_URL:
-        return url_valid(value) || (address_valid(value) && !address_is_wildcard(value))
-                   ? text_set(options, key, value)
-                   : -EINVAL;
+        return url_valid(value) || can_be_dialed(value) ? text_set(options, key, value) : -EINVAL;
     case OPTION_ADDRESSES:
-        return addresses_set(options, value);
+        return addresses_set(options->join, value, JOIN_ADDRESSES_MAX, can_be_dialed);
     case OPTION_POLICY:
         return policy_parse(value, (uint64_t *)(void *)((char *)options + key->offset));
     case OPTION_DEMAND:
@@ -167,15 +169,31 @@ static void settle_name(struct loading *loading, const char *name, const char *f
                  options->name);
 }
 
+static int reach_of(const char *address) {
+    return address_is_loopback(address) ? 1 : address_is_wildcard(address) ? 2 : 3;
+}
+
+/* The first address that other machines could connect to, or else the first wildcard, or else the
+ * first one. Empty if the list is. */
+static void choose_advertised(const char *list, char ret[static ADDRESS_MAX + 1]) {
+    char address[ADDRESS_MAX + 1];
+
+    ret[0] = 0;
+    while (address_list_next(&list, address))
+        if (!ret[0] || reach_of(address) > reach_of(ret))
+            strcpy(ret, address);
+}
+
 static void settle_advertised(struct loading *loading, int listen, int advertise,
                               const char *file) {
-    const char *listened = (char *)&loading->options + option_keys[listen].offset;
+    char listened[ADDRESS_MAX + 1];
     char *advertised = (char *)&loading->options + option_keys[advertise].offset;
     unsigned line;
     const char *where = place(loading, listen, file, &line);
 
     if (advertised[0])
         return;
+    choose_advertised((char *)&loading->options + option_keys[listen].offset, listened);
     if (address_is_wildcard(listened))
         config_report(
             &loading->parser, LOG_ERR, where, line,
@@ -187,9 +205,12 @@ static void settle_advertised(struct loading *loading, int listen, int advertise
 
 /* A wildcard is replaced by a host at which others already reach this node. */
 static void settle_advertised_etcd(struct options *options) {
-    const char *host = options->listen_etcd, *port = strrchr(host, ':');
+    char listened[ADDRESS_MAX + 1];
+    const char *host = listened, *port;
     _cleanup_free_ char *address = NULL;
 
+    choose_advertised(options->listen_etcd, listened);
+    port = strrchr(listened, ':');
     if (!port || options->advertise_etcd[0])
         return;
     if (address_is_wildcard(host))
@@ -246,17 +267,28 @@ static void settle_auto_promote(struct loading *loading, const char *file) {
         span_format(options->election_timeout, election));
 }
 
+static bool list_has(const char *list, const char *wanted) {
+    char address[ADDRESS_MAX + 1];
+
+    while (address_list_next(&list, address))
+        if (strcmp(address, wanted) == 0)
+            return true;
+    return false;
+}
+
 static void require_different(struct loading *loading, int first, int second, const char *file) {
     const char *a = (char *)&loading->options + option_keys[first].offset;
     const char *b = (char *)&loading->options + option_keys[second].offset;
+    char address[ADDRESS_MAX + 1];
     unsigned line;
     const char *where =
         place(loading, loading->parser.places[second].file ? second : first, file, &line);
 
-    if (a[0] && strcmp(a, b) == 0)
-        config_report(&loading->parser, LOG_ERR, where, line,
-                      "%s= and %s= are both %s; they must differ", option_keys[first].name,
-                      option_keys[second].name, a);
+    while (address_list_next(&a, address))
+        if (list_has(b, address))
+            config_report(&loading->parser, LOG_ERR, where, line,
+                          "%s= and %s= are both %s; they must differ", option_keys[first].name,
+                          option_keys[second].name, address);
 }
 
 static void settle_listeners(struct loading *loading, const char *file) {

@@ -11,11 +11,14 @@
 #include "base/limits.h"
 #include "config/options_file.h"
 
+/* Bytes for the addresses of one Listen...=, with one blank between two. */
+enum { OPTION_LISTEN_SIZE = LISTEN_ADDRESSES_MAX * (ADDRESS_MAX + 1) };
+
 struct options {
     char name[MEMBER_NAME_MAX + 1];
-    char listen_clients[ADDRESS_MAX + 1];
-    char listen_peers[ADDRESS_MAX + 1];
-    char listen_etcd[ADDRESS_MAX + 1]; /* empty: off */
+    char listen_clients[OPTION_LISTEN_SIZE];
+    char listen_peers[OPTION_LISTEN_SIZE];
+    char listen_etcd[OPTION_LISTEN_SIZE]; /* empty: off */
     char advertise_clients[ADDRESS_MAX + 1];
     char advertise_peers[ADDRESS_MAX + 1];
     char advertise_etcd[ADDRESS_MAX + 1]; /* HOST:PORT, or a URL */
@@ -33,7 +36,7 @@ struct options {
     uint64_t stop_timeout;     /* ms */
     uint64_t reserve_bytes;
     uint64_t scrub_interval;              /* ms; 0: never */
-    char listen_metrics[ADDRESS_MAX + 1]; /* empty: off */
+    char listen_metrics[OPTION_LISTEN_SIZE]; /* empty: off */
     uint64_t slow_request;                /* ms; 0: off */
     uint64_t election_timeout;            /* ms */
     uint64_t heartbeat;                   /* ms */
@@ -64,7 +67,7 @@ struct options {
 
 enum option_type {
     OPTION_NAME,      /* of a member */
-    OPTION_LISTEN,    /* HOST:PORT, perhaps a wildcard */
+    OPTION_LISTEN,    /* a list of HOST:PORT, which may be wildcards */
     OPTION_ADVERTISE, /* HOST:PORT that others can dial */
     OPTION_ADDRESSES, /* several of them */
     OPTION_URL,       /* one of them, perhaps after http:// or https:// */

@@ -113,60 +113,128 @@ static void close_all(struct listen_sockets *sockets) {
         close(sockets->fds[--sockets->count]);
 }
 
+/* Whether a socket bound to `bound` receives the connections for `address`. */
+static bool covers(struct sockaddr_storage *bound, struct sockaddr_storage *address) {
+    const struct in6_addr *ipv6 = &((struct sockaddr_in6 *)bound)->sin6_addr;
+    in_addr_t ipv4 = ((struct sockaddr_in *)bound)->sin_addr.s_addr;
+
+    if (*port_of(bound) != *port_of(address))
+        return false;
+    if (bound->ss_family == AF_INET6)
+        return IN6_IS_ADDR_UNSPECIFIED(ipv6) ||
+               (address->ss_family == AF_INET6 &&
+                IN6_ARE_ADDR_EQUAL(ipv6, &((struct sockaddr_in6 *)address)->sin6_addr));
+    return address->ss_family == AF_INET &&
+           (ipv4 == htonl(INADDR_ANY) || ipv4 == ((struct sockaddr_in *)address)->sin_addr.s_addr);
+}
+
+static struct sockaddr_storage address_of(int fd) {
+    struct sockaddr_storage address = {0};
+    socklen_t size = sizeof address;
+
+    check(getsockname(fd, (struct sockaddr *)&address, &size) == 0);
+    return address;
+}
+
+/* Adds a socket for the address, unless one covers it. It replaces those that it covers itself,
+ * because the kernel allows no overlap. A port of 0 is set to the one that was chosen. */
+static int add_socket(struct listen_sockets *sockets, struct sockaddr_storage *address) {
+    size_t kept = 0;
+    int r;
+
+    for (size_t i = 0; i < sockets->count; i++) {
+        struct sockaddr_storage bound = address_of(sockets->fds[i]);
+
+        if (covers(&bound, address))
+            return 0;
+    }
+    for (size_t i = 0; i < sockets->count; i++) {
+        struct sockaddr_storage bound = address_of(sockets->fds[i]);
+
+        if (covers(address, &bound))
+            close(sockets->fds[i]);
+        else
+            sockets->fds[kept++] = sockets->fds[i];
+    }
+    sockets->count = kept;
+    check(kept < LISTEN_SOCKETS_MAX);
+    r = bind_one(address, &sockets->fds[kept]);
+    if (r == 0)
+        *address = address_of(sockets->fds[sockets->count++]);
+    return r;
+}
+
 /* At every address that this machine has, of this family or of any. */
 static int bind_all(const struct host_addresses *found, int family, unsigned port,
-                    struct listen_sockets *ret) {
+                    struct listen_sockets *sockets) {
     int r = -EADDRNOTAVAIL;
+    bool any = false;
 
-    ret->count = 0;
     for (size_t i = 0; i < found->count; i++) {
         struct sockaddr_storage address = found->addresses[i];
-        socklen_t size = sizeof address;
 
         if (family != AF_UNSPEC && address.ss_family != family)
             continue;
         *port_of(&address) = htons((uint16_t)port);
-        r = bind_one(&address, &ret->fds[ret->count]);
+        r = add_socket(sockets, &address);
         if (r == -EADDRNOTAVAIL || r == -EAFNOSUPPORT)
             continue;
         /* In use or not allowed: listening elsewhere only would hide it. */
-        if (r < 0) {
-            close_all(ret);
+        if (r < 0)
             return r;
-        }
         /* Where any port will do, it is the same one at all addresses. */
-        check(getsockname(ret->fds[ret->count++], (struct sockaddr *)&address, &size) == 0);
         port = ntohs(*port_of(&address));
+        any = true;
     }
-    return ret->count > 0 ? 0 : r;
+    return any ? 0 : r;
 }
 
 /* The empty host is every address of the machine, which one IPv6 socket can be. */
 static int bind_wildcard(const struct host_addresses *found, unsigned port,
-                         struct listen_sockets *ret) {
-    int r = bind_all(found, AF_INET6, port, ret);
+                         struct listen_sockets *sockets) {
+    int r = bind_all(found, AF_INET6, port, sockets);
 
-    return r == -EADDRNOTAVAIL || r == -EAFNOSUPPORT ? bind_all(found, AF_INET, port, ret) : r;
+    return r == -EADDRNOTAVAIL || r == -EAFNOSUPPORT ? bind_all(found, AF_INET, port, sockets) : r;
 }
 
-int listen_bind(const char *address, struct listen_sockets *ret, struct failure *failure) {
+static int refuse_address(const char *address, struct failure *failure) {
+    return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                       "'%.300s' is not a valid listen address; use HOST:PORT.", address);
+}
+
+static int bind_address(const char *address, struct listen_sockets *sockets,
+                        struct failure *failure) {
     struct host_addresses found;
     char host[ADDRESS_MAX + 1];
     unsigned port;
     int r;
 
     if (address_split(address, host, &port) < 0)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "'%.300s' is not a valid listen address; use HOST:PORT.", address);
+        return refuse_address(address, failure);
     resolve_host(host, &found);
     if (found.error)
         return failure_set(failure, ERROR_UNAVAILABLE, "Cannot listen on %s: %s.", address,
                            gai_strerror(found.error));
-    r = host[0] ? bind_all(&found, AF_UNSPEC, port, ret) : bind_wildcard(&found, port, ret);
+    r = host[0] ? bind_all(&found, AF_UNSPEC, port, sockets) : bind_wildcard(&found, port, sockets);
     if (r < 0)
         return failure_set(failure, ERROR_UNAVAILABLE, "Cannot listen on %s: %s.", address,
                            strerror(-r));
     return 0;
+}
+
+int listen_bind(const char *addresses, struct listen_sockets *ret, struct failure *failure) {
+    char address[ADDRESS_MAX + 1];
+
+    ret->count = 0;
+    for (const char *rest = addresses; address_list_next(&rest, address);) {
+        int r = bind_address(address, ret, failure);
+
+        if (r != 0) {
+            close_all(ret);
+            return r;
+        }
+    }
+    return ret->count > 0 ? 0 : refuse_address(addresses, failure);
 }
 
 static void open_socket(struct listener *listener, uv_tcp_t *tcp, int fd) {
@@ -179,7 +247,8 @@ static void open_socket(struct listener *listener, uv_tcp_t *tcp, int fd) {
     check(uv_tcp_open(tcp, fd) == 0);
     check(uv_listen((uv_stream_t *)tcp, LISTEN_BACKLOG, on_connection) == 0);
     check(uv_tcp_getsockname(tcp, (struct sockaddr *)&name, &size) == 0);
-    listener->port = ntohs(*port_of(&name));
+    if (listener->port == 0)
+        listener->port = ntohs(*port_of(&name));
     listener->only_loopback = listener->only_loopback && listen_is_loopback(&name);
 }
 

@@ -1,36 +1,40 @@
-/* listen: the listening sockets of a door, at an address given as HOST:PORT. */
+/* listen: the listening sockets of a port, at a list of addresses given as HOST:PORT. */
 #pragma once
 
 #include <stdbool.h>
 #include <uv.h>
 
 #include "base/error.h"
+#include "base/limits.h"
 #include "base/resolver.h"
 #include "net/network.h"
+
+enum { LISTEN_SOCKETS_MAX = LISTEN_ADDRESSES_MAX * HOST_ADDRESSES_MAX };
 
 /* Bound, and listening: one for each address. */
 struct listen_sockets {
     size_t count;
-    int fds[HOST_ADDRESSES_MAX];
+    int fds[LISTEN_SOCKETS_MAX];
 };
 
 struct listener {
-    uv_tcp_t sockets[HOST_ADDRESSES_MAX];
+    uv_tcp_t sockets[LISTEN_SOCKETS_MAX];
     size_t count;
     struct network *network;
     void (*incoming)(struct listener *listener); /* a connection waits for listener_accept() */
     uv_stream_t *waiting;                        /* where, within incoming() */
-    unsigned port;
+    unsigned port;      /* of the first socket */
     bool only_loopback; /* no other machine reaches any of the sockets */
     bool open;
 };
 
 /*
- * Resolves the address (blocking: for the time before the loop runs) and listens at
- * all of its addresses that this machine has. Returns 0, or ERROR_INVALID_ARGUMENT or
- * ERROR_UNAVAILABLE with a failure that names the address and the reason.
+ * Resolves up to LISTEN_ADDRESSES_MAX addresses (blocking: for the time before the loop runs), and
+ * listens at all results that this machine has. They may overlap. Returns 0, or
+ * ERROR_INVALID_ARGUMENT or ERROR_UNAVAILABLE with a failure that names the address and the reason;
+ * no socket is open then.
  */
-int listen_bind(const char *address, struct listen_sockets *ret, struct failure *failure);
+int listen_bind(const char *addresses, struct listen_sockets *ret, struct failure *failure);
 /* Takes connections from such sockets, which it takes over. */
 void listener_open(struct listener *listener, struct network *network,
                    const struct listen_sockets *sockets,

@@ -25,13 +25,22 @@ static unsigned split(const char *address, char ret_host[static ADDRESS_MAX + 1]
     return port;
 }
 
-static bool listens_at_default(const struct local_node *node) {
+static bool covers_default(const char *address) {
     char host[ADDRESS_MAX + 1];
 
-    if (!node->is_readable || split(node->listen_clients, host) != ENDPOINT_DEFAULT_PORT)
+    if (split(address, host) != ENDPOINT_DEFAULT_PORT)
         return false;
-    return address_is_wildcard(node->listen_clients) || host_is_localhost(host) ||
-           strcmp(node->listen_clients, ENDPOINT_DEFAULT) == 0;
+    return address_is_wildcard(address) || host_is_localhost(host) ||
+           strcmp(address, ENDPOINT_DEFAULT) == 0;
+}
+
+static bool listens_at_default(const struct local_node *node) {
+    char address[ADDRESS_MAX + 1];
+
+    for (const char *rest = node->listen_clients; address_list_next(&rest, address);)
+        if (covers_default(address))
+            return true;
+    return false;
 }
 
 /* The node of the default endpoint, or else the only one. NULL if there is no such node. */
@@ -52,13 +61,15 @@ static const struct local_node *choose_node(const struct local_node *nodes, size
 
 /* A certificate is valid for the advertised address, but maybe not for any other. */
 static char *endpoint_of(const struct local_node *node) {
-    char host[ADDRESS_MAX + 1];
+    const char *list = node->listen_clients;
+    char first[ADDRESS_MAX + 1], host[ADDRESS_MAX + 1];
 
     if (node->has_tls)
         return xstrdup(node->advertise_clients);
-    if (address_is_wildcard(node->listen_clients))
-        return xasprintf("localhost:%u", split(node->listen_clients, host));
-    return xstrdup(node->listen_clients);
+    check(address_list_next(&list, first));
+    if (address_is_wildcard(first))
+        return xasprintf("localhost:%u", split(first, host));
+    return xstrdup(first);
 }
 
 static bool can_access(const char *directory, const char *name, int mode) {

@@ -215,6 +215,17 @@ def test_a_certificate_for_a_host_name_serves_a_node_of_either_spelling(machine)
 
 
 @needs_mounts
+def test_any_listen_address_of_a_node_may_be_the_default_one(machine):
+    machine.start("first", "127.0.0.2:4721 127.0.0.1:4711")
+    machine.start("second", "127.0.0.2:4731 0.0.0.0:4731 127.0.0.1:4731", "AdvertiseClients=127.0.0.2:4731")
+    assert machine.finds() == "first" and machine.finds("--endpoints=127.0.0.3:4731") == "second"
+    machine.stop("first")
+    assert "/etc/raftkv/first.conf" in machine.ctl("status").stderr
+    (machine.etc / "first.conf").unlink()
+    assert machine.finds() == "second"
+
+
+@needs_mounts
 def test_a_stopped_node_is_not_replaced_by_another(machine):
     machine.start("first", "127.0.0.1:4711")
     machine.start("second", "127.0.0.1:4721")

@@ -96,6 +96,23 @@ static void every_key_says_what_it_takes_and_what_for(void **state) {
     }
 }
 
+static void a_listen_key_takes_a_list_and_advertises_what_others_can_reach(void **state) {
+    struct options o = good(*state, "[Node]\n"
+                                    "ListenClients=localhost:1, 0.0.0.0:7\t db:2 other:3\n"
+                                    "ListenPeers=[::1]:4 127.0.0.1:4\n"
+                                    "ListenEtcd=127.0.0.1:5 [::]:6\n");
+
+    assert_string_equal(o.listen_clients, "localhost:1 0.0.0.0:7 db:2 other:3");
+    assert_string_equal(o.advertise_clients, "db:2");
+    assert_string_equal(o.advertise_peers, "[::1]:4");
+    assert_string_equal(o.advertise_etcd, "db:6");
+    bad(*state, "[Node]\nListenClients=127.0.0.1:1 0.0.0.0:2\n",
+        "e nodeA.conf:2: ListenClients=0.0.0.0:2 is a wildcard address, so AdvertiseClients= must "
+        "be set to an address that others can reach\n");
+    bad(*state, "[Node]\nListenClients=a:1 b:2\nListenPeers=c:3 b:2\n",
+        "e nodeA.conf:3: ListenClients= and ListenPeers= are both b:2; they must differ\n");
+}
+
 static void a_wrong_value_is_an_error_with_place_value_and_what_is_allowed(void **state) {
     static const struct {
         const char *assignment, *allowed;
@@ -103,11 +120,14 @@ static void a_wrong_value_is_an_error_with_place_value_and_what_is_allowed(void 
         {"Name=-a", MEMBER_NAME_RULE},
         {"Name=node.conf", MEMBER_NAME_RULE},
         {"ListenClients=4711", "HOST:PORT with a port from 1 to 65535, such as 127.0.0.1:4711, "
-                               "[::1]:4711 or 0.0.0.0:4711"},
+                               "[::1]:4711 or 0.0.0.0:4711, or up to 8 of them"},
         {"ListenPeers=127.0.0.1:0", "HOST:PORT with a port from 1 to 65535, such as "
-                                    "127.0.0.1:4711, [::1]:4711 or 0.0.0.0:4711"},
+                                    "127.0.0.1:4711, [::1]:4711 or 0.0.0.0:4711, or up to 8 of them"},
         {"ListenPeers=::1:4712", "HOST:PORT with a port from 1 to 65535, such as "
-                                 "127.0.0.1:4711, [::1]:4711 or 0.0.0.0:4711"},
+                                 "127.0.0.1:4711, [::1]:4711 or 0.0.0.0:4711, or up to 8 of them"},
+        {"ListenEtcd=a:1 a:2 a:3 a:4 a:5 a:6 a:7 a:8 a:9",
+         "HOST:PORT with a port from 1 to 65535, such as 127.0.0.1:4711, [::1]:4711 or "
+         "0.0.0.0:4711, or up to 8 of them"},
         {"AdvertiseClients=0.0.0.0:1", "HOST:PORT that others can connect to, such as "
                                        "db1.example.org:4711, 192.0.2.1:4711 or "
                                        "[2001:db8::1]:4711"},
@@ -332,6 +352,7 @@ static void what_a_reload_takes_over_are_numbers(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(an_empty_file_gives_every_default),
+        TEST(a_listen_key_takes_a_list_and_advertises_what_others_can_reach),
         TEST(the_last_changes_stay_unless_the_age_of_the_history_is_set),
         TEST(every_key_can_be_set),
         TEST(a_node_joins_through_those_that_are_named),
