@@ -471,6 +471,13 @@
     </property>
 
     <!--
+        AvoidsLeadership: whether the node has Leadership=avoid. Changes are not signalled.
+    -->
+    <property name="AvoidsLeadership" type="b" access="read">
+      <annotation name="org.freedesktop.DBus.Property.EmitsChangedSignal" value="false"/>
+    </property>
+
+    <!--
         Alarm: the most severe alarm, or empty. "no-space" means that free disk space is below ReserveBytes= or that a write
         failed for lack of space; it clears automatically. "certificate-ends" means that the node's TLS certificate or a
         CA in its chain expires soon or has expired.

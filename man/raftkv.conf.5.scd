@@ -96,6 +96,13 @@ Changes require a restart, unless the description of the key mentions a reload (
 	which member refused it. Default: _ask_.
 	Changes take effect on reload.
 
+*Leadership*=
+	_allow_ or _avoid_. With _avoid_, the node is a tie-breaker, such as a small machine at a third site. It stores all data
+	and votes, but lets the others run for election first. If it is elected anyway, it hands over as soon as a healthy voter
+	has caught up, and at the earliest after two election timeouts. It keeps leading while no other member can. Do not set
+	this on all nodes: that only delays elections. Default: _allow_.
+	Changes take effect on reload.
+
 *MaxConnections*=
 	The maximum number of concurrent client connections. The etcd port may have as many again.
 	Takes a whole number from 1 to 10000. Default: _10000_.

@@ -440,6 +440,9 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	table shows snapshot transfers in progress. On a terminal, two more columns show its version and its alarms; in a pipe,
 	the alarms follow "yes:" under ANSWERS.
 
+	A member with _Leadership=avoid_ has "(avoids leading)" after its role on a terminal, and _"avoids\_leadership": true_ in
+	JSON. With *--bus*=, this is known only for the contacted node.
+
 	On a terminal, a line shows the first revision, age and size of the history. In JSON, these are
 	_compacted\_revision_, _history\_milliseconds_ and _history\_bytes_. With *--bus*=, they are 0 for all other
 	members.

@@ -46,6 +46,9 @@ const struct option_key option_keys[KEY_COUNT] = {
         {"Node", "AllowJoin", OPTION_POLICY, AT(allow_join), "ask", 0, 0,
          "How this node, as leader, handles requests to join: no, ask, nonvoter or voter.",
          .reloads = true},
+    [KEY_LEADERSHIP] = {"Node", "Leadership", OPTION_LEADERSHIP, AT(leadership), "allow", 0, 0,
+                        "allow, or avoid: vote, but lead only while no other member can.",
+                        .reloads = true},
     [KEY_MAX_CONNECTIONS] = {"Node", "MaxConnections", OPTION_COUNT, AT(max_connections), "10000",
                              1, CLIENT_CONNECTIONS_MAX, "Maximum number of client connections.",
                              .reloads = true},
@@ -199,6 +202,9 @@ const char *option_allowed(const struct option_key *key, char *buffer, size_t si
         break;
     case OPTION_DEMAND:
         snprintf(buffer, size, "no, allow or require");
+        break;
+    case OPTION_LEADERSHIP:
+        snprintf(buffer, size, "allow or avoid");
         break;
     case OPTION_PATH:
         snprintf(buffer, size, "an absolute path of less than %d bytes", PATH_MAX);

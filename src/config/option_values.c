@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/join_policy.h"
+#include "config/options.h"
 #include "tls/tls.h"
 
 int boolean_parse(const char *text, bool *ret) {
@@ -68,6 +69,21 @@ int demand_parse(const char *text, uint64_t *ret) {
 const char *demand_format(uint64_t demand) {
     check(demand <= TLS_REQUIRES_CERTIFICATE);
     return demands[demand];
+}
+
+static const char *const leaderships[] = {
+    [LEADERSHIP_ALLOW] = "allow",
+    [LEADERSHIP_AVOID] = "avoid",
+    NULL,
+};
+
+int leadership_parse(const char *text, uint64_t *ret) {
+    return word_parse(leaderships, text, ret);
+}
+
+const char *leadership_format(uint64_t leadership) {
+    check(leadership <= LEADERSHIP_AVOID);
+    return leaderships[leadership];
 }
 
 /* Reads the digits at *text and moves behind them. -EINVAL when there are none, -ERANGE. */

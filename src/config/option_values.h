@@ -13,6 +13,9 @@ const char *policy_format(uint64_t policy);
 /* An enum tls_demand: no, allow or require. -EINVAL. */
 int demand_parse(const char *text, uint64_t *ret);
 const char *demand_format(uint64_t demand);
+/* An enum leadership: allow or avoid. -EINVAL. */
+int leadership_parse(const char *text, uint64_t *ret);
+const char *leadership_format(uint64_t leadership);
 /* A whole number in decimal digits. -EINVAL; -ERANGE when it does not fit. */
 int count_parse(const char *text, uint64_t *ret);
 /* A count of bytes, or of K, M, G or T (1024 times the one before), as "16M". -EINVAL, -ERANGE. */

@@ -92,6 +92,8 @@ static int value_set(struct options *options, const struct option_key *key, cons
         return policy_parse(value, (uint64_t *)(void *)((char *)options + key->offset));
     case OPTION_DEMAND:
         return demand_parse(value, (uint64_t *)(void *)((char *)options + key->offset));
+    case OPTION_LEADERSHIP:
+        return leadership_parse(value, &options->leadership);
     case OPTION_PATH:
         return value[0] == '/' ? text_set(options, key, value) : -EINVAL;
     case OPTION_BOOLEAN:

@@ -14,6 +14,8 @@
 /* Bytes for the addresses of one Listen...=, with one blank between two. */
 enum { OPTION_LISTEN_SIZE = LISTEN_ADDRESSES_MAX * (ADDRESS_MAX + 1) };
 
+enum leadership { LEADERSHIP_ALLOW, LEADERSHIP_AVOID };
+
 struct options {
     char name[MEMBER_NAME_MAX + 1];
     char listen_clients[OPTION_LISTEN_SIZE];
@@ -40,6 +42,7 @@ struct options {
     uint64_t slow_request;                /* ms; 0: off */
     uint64_t election_timeout;            /* ms */
     uint64_t heartbeat;                   /* ms */
+    uint64_t leadership;                  /* enum leadership */
     uint64_t snapshot_entries;
     uint64_t snapshot_bytes;
     uint64_t trailing_entries;
@@ -74,6 +77,7 @@ enum option_type {
     OPTION_PATH,      /* absolute */
     OPTION_POLICY,    /* of AllowJoin= */
     OPTION_DEMAND,    /* of ClientCertificates= */
+    OPTION_LEADERSHIP,
     OPTION_BOOLEAN,
     OPTION_COUNT,
     OPTION_SIZE, /* bytes */
@@ -92,6 +96,7 @@ enum {
     KEY_BOOTSTRAP,
     KEY_JOIN,
     KEY_ALLOW_JOIN,
+    KEY_LEADERSHIP,
     KEY_MAX_CONNECTIONS,
     KEY_MAX_IN_FLIGHT,
     KEY_PLAIN_PASSWORDS,

@@ -28,6 +28,8 @@ const char *option_value(const struct options *options, const struct option_key 
         return policy_format(number_of(options, key));
     case OPTION_DEMAND:
         return demand_format(number_of(options, key));
+    case OPTION_LEADERSHIP:
+        return leadership_format(number_of(options, key));
     case OPTION_BOOLEAN:
         return *(const bool *)place ? "yes" : "no";
     case OPTION_COUNT:

@@ -299,6 +299,7 @@ static struct node_options node_options(const struct options *options) {
         .scrub_ms = options->scrub_interval,
         .auto_promote_voters = (unsigned)options->auto_promote,
         .auto_promote_after = options->auto_promote_after,
+        .avoids_leadership = options->leadership == LEADERSHIP_AVOID,
     };
 }
 

@@ -45,6 +45,7 @@ struct node_options {
     uint64_t history_bytes;       /* HistoryBytes=; 0: the default */
     unsigned auto_promote_voters; /* how many voters are to answer; 0: any number */
     uint64_t auto_promote_after;  /* ms of silence after which a voter is replaced */
+    bool avoids_leadership;       /* Leadership=avoid */
     uint32_t read_slice_work;     /* as in struct kv_slice; 0: the default */
     uint32_t delete_step_keys;    /* of a range, that one entry removes; 0: the default */
     uint64_t scrub_ms;            /* ScrubSec=; 0: never */
@@ -61,7 +62,7 @@ int node_open(struct node **ret, struct host *host, const struct node_options *o
               struct failure *failure);
 
 /* Takes over what can change while a node runs: allow_join, and the snapshot_, trailing_, history_,
- * reserve_ and auto_promote_ options, and scrub_ms. */
+ * reserve_ and auto_promote_ options, scrub_ms and avoids_leadership. */
 void node_set_limits(struct node *node, const struct node_options *options);
 
 /* Who this node is now. */

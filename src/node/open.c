@@ -194,6 +194,7 @@ void node_set_limits(struct node *node, const struct node_options *options) {
     node->storage->scrubbing.interval = options->scrub_ms;
     space_set_ballast(node, ballast_of(options));
     member_set_replacement(node->member, options->auto_promote_voters, options->auto_promote_after);
+    member_set_handicap(node->member, HANDICAP_AVOIDS, options->avoids_leadership);
     node->peers->allow_join = options->allow_join;
 }
 

@@ -36,6 +36,11 @@ static bool is_active(const struct member *member) {
            followed_leader(&member->raft) == 0;
 }
 
+static struct candidate own_candidacy(struct member *member) {
+    return (struct candidate){guard_last_term(&member->raft), raft_last_index(&member->raft),
+                              member->id};
+}
+
 static void begin(struct member *member) {
     struct raft *raft = &member->raft;
     uint64_t now = member_now(member);
@@ -48,8 +53,7 @@ static void begin(struct member *member) {
     };
     /* A member with a handicap only votes. */
     if (member->withdrawal.own.handicaps == 0)
-        member->failover.best =
-            (struct candidate){guard_last_term(raft), raft_last_index(raft), member->id};
+        member->failover.best = own_candidacy(member);
 }
 
 static void watch_leader(struct member *member, uint64_t leader) {
@@ -100,6 +104,15 @@ static bool ranks_below(const struct candidate *a, const struct candidate *b) {
     if (a->last_index != b->last_index)
         return a->last_index < b->last_index;
     return a->id < b->id;
+}
+
+void failover_run(struct member *member) {
+    struct candidate self = own_candidacy(member);
+
+    if (!is_active(member) || ranks_below(&self, &member->failover.best))
+        return;
+    member->failover.best = self;
+    member->failover.due = member_now(member);
 }
 
 static bool ignores_request(struct member *member, const struct raft_request_vote *request) {

@@ -197,6 +197,8 @@ static void step_vote_of_standby(struct member *member, struct raft_message *mes
     /* A member with a handicap is not going to run, and need not wait for its own timeout. */
     if (silent && raft->state == RAFT_FOLLOWER && member->withdrawal.own.handicaps != 0)
         failover_forget_leader(raft);
+    if (self && self->role == RAFT_VOTER)
+        withdrawal_note_candidate(member, &message->request_vote);
     if (raft->state != RAFT_FOLLOWER || !self || self->role == RAFT_VOTER) {
         step_message(member, message);
         return;

@@ -51,6 +51,7 @@ const struct server *configuration_find_name(const struct configuration *c, cons
 /* A reason why a member should not lead while a fitter one can. Each outweighs all lower ones
  * together. The numbers are part of the peer protocol. */
 enum handicap {
+    HANDICAP_AVOIDS = 1 << 0, /* Leadership=avoid */
     HANDICAP_FILE_DAMAGED = 1 << 4,
     HANDICAP_NO_SPACE = 1 << 8, /* follows from member_set_capacity() */
     HANDICAP_DISK_SLOW = 1 << 12,

@@ -108,6 +108,8 @@ struct withdrawal {
     struct member_disk disk;
     struct change transfer;
     uint64_t retry_at;      /* host time; after a transfer that failed */
+    uint64_t avoid_at;      /* the same, while its only handicap is HANDICAP_AVOIDS */
+    unsigned failures;      /* of transfers, since the last one that succeeded */
     bool election_deferred; /* since it last knew a leader */
 };
 
@@ -254,6 +256,8 @@ bool member_awaits_adding(const struct member *member);
 /* failover.c */
 /* Returns true if it has made libraft's election timer expire. */
 bool failover_advance(struct member *member);
+/* Makes this member a candidate in the early election, if there is one and it knows no better. */
+void failover_run(struct member *member);
 uint64_t failover_deadline(const struct member *member);
 /* Whether to drop a pre-vote message, so that only the best candidate starts an election. */
 bool failover_ignores(struct member *member, const struct raft_message *message);
@@ -273,6 +277,8 @@ bool withdrawal_is_stalled(const struct member *member);
 bool withdrawal_withholds_state(struct member *member);
 /* The election timer has expired. Returns true if the election was postponed. */
 bool withdrawal_defers_election(struct member *member);
+/* A member that only avoids leadership runs at once if it cannot vote for this candidate. */
+void withdrawal_note_candidate(struct member *member, const struct raft_request_vote *request);
 
 /* confirm.c */
 void confirm_advance(struct member *member);

@@ -10,9 +10,13 @@
  * 4. A follower with a handicap starts elections later than the others. It does not abstain,
  *    because it may be the only voter with all entries.
  *
+ * Leadership=avoid is the lightest handicap. Such a member works well, so it is in no hurry to hand
+ * over, and runs for election as soon as a candidate turns out to lack entries.
+ *
  * This only changes when elections happen, so it cannot affect safety.
  */
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/defect.h"
 #include "raft/member_internal.h"
@@ -22,7 +26,14 @@ enum {
     TRANSFER_TIMEOUT = 3,
     RETRY_DELAY = 10, /* after a failed transfer, unless the disk is stalled */
     ELECTION_DELAY = 2,
+    /* How long a member that only avoids leadership keeps it. Its predecessor may have handed over
+     * in order to stop or to be removed, and must not get it straight back. */
+    AVOIDER_TERM = 2,
 };
+
+/* A failed transfer interrupts writes, so a member that only avoids leadership doubles RETRY_DELAY
+ * up to this many times. */
+enum { AVOIDER_DOUBLINGS_MAX = 5 };
 
 /* A member with one of these may be unable to store its vote for a successor. */
 enum { HANDICAPS_OF_WRITING = HANDICAP_DISK_SLOW | HANDICAP_NO_SPACE };
@@ -56,7 +67,11 @@ const char *withdrawal_describe(unsigned handicaps) {
         return "its disk is slow or hangs";
     if (handicaps & HANDICAP_NO_SPACE)
         return "its disk is full";
-    return handicaps & HANDICAP_FILE_DAMAGED ? "it has a damaged file" : "it avoids leadership";
+    return handicaps & HANDICAP_FILE_DAMAGED ? "it has a damaged file" : "it has Leadership=avoid";
+}
+
+static bool only_avoids(const struct member *member) {
+    return handicaps_of(member, member->id) == HANDICAP_AVOIDS;
 }
 
 /* Its report may be a heartbeat old. */
@@ -120,17 +135,23 @@ static uint64_t find_successor(struct member *member) {
 static void transfer_done(struct change *change, const struct failure *failure, uint64_t index,
                           const char *leader) {
     struct member *member = container_of(change, struct member, withdrawal.transfer);
-    uint64_t delay = member->withdrawal.disk.stall_ms > 0 ? 1 : RETRY_DELAY;
+    struct withdrawal *withdrawal = &member->withdrawal;
+    uint64_t delay = withdrawal->disk.stall_ms > 0 ? 1 : RETRY_DELAY;
 
     (void)index;
     member_say_handed_over(member, failure ? LOG_WARNING : LOG_NOTICE, leader, failure);
     if (failure)
-        member->withdrawal.retry_at = member_now(member) + delay * member->election_timeout;
+        withdrawal->retry_at = member_now(member) + delay * member->election_timeout;
+    if (failure && only_avoids(member))
+        withdrawal->avoid_at =
+            member_now(member) +
+            (delay << MIN(withdrawal->failures, AVOIDER_DOUBLINGS_MAX)) * member->election_timeout;
+    withdrawal->failures = failure ? withdrawal->failures + 1 : 0;
 }
 
 static bool start_transfer(struct member *member, uint64_t target) {
     struct withdrawal *withdrawal = &member->withdrawal;
-    unsigned handicaps = handicaps_of(member, member->id);
+    unsigned handicaps = handicaps_of(member, member->id) & ~HANDICAP_AVOIDS;
     struct journal_event event = JOURNAL_EVENT(
         handicaps == HANDICAP_NO_SPACE ? MESSAGE_LEADER_STEPS_ASIDE : MESSAGE_LEADER_WITHDRAWS);
     const char *name = configuration_name_of(&member->committed, target);
@@ -149,8 +170,9 @@ static bool start_transfer(struct member *member, uint64_t target) {
         journal_with(LOG_WARNING, event.fields, "Disk space is low; transferring leadership to %s.",
                      name);
     else
-        journal_with(LOG_WARNING, event.fields, "This node is transferring leadership to %s: %s.",
-                     name, withdrawal_describe(handicaps));
+        journal_with(handicaps ? LOG_WARNING : LOG_NOTICE, event.fields,
+                     "This node is transferring leadership to %s: %s.", name,
+                     withdrawal_describe(handicaps));
     member_changed(member);
     return true;
 }
@@ -168,13 +190,21 @@ static void step_down(struct member *member, uint64_t fitter) {
     member_step(member, &event);
 }
 
+static bool avoider_waits(const struct member *member) {
+    uint64_t now = member_now(member);
+
+    return only_avoids(member) &&
+           (now < member->withdrawal.avoid_at || DEFECT(AVOIDING_LEADER_STAYS) ||
+            now - member->office_since < AVOIDER_TERM * member->election_timeout);
+}
+
 static void advance_as_leader(struct member *member) {
     const struct withdrawal *withdrawal = &member->withdrawal;
     bool blocked = withdrawal->disk.blocks_writes || withdrawal->disk.blocks_reads;
     uint64_t target;
 
     if (handicaps_of(member, member->id) == 0 || member->change == &withdrawal->transfer ||
-        member_now(member) < withdrawal->retry_at)
+        member_now(member) < withdrawal->retry_at || avoider_waits(member))
         return;
     target = find_successor(member);
     if (target == 0 || start_transfer(member, target))
@@ -231,6 +261,22 @@ bool withdrawal_defers_election(struct member *member) {
     member_delay_election(member, ELECTION_DELAY * member->election_timeout);
     member_changed(member);
     return true;
+}
+
+void withdrawal_note_candidate(struct member *member, const struct raft_request_vote *request) {
+    struct raft *raft = &member->raft;
+    uint64_t last_term = guard_last_term(raft);
+
+    if (!only_avoids(member) || raft->state != RAFT_FOLLOWER ||
+        raft->follower_state.current_leader.id != 0 || !request->pre_vote ||
+        request->last_log_term > last_term ||
+        (request->last_log_term == last_term && request->last_log_index >= raft_last_index(raft)))
+        return;
+    member->withdrawal.election_deferred = true;
+    member->election_not_before = 0;
+    raft->follower_state.randomized_election_timeout = 0;
+    failover_run(member);
+    member_changed(member);
 }
 
 /* ---- all of them ---- */

@@ -83,6 +83,9 @@ static void look_at(const struct options *options, const struct option_key *key)
     case OPTION_DEMAND:
         look_at_word(options, key, TLS_REQUIRES_CERTIFICATE);
         break;
+    case OPTION_LEADERSHIP:
+        look_at_word(options, key, LEADERSHIP_AVOID);
+        break;
     case OPTION_PATH:
         /* Where a node looks for the files of TLS by itself is not said here. */
         check(text[0] == '/' || (!text[0] && strcmp(key->section, "TLS") == 0));

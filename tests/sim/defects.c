@@ -43,6 +43,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_ONE_LINK_DEPOSES] = "one-link-deposes",
     [DEFECT_HUNG_LEADER_STAYS] = "hung-leader-stays",
     [DEFECT_DIFFERING_LEADER_STAYS] = "differing-leader-stays",
+    [DEFECT_AVOIDING_LEADER_STAYS] = "avoiding-leader-stays",
     [DEFECT_SLOW_DISKS_CIRCLE] = "slow-disks-circle",
     [DEFECT_COPY_TAKES_PART] = "copy-takes-part",
     [DEFECT_SECOND_CLUSTER_SERVES] = "second-cluster-serves",

@@ -8,6 +8,7 @@
 /* In microseconds. The election timeout is one second. */
 static const uint64_t RESUME_LIMIT = 2500 * (uint64_t)MS;
 static const uint64_t SLOW_JOB = 3 * (uint64_t)SECOND;
+static const uint64_t HANDOVER_LIMIT = 4 * (uint64_t)SECOND;
 static const uint64_t OBSERVATION = 15 * (uint64_t)SECOND;
 static const uint64_t RECOVERY_LIMIT = 60 * (uint64_t)SECOND;
 
@@ -165,4 +166,50 @@ void handicaps_check(uint64_t seed) {
     if (other_voter(oracle_leader()))
         check_differing_leader(oracle_leader());
     recover();
+}
+
+/* ---- Leadership=avoid ---- */
+
+static void set_avoids(struct machine *machine, bool avoids) {
+    record("%s %s leadership", machine->name, avoids ? "avoids" : "allows");
+    member_set_handicap(node_member(machine->node), HANDICAP_AVOIDS, avoids);
+    machine_turn(machine);
+}
+
+static void require_other_leader(struct machine *tie_breaker) {
+    must(write_within(tie_breaker, OBSERVATION), "writes stall with the tie-breaker %s",
+         tie_breaker->name);
+    pass(HANDOVER_LIMIT);
+    must(view_of(tie_breaker).state != MEMBER_LEADER, "the tie-breaker %s still leads",
+         tie_breaker->name);
+}
+
+static void check_all_avoid(void) {
+    struct machine *leader = oracle_leader();
+    uint64_t term = view_of(leader).term;
+
+    for (unsigned i = 1; i <= machine_count; i++)
+        if (&machines[i] != leader)
+            set_avoids(&machines[i], true);
+    pass(SECOND);
+    set_avoids(leader, true);
+    pass(HANDOVER_LIMIT);
+    must(view_of(leader).term == term, "leadership moves although all members avoid it");
+}
+
+void handicaps_check_tie_breakers(uint64_t seed) {
+    struct machine *tie_breaker;
+
+    if (seed % 8 != 2)
+        return;
+    recover();
+    tie_breaker = oracle_leader();
+    if (!other_voter(tie_breaker))
+        return;
+    set_avoids(tie_breaker, true);
+    require_other_leader(tie_breaker);
+    machine_pause(oracle_leader(), OBSERVATION);
+    require_other_leader(tie_breaker);
+    recover();
+    check_all_avoid();
 }

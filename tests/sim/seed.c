@@ -228,6 +228,7 @@ static void converge(uint64_t seed) {
     handicaps_check(seed);
     clients_check();
     rot_converge();
+    handicaps_check_tie_breakers(seed);
 }
 
 static void gather(struct figures *ret) {

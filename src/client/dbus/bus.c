@@ -183,19 +183,30 @@ static uint64_t read_property(struct bus_transport *t, const char *name) {
     return number;
 }
 
-/* The signature of GetStatus is fixed, so the history is known only for the node itself. */
-static void add_history(struct bus_transport *t, const Raftkv__V1__StatusResponse *status) {
+static bool read_flag(struct bus_transport *t, const char *name) {
+    int flag = 0;
+
+    limit_calls(t);
+    (void)sd_bus_get_property_trivial(t->bus, t->destination, BUS_PATH, "org.raftkv1.Node", name,
+                                      NULL, 'b', &flag);
+    return flag;
+}
+
+/* The signature of GetStatus is fixed, so later fields are known only for the node itself. */
+static void add_properties(struct bus_transport *t, const Raftkv__V1__StatusResponse *status) {
     Raftkv__V1__MemberStatus *self = status->self;
 
     self->compacted_revision = read_property(t, "CompactedRevision");
     self->history_milliseconds = read_property(t, "HistoryMilliseconds");
     self->history_bytes = read_property(t, "HistoryBytes");
+    self->avoids_leadership = read_flag(t, "AvoidsLeadership");
     for (size_t i = 0; i < status->n_members; i++) {
         if (strcmp(status->members[i]->name, self->name) != 0)
             continue;
         status->members[i]->compacted_revision = self->compacted_revision;
         status->members[i]->history_milliseconds = self->history_milliseconds;
         status->members[i]->history_bytes = self->history_bytes;
+        status->members[i]->avoids_leadership = self->avoids_leadership;
     }
 }
 
@@ -239,7 +250,7 @@ static int call_once(struct transport *base, Raftkv__V1__Request *request,
     }
     if (request->body_case == RAFTKV__V1__REQUEST__BODY_STATUS) {
         (*ret)->status->health = bus_health_await(&health, t->bus);
-        add_history(t, (*ret)->status);
+        add_properties(t, (*ret)->status);
     }
     return 0;
 }

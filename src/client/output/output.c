@@ -136,6 +136,8 @@ static struct json_object *json_member_status(const Raftkv__V1__MemberStatus *me
         json_object_object_add(object, "alarms", json_alarms(member));
     if (member->unprotected)
         json_add_boolean(object, "unprotected", true);
+    if (member->avoids_leadership)
+        json_add_boolean(object, "avoids_leadership", true);
     json_add_number(object, "compacted_revision", member->compacted_revision);
     json_add_number(object, "history_milliseconds", member->history_milliseconds);
     json_add_number(object, "history_bytes", member->history_bytes);
@@ -150,7 +152,8 @@ static void add_status_row(struct table *table, const Raftkv__V1__MemberStatus *
     bool answers = member->answers;
 
     table_add(table, text_cell(member->name));
-    table_add_format(table, "%s", role_word(member->role));
+    table_add_format(table, "%s%s", role_word(member->role),
+                     terminal && member->avoids_leadership ? " (avoids leading)" : "");
     table_add_format(table, "%s", answers ? state_word(member->state) : "-");
     table_add(table, number_cell(answers, member->term));
     table_add(table, number_cell(answers, member->applied_index));

@@ -1,15 +1,17 @@
 """A member whose disk hangs, or whose data differs, leaves the work to the others."""
 
+import json
 import time
 
 import pytest
 
 from lib.client import Refused
+from lib.cluster import RAFTKVCTL, run
 from lib.damage import FRAGILE
 from lib.documented import raftkvd
 from lib.faults import alarms, ctl, damage, make_leader, needs_preload, restart_with_fault
 from lib.scraping import fetch, listen
-from lib.secured import says
+from lib.secured import reload, says
 from lib.waiting import PATIENT, wait_until
 from lib.watching import Ended, Watch
 
@@ -151,3 +153,26 @@ def test_members_that_all_differ_keep_serving_but_replace_no_backup(make_cluster
     assert ctl(node, "backup", directory / "single").returncode == 0
     assert "data-differs" in ctl(node, "backup", "--keep=1", backups).stderr
     assert list(backups.iterdir()) == kept
+
+
+def test_a_tie_breaker_hands_over_after_a_reload_and_shows_in_the_status(make_cluster):
+    cluster = make_cluster(2)
+    small = cluster.leader()
+
+    def configure(value):
+        small.settings = [f"Leadership={value}"]
+        small.write_configuration()
+        assert f"Leadership={value} is now in effect" in reload(small)
+
+    def avoiding(*route):
+        members = json.loads(run(RAFTKVCTL, *route, "--output=json", "status").stdout)["members"]
+        return [member["name"] for member in members if member.get("avoids_leadership")]
+
+    configure("avoid")
+    wait_until("it has handed over", lambda: cluster.leader() is not small)
+    says(small, "it has Leadership=avoid")
+    assert avoiding(f"--endpoints={cluster.leader().client_address}") == [small.name]
+    assert avoiding(f"--bus={cluster.bus.address}", f"--node={small.name}") == [small.name]
+    configure("allow")
+    wait_until("it may lead", lambda: ctl(small, "transfer-leadership", small.name).returncode == 0)
+    assert not small.status().avoids_leadership

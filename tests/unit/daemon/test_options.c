@@ -141,6 +141,7 @@ static void a_wrong_value_is_an_error_with_place_value_and_what_is_allowed(void 
          "1 to 16 peer addresses (HOST:PORT), separated by spaces"},
         {"AllowJoin=yes", "no, ask, nonvoter or voter"},
         {"AllowJoin=Voter", "no, ask, nonvoter or voter"},
+        {"Leadership=never", "allow or avoid"},
         {"MaxConnections=0", "a whole number from 1 to 10000"},
         {"MaxConnections=10001", "a whole number from 1 to 10000"},
         {"MaxConnections=-1", "a whole number from 1 to 10000"},
@@ -346,6 +347,7 @@ static void what_a_reload_takes_over_are_numbers(void **state) {
             assert_true(option_keys[i].type == OPTION_COUNT || option_keys[i].type == OPTION_SIZE ||
                         option_keys[i].type == OPTION_SPAN ||
                         option_keys[i].type == OPTION_POLICY ||
+                        option_keys[i].type == OPTION_LEADERSHIP ||
                         option_keys[i].type == OPTION_DEMAND);
 }
 

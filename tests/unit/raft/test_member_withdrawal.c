@@ -220,6 +220,73 @@ static void the_state_is_not_sent_while_a_fitter_voter_can_send_its_own(void **s
     assert_true(world_node(first)->snapshots_wanted > 0);
 }
 
+static void avoid(uint64_t id) {
+    member_set_handicap(member_of(id), HANDICAP_AVOIDS, true);
+}
+
+static void a_tie_breaker_hands_over_and_is_no_target(void **state) {
+    (void)state;
+    avoid(first);
+    assert_true(world_run(another_leads, 3 * ELECTION_MS));
+    for (int i = 0; i < 4; i++) {
+        world_pass(ELECTION_MS);
+        world_change(world_leader(), &change, CHANGE_TRANSFER, "");
+        world_pass(ELECTION_MS);
+        assert_true(change.succeeded && world_leader() != first);
+    }
+    world_change(world_leader(), &change, CHANGE_TRANSFER, world_node(first)->identity.name);
+    assert_non_null(strstr(change.failure.message, "it has Leadership=avoid"));
+}
+
+static void leadership_stays_if_all_avoid_it(void **state) {
+    (void)state;
+    avoid(other(1));
+    avoid(other(2));
+    world_pass(ELECTION_MS);
+    avoid(first);
+    assert_leadership_stays();
+    world_crash(first);
+    assert_true(world_run(another_leads, 6 * ELECTION_MS));
+}
+
+static void a_tie_breaker_leads_long_enough_to_remove_its_predecessor(void **state) {
+    uint64_t tie_breaker = world_other_than(first);
+    const char *name = world_node(first)->identity.name;
+
+    (void)state;
+    avoid(tie_breaker);
+    world_change(first, &change, CHANGE_REMOVE, name);
+    assert_true(world_run(another_leads, ELECTION_MS));
+    world_pass(ELECTION_MS);
+    assert_int_equal(change.failure.code, ERROR_NOT_LEADER);
+    world_change(tie_breaker, &change, CHANGE_REMOVE, name);
+    world_pass(ELECTION_MS);
+    assert_true(change.succeeded);
+}
+
+static void a_tie_breaker_with_the_only_complete_log_runs_at_once(void **state) {
+    (void)state;
+    avoid(other(1));
+    world_node(other(2))->cut = true;
+    world_propose(first, &proposals[0]);
+    world_pass(HEARTBEAT_MS);
+    world_crash(first);
+    world_node(other(2))->cut = false;
+    assert_true(world_run(another_leads, 2 * ELECTION_MS + HEARTBEAT_MS));
+    assert_int_equal(world_leader(), other(1));
+    world_pass(3 * ELECTION_MS);
+    assert_int_equal(world_leader(), other(2));
+}
+
+static void a_tie_breaker_waits_longer_after_each_failed_transfer(void **state) {
+    (void)state;
+    member_abstain(member_of(other(1)), true);
+    member_abstain(member_of(other(2)), true);
+    avoid(first);
+    world_pass(100 * ELECTION_MS); /* with pauses of 10, 20, 40 and 80 */
+    assert_int_equal(member_of(first)->statistics.transfers_failed, 4);
+}
+
 static void L38_a_leader_is_elected_although_votes_take_longer_than_the_timeout(void **state) {
     (void)state;
     world_node(other(1))->write_ms = 3 * ELECTION_MS;
@@ -254,6 +321,11 @@ int main(void) {
         WITH(three, a_handicapped_voter_lets_the_other_one_run_first),
         WITH(three, a_handicapped_voter_with_the_only_complete_log_is_elected_and_hands_over),
         WITH(three, the_state_is_not_sent_while_a_fitter_voter_can_send_its_own),
+        WITH(three, a_tie_breaker_hands_over_and_is_no_target),
+        WITH(three, leadership_stays_if_all_avoid_it),
+        WITH(two, a_tie_breaker_leads_long_enough_to_remove_its_predecessor),
+        WITH(three, a_tie_breaker_with_the_only_complete_log_runs_at_once),
+        WITH(three, a_tie_breaker_waits_longer_after_each_failed_transfer),
         WITH(three, L38_a_leader_is_elected_although_votes_take_longer_than_the_timeout),
         WITH(three, L39_followers_get_heartbeats_while_a_change_waits_for_the_disk),
     };

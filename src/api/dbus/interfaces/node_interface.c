@@ -39,6 +39,7 @@ static const struct {
     {"PeerAddress", "peer_address"},
     {"ClientAddress", "client_address"},
     {"Version", "version"},
+    {"AvoidsLeadership", "avoids_leadership"},
     {"Alarm", "alarm"},
     {"Alarms", "alarms"},
 };
@@ -148,6 +149,7 @@ static const sd_bus_vtable vtable[] = {
     SD_BUS_PROPERTY("PeerAddress", "s", get_property, 0, SD_BUS_VTABLE_PROPERTY_CONST),
     SD_BUS_PROPERTY("ClientAddress", "s", get_property, 0, SD_BUS_VTABLE_PROPERTY_CONST),
     SD_BUS_PROPERTY("Version", "s", get_property, 0, SD_BUS_VTABLE_PROPERTY_CONST),
+    SD_BUS_PROPERTY("AvoidsLeadership", "b", get_property, 0, 0),
     SD_BUS_PROPERTY("Alarm", "s", get_property, 0, SD_BUS_VTABLE_PROPERTY_EMITS_CHANGE),
     SD_BUS_PROPERTY("Alarms", "a(ss)", get_property, 0, SD_BUS_VTABLE_PROPERTY_EMITS_CHANGE),
     SD_BUS_VTABLE_END,
