@@ -367,6 +367,9 @@ _5d0e7c1f8b9a4c63a2f4716e0bd83c95_
 _37e408f5387742a684e9e559e9099b4b_
 	Requests of a user are refused because they exceed that user's share of memory. Logged at most once a minute. RAFTKV_PORT.
 
+_8c3e5b71a9d2463f9e07c4b6d15fa283_
+	A large response on the etcd port was aborted, because its size differs from what was measured.
+
 _94ce07c8222b45e7aeab2027a39177ac_
 	A request took at least _SlowRequestSec_=. RAFTKV_USER, RAFTKV_REQUEST, RAFTKV_PEER, RAFTKV_MILLISECONDS.
 

@@ -168,10 +168,10 @@ static void begin_pieces(struct rpc_call *call, size_t size) {
  * be a fault of the data. That is no reason to stop the node. */
 static bool may_send(struct rpc_call *call, bool fits) {
     if (!fits && !call->has_wrong_size)
-        journal(LOG_ERR,
-                "Aborting a response of %s: its size differs from what was measured. Check this "
-                "node with \"raftkvctl verify\".",
-                call->method->path);
+        journal_with(LOG_ERR, (const char *const[]){MESSAGE_RESPONSE_ABORTED, NULL},
+                     "Aborting a response of %s: its size differs from what was measured. Check "
+                     "this node with \"raftkvctl verify\".",
+                     call->method->path);
     call->has_wrong_size |= !fits;
     return !call->has_wrong_size;
 }

@@ -201,7 +201,7 @@ def check_journal(page, ids, catalog):
 
 # Who may say something that has no id: nothing there is about elections, the membership, states or peers.
 PLAIN = ("src/base/", "src/api/dbus/", "src/daemon/", "src/service/", "src/node/storage/space.c", "src/node/storage/storage.c",
-         "src/net/backpressure.c", "src/api/rpc/grpc.c")  # fmt: skip
+         "src/net/backpressure.c")  # fmt: skip
 
 
 def check_ids_of_messages(repository):
