@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <systemd/sd-bus.h>
-#include <unistd.h>
 
 #include "base/address.h"
 #include "base/limits.h"
@@ -263,19 +262,58 @@ static bool may_call_again(const struct bus_transport *t, const Raftkv__V1__Requ
            transport_left(t->deadline) > CALL_AGAIN_MIN_MS;
 }
 
-/* Returns false if the node has no leader until the deadline. */
+static int note_signal(sd_bus_message *signal, void *data, sd_bus_error *error) {
+    bool *signalled = data;
+
+    (void)signal, (void)error;
+    *signalled = true;
+    return 0;
+}
+
+/* Waits until *signalled is set, or the time for another call is over. */
+static int await_signal(struct bus_transport *t, const bool *signalled) {
+    uint64_t left;
+
+    while (!*signalled && (left = transport_left(t->deadline)) > CALL_AGAIN_MIN_MS) {
+        int r = sd_bus_process(t->bus, NULL);
+
+        if (r == 0)
+            r = sd_bus_wait(t->bus, (left - CALL_AGAIN_MIN_MS) * 1000);
+        if (r < 0 && r != -EINTR)
+            return r;
+    }
+    return 0;
+}
+
+/* Returns false if the node has no leader until the deadline. After a failure, the next call finds
+ * out what is wrong. */
 static bool await_leader(struct bus_transport *t) {
-    for (; transport_left(t->deadline) > CALL_AGAIN_MIN_MS; usleep(CALL_AGAIN_MIN_MS * 1000)) {
+    _cleanup_(sd_bus_slot_unrefp) sd_bus_slot *changes = NULL, *owners = NULL;
+    _cleanup_free_ char *owner_rule = xasprintf(
+        "type='signal',sender='org.freedesktop.DBus',member='NameOwnerChanged',arg0='%s'",
+        t->destination);
+    bool signalled = false;
+    int r;
+
+    limit_calls(t);
+    r = sd_bus_match_signal(t->bus, &changes, t->destination, BUS_PATH,
+                            "org.freedesktop.DBus.Properties", "PropertiesChanged", note_signal,
+                            &signalled);
+    limit_calls(t);
+    if (r >= 0)
+        r = sd_bus_add_match(t->bus, &owners, owner_rule, note_signal, &signalled);
+    while (r >= 0 && transport_left(t->deadline) > CALL_AGAIN_MIN_MS) {
         _cleanup_free_ char *leader = NULL;
 
+        signalled = false;
         limit_calls(t);
-        /* After a failure, the next call finds out what is wrong. */
         if (sd_bus_get_property_string(t->bus, t->destination, BUS_PATH, "org.raftkv1.Node",
                                        "Leader", NULL, &leader) < 0 ||
             leader[0])
-            return transport_left(t->deadline) > CALL_AGAIN_MIN_MS;
+            break;
+        r = await_signal(t, &signalled);
     }
-    return false;
+    return transport_left(t->deadline) > CALL_AGAIN_MIN_MS;
 }
 
 static int bus_call(struct transport *base, Raftkv__V1__Request *request,
