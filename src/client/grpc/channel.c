@@ -10,6 +10,7 @@
 #include "base/address.h"
 #include "base/check.h"
 #include "base/connector.h"
+#include "library/lookup.h"
 #include "library/loop.h"
 
 enum { READ_SIZE = 64 * 1024 };
@@ -61,6 +62,34 @@ static void on_complete(void *data, const char *path, unsigned client, unsigned 
         snprintf(channel->error, sizeof channel->error, "gRPC error %s", grpc_code_name(code));
 }
 
+static int await_readable(int fd, uint64_t deadline) {
+    struct pollfd entry = {.fd = fd, .events = POLLIN};
+    int ready;
+
+    do
+        ready = poll(&entry, 1, loop_timeout(deadline));
+    while (ready < 0 && errno == EINTR);
+    return ready < 0 ? -errno : ready == 0 ? -ETIMEDOUT : 0;
+}
+
+static int look_up(struct channel *channel, const char *host, struct host_addresses *ret) {
+    struct lookup *lookup;
+    int fd, r;
+
+    if (resolve_literal(host, ret))
+        return 0;
+    r = lookup_new(host, &lookup, &fd);
+    if (r < 0)
+        return fail(channel, r, NULL);
+    r = await_readable(fd, loop_now() + channel->timeout_ms);
+    if (r == 0)
+        *ret = *lookup_result(lookup);
+    lookup_free(lookup);
+    if (r < 0)
+        return fail(channel, r, r == -ETIMEDOUT ? "the lookup of its name timed out" : NULL);
+    return ret->error ? fail(channel, -EHOSTUNREACH, gai_strerror(ret->error)) : 0;
+}
+
 /* Returns a socket or a negative errno. The last address also gets the whole timeout. */
 static int await_connection(struct connector *connector, uint32_t timeout_ms) {
     struct pollfd entry = {.fd = connector->fd, .events = POLLIN};
@@ -84,11 +113,10 @@ static int connect_to(struct channel *channel, const char *host, unsigned port) 
                                     (long)(channel->timeout_ms % 1000) * 1000};
     struct connector *connector = NULL;
     struct host_addresses found;
-    int fd;
+    int fd, r = look_up(channel, host, &found);
 
-    resolve_host(host, &found);
-    if (found.error)
-        return fail(channel, -EHOSTUNREACH, gai_strerror(found.error));
+    if (r < 0)
+        return r;
     fd = connector_new(&found, port, &connector);
     if (connector)
         fd = await_connection(connector, channel->timeout_ms);

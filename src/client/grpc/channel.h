@@ -9,7 +9,7 @@ enum { CHANNEL_RESPONSE_MAX = 32 * 1024 * 1024 };
 struct channel;
 
 /* Borrows a valid HOST:PORT, and the result of tls_credentials_load_for_etcd() or NULL. The timeout
- * limits the server's silence. */
+ * limits the lookup of the host, and the server's silence. */
 struct channel *channel_new(const char *address, const struct tls_credentials *credentials,
                             uint32_t timeout_ms);
 void channel_free(struct channel *channel);

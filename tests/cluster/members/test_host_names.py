@@ -97,3 +97,9 @@ def test_a_node_stops_while_no_name_server_answers(machine, make_node):
     node = make_node()
     machine.start(node, "Join=db1.example:4712 db2.example:4712")
     node.stop()
+
+
+def test_the_timeout_of_backup_etcd_ends_a_lookup_that_hangs(machine, directory):
+    words = ["--timeout=1", "backup-etcd", "http://unanswered.example:2379", directory / "backup"]
+    result = run(*machine.enter, RAFTKVCTL, *words)
+    assert result.returncode != 0 and "the lookup of its name timed out" in result.stderr
