@@ -43,7 +43,6 @@ void alarms_add_statistics(struct service *service, struct statistics *statistic
 void alarms_deinit(struct service *service);
 
 /* execute_members.c */
-int validate_member_name(const char *name, struct failure *failure);
 /* Starts the change of membership or leadership that the call requests. */
 void execute_membership_change(struct call *call);
 

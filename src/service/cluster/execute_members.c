@@ -197,31 +197,8 @@ void execute_membership_change(struct call *call) {
 
 /* ---- handlers ---- */
 
-int validate_member_name(const char *name, struct failure *failure) {
-    if (!member_name_valid(name))
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "'%s' is not a valid member name. Use " MEMBER_NAME_RULE ".",
-                           excerpt_of(name).text);
-    return 0;
-}
-
 static int validate_newcomer(const char *name, const char *peer_address, struct failure *failure) {
-    int r = validate_member_name(name, failure);
-
-    if (r != 0)
-        return r;
-    if (!address_valid(peer_address))
-        return failure_set(
-            failure, ERROR_INVALID_ARGUMENT,
-            "'%s' is not a valid peer address. Use HOST:PORT, where HOST is a name, an IPv4 "
-            "address or an IPv6 address in brackets, and PORT is 1 to 65535.",
-            excerpt_of(peer_address).text);
-    if (address_is_wildcard(peer_address))
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The peer address '%s' is a wildcard; give an address at which the "
-                           "other members reach the node.",
-                           excerpt_of(peer_address).text);
-    return 0;
+    return validate_member_name(name, failure) ?: validate_peer_address(peer_address, failure);
 }
 
 static int validate_add_voter(const Raftkv__V1__Request *request, struct failure *failure) {

@@ -12,6 +12,7 @@
 #include "base/memory.h"
 #include "service/cluster/cluster.h"
 #include "service/core/core.h"
+#include "service/core/validate.h"
 
 enum { ADD_TIMEOUT_MS = 10 * 60 * 1000 };
 

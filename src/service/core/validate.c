@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/address.h"
 #include "base/limits.h"
 #include "base/version.h"
 #include "kv/kv.h"
@@ -59,6 +60,29 @@ int validate_key_range(const Raftkv__V1__KeyRange *said, struct failure *failure
     struct kv_range range = kv_range_of(said);
 
     return validate_range(&range, failure);
+}
+
+int validate_member_name(const char *name, struct failure *failure) {
+    if (!member_name_valid(name))
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "'%s' is not a valid member name. Use " MEMBER_NAME_RULE ".",
+                           excerpt_of(name).text);
+    return 0;
+}
+
+int validate_peer_address(const char *peer_address, struct failure *failure) {
+    if (!address_valid(peer_address))
+        return failure_set(
+            failure, ERROR_INVALID_ARGUMENT,
+            "'%s' is not a valid peer address. Use HOST:PORT, where HOST is a name, an IPv4 "
+            "address or an IPv6 address in brackets, and PORT is 1 to 65535.",
+            excerpt_of(peer_address).text);
+    if (address_is_wildcard(peer_address))
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The peer address '%s' is a wildcard; give an address at which the "
+                           "other members reach the node.",
+                           excerpt_of(peer_address).text);
+    return 0;
 }
 
 static int validate_session(const Raftkv__V1__Request *request, struct failure *failure) {
