@@ -278,5 +278,57 @@
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
     </method>
+
+    <!--
+        CreateInvitation:
+        @kind: node or user
+        @name: the name of the node or user
+        @options: roles (as): replace the roles of the user; ttl_ms (t): how long the token is valid, from 1 second to 30
+            days, and one day by default
+        @results: token (s): the secret for raftkvctl join, which the cluster does not store; invitation (a{sv}): as in
+            ListInvitations
+
+        Creates an invitation. Its token obtains one certificate with this name. A node also receives the CA's key, and
+        can become a voter. Earlier invitations of the same node are revoked. A user is created if necessary.
+
+        Errors: org.raftkv1.Error.Unsupported (this node does not have the CA's key), AlreadyExists (a member has the
+        name), NotFound (a role does not exist), Busy (1000 invitations are open).
+    -->
+    <method name="CreateInvitation">
+      <arg name="kind" type="s" direction="in"/>
+      <arg name="name" type="s" direction="in"/>
+      <arg name="options" type="a{sv}" direction="in"/>
+      <arg name="results" type="a{sv}" direction="out"/>
+    </method>
+
+    <!--
+        ListInvitations:
+        @options: id (t): only this invitation
+        @results: invitations (aa{sv}): each has id (t), kind (s), name (s), roles (as), state (s: open, used, joined,
+            expired or revoked), creator (s), the Unix times created, expires and used (t), key (s: the SHA-256 hash of
+            the public key that used it) and peer_address (s); revision (t)
+
+        Lists the invitations, oldest first. They are kept for a week after they expire, unless newer ones need the room.
+    -->
+    <method name="ListInvitations">
+      <arg name="options" type="a{sv}" direction="in"/>
+      <arg name="results" type="a{sv}" direction="out"/>
+    </method>
+
+    <!--
+        RevokeInvitation:
+        @id: the ID of the invitation
+        @options: none are defined
+        @results: invitation (a{sv}): as in ListInvitations
+
+        Makes the token of an invitation invalid. A certificate that was issued for it stays valid.
+
+        Errors: org.raftkv1.Error.NotFound.
+    -->
+    <method name="RevokeInvitation">
+      <arg name="id" type="t" direction="in"/>
+      <arg name="options" type="a{sv}" direction="in"/>
+      <arg name="results" type="a{sv}" direction="out"/>
+    </method>
   </interface>
 </node>

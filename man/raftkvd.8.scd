@@ -390,6 +390,20 @@ _0c7f3b52d9e84a61b5a2c48e17f09d63_
 _5e0dba38a1c84d0e9d4b87c1f62b9e37_
 	A login failed, or a request was not permitted. Repeats from the same address are suppressed until they pause for a minute. RAFTKV_TERM, RAFTKV_USER, RAFTKV_REQUEST, RAFTKV_PEER.
 
+## Invitations
+
+_fb14c9ff98e74cedb5597bf119ca8d27_
+	An invitation was created. Logged by the leader. RAFTKV_TERM, RAFTKV_REQUEST, RAFTKV_INVITATION, RAFTKV_SUBJECT, RAFTKV_USER.
+
+_4f8abfcb10a740a0a97d3ea31c59da40_
+	A certificate was issued for a token. Logged by the node that signed it. RAFTKV_TERM, RAFTKV_REQUEST, RAFTKV_INVITATION, RAFTKV_SUBJECT, RAFTKV_PEER.
+
+_66455e6463d1474ab6ee62505cd780a8_
+	An invitation was revoked. Logged by the leader. RAFTKV_TERM, RAFTKV_REQUEST, RAFTKV_INVITATION, RAFTKV_SUBJECT, RAFTKV_USER.
+
+_e5ae617c43a84ec3a461fac8246a3f23_
+	A token was refused. Repeats from the same address are suppressed until they pause for a minute. RAFTKV_TERM, RAFTKV_REQUEST, RAFTKV_PEER; if the token is known, also RAFTKV_INVITATION and RAFTKV_SUBJECT.
+
 ## Comparing members
 
 _7d3c61e0b94f4a85a2c7e51f08d6b39a_
@@ -476,7 +490,10 @@ RAFTKV_USER, RAFTKV_REQUEST
 	account, _account ID_ for a Unix account that belongs to no user, or _nobody_.
 
 RAFTKV_SUBJECT
-	The name of the user, role or member that is changed, or whose data differs.
+	The name of the user, role or member that is changed or invited, or whose data differs.
+
+RAFTKV_INVITATION
+	The ID of an invitation.
 
 RAFTKV_MILLISECONDS
 	The duration of a slow request.

@@ -108,6 +108,10 @@ const struct mapped_method mapped_methods[] = {
     {CLUSTER, "GetConfigurationStale", BODY(MEMBERS), ANYONE, CONFIGURATION_RESULTS,
      .flag = "stale"},
     {CLUSTER, "Verify", BODY(VERIFY), MANAGE, EMPTY_OPTIONS, SLOW},
+    {CLUSTER, "CreateInvitation", BODY(CREATE_INVITATION), MANAGE, ARGUMENTS("kind", "name"),
+     OPTIONS("roles", "ttl_ms")},
+    {CLUSTER, "ListInvitations", BODY(INVITATIONS), MANAGE, OPTIONS("id")},
+    {CLUSTER, "RevokeInvitation", BODY(REVOKE_INVITATION), MANAGE, ARGUMENTS("id"), EMPTY_OPTIONS},
 
     {ACCESS, "SetRole", BODY(SET_ROLE), MANAGE, ARGUMENTS("role"), EMPTY_OPTIONS},
     {ACCESS, "RemoveRole", BODY(REMOVE_ROLE), MANAGE, ARGUMENTS("name"), EMPTY_OPTIONS},

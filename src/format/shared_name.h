@@ -12,14 +12,15 @@ enum shared_kind {
     SHARED_COUNT = 'C',   /* with the id 0: how many leases there are (8) */
     SHARED_DELETE = 'D',  /* with the revision of a delete of a range as the id: StoredDelete */
     SHARED_HISTORY = 'H', /* with the id 0: StoredHistory */
-    SHARED_KEY = 'K',     /* and an attached key: the size of the key and its value (8) */
-    SHARED_LEASE = 'L',   /* StoredLease */
-    SHARED_MEMBERS = 'M', /* with the id 0: StoredMembers */
-    SHARED_OPEN = 'O',    /* with the id 0, while roles exist but are not enforced: 1 (8) */
-    SHARED_PUT = 'P',     /* a range delete's revision, and a key put in its range since: empty */
-    SHARED_ROLE = 'R',    /* with the id 0, and its name: AccessRole */
-    SHARED_USER = 'U',    /* with the id 0, and its name: StoredUser */
-    SHARED_TIME = 'W',    /* with the id 0: the time of revisions (kv/mvcc/times.c) */
+    SHARED_INVITATION = 'I', /* with its ID: StoredInvitation */
+    SHARED_KEY = 'K',        /* and an attached key: the size of the key and its value (8) */
+    SHARED_LEASE = 'L',      /* StoredLease */
+    SHARED_MEMBERS = 'M',    /* with the id 0: StoredMembers */
+    SHARED_OPEN = 'O',       /* with the id 0, while roles exist but are not enforced: 1 (8) */
+    SHARED_PUT = 'P',  /* a range delete's revision, and a key put in its range since: empty */
+    SHARED_ROLE = 'R', /* with the id 0, and its name: AccessRole */
+    SHARED_USER = 'U', /* with the id 0, and its name: StoredUser */
+    SHARED_TIME = 'W', /* with the id 0: the time of revisions (kv/mvcc/times.c) */
 };
 
 /* Builds a name. The result points into `memory`. */

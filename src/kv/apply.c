@@ -7,6 +7,7 @@
 #include "kv/access/access_edit.h"
 #include "kv/access/access_write.h"
 #include "kv/command.h"
+#include "kv/invitations.h"
 #include "kv/write/delete_range.h"
 #include "kv/mvcc/history.h"
 #include "kv/lease/lease.h"
@@ -65,6 +66,8 @@ static int apply_body(const struct writer *writer, const Raftkv__V1__Command *co
         return access_edit(writer, command->edit_access, result);
     case RAFTKV__V1__COMMAND__BODY_UPDATE_MEMBERS:
         return kv_update_members(writer->state, command->update_members, &result->members);
+    case RAFTKV__V1__COMMAND__BODY_INVITATION:
+        return kv_apply_invitation(writer, command->invitation, result);
     default:
         return ERROR_INTERNAL;
     }
@@ -136,6 +139,8 @@ static uint32_t protocol_of(const Raftkv__V1__Command *command) {
     case RAFTKV__V1__COMMAND__BODY_EDIT_ACCESS:
     case RAFTKV__V1__COMMAND__BODY_UPDATE_MEMBERS:
         return PROTOCOL_V5;
+    case RAFTKV__V1__COMMAND__BODY_INVITATION:
+        return PROTOCOL_V6;
     case RAFTKV__V1__COMMAND__BODY_LEASE_CHECKPOINT:
         return PROTOCOL_V4;
     default:
@@ -202,6 +207,8 @@ void kv_result_deinit(struct kv_result *result) {
     result->access = kv_access_unref(result->access);
     if (result->members)
         raftkv__v1__stored_members__free_unpacked(TAKE(result->members), NULL);
+    if (result->invitation)
+        raftkv__v1__invitation__free_unpacked(TAKE(result->invitation), NULL);
 }
 
 static int apply_entry(struct writer *writer, const struct log_entry *entry,

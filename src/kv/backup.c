@@ -4,7 +4,7 @@
 
 bool kv_backup_omits(struct bytes name) {
     return name.data[0] == SHARED_HISTORY || name.data[0] == SHARED_MEMBERS ||
-           name.data[0] == SHARED_TIME;
+           name.data[0] == SHARED_TIME || name.data[0] == SHARED_INVITATION;
 }
 
 /* The protocol version that is sure to understand a record of this kind. */

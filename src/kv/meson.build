@@ -11,6 +11,8 @@ lib_kv = static_library(
     'core/shared.c',
     'lease/checkpoint.c',
     'lease/lease.c',
+    'invitation_records.c',
+    'invitations.c',
     'members.c',
     'mvcc/changes.c',
     'mvcc/compacted_deletes.c',

@@ -85,6 +85,8 @@ bool kv_salvage_changes_access(const struct log_entry *entry) {
     case RAFTKV__V1__COMMAND__BODY_REMOVE_USER:
     case RAFTKV__V1__COMMAND__BODY_EDIT_ACCESS:
         return true;
+    case RAFTKV__V1__COMMAND__BODY_INVITATION: /* may create a user, or replace its roles */
+        return command->invitation->change_case == RAFTKV__V1__INVITATION_COMMAND__CHANGE_CREATE;
     default:
         return false;
     }

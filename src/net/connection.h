@@ -25,6 +25,9 @@ struct connection_events {
     /* It has no TLS where that is required, or no session of TLS came about or went on. The owner
      * may send a last word, and has to call connection_finish() or connection_close(). */
     void (*refused)(struct connection *connection, const char *reason);
+    /* The handshake has shown that the other side is a guest. No frame was delivered yet. Only for
+     * a connection with secure.admits_guests. */
+    void (*guest)(struct connection *connection);
     /* After a reload, the other side would no longer pass a handshake. The owner must accept no
      * further input from it, and finish or close the connection soon. */
     void (*distrusted)(struct connection *connection, const char *reason);

@@ -139,11 +139,13 @@ static void decide(struct connection *c, uint8_t first) {
         refuse(c, "the connection is plain, and this port requires TLS");
 }
 
-static struct tls *new_tls(const struct network *network) {
+static struct tls *new_tls(const struct connection *c) {
+    const struct network *network = c->network;
     const struct secure_rules *rules = &network->rules;
     struct tls_options options = {.role = rules->nodes ? TLS_ACCEPTS_NODE : TLS_ACCEPTS_CLIENT,
                                   .demand = rules->demand,
-                                  .http = network->carries_http};
+                                  .http = network->carries_http,
+                                  .admits_guests = c->secure.admits_guests};
 
     return tls_new(rules->credentials, &options);
 }
@@ -171,7 +173,7 @@ enum secure_result secure_receive(struct connection *c, const uint8_t **data, si
         return SECURE_NOTHING;
     }
     if (!secure->tls)
-        secure->tls = new_tls(c->network);
+        secure->tls = new_tls(c);
     plain->size = 0;
     began = secure->counted ? uv_hrtime() : 0;
     result = tls_receive(secure->tls, *data, *size, plain);
@@ -190,6 +192,8 @@ enum secure_result secure_receive(struct connection *c, const uint8_t **data, si
         stop_counting(c);
         if (!recheck_after_handshake(c))
             return SECURE_NOTHING;
+        if (!c->finishing && tls_is_guest(secure->tls))
+            c->events->guest(c);
     }
     *data = plain->data;
     *size = plain->size;

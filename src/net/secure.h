@@ -35,6 +35,7 @@ struct secure {
     TAILQ_ENTRY(secure) entry; /* in that list */
     uint64_t since;            /* when it was added to that list */
     struct buffer waiting;     /* input deferred to a later turn of the loop */
+    bool admits_guests;        /* the owner may set it before input arrives; see tls_is_guest() */
     bool refused;              /* further input is ignored */
     enum { RECHECK_NONE, RECHECK_QUEUED, RECHECK_AFTER_HANDSHAKE } recheck;
     LIST_ENTRY(secure) recheck_entry; /* of network->to_recheck */

@@ -4,15 +4,15 @@
 #include "service/cluster/cluster.h"
 #include "service/history/history.h"
 #include "service/inspect/inspect.h"
+#include "service/invite/invite.h"
 #include "service/keys/keys.h"
 #include "service/lease/lease.h"
 #include "service/monitor/monitor.h"
 #include "service/watch/watch.h"
 
 const struct feature *const service_features[] = {
-    &auth_feature,    &lease_feature,   &keys_feature,
-    &cluster_feature, &watch_feature,   &history_feature,
-    &inspect_feature, &monitor_feature, NULL,
+    &auth_feature,    &lease_feature,   &keys_feature,    &cluster_feature, &watch_feature,
+    &history_feature, &inspect_feature, &monitor_feature, &invite_feature,  NULL,
 };
 
 const struct request_handler *features_find_handler(Raftkv__V1__Request__BodyCase body) {

@@ -60,6 +60,8 @@ struct asker {
     bool machine;   /* root, the user that the node runs as, or the node: may do everything */
     bool unvouched; /* the node that has forwarded the request is no member */
     bool exposed;   /* what he sends can be read on its way, so he may send no password */
+    bool unencrypted; /* the same, even if PlainPasswords= allows passwords */
+    bool guest;       /* has connected with TLS only to present the token of an invitation */
     bool outsider;  /* a TCP client on another machine, or with TLS but no certificate */
     /* The IP address of a TCP client, for the journal; otherwise empty. */
     char address[46]; /* INET6_ADDRSTRLEN */
@@ -135,6 +137,9 @@ Raftkv__V1__MemberStatus *service_local_status(struct service *service);
  * that version, or every member is known to speak it. A member that is down counts with the version
  * that it is known to have; one of unknown version makes the result false. */
 bool service_members_speak(const struct service *service, uint32_t protocol);
+
+/* Whether the node can sign certificates, and so has a use for callers that only have a token. */
+bool service_admits_guests(const struct service *service);
 
 /* Whether the node is in no cluster, and neither asks to join one nor is being added. */
 bool service_is_outside(struct service *service);

@@ -73,6 +73,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_FROZEN_TABLE_NOT_READ] = "frozen-table-not-read",
     [DEFECT_MERGE_DROPS_TOMBSTONES] = "merge-drops-tombstones",
     [DEFECT_DELETED_RANGE_HIDES_KEY] = "deleted-range-hides-key",
+    [DEFECT_TOKEN_WORKS_TWICE] = "token-works-twice",
 };
 
 bool defects_choose(const char *name) {

@@ -73,6 +73,10 @@ static FILE *create(const char *path, mode_t mode) {
     return file;
 }
 
+void authority_fingerprint(const struct authority *authority, uint8_t ret[static 32]) {
+    assert_int_equal(X509_digest(authority->certificate, EVP_sha256(), ret, NULL), 1);
+}
+
 void authority_sign(const struct authority *authority, const char *directory,
                     const struct wanted *wanted) {
     struct tls_files files = files_of(directory);

@@ -19,6 +19,8 @@ struct wanted {
 
 struct authority *authority_new(const char *name);
 struct authority *authority_free(struct authority *authority);
+/* The SHA-256 hash of its certificate. */
+void authority_fingerprint(const struct authority *authority, uint8_t ret[static 32]);
 
 /* Writes ca.crt, tls.crt and tls.key into a directory. */
 void authority_sign(const struct authority *authority, const char *directory,

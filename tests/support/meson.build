@@ -27,6 +27,7 @@ endforeach
 support = {'fake_host': lib_fake_host}
 foreach name, row : {
   'directories': [['directories.c'], []],
+  'fake_signer': [['fake_signer.c'], []],
   'journal_fields': [['journal_fields.c', documented['fields']], []],
   'certificates': [['certificates.c'], ['directories']],
   'options': [['options_fixture.c'], ['directories']],

@@ -39,7 +39,7 @@ unit_tests = [
     'dependencies': [dep_etcd_proto, client_dependencies, libuv],
   },
 
-  {'folder': 'base', 'names': ['address', 'allocator'], 'link': lib_base},
+  {'folder': 'base', 'names': ['address', 'allocator', 'invitation-token'], 'link': lib_base},
 
   {'folder': 'client', 'names': ['client', 'client_bus', 'client_tcp'], 'link': client_libraries, 'dependencies': client_dependencies},
   {'folder': 'client', 'names': ['bench'], 'link': [lib_bench, client_libraries], 'dependencies': client_dependencies},
@@ -56,7 +56,7 @@ unit_tests = [
 
   {
     'folder': 'kv',
-    'names': ['kv', 'kv_access', 'kv_history', 'kv_lease_model', 'kv_leases', 'kv_range_deletes', 'kv_reader', 'kv_rules', 'kv_transactions'],
+    'names': ['kv', 'kv_access', 'kv_history', 'kv_invitations', 'kv_lease_model', 'kv_leases', 'kv_range_deletes', 'kv_reader', 'kv_rules', 'kv_transactions'],
     'link': [support['kv'], lib_kv, store_libraries],
   },
   {'folder': 'kv', 'names': ['kv_interests'], 'link': [lib_kv, lib_base]},
@@ -131,7 +131,7 @@ unit_tests = [
     ],
     'link': service_libraries,
   },
-  {'folder': 'service', 'names': ['service_rights'], 'sources': documented['rights'], 'link': service_libraries},
+  {'folder': 'service', 'names': ['service_rights'], 'sources': documented['rights'], 'link': [support['fake_signer'], service_libraries]},
   {'folder': 'service', 'names': ['watch-index'], 'link': [lib_service, lib_base]},
 
   {'folder': 'store', 'names': ['directory', 'log', 'log_cut', 'log_cut_damage', 'log_damage', 'log_full'], 'link': [lib_store, lib_base]},

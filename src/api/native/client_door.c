@@ -62,6 +62,7 @@ int client_door_open(struct client_door **ret, const struct client_door_options 
     door->sessions.plain_passwords = options->plain_passwords;
     door->sessions.service = options->service;
     LIST_INIT(&door->sessions.open);
+    TAILQ_INIT(&door->sessions.guests);
     client_door_set_rules(door, &options->rules);
     *ret = TAKE(door);
     return 0;

@@ -3,10 +3,12 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/memory.h"
 #include "base/without_const.h"
 #include "net/caller.h"
+#include "proto/requests.h"
 #include "service/auth/callers.h"
 #include "service/watch/watcher.h"
 
@@ -20,6 +22,12 @@ struct client_request {
     LIST_ENTRY(client_request) entry; /* of session->requests */
     struct client_session *session;   /* NULL: the client is gone */
     struct call *call;                /* NULL while service_handle_for() runs */
+};
+
+struct guest {
+    TAILQ_ENTRY(guest) entry;
+    struct client_session *session;
+    struct deadline deadline; /* active until it has sent its request */
 };
 
 /* The message must stay as long as the error. */
@@ -54,6 +62,8 @@ static void end(struct client_session *session) {
         return;
     session->ended = true;
     deadline_stop(&session->grace);
+    if (session->guest)
+        deadline_stop(&session->guest->deadline);
     LIST_REMOVE(session, entry);
     session->watcher = watcher_free(session->watcher);
     cancel_requests(session);
@@ -101,6 +111,76 @@ void client_session_drain(struct client_session *session) {
                               "This node is stopping; unanswered requests had no effect.");
 }
 
+/* ---- guests ---- */
+
+static void forget_guest(struct client_session *session) {
+    if (!session->guest)
+        return;
+    deadline_stop(&session->guest->deadline);
+    TAILQ_REMOVE(&session->sessions->guests, session->guest, entry);
+    session->sessions->guest_count--;
+    free(TAKE(session->guest));
+}
+
+/* A real guest sends its request together with the end of the handshake, so it is never idle. */
+static bool make_room_for_guest(struct client_sessions *sessions) {
+    struct guest *guest;
+
+    if (sessions->guest_count < MIN(GUESTS_MAX, sessions->port.max_connections / 4 + 1))
+        return true;
+    TAILQ_FOREACH(guest, &sessions->guests, entry) {
+        struct client_session *idle = guest->session;
+
+        if (idle->in_flight > 0)
+            continue;
+        forget_guest(idle);
+        client_session_close(idle);
+        return true;
+    }
+    return false;
+}
+
+static void on_guest_silent(struct deadline *deadline) {
+    client_session_reject(container_of(deadline, struct guest, deadline)->session,
+                          ERROR_TIMEOUT, "No token was presented in time; nothing happened.");
+}
+
+static void on_guest(struct connection *connection) {
+    struct client_session *session = container_of(connection, struct client_session, connection);
+
+    if (!make_room_for_guest(session->sessions)) {
+        client_session_reject(session, ERROR_BUSY,
+                              "Too many tokens are being presented at once; nothing happened.");
+        return;
+    }
+    session->asker.guest = true;
+    connection->reader.frame_max = GUEST_FRAME_SIZE_MAX;
+    session->guest = xmalloc(sizeof *session->guest);
+    *session->guest = (struct guest){.session = session, .deadline.passed = on_guest_silent};
+    TAILQ_INSERT_TAIL(&session->sessions->guests, session->guest, entry);
+    session->sessions->guest_count++;
+    deadline_start(connection->network, &session->guest->deadline, GUEST_TIMEOUT_MS);
+}
+
+/* Rejects the session unless this is the guest's first request, and has a token. */
+static bool accept_guest_request(struct client_session *session,
+                                 const Raftkv__V1__Request *request) {
+    deadline_stop(&session->guest->deadline);
+    if (session->in_flight == 0 && request_has_proof(request))
+        return true;
+    client_session_reject(session, ERROR_UNAUTHENTICATED,
+                          "This connection can only present one token of an invitation.");
+    return false;
+}
+
+/* After its one response. It is evicted last, so that it can still read that. */
+static void dismiss_guest(struct client_session *session) {
+    TAILQ_REMOVE(&session->sessions->guests, session->guest, entry);
+    TAILQ_INSERT_TAIL(&session->sessions->guests, session->guest, entry);
+    end(session);
+    connection_finish(&session->connection);
+}
+
 /* ---- requests and answers ---- */
 
 static bool has_room(struct client_session *session, size_t window) {
@@ -131,7 +211,8 @@ static void identify(struct client_session *session) {
 
     session->identified = true;
     connection_describe(&session->connection, asker->address, sizeof asker->address);
-    asker->exposed = !session->sessions->plain_passwords && caller_is_exposed(&session->connection);
+    asker->unencrypted = caller_is_exposed(&session->connection);
+    asker->exposed = asker->unencrypted && !session->sessions->plain_passwords;
     asker->outsider = caller_is_outsider(&session->connection);
     snprintf(asker->user, sizeof asker->user, "%s", caller_user(&session->connection));
 }
@@ -171,6 +252,8 @@ static void on_reply(void *data, const Raftkv__V1__Response *response) {
             take_user(session, response->authenticate);
         connection_send(&session->connection, &response->base);
         backpressure_enforce(&all->port.backpressure);
+        if (session->guest && !session->ended)
+            dismiss_guest(session);
         if (all->draining && !session->ended)
             client_session_drain(session);
     }
@@ -265,6 +348,10 @@ static void on_frame(struct connection *connection, const uint8_t *data, size_t 
                               reason);
         return;
     }
+    if (session->guest && !accept_guest_request(session, (Raftkv__V1__Request *)message)) {
+        protobuf_c_message_free_unpacked(message, NULL);
+        return;
+    }
     if (!session->identified)
         identify(session);
     (is_about_watches((Raftkv__V1__Request *)message) ? handle_watch : handle)(
@@ -314,10 +401,10 @@ static void on_too_large(struct connection *connection, size_t length) {
     struct client_session *session = container_of(connection, struct client_session, connection);
     char text[128];
 
-    if (tls_begins_with((uint8_t)(length >> 24)))
+    if (!session->guest && tls_begins_with((uint8_t)(length >> 24)))
         complain_of(session, "the other side speaks TLS, and this node has no certificate");
-    snprintf(text, sizeof text, "The frame has %zu bytes; at most %d are allowed.", length,
-             CLIENT_FRAME_SIZE_MAX);
+    snprintf(text, sizeof text, "The frame has %zu bytes; at most %zu are allowed.", length,
+             connection->reader.frame_max);
     client_session_reject(session, ERROR_TOO_LARGE, text);
 }
 
@@ -374,6 +461,7 @@ static void on_ended(struct connection *connection, int status) {
 static void on_closed(struct connection *connection) {
     struct client_session *session = container_of(connection, struct client_session, connection);
 
+    forget_guest(session);
     service_client_close(session->sessions->service, &session->client);
     port_release(&session->sessions->port, session->admission);
     free(session);
@@ -384,6 +472,7 @@ static const struct connection_events events = {
     .holds_input = on_holds_input,
     .too_large = on_too_large,
     .refused = on_refused,
+    .guest = on_guest,
     .distrusted = on_distrusted,
     .turn = on_turn,
     .ended = on_ended,
@@ -403,6 +492,7 @@ struct client_session *client_session_accept(struct client_sessions *sessions,
     LIST_INSERT_HEAD(&sessions->open, session, entry);
     connection_init(&session->connection, &sessions->port.network, &events, FRAME_PLAIN,
                     CLIENT_FRAME_SIZE_MAX);
+    session->connection.secure.admits_guests = service_admits_guests(sessions->service);
     port_count_input(&sessions->port, &session->connection, evict);
     if (listener_accept(&sessions->port.listener, &session->connection.tcp) < 0 ||
         connection_start(&session->connection, CONNECTION_ACCEPTED, DEAD_AFTER_S) < 0)

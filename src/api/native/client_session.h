@@ -12,6 +12,7 @@
 #include "service/service.h"
 
 struct client_request;
+struct guest;
 struct watcher;
 struct client_session;
 
@@ -20,6 +21,8 @@ struct client_sessions {
     struct port port;
     struct service *service;
     LIST_HEAD(, client_session) open;
+    TAILQ_HEAD(, guest) guests; /* until they have closed; the longest idle is first */
+    size_t guest_count;
     unsigned max_in_flight; /* requests under way on one connection */
     struct complaints complaints;
     bool plain_passwords; /* as of the door's options */
@@ -41,6 +44,7 @@ struct client_session {
     struct deadline grace;   /* active while a distrusted client waits for its last responses */
     bool ended;              /* the connection is being finished or closed */
     enum port_admission admission;
+    struct guest *guest; /* its place in sessions->guests; may be NULL */
 };
 
 /* Accepts what waits at the listener. The session has ended already if that fails. */

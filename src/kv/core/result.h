@@ -55,6 +55,7 @@ struct kv_result {
     bool history_agreed;                /* ... StoredHistory.agreed had this value */
     uint64_t next_range_delete;         /* the one that needs an entry next; 0: none does */
     Raftkv__V1__StoredMembers *members; /* the new member records; NULL: unchanged */
+    Raftkv__V1__Invitation *invitation; /* as the command has left it; may be NULL */
     Raftkv__V1__TransactionResponse
         *transaction; /* NULL: it was none; kv_result_deinit() frees it */
 };

@@ -3,13 +3,14 @@
  * is freed when no proposal, job or function on the stack holds it any more. */
 #pragma once
 
+#include "base/invitation_token.h"
 #include "base/list.h"
 #include "proto/requests.h"
 #include "service/core/deadlines.h"
 #include "service/core/feature.h"
 #include "service/core/quotas.h"
 
-/* The origin of the requests that the service makes for AllowJoin=. */
+/* The origin of the requests that the service makes for AllowJoin= and for tokens. */
 #define DOOR_JOIN "join"
 /* The origin of other requests that the service makes by itself. */
 #define DOOR_NODE "node"
@@ -105,6 +106,12 @@ struct call {
         struct {
             uint64_t index, compacted_revision; /* from the leader's response */
         } history_compaction;
+        struct {
+            struct call *step; /* the request that the node has sent for it; may be NULL */
+            void (*next)(struct call *call, const Raftkv__V1__Response *response);
+            uint64_t configuration_index;
+        } guest;
+        uint8_t invitation_secret[INVITATION_SECRET_SIZE];
         struct change_run *membership_change;
         struct collection *collection;
         struct verification *verification;

@@ -85,6 +85,7 @@ struct service {
     struct auth *auth;
     struct cluster *cluster;
     struct inspect *inspect;
+    struct invite *invite;
     struct history_agreement *history_agreement;
     struct list relayed_history_compactions;
     struct leases *leases;

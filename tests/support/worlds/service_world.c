@@ -7,6 +7,7 @@
 #include "tests/support/as_root.h"
 #include "base/journal.h"
 #include "tests/support/journal_fields.h"
+#include "kv/invitations.h"
 #include "kv/members.h"
 #include "kv/mvcc/sizes.h"
 #include "kv/mvcc/view.h"
@@ -431,6 +432,11 @@ uint64_t kv_compacted_revision(const struct state *state) {
 int kv_read_members(struct state *state, Raftkv__V1__StoredMembers **ret) {
     (void)state;
     *ret = NULL;
+    return 0;
+}
+
+int kv_read_invitations(struct state *state, uint64_t id, struct kv_invitations *list) {
+    (void)state, (void)id, (void)list;
     return 0;
 }
 

@@ -106,6 +106,11 @@ const char *callers_account(const struct service *service, const struct asker *a
     return asker->user;
 }
 
+bool service_admits_guests(const struct service *service) {
+    (void)service;
+    return false;
+}
+
 void service_client_open(struct service *service, struct service_client *client,
                          client_describe describe, struct asker *latest) {
     (void)service;

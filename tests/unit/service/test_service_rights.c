@@ -15,6 +15,7 @@
 #include "service/feature_list.h"
 #include "service/core/known_roles.h"
 #include "service/watch/watcher.h"
+#include "tests/support/fake_signer.h"
 
 /* ---- requests from text ---- */
 
@@ -279,6 +280,12 @@ static const struct {
     {"remove-user", "remove_user name=u"},
     {"access", "access"},
     {"edit-access", "edit_access edit=2"},
+    {"create-invitation", "create_invitation kind=2 name=u"},
+    {"invitations", "invitations"},
+    {"revoke-invitation", "revoke_invitation id=1"},
+    {"update-invitation", "update_invitation id=1 joined=1"},
+    {"use-invitation", "use_invitation proof.id=1 proof.secret=0123456789abcdef"},
+    {"add-invited-voter", "add_invited_voter proof.id=1 proof.secret=0123456789abcdef"},
     {"update-members", "update_members updates.differs=0"},
     {"hash", "hash"},
     {"verify", "verify"},
@@ -366,6 +373,7 @@ static void each_request_is_for_those_whom_the_documentation_names(void **state)
 
                 world_setup(state);
                 world.node.backup_end = end_backup;
+                service_set_signer(world.service, &fake_signer);
                 world.skips_passwords = true;
                 world.lease_count = 1;
                 world.lease_user = user;

@@ -341,6 +341,60 @@ static void a_ca_with_the_name_of_a_trusted_one_is_not_trusted(void **state) {
     authority_free(namesake);
 }
 
+/* The guest expects the CA `expected`. The server has a certificate of ours. */
+static void meet_guest(struct side *guest, struct side *server, const struct authority *expected,
+                       const struct wanted *wanted, bool admits_guests) {
+    const struct tls_options options = {.role = TLS_ACCEPTS_CLIENT,
+                                        .demand = TLS_REQUIRES_CERTIFICATE,
+                                        .admits_guests = admits_guests};
+    uint8_t fingerprint[TLS_FINGERPRINT_SIZE];
+
+    authority_fingerprint(expected, fingerprint);
+    *guest = (struct side){.tls = tls_guest_new(fingerprint)};
+    *server = (struct side){.credentials = authority_credentials(ours, wanted)};
+    server->tls = tls_new(server->credentials, &options);
+    talk(guest, server, 1000);
+}
+
+static void a_guest_needs_no_certificate_where_guests_are_admitted(void **state) {
+    struct side guest, server;
+
+    (void)state;
+    for (int admits = false; admits <= true; admits++) {
+        meet_guest(&guest, &server, ours, &node_a, admits);
+        assert_int_equal(tls_is_open(server.tls), admits);
+        assert_int_equal(tls_is_guest(server.tls), admits);
+        assert_int_equal(tls_is_guest(guest.tls), admits);
+        if (admits)
+            assert_null(tls_recheck(server.tls, server.credentials, TLS_REQUIRES_CERTIFICATE));
+        close_side(&guest);
+        close_side(&server);
+    }
+}
+
+static void a_guest_trusts_only_a_valid_node_certificate_of_its_ca(void **state) {
+    const struct wanted expired = {"nodeA", USAGE_NODE, NULL, -7200, -3600};
+    const struct {
+        const struct authority *expected;
+        const struct wanted *server;
+        const char *reason;
+    } cases[] = {
+        {theirs, &node_a, "the token is for another cluster"},
+        {ours, &user, "is not a node certificate"},
+        {ours, &expired, "has expired"},
+    };
+    struct side guest, server;
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        meet_guest(&guest, &server, cases[i].expected, cases[i].server, true);
+        assert_false(tls_is_open(guest.tls));
+        assert_non_null(strstr(tls_reason(guest.tls), cases[i].reason));
+        close_side(&guest);
+        close_side(&server);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(two_nodes_know_each_other),
@@ -353,6 +407,8 @@ int main(void) {
         cmocka_unit_test(files_that_are_wrong_are_named),
         cmocka_unit_test(the_warning_period_is_a_tenth_of_the_lifetime),
         cmocka_unit_test(a_ca_with_the_name_of_a_trusted_one_is_not_trusted),
+        cmocka_unit_test(a_guest_needs_no_certificate_where_guests_are_admitted),
+        cmocka_unit_test(a_guest_trusts_only_a_valid_node_certificate_of_its_ca),
     };
 
     return cmocka_run_group_tests(tests, set_up, tear_down);

@@ -1,0 +1,39 @@
+/* What follows from an invitation, without the state. */
+#include "kv/invitations.h"
+
+#include "base/memory.h"
+#include "kv/access/access.h"
+
+/* A leader whose clock was far ahead must not leave behind a token that lasts for years. */
+enum { CLOCKS_DIFFER_SEC = 3600 };
+
+void kv_invitations_deinit(struct kv_invitations *list) {
+    for (size_t i = 0; i < list->count; i++)
+        raftkv__v1__stored_invitation__free_unpacked(list->items[i], NULL);
+    free(list->items);
+    *list = (struct kv_invitations){0};
+}
+
+bool kv_invitation_has_expired(const Raftkv__V1__Invitation *invitation, uint64_t time) {
+    return time >= invitation->expires || time + CLOCKS_DIFFER_SEC < invitation->created;
+}
+
+Raftkv__V1__InvitationState kv_invitation_state(const Raftkv__V1__StoredInvitation *stored,
+                                                const struct kv_access *access, uint64_t time) {
+    const Raftkv__V1__Invitation *invitation = stored->invitation;
+
+    if (invitation->kind == INVITATION_KIND(USER) && !kv_find_user_id(access, stored->user))
+        return INVITATION_STATE(REVOKED);
+    if (invitation->state == INVITATION_STATE(OPEN) && kv_invitation_has_expired(invitation, time))
+        return INVITATION_STATE(EXPIRED);
+    return invitation->state;
+}
+
+bool kv_invitation_admits(const Raftkv__V1__Invitation *invitation, const char *key,
+                          uint64_t time) {
+    if (invitation->state == INVITATION_STATE(REVOKED) ||
+        invitation->state == INVITATION_STATE(EXPIRED) ||
+        kv_invitation_has_expired(invitation, time))
+        return false;
+    return invitation->state == INVITATION_STATE(OPEN) || strcmp(invitation->key, key) == 0;
+}

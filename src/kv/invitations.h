@@ -1,0 +1,36 @@
+/* Invitations, each in a shared record (docs/internals/invitations.md). */
+#pragma once
+
+#include "kv/core/result.h"
+
+#define INVITATION_KIND(name) RAFTKV__V1__INVITATION_KIND__INVITATION_KIND_##name
+#define INVITATION_STATE(name) RAFTKV__V1__INVITATION_STATE__INVITATION_STATE_##name
+
+struct state;
+struct writer;
+
+struct kv_invitations {
+    Raftkv__V1__StoredInvitation **items; /* by ID */
+    size_t count;
+};
+
+/* Reads the invitation with this ID, if it exists, or with ID 0 all of them. Also on a view. The
+ * caller frees the list even after an error. */
+int kv_read_invitations(struct state *state, uint64_t id, struct kv_invitations *list);
+void kv_invitations_deinit(struct kv_invitations *list);
+
+/* Whether its token is too old at this time, in seconds since the epoch. */
+bool kv_invitation_has_expired(const Raftkv__V1__Invitation *invitation, uint64_t time);
+/* Its state at that time, with these users. */
+Raftkv__V1__InvitationState kv_invitation_state(const Raftkv__V1__StoredInvitation *stored,
+                                                const struct kv_access *access, uint64_t time);
+/* Whether the holder of this key may get a certificate. The state must be the current one. */
+bool kv_invitation_admits(const Raftkv__V1__Invitation *invitation, const char *key, uint64_t time);
+
+/*
+ * Applies the command, and sets result->invitation. ERROR_NOT_FOUND: the invitation or a role does
+ * not exist. ERROR_BUSY: INVITATIONS_MAX are open. A change of a user fails like access_write().
+ * An update that the invitation does not allow changes nothing, as result->invitation shows.
+ */
+int kv_apply_invitation(const struct writer *writer, const Raftkv__V1__InvitationCommand *command,
+                        struct kv_result *result);

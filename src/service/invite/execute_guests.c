@@ -1,0 +1,415 @@
+/*
+ * Requests with a token. Each stays on the connected node, which takes these steps by sending
+ * requests of its own:
+ *
+ * 1. Reads the invitation by its ID and the hash of the secret. Most refusals end here, before the
+ *    certificate request is parsed and without a log entry.
+ * 2. For use-invitation: records the key in the log, which decides between simultaneous uses, and
+ *    then signs. For add-invited-voter: sends add-voter, and then records that the node has joined.
+ */
+#include <stdio.h>
+#include <sys/param.h>
+
+#include "base/message_ids.h"
+#include "proto/bytes.h"
+#include "proto/copy.h"
+#include "service/core/core.h"
+#include "service/core/protocol.h"
+#include "service/invite/invite.h"
+#include "service/invite/validate_invitations.h"
+
+/* An unknown caller holds its connection for no longer than this, even without a leader. */
+enum { LOOKUP_MS = 5000 };
+
+/* ---- steps ---- */
+
+static void cancel_step(struct call *call) {
+    if (call->guest.step)
+        service_cancel(call->service, TAKE(call->guest.step));
+}
+
+static const struct phase phase_step = {.name = "waiting for the cluster", .leave = cancel_step};
+
+static void step_answered(void *data, const Raftkv__V1__Response *response) {
+    struct call *call = data;
+    Raftkv__V1__Response error = *response;
+
+    call->guest.step = NULL;
+    call->phase = &phase_routing;
+    if (response->error)
+        call_answer(call, &error);
+    else
+        call->guest.next(call, response);
+}
+
+/* Calls next() with the response, or fails the call with its error. */
+static void take_step(struct call *call, Raftkv__V1__Request *request,
+                      void (*next)(struct call *call, const Raftkv__V1__Response *response)) {
+    const struct service_caller caller = {
+        .door = DOOR_JOIN, .asker = {.machine = true}, .reply = step_answered, .data = call};
+    uint64_t now = call->service->host->now(call->service->host);
+    /* It ends just before the call, because its error says more. */
+    uint64_t left = call->deadline.time > now + 1 ? call->deadline.time - now - 1 : 1;
+    struct call *step;
+
+    request->timeout_ms = (uint32_t)MIN(left, request->timeout_ms ?: left);
+    call->phase = &phase_step;
+    call->guest.next = next;
+    call_hold(call);
+    step = service_handle_for(call->service, message_copy(&request->base), &caller);
+    if (step)
+        call->guest.step = step;
+    call_release(call);
+}
+
+static void update(struct call *call, Raftkv__V1__UpdateInvitationRequest *body,
+                   void (*next)(struct call *call, const Raftkv__V1__Response *response)) {
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+
+    request.body_case = RAFTKV__V1__REQUEST__BODY_UPDATE_INVITATION;
+    request.update_invitation = body;
+    take_step(call, &request, next);
+}
+
+/* ---- refusals ---- */
+
+/* The invitation is NULL unless the caller has proved it. */
+static void refuse(struct call *call, const Raftkv__V1__Invitation *invitation, const char *reason,
+                   const char *advice) {
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_INVITATION_REFUSED);
+    struct service *service = call->service;
+
+    invite_add_fields(call, invitation, &event);
+    journal_field(&event, "RAFTKV_PEER=%s", call->asker.address);
+    complain(&service->invite->complaints, service->host->now(service->host), &event,
+             "Refused a token%s%s from %s: it %s.", invitation ? " for " : "",
+             invitation ? invitation->name : "", call->asker.address, reason);
+    call_fail_with(call, ERROR_PERMISSION_DENIED, "The token %s. %s", reason, advice);
+}
+
+#define ASK_AGAIN "Ask for a new one, which \"raftkvctl invite\" creates."
+
+static void refuse_unknown(struct call *call) {
+    refuse(call, NULL, "is not known to this cluster",
+           "It was altered, or its invitation ended long ago. " ASK_AGAIN);
+}
+
+static void refuse_used(struct call *call, const Raftkv__V1__Invitation *invitation) {
+    refuse(call, invitation, "has already been used",
+           "If that was not you, tell an administrator. Otherwise ask for a new one.");
+}
+
+/* Says why the invitation does not admit the caller. */
+static void refuse_closed(struct call *call, const Raftkv__V1__Invitation *invitation,
+                          bool by_other_key) {
+    if (invitation->state == INVITATION_STATE(REVOKED))
+        refuse(call, invitation, "has been revoked", ASK_AGAIN);
+    else if (by_other_key)
+        refuse_used(call, invitation);
+    else
+        refuse(call, invitation, "has expired", ASK_AGAIN);
+}
+
+/* ---- finding the invitation ---- */
+
+static void look_up(struct call *call, const Raftkv__V1__InvitationProof *proof,
+                    void (*next)(struct call *call, const Raftkv__V1__Response *response)) {
+    Raftkv__V1__InvitationsRequest body = RAFTKV__V1__INVITATIONS_REQUEST__INIT;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    uint64_t cluster_id = call->service->identity->cluster_id;
+    uint8_t hash[SECRET_HASH_SIZE];
+
+    if (!call->asker.guest) {
+        call_fail_with(call, ERROR_PERMISSION_DENIED,
+                       "A token is accepted only on a TLS connection with the ALPN protocol "
+                       "raftkv-invitation.");
+        return;
+    }
+    if (cluster_id == 0) {
+        call_fail_with(call, ERROR_UNAVAILABLE, "This node is not in a cluster yet.");
+        return;
+    }
+    if (proof->cluster_id != cluster_id) {
+        refuse(call, NULL, "is for another cluster",
+               "Restoring or recovering a cluster also ends its invitations. " ASK_AGAIN);
+        return;
+    }
+    invite_hash_secret(proof->secret.data, hash);
+    body.id = proof->id;
+    body.secret_hash = bytes_field(hash, sizeof hash);
+    request.timeout_ms = LOOKUP_MS;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_INVITATIONS;
+    request.invitations = &body;
+    take_step(call, &request, next);
+}
+
+/* Refuses the call if the lookup has found nothing. */
+static const Raftkv__V1__Invitation *require_found(struct call *call,
+                                                   const Raftkv__V1__Response *response) {
+    if (response->invitations->n_invitations == 1)
+        return response->invitations->invitations[0];
+    refuse_unknown(call);
+    return NULL;
+}
+
+/* ---- use-invitation ---- */
+
+static struct bytes certificate_request_of(const struct call *call) {
+    return bytes_of(bytes_field_of(call->request->use_invitation->certificate_request));
+}
+
+/* Gives the hash of the caller's key as in Invitation.key, or fails the call. */
+static bool require_key(struct call *call, char ret[static KEY_DIGITS + 1]) {
+    const struct signer *signer = call_require_signer(call);
+    uint8_t hash[SIGNER_HASH_SIZE];
+    struct failure failure;
+
+    if (!signer)
+        return false;
+    if (signer->inspect(signer, certificate_request_of(call), hash, &failure) != 0) {
+        call_fail(call, &failure);
+        return false;
+    }
+    for (size_t i = 0; i < sizeof hash; i++)
+        snprintf(ret + 2 * i, 3, "%02x", hash[i]);
+    return true;
+}
+
+/* What the holder of a token gets. */
+struct issued {
+    struct buffer certificate, trusted, authority, crl, key;
+};
+
+static void issued_deinit(struct issued *issued) {
+    if (issued->key.data)
+        explicit_bzero(issued->key.data, issued->key.capacity);
+    buffer_deinit(&issued->certificate);
+    buffer_deinit(&issued->trusted);
+    buffer_deinit(&issued->authority);
+    buffer_deinit(&issued->crl);
+    buffer_deinit(&issued->key);
+}
+
+/* Returns them with commas in between, or NULL if there are none. */
+static char *join_addresses(const Raftkv__V1__UseInvitationRequest *request) {
+    struct buffer text = BUFFER_NULL;
+
+    for (size_t i = 0; i < request->n_addresses; i++) {
+        buffer_append(&text, request->addresses[i], strlen(request->addresses[i]));
+        buffer_append(&text, i + 1 < request->n_addresses ? "," : "", 1);
+    }
+    return (char *)text.data;
+}
+
+/* Fails the call if it returns false. A node may name any addresses: with the CA's key, it could
+ * sign them itself. */
+static bool issue(struct call *call, const Raftkv__V1__Invitation *invitation,
+                  struct issued *issued) {
+    _cleanup_free_ char *addresses = join_addresses(call->request->use_invitation);
+    const struct signing_order order = {
+        .for_node = invitation->kind == INVITATION_KIND(NODE),
+        .name = invitation->name,
+        .addresses = addresses,
+        .request = certificate_request_of(call),
+        .first_issued = (int64_t)invitation->used,
+    };
+    const struct signer *signer = call_require_signer(call);
+    struct failure failure;
+
+    if (!signer)
+        return false;
+    if (signer->sign(signer, &order, &issued->certificate, &failure) != 0) {
+        call_fail(call, &failure);
+        return false;
+    }
+    buffer_append(&issued->trusted, signer->trusted.data, signer->trusted.size);
+    signer->export_authority(signer, &issued->authority, &issued->crl,
+                             order.for_node ? &issued->key : NULL);
+    return true;
+}
+
+static char *as_string(struct buffer *buffer) {
+    buffer_append(buffer, "", 1);
+    return (char *)buffer->data;
+}
+
+static void audit_use(const struct call *call, const Raftkv__V1__Invitation *invitation) {
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_INVITATION_USED);
+
+    invite_add_fields(call, invitation, &event);
+    journal_field(&event, "RAFTKV_PEER=%s", call->asker.address);
+    journal_with(LOG_NOTICE, event.fields,
+                 "Invitation %llu by %s was used from %s: %s %s got a certificate for the key "
+                 "%s%s.",
+                 (unsigned long long)invitation->id, invitation->creator, call->asker.address,
+                 invite_kind_name(invitation), invitation->name, invitation->key,
+                 invitation->kind == INVITATION_KIND(NODE) ? ", and the CA's key" : "");
+}
+
+static void answer_use(struct call *call, const Raftkv__V1__Invitation *invitation) {
+    const struct configuration *configuration = member_configuration(call->service->member);
+    Raftkv__V1__UseInvitationResponse body;
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+    _cleanup_(issued_deinit) struct issued issued = {0};
+    char *addresses[MEMBERS_MAX];
+
+    if (!issue(call, invitation, &issued))
+        return;
+    for (size_t i = 0; i < configuration->count; i++)
+        addresses[i] = without_const(configuration->servers[i].client_address);
+    raftkv__v1__use_invitation_response__init(&body);
+    body.certificate = as_string(&issued.certificate);
+    body.authority_certificate = as_string(&issued.authority);
+    body.authorities = as_string(&issued.trusted);
+    body.crl = as_string(&issued.crl);
+    body.authority_key = as_string(&issued.key);
+    body.client_addresses = addresses;
+    body.n_client_addresses = configuration->count;
+    body.cluster_id = call->service->identity->cluster_id;
+    body.certificate_lifetime_ms = call->service->signer->lifetime_ms;
+    response.body_case = RAFTKV__V1__RESPONSE__BODY_USE_INVITATION;
+    response.use_invitation = &body;
+    audit_use(call, invitation);
+    call_answer(call, &response);
+}
+
+/* Refuses the call if it returns false. */
+static bool require_admission(struct call *call, const Raftkv__V1__Invitation *invitation,
+                              const char *key) {
+    if (kv_invitation_admits(invitation, key, invite_now(call->service)))
+        return true;
+    refuse_closed(call, invitation, invitation->key[0] && strcmp(invitation->key, key) != 0);
+    return false;
+}
+
+static void use_recorded(struct call *call, const Raftkv__V1__Response *response) {
+    const Raftkv__V1__Invitation *invitation = response->update_invitation->invitation;
+    char key[KEY_DIGITS + 1];
+
+    if (!invitation)
+        refuse_unknown(call);
+    else if (require_key(call, key) && require_admission(call, invitation, key))
+        answer_use(call, invitation);
+}
+
+/* A request that cannot succeed must not use up the token, so this signs once as a trial. */
+static bool require_usable_request(struct call *call, const Raftkv__V1__Invitation *invitation) {
+    bool for_node = invitation->kind == INVITATION_KIND(NODE);
+    _cleanup_(issued_deinit) struct issued trial = {0};
+
+    if (for_node != (call->request->use_invitation->peer_address[0] != '\0')) {
+        call_fail_with(call, ERROR_INVALID_ARGUMENT,
+                       "The token is for a %s, so the request must %s a peer address.",
+                       invite_kind_name(invitation), for_node ? "have" : "not have");
+        return false;
+    }
+    return invitation->state != INVITATION_STATE(OPEN) ||
+           ((!for_node || invite_require_free_name(call, invitation->name)) &&
+            issue(call, invitation, &trial));
+}
+
+static void use_found(struct call *call, const Raftkv__V1__Response *response) {
+    Raftkv__V1__UpdateInvitationRequest body;
+    const Raftkv__V1__Invitation *invitation = require_found(call, response);
+    char key[KEY_DIGITS + 1];
+
+    if (!invitation || !require_key(call, key) || !require_admission(call, invitation, key) ||
+        !require_usable_request(call, invitation))
+        return;
+    raftkv__v1__update_invitation_request__init(&body);
+    body.id = invitation->id;
+    body.used = invite_now(call->service);
+    body.key = key;
+    body.peer_address = call->request->use_invitation->peer_address;
+    if (invitation->state == INVITATION_STATE(JOINED) ||
+        (invitation->key[0] && strcmp(invitation->peer_address, body.peer_address) == 0))
+        answer_use(call, invitation);
+    else
+        update(call, &body, use_recorded);
+}
+
+static void execute_use(struct call *call) {
+    look_up(call, call->request->use_invitation->proof, use_found);
+}
+
+/* ---- add-invited-voter ---- */
+
+static void answer_joined(struct call *call, const Raftkv__V1__Response *unused) {
+    Raftkv__V1__ConfigurationResponse body = RAFTKV__V1__CONFIGURATION_RESPONSE__INIT;
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+
+    (void)unused;
+    body.configuration_index = call->guest.configuration_index;
+    response.body_case = RAFTKV__V1__RESPONSE__BODY_CONFIGURATION;
+    response.configuration = &body;
+    call_answer(call, &response);
+}
+
+static void voter_added(struct call *call, const Raftkv__V1__Response *response) {
+    Raftkv__V1__UpdateInvitationRequest body;
+
+    call->guest.configuration_index = response->configuration->configuration_index;
+    raftkv__v1__update_invitation_request__init(&body);
+    body.id = call->request->add_invited_voter->proof->id;
+    body.joined = true;
+    update(call, &body, answer_joined);
+}
+
+static void add_voter(struct call *call, const Raftkv__V1__Invitation *invitation) {
+    Raftkv__V1__AddVoterRequest body;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+
+    raftkv__v1__add_voter_request__init(&body);
+    body.name = invitation->name;
+    body.peer_address = invitation->peer_address;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_ADD_VOTER;
+    request.add_voter = &body;
+    take_step(call, &request, voter_added);
+}
+
+/* The token has no more effect: it does not undo a later removal or demotion. */
+static void confirm_joined(struct call *call, const Raftkv__V1__Invitation *invitation) {
+    const struct configuration *configuration = member_configuration(call->service->member);
+
+    call->guest.configuration_index = configuration->index;
+    if (invite_find_member(call->service, invitation->name))
+        answer_joined(call, NULL);
+    else
+        refuse(call, invitation, "has already been used, and its node has been removed", ASK_AGAIN);
+}
+
+static void voter_found(struct call *call, const Raftkv__V1__Response *response) {
+    const Raftkv__V1__Invitation *invitation = require_found(call, response);
+
+    if (!invitation)
+        return;
+    if (invitation->state == INVITATION_STATE(JOINED))
+        confirm_joined(call, invitation);
+    else if (!kv_invitation_admits(invitation, invitation->key, invite_now(call->service)))
+        refuse_closed(call, invitation, false);
+    else if (invitation->kind != INVITATION_KIND(NODE) || !invitation->peer_address[0])
+        call_fail_with(call, ERROR_INVALID_ARGUMENT,
+                       "Only a node that has obtained a certificate with this token can be added.");
+    else
+        add_voter(call, invitation);
+}
+
+static void execute_add(struct call *call) {
+    look_up(call, call->request->add_invited_voter->proof, voter_found);
+}
+
+const struct request_handler guest_handlers[] = {
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_USE_INVITATION,
+        .needs = NEEDS_NOTHING,
+        .validate = validate_use_invitation,
+        .execute = execute_use,
+    },
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_ADD_INVITED_VOTER,
+        .needs = NEEDS_NOTHING,
+        .validate = validate_add_invited_voter,
+        .execute = execute_add,
+    },
+    {0},
+};

@@ -1,0 +1,66 @@
+#include "service/invite/invite.h"
+
+#include <openssl/sha.h>
+
+#include "base/address.h"
+#include "service/core/core.h"
+
+bool service_admits_guests(const struct service *service) {
+    return service->signer;
+}
+
+void invite_hash_secret(const uint8_t secret[static INVITATION_SECRET_SIZE],
+                        uint8_t ret[static SECRET_HASH_SIZE]) {
+    SHA256(secret, INVITATION_SECRET_SIZE, ret);
+}
+
+uint64_t invite_now(const struct service *service) {
+    return service->host->wall_clock(service->host) / 1000;
+}
+
+const char *invite_kind_name(const Raftkv__V1__Invitation *invitation) {
+    return invitation->kind == INVITATION_KIND(NODE) ? "node" : "user";
+}
+
+void invite_add_fields(const struct call *call, const Raftkv__V1__Invitation *invitation,
+                       struct journal_event *event) {
+    member_event(event, call->service->member, NULL);
+    journal_field(event, "RAFTKV_REQUEST=%s", call->kind->name);
+    if (!invitation)
+        return;
+    journal_field(event, "RAFTKV_INVITATION=%llu", (unsigned long long)invitation->id);
+    journal_field(event, "RAFTKV_SUBJECT=%s", invitation->name);
+}
+
+const char *invite_find_member(const struct service *service, const char *name) {
+    const struct configuration *configuration = member_configuration(service->member);
+
+    for (size_t i = 0; i < configuration->count; i++)
+        if (member_names_conflict(configuration->servers[i].name, name))
+            return configuration->servers[i].name;
+    return NULL;
+}
+
+bool invite_require_free_name(struct call *call, const char *name) {
+    const char *member = invite_find_member(call->service, name);
+
+    if (member)
+        call_fail_with(call, ERROR_ALREADY_EXISTS,
+                       "%s is already a member. If its machine was rebuilt, remove it first with "
+                       "\"raftkvctl member remove %s\".",
+                       member, member);
+    return !member;
+}
+
+static void init(struct service *service, const struct service_options *options) {
+    (void)options;
+    service->invite = xcalloc(1, sizeof *service->invite);
+}
+
+static void deinit(struct service *service) {
+    free(TAKE(service->invite));
+}
+
+static const struct request_handler *const handlers[] = {invitation_handlers, guest_handlers, NULL};
+
+const struct feature invite_feature = {.handlers = handlers, .init = init, .deinit = deinit};

@@ -1,0 +1,40 @@
+/*
+ * service/invite: invitations, by which new nodes and users obtain certificates. A secret or the
+ * CA's key never leaves the node that the client is connected to, except to that client. May use
+ * the core and auth.
+ */
+#pragma once
+
+#include "base/complaints.h"
+#include "base/invitation_token.h"
+#include "base/signer.h"
+#include "kv/invitations.h"
+#include "service/core/feature.h"
+
+extern const struct feature invite_feature;
+
+/* ---- private to this folder ---- */
+
+extern const struct request_handler invitation_handlers[]; /* for administrators */
+extern const struct request_handler guest_handlers[];      /* for holders of a token */
+
+enum { SECRET_HASH_SIZE = 32, KEY_DIGITS = 2 * SIGNER_HASH_SIZE };
+
+struct invite {
+    struct complaints complaints; /* its own, so that a flood hides no other refusal */
+};
+
+/* The secret is random, so a fast hash without a salt suffices. */
+void invite_hash_secret(const uint8_t secret[static INVITATION_SECRET_SIZE],
+                        uint8_t ret[static SECRET_HASH_SIZE]);
+/* The wall clock, in seconds. */
+uint64_t invite_now(const struct service *service);
+/* "node" or "user". */
+const char *invite_kind_name(const Raftkv__V1__Invitation *invitation);
+/* Adds the fields that all messages about the invitation have. */
+void invite_add_fields(const struct call *call, const Raftkv__V1__Invitation *invitation,
+                       struct journal_event *event);
+/* Returns the name of the member that this name would conflict with, or NULL. */
+const char *invite_find_member(const struct service *service, const char *name);
+/* Fails the call, and returns false, if a member has this name. */
+bool invite_require_free_name(struct call *call, const char *name);
