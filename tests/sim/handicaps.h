@@ -5,5 +5,6 @@
 
 /* Runs in a quarter of the seeds. The cluster must be idle, and all nodes must agree. */
 void handicaps_check(uint64_t seed);
-/* Leadership=avoid, in an eighth of the seeds. It comes last, and so changes nothing else in them. */
+/* Leadership=avoid, in an eighth of the seeds. It comes last, and so changes nothing else in them.
+ */
 void handicaps_check_tie_breakers(uint64_t seed);

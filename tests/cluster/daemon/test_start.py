@@ -82,7 +82,7 @@ def test_an_unreadable_configuration_is_named(make_node, directory):
         ("ListenPeers=127.0.0.1:70000", "HOST:PORT"),
         ("DataDirectory=relative/path", "absolute path"),
         ("Bootstrap=perhaps", "yes or no"),
-        ("Name=no-name", "a name of letters"),
+        ("Name=no/name", "in the form of a host name"),
         ("MaxConnections=0", "a whole number from 1 to 10000"),
         ("MaxConnections=10001", "a whole number from 1 to 10000"),
         ("StateCacheBytes=12potatoes", "a size from"),

@@ -243,7 +243,7 @@ static void wrong_usage_is_refused(void **state) {
     REFUSED("list", "--limit=99999999999999999999");
     REFUSED("--bus=system", "status");
     REFUSED("--node=a", "status");
-    REFUSED("--bus=system", "--node=1a", "status");
+    REFUSED("--bus=system", "--node=a/b", "status");
     REFUSED("--bus=system", "--node=a", "--endpoints=a:1", "status");
 }
 
