@@ -207,7 +207,7 @@ struct member {
     uint64_t awaited;        /* the standby's id */
     uint64_t identify_cookie;
     uint32_t required_protocol;
-    uint32_t names_protocol; /* see member_names_protocol() */
+    uint32_t names_protocol; /* see member_names_protocol(); 0: any node can read them */
     uint64_t poll_at; /* host time at which to look at a change again */
 
     /* space.c */

@@ -82,7 +82,7 @@ int membership_refuse_taken(const struct server *server, const char *what, const
 void membership_note_names(struct member *member, const struct configuration *configuration) {
     uint32_t protocol = configuration_protocol(configuration);
 
-    if (protocol > member->names_protocol)
+    if (protocol > PROTOCOL_MIN && protocol > member->names_protocol)
         member->names_protocol = protocol;
 }
 

@@ -73,7 +73,7 @@ static uint32_t least_protocol_of(const struct node *node, uint64_t id) {
 }
 
 static uint32_t find_common_protocol(const struct node *node) {
-    uint32_t common = PROTOCOL_MAX, names = member_names_protocol(node->member);
+    uint32_t common = PROTOCOL_MAX;
     struct configuration peers;
 
     member_peers(node->member, &peers);
@@ -81,7 +81,7 @@ static uint32_t find_common_protocol(const struct node *node) {
         if (peers.servers[i].id != node->identity.member_id)
             common = MIN(common, least_protocol_of(node, peers.servers[i].id));
     /* Nodes that cannot read the names in the log are not admitted. */
-    return names > PROTOCOL_MIN ? MAX(common, names) : common;
+    return MAX(common, member_names_protocol(node->member));
 }
 
 /* Each read calls this, so the result is cached until the next hello or change of membership. */
