@@ -53,7 +53,7 @@ raftkv_sim = executable(
 defect_sources = []
 foreach name : [
   'kv/access/access_write', 'kv/write/delete_range', 'kv/mvcc/gaps', 'kv/mvcc/interests', 'kv/core/range', 'kv/mvcc/times',
-  'kv/transaction/transaction',
+  'kv/invitation_records', 'kv/transaction/transaction',
   'net/frame',
   'node/core/random_id', 'node/messages', 'node/peers/admission', 'node/peers/copies', 'node/peers/incarnations',
   'node/peers/second_cluster', 'node/storage/compaction', 'node/storage/storage', 'node/transfer/snapshot_streams',
@@ -265,6 +265,22 @@ if cmocka.found()
   foreach voters : ['3', '5']
     test('failover-' + voters, test_failover, args: voters, suite: 'sim', timeout: 120)
   endforeach
+  test(
+    'invitations',
+    executable(
+      'test_invitations',
+      'test_invitations.c',
+      objects: lib_defects.extract_objects('../../src/kv/invitation_records.c'),
+      c_args: ['-DRAFTKV_DEFECTS'],
+      link_whole: lib_sim,
+      link_args: sim_link_args,
+      link_with: [support['fake_signer'], node_libraries, lib_peer],
+      dependencies: [cmocka, dep_proto, node_dependencies],
+      include_directories: includes,
+    ),
+    suite: 'sim',
+    timeout: 120,
+  )
   test(
     'linearizability',
     executable(

@@ -439,6 +439,7 @@ void model_apply(uint64_t index, const struct log_entry *entry) {
     else if (command->body_case == RAFTKV__V1__COMMAND__BODY_COMPACT)
         model_history_compact(index, command->compact);
     else if (command->body_case != RAFTKV__V1__COMMAND__BODY_UPDATE_MEMBERS &&
+             command->body_case != RAFTKV__V1__COMMAND__BODY_INVITATION &&
              rights_apply(index, command))
         run_command(index, command);
     raftkv__v1__command__free_unpacked(command, NULL);
