@@ -64,7 +64,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct input input = {data, size};
     uint8_t who = take_byte(&input), step = take_byte(&input);
     struct tls_options options = {.role = who % 4 == 0 ? TLS_ACCEPTS_NODE : TLS_ACCEPTS_CLIENT,
-                                  .demand = (enum tls_demand)(who % 3)};
+                                  .demand = (enum tls_demand)(who % 3),
+                                  .admits_guests = who % 4 == 1};
     enum tls_result result = TLS_GOES_ON;
     struct buffer said = BUFFER_NULL;
     struct tls *tls;

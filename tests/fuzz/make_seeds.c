@@ -561,6 +561,7 @@ int main(int count, char **arguments) {
     seeds_of_tls_files();
     client_frames();
     seeds_of_http();
+    seeds_of_invitations();
     links();
     configurations();
     peer_messages();

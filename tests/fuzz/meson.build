@@ -26,6 +26,7 @@ fuzz_targets = {
   'command': [[], [lib_kv, lib_proto, lib_proto_generated, lib_base], [dep_proto, libprotobuf_c, libdb], 30000, 4096],
   'configuration': [[], fuzz_raft, fuzz_raft_dependencies, 50000, 2048],
   'http': [[], [lib_rpc, lib_proto, lib_base], [dep_etcd_proto, libuv], 15000, 2048],
+  'invitation': [[], [lib_tls, lib_certificates, lib_base], [openssl, threads], 3000, 4096],
   'link': [[], [lib_peer, lib_proto, lib_proto_generated, lib_base], [dep_proto, libprotobuf_c, libuv], 8000, 4096],
   'log': [[], fuzz_store, fuzz_store_dependencies, 800, 1024],
   'member': [['stand.c', 'stand_snapshot.c'], [lib_fake_host] + fuzz_raft, fuzz_raft_dependencies, 8000, 1024],
@@ -42,8 +43,8 @@ fuzz_targets = {
 
 fuzz_seeds = executable(
   'fuzz-seeds',
-  ['make_seeds.c', 'seeds_http.c', 'seeds_snapshot.c', 'seeds_tls_files.c'],
-  link_with: [lib_fuzz, lib_certificates, lib_peer, lib_kv, lib_raft, lib_store, lib_daemon, lib_format, lib_proto, lib_proto_generated, lib_base],
+  ['make_seeds.c', 'seeds_http.c', 'seeds_invitation.c', 'seeds_snapshot.c', 'seeds_tls_files.c'],
+  link_with: [lib_fuzz, lib_tls, lib_certificates, lib_peer, lib_kv, lib_raft, lib_store, lib_daemon, lib_format, lib_proto, lib_proto_generated, lib_base],
   dependencies: [dep_proto, libraft, libprotobuf_c, libdb, libuv, openssl, threads],
   include_directories: includes,
   link_args: ['-fsanitize=fuzzer-no-link'],

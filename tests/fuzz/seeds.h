@@ -15,5 +15,9 @@ void seeds_of_snapshots(void);
 /* seeds_http.c */
 void seeds_of_http(void);
 
+/* seeds_invitation.c: of the targets invitation, tls and client_frames */
+void seeds_of_invitations(void);
+enum invitation_part { PART_TOKEN, PART_TOKEN_FIELDS, PART_REQUEST, PART_DER_REQUEST, PART_SERVER, PART_COUNT };
+
 /* seeds_tls_files.c */
 void seeds_of_tls_files(void);
