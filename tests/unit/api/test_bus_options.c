@@ -306,15 +306,24 @@ static bool has_name(const char *const *names, const char *name) {
     return false;
 }
 
-/* Clears the fields that belong to other methods with the same kind of request. */
+static void clear_bytes(ProtobufCBinaryData *field) {
+    free(field->data);
+    *field = (ProtobufCBinaryData){0};
+}
+
+/* Clears the fields that belong to other methods with the same kind of request, or that only nodes
+ * send. */
 static void keep_only_those_of(const struct mapped_method *method, Raftkv__V1__Request *request) {
     Raftkv__V1__DeleteRequest *delete = request->delete_;
 
+    if (method->body == RAFTKV__V1__REQUEST__BODY_CREATE_INVITATION)
+        clear_bytes(&request->create_invitation->secret_hash);
+    if (method->body == RAFTKV__V1__REQUEST__BODY_INVITATIONS)
+        clear_bytes(&request->invitations->secret_hash);
     if (method->body != RAFTKV__V1__REQUEST__BODY_DELETE)
         return;
     if (!has_name(method->arguments, "key")) {
-        free(delete->key.data);
-        delete->key = (ProtobufCBinaryData){0};
+        clear_bytes(&delete->key);
         raftkv__v1__compare__free_unpacked(TAKE(delete->only_if), NULL);
     } else {
         raftkv__v1__key_range__free_unpacked(TAKE(delete->range), NULL);

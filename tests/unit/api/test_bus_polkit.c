@@ -296,8 +296,10 @@ static struct {
 } found;
 
 static void append_argument(sd_bus_message *message, char type) {
-    if (type == 's') /* valid as a key, a name and a kind of edit */
-        assert_true(sd_bus_message_append(message, "s", "enable") >= 0);
+    bool invites = strcmp(sd_bus_message_get_member(message), "CreateInvitation") == 0;
+
+    if (type == 's') /* valid as a key, a name, and a kind of invitation or edit */
+        assert_true(sd_bus_message_append(message, "s", invites ? "user" : "enable") >= 0);
     else if (type == 't')
         assert_true(sd_bus_message_append(message, "t", UINT64_C(0)) >= 0);
     else if (type == 'u')
