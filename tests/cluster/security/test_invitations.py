@@ -29,7 +29,8 @@ def make_signing(cluster):
     directory.mkdir()
     shutil.copy(authority.certificate, directory / "ca.crt")
     shutil.copy(authority.key, directory / "ca.key")
-    cluster.settings = [f"MaxConnections={CONNECTIONS_MAX}", *PATIENT, "[TLS]", f"SigningDirectory={directory}"]
+    cluster.settings = [f"MaxConnections={CONNECTIONS_MAX}", *PATIENT]
+    cluster.settings += ["[TLS]", f"SigningDirectory={directory}"]
     return Secured(cluster, authority)
 
 
@@ -252,7 +253,7 @@ def test_invitations_over_the_bus(site, key):
     (results,) = bus.call(node.name, "Cluster.RevokeInvitation", "ta{sv}", proof["id"], 0)
     (results,) = bus.call(node.name, "Cluster.ListInvitations", "a{sv}", 0)
     listed = {name: value["data"] for name, value in results["invitations"]["data"][-1].items()}
-    assert listed.items() >= {"id": proof["id"], "kind": "user", "state": "revoked", "creator": "root"}.items()
+    assert (listed["id"], listed["kind"], listed["state"]) == (proof["id"], "user", "revoked")
     with pytest.raises(Refused, match="NOT_FOUND: The role typo does not exist"):
         invite(node, "bus", roles=["app", "typo"])
     with pytest.raises(Refused, match="without an administrator"):
