@@ -142,7 +142,8 @@ static void answer_created(struct call *call, Raftkv__V1__Invitation *invitation
 
         if (!signer)
             return;
-        body.token = token = format_token(call, signer, invitation->id);
+        token = format_token(call, signer, invitation->id);
+        body.token = token;
     }
     body.invitation = invitation;
     response.body_case = RAFTKV__V1__RESPONSE__BODY_CREATE_INVITATION;
