@@ -136,5 +136,23 @@
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
     </method>
+
+    <!--
+        RenewCertificate:
+        @certificate: a user certificate in PEM format, from an invitation or from raftkvctl init
+        @options: none are defined
+        @results: certificate (s): the new certificate, for the same key and name; crl (s): the CA's revocation list in
+            PEM format, or empty
+
+        Renews the caller's certificate. An administrator may also renew that of another user, or an expired one.
+
+        Errors: org.raftkv1.Error.Unsupported (this node does not have the CA's key, or the CA expires first),
+        PermissionDenied (the certificate is revoked), NotFound (its user does not exist), Busy.
+    -->
+    <method name="RenewCertificate">
+      <arg name="certificate" type="s" direction="in"/>
+      <arg name="options" type="a{sv}" direction="in"/>
+      <arg name="results" type="a{sv}" direction="out"/>
+    </method>
   </interface>
 </node>

@@ -684,7 +684,7 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 ## Certificates
 
 *certificate* _ACTION_ [_ARGUMENT_...]
-	Manages keys and certificates for mutual TLS. Does not connect to a node. The actions are:
+	Manages keys and certificates for mutual TLS. Only *renew* may connect to a node. The actions are:
 
 	*authority* [_NAME_]
 		Create a certificate authority (CA).
@@ -707,15 +707,18 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 		exist, the last CA of the chain is trusted.
 
 	*renew* [_NODE_]
-		Renew a node's certificate, or your own, keeping the names and the key.
+		Renew a node's certificate, or your own, keeping the names and the key. A user certificate from *init* or an invitation is
+		renewed by a node, unless *--authority*= or *--days*= is given. The endpoints then come from a _client.conf_ in the
+		certificate's directory if there is one, and root acts as the owner of that directory. Any other command that succeeds over
+		TCP also renews such a certificate once half of its lifetime is over, if you own its directory.
 
 	*revoke* *node*|*user* _NAME_
-		Revoke all certificates for this name that the CA has recorded in its _issued.crt_. This updates the CA's certificate
-		revocation list (CRL), _ca.crl_. Copy that file next to the _ca.crt_ of each node and reload the nodes. A client with a
-		_ca.crl_ refuses revoked nodes.
+		Revoke all certificates for this name that the CA has recorded in its _issued.crt_, or that a node has issued or renewed.
+		This updates the CA's certificate revocation list (CRL), _ca.crl_. Copy that file to the _SigningDirectory_= of each node,
+		or else next to its _ca.crt_, and reload the nodes. A client with a _ca.crl_ refuses revoked nodes.
 
 	*revoke* [_FILE_]
-		Revoke the certificate in a file in the same way.
+		Revoke the certificate in a file in the same way. If it renews itself, this includes all its renewals.
 
 	*show* [_FILE_...]
 		Show the subject, issuer and expiry date of certificates and signing requests.
@@ -741,6 +744,10 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 
 	*--directory*=_DIR_
 		Directory of the key and certificate files, instead of the defaults above.
+
+	*--follow*
+		With *renew*: keep running, and renew the user certificate whenever half of its lifetime is over. Failures are logged and
+		retried. The system and user unit _raftkv-renew@DIR.service_ runs this; escape _DIR_ with *systemd-escape --path*.
 
 	*--force*
 		Replace existing files.

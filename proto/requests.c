@@ -68,6 +68,8 @@ static const struct request_kind kinds[REQUEST_BODY_LIMIT] = {
     [REQUEST(ACCESS)] = {"access", 3, RESPONSE(ACCESS), REQUEST_LEADER},
     [REQUEST(AUTHENTICATE)] = {"authenticate", 3, RESPONSE(AUTHENTICATE), REQUEST_LEADER},
     [REQUEST(WHO_AM_I)] = {"who-am-i", 3, RESPONSE(WHO_AM_I), 0},
+    [REQUEST(RENEW_CERTIFICATE)] = {"renew-certificate", 6, RESPONSE(RENEW_CERTIFICATE),
+                                    REQUEST_LEADER},
     [REQUEST(EDIT_ACCESS)] = {"edit-access", 5, RESPONSE(EDIT_ACCESS),
                               REQUEST_WRITES | REQUEST_LEADER},
 

@@ -28,7 +28,14 @@ backup_unit = configure_file(
   configuration: {'BINDIR': get_option('prefix') / get_option('bindir')},
   install_dir: unit_directory,
 )
-raftkv_units = [raftkv_unit, files('raftkv.target'), backup_unit, files('raftkv-backup@.timer')]
+renew_unit = configure_file(
+  input: 'raftkv-renew@.service.in',
+  output: 'raftkv-renew@.service',
+  configuration: {'BINDIR': get_option('prefix') / get_option('bindir')},
+  install_dir: unit_directory,
+)
+subdir('user')
+raftkv_units = [raftkv_unit, files('raftkv.target'), backup_unit, files('raftkv-backup@.timer'), renew_unit]
 raftkv_catalog = files('raftkv.catalog')
 install_data('raftkv.target', 'raftkv-backup@.timer', install_dir: unit_directory)
 install_data('raftkv.preset', rename: '90-raftkv.preset', install_dir: preset_directory)

@@ -8,6 +8,7 @@ lib_client = static_library(
     'certificates/certificate_revoke.c',
     'certificates/certificate_show.c',
     'certificates/issuer.c',
+    'certificates/renewal.c',
     'commands/access.c',
     'commands/backup.c',
     'commands/backup_etcd.c',

@@ -15,6 +15,7 @@
 #include "base/memory.h"
 #include "base/version.h"
 #include "client/certificates/certificate.h"
+#include "client/certificates/renewal.h"
 #include "client/commands/commands.h"
 #include "client/core/help.h"
 #include "client/core/option_rules.h"
@@ -132,7 +133,22 @@ static int run(const struct arguments *arguments) {
     progress_end();
     transport_free(probe);
     transport_free(invocation.transport);
+    if (status == 0 && asks_a_node(arguments->command))
+        renewal_run_if_due(arguments);
     return status;
+}
+
+/* The certificate's directory has the settings, and the certificate identifies the user. */
+static int run_renewal(struct settings *settings, struct arguments *arguments) {
+    int status = renewal_prepare(arguments);
+
+    settings_deinit(settings);
+    *settings = (struct settings){0};
+    if (status == 0 && !arguments->bus)
+        status = settings_load(settings, arguments, false);
+    if (status == 0 && !arguments->bus)
+        status = settings_apply(settings, arguments, true);
+    return status != 0 ? status : renewal_run(arguments);
 }
 
 static int dispatch(struct arguments *arguments) {
@@ -152,6 +168,8 @@ static int dispatch(struct arguments *arguments) {
     if (option_rules_check(arguments, stderr) < 0)
         return EXIT_STATUS_USAGE;
     status = configure(&settings, arguments);
+    if (status == 0 && arguments->command->run == run_certificate && renewal_needs_node(arguments))
+        return run_renewal(&settings, arguments);
     if (status == 0)
         status = read_password(arguments);
     return status != 0 ? status : run(arguments);

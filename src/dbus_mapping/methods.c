@@ -122,6 +122,8 @@ const struct mapped_method mapped_methods[] = {
      OPTIONS("user", "role", "permission", "administer")},
     {ACCESS, "GetAccess", BODY(ACCESS), MANAGE, EMPTY_OPTIONS},
     {ACCESS, "WhoAmI", BODY(WHO_AM_I), ANYONE, EMPTY_OPTIONS},
+    {ACCESS, "RenewCertificate", BODY(RENEW_CERTIFICATE), MANAGE, ARGUMENTS("certificate"),
+     EMPTY_OPTIONS},
 
     {NODE, "GetMetrics", BODY(METRICS), ANYONE, EMPTY_OPTIONS, SLOW},
     {NODE, "ListClients", BODY(CLIENTS), MANAGE, OPTIONS("limit"), SLOW},

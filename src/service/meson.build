@@ -5,6 +5,7 @@ lib_service = static_library(
     'auth/auth.c',
     'auth/callers.c',
     'auth/execute_access.c',
+    'auth/execute_renewal.c',
     'auth/passwords.c',
     'auth/rights.c',
     'auth/ticket.c',

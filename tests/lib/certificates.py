@@ -1,9 +1,12 @@
 """CAs, and the certificates of nodes and users that they sign, created with openssl."""
 
+import os
 import ssl
 import subprocess
+import time
 
 HOSTS = "IP:127.0.0.1,DNS:localhost"
+NODE_HOSTS = "DNS:localhost,IP:127.0.0.1,IP:::1"  # that raftkv puts into every node certificate
 
 
 def openssl(*words):
@@ -46,6 +49,38 @@ class Authority:
         _make(directory / "tls.crt", key, name, days, self, extensions, curve)
         key.chmod(0o600)
         (directory / "ca.crt").write_bytes(self.certificate.read_bytes())
+        return directory
+
+    def sign_renewable(self, directory, name, usage, start, end):
+        """Like sign(), with a serial number that marks it as renewable (src/certificates/serial.c). It is
+        valid between these seconds from now."""
+        self.sign(directory, name, usage)
+        now, work = int(time.time()), directory / "signing"
+        work.mkdir(exist_ok=True)
+        (work / "index").write_text("")
+        (work / "serial").write_text(f"726B01{now - 1:010X}{os.urandom(12).hex()}\n")
+        (work / "ca.cnf").write_text(
+            f"[ca]\ndefault_ca=ca\ndatabase={work}/index\nserial={work}/serial\nnew_certs_dir={work}\n"
+            "default_md=sha256\npolicy=policy\ncopy_extensions=copy\n[policy]\ncommonName=supplied\n"
+        )
+        openssl(
+            "req", "-new", "-key", directory / "tls.key", "-subj", f"/CN={name}", "-out", work / "request",
+            "-addext", f"extendedKeyUsage={usage}", "-addext", f"subjectAltName={NODE_HOSTS}",
+        )  # fmt: skip
+        first, last = (time.strftime("%Y%m%d%H%M%SZ", time.gmtime(now + at)) for at in (start, end))
+        openssl(
+            "ca", "-batch", "-notext", "-config", work / "ca.cnf", "-startdate", first, "-enddate", last,
+            "-cert", self.certificate, "-keyfile", self.key, "-in", work / "request",
+            "-out", directory / "tls.crt",
+        )  # fmt: skip
+        return directory
+
+    def copy_to(self, directory):
+        """Writes the CA as raftkvctl keeps one that nodes sign with. Returns the directory."""
+        directory.mkdir()
+        (directory / "ca.crt").write_bytes(self.certificate.read_bytes())
+        (directory / "ca.key").write_bytes(self.key.read_bytes())
+        (directory / "ca.key").chmod(0o640)
         return directory
 
     def user(self, directory, name="alice", **options):

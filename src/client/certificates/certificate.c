@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "client/certificates/issuer.h"
+#include "client/core/option_rules.h"
 
 enum { DAYS_OF_AUTHORITY = 3650 };
 
@@ -155,6 +156,14 @@ static int renew(struct certificate_task *task) {
     const char *node = task->count > 0 ? task->words[0] : NULL;
     int r = 0;
 
+    if (task->arguments->follow)
+        return failure_set(&task->failure, ERROR_INVALID_ARGUMENT,
+                           "--follow is for the certificates of users. A node with "
+                           "SigningDirectory= renews its own.");
+    if (task->arguments->given & OPTIONS_ROUTE)
+        fputs("raftkvctl: warning: Connection options have no effect, because the CA on this "
+              "machine renews this certificate.\n",
+              task->invocation->errors);
     owner.kind = node ? CERTIFICATE_NODE : CERTIFICATE_USER;
     if (node)
         r = certificate_identity(task, CERTIFICATE_NODE, node, &owner);

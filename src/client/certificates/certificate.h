@@ -1,6 +1,6 @@
 /*
- * certificates: the command certificate and the files that it manages. It never connects to a node.
- * May use core, output, src/certificates and src/tls.
+ * certificates: the command certificate and the files that it manages. Only renewal.h connects to a
+ * node. May use core, dbus, transport, output, src/certificates, src/config and src/tls.
  */
 #pragma once
 

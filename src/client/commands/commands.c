@@ -161,7 +161,7 @@ const struct command commands[] = {
      "raftkvctl whoami\n"
      "raftkvctl --user=alice whoami"},
     {"certificate", "ACTION [ARGUMENT...]", "Manage TLS certificates",
-     "Manages keys and certificates for mutual TLS. Does not connect to a node.\n\n"
+     "Manages keys and certificates for mutual TLS.\n\n"
      "  authority [NAME]        create a certificate authority (CA)\n"
      "  node NAME               create a key and certificate for a node\n"
      "  user NAME               create a key and certificate for a user\n"
@@ -173,9 +173,12 @@ const struct command commands[] = {
      "  revoke [FILE]           revoke the certificate in a file\n"
      "  show [FILE...]          show certificates and signing requests\n\n"
      "By default, a node's files are in /etc/raftkv/NAME, and yours are in $RAFTKV_TLS or "
-     "~/.config/raftkv. Only renew and revoke replace existing files without --force.",
+     "~/.config/raftkv. Only renew and revoke replace existing files without --force.\n\n"
+     "If your certificate is from init or an invitation, renew asks the cluster; with --follow it "
+     "keeps running, and does so whenever half of the lifetime is over. No other action connects "
+     "to a node.",
      OPTION_BIT(OPTION_ADDRESS) | OPTION_BIT(OPTION_AUTHORITY) | OPTION_BIT(OPTION_DAYS) |
-         OPTION_BIT(OPTION_DIRECTORY) | OPTION_BIT(OPTION_FORCE),
+         OPTION_BIT(OPTION_DIRECTORY) | OPTION_BIT(OPTION_FORCE) | OPTION_BIT(OPTION_FOLLOW),
      1, INT_MAX, run_certificate, GROUP_ACCESS,
      "raftkvctl certificate authority\n"
      "raftkvctl certificate node db1 --address=db1.example\n"

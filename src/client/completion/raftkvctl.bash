@@ -27,7 +27,7 @@ _raftkvctl() {
         [add-voter]='--expected-index='
         [backup]='--keep= --require-leader --stale'
         [backup-etcd]='--cacert= --cert= --key='
-        [certificate]='--address= --authority= --days= --directory= --force'
+        [certificate]='--address= --authority= --days= --directory= --follow --force'
         [clients]='--limit='
         [delete]='--if-revision= --previous --prefix= --from= --to='
         [demote-voter]='--expected-index= --force'

@@ -6,8 +6,8 @@
 #include "base/memory.h"
 
 #define BIT(name) OPTION_BIT(OPTION_##name)
-#define CONNECTION \
-    (BIT(ENDPOINTS) | BIT(BUS) | BIT(NODE) | BIT(TIMEOUT) | BIT(USER) | BIT(PASSWORD_FILE))
+#define LOGIN (BIT(USER) | BIT(PASSWORD_FILE))
+#define CONNECTION (OPTIONS_ROUTE | LOGIN)
 #define SIGNING (BIT(AUTHORITY) | BIT(DAYS))
 #define SAVING (BIT(DIRECTORY) | BIT(FORCE))
 
@@ -30,6 +30,7 @@ static const struct conflict {
     {BIT(STALE), OPTION_KEEP, REFUSE},
     {BIT(TTL), OPTION_SHOW, WARN},
     {BIT(TTL), OPTION_FOLLOW, WARN},
+    {SIGNING, OPTION_FOLLOW, REFUSE},
     {BIT(SHOW) | BIT(FOLLOW), OPTION_NONBLOCK, REFUSE},
     {BIT(PASSWORD_FILE) | BIT(CONFIG), OPTION_BUS, WARN},
 };
@@ -61,10 +62,18 @@ static const struct unused {
     {"certificate", "request", ALL_BUT(BIT(ADDRESS) | BIT(DIRECTORY)), REFUSE},
     {"certificate", "sign", ALL_BUT(SIGNING), REFUSE},
     {"certificate", "install", ALL_BUT(SAVING), REFUSE},
-    {"certificate", "renew", ALL_BUT(SIGNING | BIT(DIRECTORY)), REFUSE},
+    {"certificate", "renew", ALL_BUT(SIGNING | BIT(DIRECTORY) | BIT(FOLLOW)), REFUSE},
     {"certificate", "revoke", ALL_BUT(BIT(AUTHORITY)), REFUSE},
     {"certificate", "show", ALL_BUT(0), REFUSE},
-    {"certificate", NULL, CONNECTION, WARN},
+    {"certificate", NULL, LOGIN, WARN},
+    {"certificate", "authority", OPTIONS_ROUTE, WARN},
+    {"certificate", "node", OPTIONS_ROUTE, WARN},
+    {"certificate", "user", OPTIONS_ROUTE, WARN},
+    {"certificate", "request", OPTIONS_ROUTE, WARN},
+    {"certificate", "sign", OPTIONS_ROUTE, WARN},
+    {"certificate", "install", OPTIONS_ROUTE, WARN},
+    {"certificate", "revoke", OPTIONS_ROUTE, WARN},
+    {"certificate", "show", OPTIONS_ROUTE, WARN},
     {"certificate", "request", BIT(OUTPUT), WARN},
     {"certificate", "sign", BIT(OUTPUT), WARN},
 };

@@ -3,6 +3,11 @@
 
 #include "client/core/options.h"
 
+/* The options that say how to reach a node. */
+#define OPTIONS_ROUTE                                                                  \
+    (OPTION_BIT(OPTION_ENDPOINTS) | OPTION_BIT(OPTION_BUS) | OPTION_BIT(OPTION_NODE) | \
+     OPTION_BIT(OPTION_TIMEOUT))
+
 /*
  * Reports each given option that would be ignored. Returns -EINVAL if the command would then do
  * something other than what was asked. An option that is merely redundant gets a warning.

@@ -102,7 +102,7 @@ static const struct command_option descriptions[OPTION_COUNT] = {
     [OPTION_VALUE] = {"value", "VALUE", .help = "Run as a candidate that publishes this value",
                       .repeat = REPEAT_OVERRIDES},
     [OPTION_SHOW] = {"show", NULL, .help = "Print the value of the elected candidate"},
-    [OPTION_FOLLOW] = {"follow", NULL, .help = "Like --show, then print a line for every change"},
+    [OPTION_FOLLOW] = {"follow", NULL, .help = "Keep running, and act on every change"},
     [OPTION_ADDRESS] = {"address", "HOST,...",
                         .help = "Host names and IP addresses of the node, in addition to localhost",
                         .repeat = REPEAT_ADDS},

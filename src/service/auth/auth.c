@@ -24,7 +24,7 @@ static void deinit(struct service *service) {
     free(TAKE(service->auth));
 }
 
-static const struct request_handler *const handlers[] = {access_handlers, NULL};
+static const struct request_handler *const handlers[] = {access_handlers, renewal_handlers, NULL};
 
 const struct feature auth_feature = {
     .handlers = handlers,

@@ -16,9 +16,20 @@ extern const struct feature auth_feature;
 #define EDIT(name) RAFTKV__V1__ACCESS_EDIT__ACCESS_EDIT_##name
 
 extern const struct request_handler access_handlers[];
+extern const struct request_handler renewal_handlers[];
+
+enum { RENEWALS_PER_SECOND = 20 };
+
+/* Who has asked for a renewal in the current second. */
+struct renewals {
+    uint64_t since; /* host time */
+    size_t count;
+    uint64_t users[RENEWALS_PER_SECOND]; /* StoredUser.id; 0: none */
+};
 
 struct auth {
     struct complaints complaints;
     struct password_queue passwords;
+    struct renewals renewals;
     uint64_t ticket_lifetime_ms; /* 0: unlimited */
 };

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """What systemd reads: the unit is sound and closed, and the catalog explains every message id.
 
-test_units.py UNIT TARGET BACKUP-UNIT BACKUP-TIMER CATALOG IDS RAFTKVD"""
+test_units.py UNIT TARGET BACKUP-UNIT BACKUP-TIMER RENEW-UNIT CATALOG IDS RAFTKVD"""
 
 import os
 import re
@@ -27,9 +27,9 @@ def check_exposure(unit):
     assert status == 0, text
 
 
-def check_soundness(directory, unit, target):
+def check_soundness(directory, *units):
     status, text = run(
-        "systemd-analyze", "verify", "--man=no", "--recursive-errors=no", unit, target,
+        "systemd-analyze", "verify", "--man=no", "--recursive-errors=no", *units,
         SYSTEMD_UNIT_PATH=f"{directory}:",
     )  # fmt: skip
     assert status == 0 and not text, text
@@ -50,6 +50,13 @@ def check_backup_units(directory, service, timer):
     check_soundness(directory, *instances)
 
 
+def check_renew_unit(directory, service):
+    """It starts as root, to become the owner of its directory, and so is more exposed than the others."""
+    instance = Path(directory) / service.name.replace("@", "@etc-patroni-raftkv")
+    instance.write_text(re.sub(r"=/\S*/raftkvctl ", "=/bin/true ", service.read_text()))
+    check_soundness(directory, instance)
+
+
 def check_catalog(catalog, ids):
     """Each id is explained once, with a subject and a text."""
     defined = re.findall(r'MESSAGE_\w+ "MESSAGE_ID=(.*)"', ids.read_text())
@@ -64,7 +71,7 @@ def check_catalog(catalog, ids):
 
 
 def main():
-    unit, target, backup, timer, catalog, ids, raftkvd = (Path(argument) for argument in sys.argv[1:])
+    unit, target, backup, timer, renew, catalog, ids, raftkvd = map(Path, sys.argv[1:])
     with tempfile.TemporaryDirectory() as directory:
         instance = Path(directory) / "raftkv@nodeA.service"
         text = unit.read_text()
@@ -75,6 +82,7 @@ def main():
         check_exposure(instance)
         check_soundness(directory, instance, Path(directory) / target.name)
         check_backup_units(directory, backup, timer)
+        check_renew_unit(directory, renew)
     check_catalog(catalog, ids)
 
 

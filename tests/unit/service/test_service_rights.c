@@ -292,6 +292,7 @@ static const struct {
     {"usage", "usage prefix=a/"},
     {"authenticate", "authenticate user=u"},
     {"who-am-i", "who_am_i"},
+    {"renew-certificate: own", "renew_certificate certificate=x"},
 };
 enum { ROWS = sizeof requests / sizeof *requests };
 

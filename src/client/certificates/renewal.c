@@ -1,0 +1,292 @@
+#include "client/certificates/renewal.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <grp.h>
+#include <pwd.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <syslog.h>
+#include <systemd/sd-journal.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/message_ids.h"
+#include "certificates/signer.h"
+#include "client/certificates/certificate.h"
+#include "client/dbus/bus.h"
+#include "config/local_nodes.h"
+#include "tls/user.h"
+
+enum {
+    SLEEP_MAX_S = 60,             /* the files or the clock may change */
+    INCIDENTAL_TIMEOUT_MS = 1000, /* for a renewal that the user has not asked for */
+};
+
+static int load_renewable(const char *directory, X509 **certificate, struct failure *failure) {
+    int r = certificate_load(directory, certificate, failure);
+
+    if (r == 0 &&
+        (!certificate_terms(*certificate, 0).renewable || certificate_is_of_node(*certificate)))
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The certificate in %s is not a user's from \"raftkvctl init\" or an "
+                           "invitation, so nodes do not renew it.",
+                           directory);
+    return r;
+}
+
+/* ---- one renewal ---- */
+
+/* Frees the transport. Returns as transport_call_checked(). */
+static int ask(struct transport *transport, X509 *certificate, Raftkv__V1__Response **ret,
+               struct failure *failure) {
+    Raftkv__V1__RenewCertificateRequest body;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
+    int r;
+
+    certificate_to_pem(certificate, &text);
+    buffer_append(&text, "", 1);
+    raftkv__v1__renew_certificate_request__init(&body);
+    body.certificate = (char *)text.data;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_RENEW_CERTIFICATE;
+    request.renew_certificate = &body;
+    r = transport_call_checked(transport, &request, ret, failure);
+    transport_free(transport);
+    return r;
+}
+
+static int ask_cluster(const struct arguments *arguments, uint64_t deadline, X509 *certificate,
+                       Raftkv__V1__Response **ret, struct failure *failure) {
+    _cleanup_free_ struct local_node *nodes = NULL;
+    int r = ERROR_UNSUPPORTED;
+
+    if (arguments->bus)
+        return ask(transport_bus_new(arguments->bus, arguments->node, deadline), certificate, ret,
+                   failure);
+    /* An expired certificate cannot connect, but root on a node's machine needs none. */
+    if (X509_cmp_current_time(X509_get0_notAfter(certificate)) <= 0 && geteuid() == 0 &&
+        !(arguments->given & OPTION_BIT(OPTION_ENDPOINTS)) && local_nodes_list(&nodes) == 1)
+        return ask(transport_bus_new("system", nodes->name, deadline), certificate, ret, failure);
+    /* Not every node may have the CA's key. */
+    for (size_t i = 0; i < arguments->endpoints_count && r == ERROR_UNSUPPORTED; i++) {
+        _cleanup_free_ char *list = endpoints_join((const char *const *)arguments->endpoints,
+                                                   arguments->endpoints_count, i);
+
+        r = ask(transport_tcp_new((const char *const[]){list}, 1, deadline), certificate, ret,
+                failure);
+    }
+    return r;
+}
+
+static struct bytes text_bytes(const char *text) {
+    return (struct bytes){(const uint8_t *)text, strlen(text)};
+}
+
+/* Replaces the file, and then *certificate. The key is kept, so readers always find a pair. */
+static int renew(const struct arguments *arguments, const char *directory, uint32_t timeout_ms,
+                 X509 **certificate, struct failure *failure) {
+    _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
+    _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
+    _cleanup_(certificate_free) X509 *renewed = NULL;
+    int r = ask_cluster(arguments, transport_now() + timeout_ms, *certificate, &response, failure);
+
+    if (r == 0)
+        r = certificate_from_pem(text_bytes(response->renew_certificate->certificate), &renewed,
+                                 failure);
+    if (r == 0)
+        r = crls_from_pem(text_bytes(response->renew_certificate->crl), &crls, failure);
+    if (r != 0)
+        return r;
+    if (X509_PUBKEY_eq(X509_get_X509_PUBKEY(renewed), X509_get_X509_PUBKEY(*certificate)) != 1)
+        return failure_set(failure, ERROR_INTERNAL, "The node sent a certificate for another key.");
+    certificate_to_pem(renewed, &text);
+    r = certificate_file_write(directory, FILE_CERTIFICATE, CERTIFICATE_USER, &text, true, failure);
+    if (r != 0)
+        return r;
+    X509_free(*certificate);
+    *certificate = TAKE(renewed);
+    return crls_add(directory, CERTIFICATE_USER, crls, failure);
+}
+
+void renewal_run_if_due(const struct arguments *arguments) {
+    _cleanup_(certificate_summary_deinit) struct certificate_summary summary = {0};
+    _cleanup_free_ char *directory = tls_directory_of_user();
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    int64_t now = time(NULL);
+    struct failure failure;
+    struct stat status;
+
+    if (arguments->bus || !directory || stat(directory, &status) < 0 ||
+        status.st_uid != geteuid() || access(directory, W_OK) < 0 ||
+        load_renewable(directory, &certificate, &failure) != 0 ||
+        certificate_renewal_due(certificate, now) > now ||
+        renew(arguments, directory, INCIDENTAL_TIMEOUT_MS, &certificate, &failure) == 0)
+        return;
+    certificate_summarize(certificate, &summary);
+    if (certificate_ends_soon(&summary, now))
+        fprintf(stderr,
+                "raftkvctl: warning: Your certificate expires at %s and was not renewed: %s\n",
+                certificate_time(summary.until).text, failure.message);
+}
+
+/* ---- --follow ---- */
+
+/* See $JOURNAL_STREAM in systemd.exec(5). */
+static bool logs_to_journal(void) {
+    const char *stream = getenv("JOURNAL_STREAM");
+    _cleanup_free_ char *own = NULL;
+    struct stat status;
+
+    if (!stream || fstat(STDERR_FILENO, &status) < 0)
+        return false;
+    own = xasprintf("%ju:%ju", (uintmax_t)status.st_dev, (uintmax_t)status.st_ino);
+    return strcmp(own, stream) == 0;
+}
+
+/* Frees the message. */
+static void log_message(int priority, const char *id, char *message) {
+    if (!logs_to_journal() ||
+        sd_journal_send("%s", id, "PRIORITY=%d", priority, "MESSAGE=%s", message, NULL) < 0)
+        fprintf(stderr, "raftkvctl: %s\n", message);
+    free(message);
+}
+
+/* Returns the seconds until the next step. */
+static unsigned follow_step(const struct arguments *arguments, const char *directory,
+                            unsigned *failures) {
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    int64_t now = time(NULL), left = 0;
+    struct failure failure;
+    unsigned seconds;
+    int r = load_renewable(directory, &certificate, &failure);
+
+    if (r == 0)
+        left = certificate_renewal_due(certificate, now) - now;
+    if (left > 0) {
+        *failures = 0;
+        return left < SLEEP_MAX_S ? (unsigned)left : SLEEP_MAX_S;
+    }
+    if (r == 0)
+        r = renew(arguments, directory, arguments->timeout_ms, &certificate, &failure);
+    if (r == 0) {
+        log_message(
+            LOG_INFO, MESSAGE_CERTIFICATE_RENEWED,
+            xasprintf("Renewed the certificate until %s.",
+                      certificate_time(certificate_seconds(X509_get0_notAfter(certificate))).text));
+        *failures = 0;
+        /* With a clock that is far off, the new certificate is due at once. */
+        return certificate_renewal_due(certificate, time(NULL)) > now ? 1 : SLEEP_MAX_S;
+    }
+    seconds = renewal_retry_seconds((*failures)++);
+    log_message(LOG_ERR, MESSAGE_CERTIFICATE_NOT_RENEWED,
+                xasprintf("Cannot renew the certificate, trying again in %u s: %s", seconds,
+                          failure.message));
+    return seconds;
+}
+
+static _Noreturn void follow(const struct arguments *arguments, const char *directory) {
+    for (unsigned failures = 0;;)
+        sleep(follow_step(arguments, directory, &failures));
+}
+
+/* ---- the command ---- */
+
+static int directory_of(const struct arguments *arguments, char **ret, struct failure *failure) {
+    return certificate_directory(arguments, &(struct identity){.kind = CERTIFICATE_USER}, ret,
+                                 failure);
+}
+
+bool renewal_needs_node(const struct arguments *arguments) {
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    _cleanup_free_ char *directory = NULL;
+    struct failure failure;
+
+    if (strcmp(arguments->positional[0], "renew") != 0 || arguments->positional_count > 1 ||
+        arguments->authority || arguments->days > 0)
+        return false;
+    return arguments->follow || (directory_of(arguments, &directory, &failure) == 0 &&
+                                 load_renewable(directory, &certificate, &failure) == 0);
+}
+
+static int become(const struct stat *owned) {
+    const struct passwd *user = getpwuid(owned->st_uid);
+    gid_t group = user ? user->pw_gid : owned->st_gid;
+
+    if ((user ? initgroups(user->pw_name, group) : setgroups(0, NULL)) < 0 || setgid(group) < 0 ||
+        setuid(owned->st_uid) < 0)
+        return -1;
+    unsetenv("XDG_CONFIG_HOME");
+    return user ? setenv("HOME", user->pw_dir, true) : unsetenv("HOME");
+}
+
+int renewal_prepare(struct arguments *arguments) {
+    static char configuration[PATH_MAX + sizeof "/client.conf"];
+    _cleanup_free_ char *given = NULL, *directory = NULL;
+    struct failure failure;
+    struct stat status;
+
+    if (directory_of(arguments, &given, &failure) != 0)
+        return report_failure(stderr, &failure);
+    /* The working directory changes below. */
+    if (arguments->config && strcmp(arguments->config, CONFIG_NONE) != 0 &&
+        realpath(arguments->config, configuration))
+        arguments->config = configuration;
+    directory = realpath(given, NULL);
+    if (!directory || chdir(directory) < 0 || stat(".", &status) < 0 ||
+        (geteuid() == 0 && status.st_uid != 0 && become(&status) < 0)) {
+        fprintf(stderr, "raftkvctl: %s: %s\n", given, strerror(errno));
+        return EXIT_STATUS_LOCAL;
+    }
+    /* The owner of a parent directory could still exchange it, so root stays where it is. */
+    setenv("RAFTKV_TLS", geteuid() == 0 ? "." : directory, true);
+    if (!arguments->config && access("client.conf", F_OK) == 0) {
+        snprintf(configuration, sizeof configuration, "%s/client.conf", directory);
+        arguments->config = configuration;
+    }
+    return 0;
+}
+
+int renewal_run(const struct arguments *arguments) {
+    _cleanup_free_ char *directory = tls_directory_of_user(), *place = getcwd(NULL, 0),
+                        *path = NULL;
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    const struct output output = output_standard(arguments->json);
+    struct failure failure;
+    int r = load_renewable(directory, &certificate, &failure);
+
+    if (r == 0 && arguments->follow)
+        follow(arguments, directory);
+    if (r == 0)
+        r = renew(arguments, directory, arguments->timeout_ms, &certificate, &failure);
+    if (r > 0)
+        return report_failure(stderr, &failure);
+    if (r < 0) {
+        fprintf(stderr, "raftkvctl: %s\n", failure.message);
+        return EXIT_STATUS_LOCAL;
+    }
+    path = certificate_path(place ? place : directory, FILE_CERTIFICATE);
+    certificate_show(&output, stderr, path, certificate);
+    return 0;
+}
+
+/* As "systemd-escape --path". */
+char *renewal_unit_name(const char *directory) {
+    _cleanup_(buffer_deinit) struct buffer name = BUFFER_NULL;
+
+    for (const char *at = directory; *at; at++) {
+        char text[5] = {*at};
+
+        if (*at == '/' && (name.size == 0 || at[1] == '/' || !at[1]))
+            continue;
+        if (*at == '/')
+            text[0] = '-';
+        else if (!(isascii(*at) && isalnum((unsigned char)*at)) &&
+                 !strchr(name.size ? ":_." : ":_", *at))
+            snprintf(text, sizeof text, "\\x%02x", (unsigned char)*at);
+        buffer_append(&name, text, strlen(text));
+    }
+    buffer_append(&name, "", 1);
+    return xasprintf("raftkv-renew@%s.service", name.size > 1 ? (char *)name.data : "-");
+}
