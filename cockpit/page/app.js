@@ -15,14 +15,17 @@ import { href } from "./ui/format.js";
 import { followTheme } from "./ui/theme.js";
 import { ACCESS_HINT, alert, button, emptyState, prefixForm, spinner } from "./ui/widgets.js";
 import * as clients from "./views/clients.js";
+import * as invitations from "./views/invitations.js";
 import * as key from "./views/key.js";
 import * as keys from "./views/keys.js";
 import * as lease from "./views/lease.js";
 import * as locks from "./views/locks.js";
 import * as overview from "./views/overview.js";
 
-const VIEWS = new Map(Object.entries({ overview, keys, key, locks, lease, clients }));
-const TABS = { overview: "Overview", keys: "Keys", locks: "Locks and leases", clients: "Clients" };
+const VIEWS = new Map(Object.entries({ overview, keys, key, locks, lease, clients, invitations }));
+const TABS = {
+    overview: "Overview", keys: "Keys", locks: "Locks and leases", clients: "Clients", invitations: "Invitations",
+};
 
 let view, options, context, contextPoller, viewPoller;
 

@@ -11,6 +11,7 @@ from selenium.webdriver.support.select import Select
 import cockpit_server
 from cockpit_page import Page, chromium
 from lib import load
+from lib.certificates import client_context
 from lib.cluster import make_directory
 from lib.faults import FAILING_DISK
 from lib.waiting import SANITIZED
@@ -275,6 +276,47 @@ def test_members_are_added_and_removed_and_leadership_is_transferred(page, clust
     page.confirm("Transfer")
     assert cluster.leader() is follower
     shows_states(page, cluster)
+
+
+def test_invitations_are_created_listed_and_revoked(page, cluster, authority):
+    page.click("Invitations")
+    page.click("Invite node")
+    page.fill(invited="db4")
+    page.submit("Invite")
+    page.shows("cannot sign certificates", "dialog [role=alert]")
+    page.confirm("Cancel")
+
+    node = cluster.make_node("signer", bootstrap=True, data=make_directory())
+    files = authority.sign(node.configuration.parent / node.name, node.name)
+    node.tls = client_context(files)
+    node.settings = ["[TLS]", f"SigningDirectory={authority.copy_to(files / 'authority')}"]
+    node.write_configuration()
+    node.start()
+    try:
+        with node.client() as client:
+            client.call("set_user", user={"name": node.name, "roles": ["admin"], "account": 4711})
+            client.call("set_role", role={"name": "admin", "administer": True})
+        page.go("invitations", node=node.name)
+        for kind, fields in (("node", {"invited": "db4"}), ("user", {"invited": "bob", "roles": "admin,"})):
+            page.click(f"Invite {kind}")
+            page.fill(**fields)
+            page.submit("Invite")
+            page.shows("raftkvctl join raftkv_invite_", "dialog pre")
+            page.submit("Copy")
+            assert page.script("return getSelection().toString()").strip() == page.text("dialog pre")
+            page.screenshot("invitation")
+            page.confirm("Close")
+        page.lists("Invitations", "Name", ["bob", "db4"])
+        page.lists("Invitations", "Roles", ["admin", "–"])
+        page.click("Revoke: db4")
+        page.confirm("Revoke")
+        page.lists("Invitations", "State", ["Open", "Revoked"])
+        page.screenshot("invitations")
+    finally:
+        page.go("overview", node=cluster.leader().name)
+        page.shows("Healthy")
+        node.stop()
+        cluster.outsiders.remove(node)
 
 
 def test_an_alarm_names_its_member(page, cluster):

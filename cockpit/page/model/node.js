@@ -5,7 +5,7 @@ import { call } from "./bus.js";
 const BUS_PREFIX = "org.raftkv1.";
 const STATUS_TIMEOUT_MS = 5000;
 const CHANGE_TIMEOUT_MS = 3700 * 1000; // longer than the node's own limit
-const OPTION_TYPES = { limit: "u", sort: "s" };
+const OPTION_TYPES = { limit: "u", roles: "as", sort: "s" };
 
 function variant(value, type) {
     if (type)
@@ -104,6 +104,16 @@ export class Node {
 
     changeCluster(method, type, ...args) {
         return this.call(`org.raftkv1.Cluster.${method}`, type, args, CHANGE_TIMEOUT_MS);
+    }
+
+    async createInvitation(kind, name, roles, ttl) {
+        const options = dictionary({ roles, ttl_ms: ttl });
+
+        return (await this.call("org.raftkv1.Cluster.CreateInvitation", "ssa{sv}", [kind, name, options]))[0];
+    }
+
+    revokeInvitation(id) {
+        return this.call("org.raftkv1.Cluster.RevokeInvitation", "ta{sv}", [id, {}]);
     }
 
     // Reads are local, so they work without a leader. Listed items have a size, but no value.

@@ -1,0 +1,86 @@
+// Invitations for new nodes and users. A token is shown once; the cluster does not store it.
+
+import { Dialog } from "../ui/dialog.js";
+import { h } from "../ui/dom.js";
+import { NONE, capitalize } from "../ui/format.js";
+import { badge, button, card, field, table } from "../ui/widgets.js";
+
+const HOUR_MS = 3600 * 1000;
+const VALIDITIES = { "1 hour": HOUR_MS, "1 day": 24 * HOUR_MS, "1 week": 7 * 24 * HOUR_MS };
+const STATE_KINDS = { open: "info", used: "success", joined: "success" };
+const ADVICE = {
+    node: "Run this as root on the new machine. The token gives it the key of the cluster's CA.",
+    user: "Run this on the user's machine, as the account that will use the certificate.",
+};
+
+const time = seconds => new Date(seconds * 1000).toLocaleString("en", { dateStyle: "medium", timeStyle: "short" });
+
+export const tab = "invitations";
+
+export async function load({ node, status }) {
+    return status.Leader ? node.request("Cluster.ListInvitations", {}) : {};
+}
+
+function showToken({ token, invitation: { kind, name, expires } }) {
+    const command = h("pre", { tabindex: 0, role: "region", "aria-label": "Command" }, `raftkvctl join ${token}`);
+    // navigator.clipboard is missing if Cockpit is served without TLS.
+    const copy = ({ target }) => {
+        window.getSelection().selectAllChildren(command);
+        target.textContent = document.execCommand("copy") ? "Copied" : "Press Ctrl+C";
+    };
+
+    new Dialog({
+        title: `Invitation for ${name}`,
+        body: [
+            h("p", ADVICE[kind]), command, h("div.actions", button("Copy", copy)),
+            h("p.muted", `It works once, until ${time(expires)}. Keep it secret. It will not be shown again.`),
+        ],
+    });
+}
+
+function invite({ node }, kind) {
+    const submit = async ({ invited, roles, validity }) => showToken(await node.createInvitation(
+        kind, invited.value.trim(), roles ? roles.value.split(/[\s,]+/).filter(Boolean) : [], Number(validity.value)));
+
+    new Dialog({
+        title: `Invite a ${kind}`,
+        action: "Invite",
+        body: [
+            field("Name", h("input", { name: "invited", required: true }),
+                kind === "node" ? "Usually the host name of the new machine." : "The user is created if necessary."),
+            kind === "user" && field("Roles", h("input", { name: "roles" }),
+                "Separated by commas. They replace the user's roles; leave this empty to keep them."),
+            field("Valid for", h("select", { name: "validity" }, Object.entries(VALIDITIES).map(([label, value]) =>
+                h("option", { value, selected: label === "1 day" }, label)))),
+        ],
+        submit,
+    });
+}
+
+function revoke({ node }, { id, name }) {
+    new Dialog({
+        title: `Revoke the invitation for ${name}?`,
+        action: "Revoke",
+        danger: true,
+        body: h("p", "Its token will no longer work. A certificate that was already issued for it stays valid."),
+        submit: () => node.revokeInvitation(id),
+    });
+}
+
+export function render(context, { invitations = [] }) {
+    const disabled = !context.status.Leader;
+    const actions = ["node", "user"].map(kind => button(`Invite ${kind}`, () => invite(context, kind), { disabled }));
+
+    return card("Invitations", actions,
+        table([...invitations].reverse(), invitation => invitation.id, {
+            Name: ({ name, id }) => h("b", { title: `ID ${id}` }, name),
+            Kind: ({ kind }) => capitalize(kind),
+            Roles: ({ roles = [] }) => roles.join(", ") || NONE,
+            State: ({ state }) => badge(STATE_KINDS[state] || "plain", capitalize(state)),
+            "Created by": ({ creator }) => creator,
+            Expires: ({ expires }) => time(expires),
+            Actions: invitation => ["open", "used"].includes(invitation.state) &&
+                button("Revoke", () => revoke(context, invitation),
+                    { kind: "link", "aria-label": `Revoke: ${invitation.name}` }),
+        }, disabled ? "Invitations cannot be listed without a leader." : "There are no invitations."));
+}
