@@ -19,6 +19,13 @@ static int sign(const struct signer *signer, const struct signing_order *order, 
     return 0;
 }
 
+static int renew(const struct signer *signer, struct bytes certificate, bool even_if_expired,
+                 char ret_user[SIGNER_NAME_MAX + 1], struct buffer *ret, struct failure *failure) {
+    (void)signer, (void)certificate, (void)even_if_expired, (void)ret;
+    ret_user[0] = 0;
+    return failure_set(failure, ERROR_INVALID_ARGUMENT, "This is no certificate.");
+}
+
 static void export_authority(const struct signer *signer, struct buffer *ret_certificate,
                              struct buffer *ret_crl, struct buffer *ret_key) {
     (void)signer, (void)ret_certificate, (void)ret_crl;
@@ -30,5 +37,6 @@ const struct signer fake_signer = {
     .trusted = {(const uint8_t *)"CA", 2},
     .inspect = inspect,
     .sign = sign,
+    .renew = renew,
     .export_authority = export_authority,
 };

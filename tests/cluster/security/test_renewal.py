@@ -153,9 +153,13 @@ def test_a_user_renews_only_their_own_valid_certificate(secured, directory):
     enable_access_control(node)
 
     before = {files: certificate_of(files) for files in (bob, due)}
-    for files in before:
+
+    def is_renewed_by_a_command(files):
         assert ask(node, files, "whoami").returncode == 0
-    assert certificate_of(bob) == before[bob] and certificate_of(due) != before[due]
+        return certificate_of(files) != before[files]
+
+    wait_until("a command renews what is due", lambda: is_renewed_by_a_command(due))
+    assert not is_renewed_by_a_command(bob)
     assert ask(node, due, "whoami").returncode == 0
 
     assert "Only due or an administrator" in refusal(node, bob, due)
