@@ -150,16 +150,17 @@ static int make_directory(const char *path, enum certificate_kind kind) {
     return r < 0 ? r : make_one_directory(path, kind == CERTIFICATE_NODE ? 0755 : 0700);
 }
 
-/* The daemon reads its key through the group, and cannot change it. */
-static int set_rights(int fd, enum certificate_file file, enum certificate_kind kind) {
-    const struct group *group = NULL;
-    bool is_secret = file == FILE_KEY || file == FILE_AUTHORITY_KEY;
+int certificate_directory_create(const char *directory, enum certificate_kind kind,
+                                 struct failure *failure) {
+    int r = make_directory(directory, kind);
 
-    if (is_secret && kind == CERTIFICATE_NODE && geteuid() == 0)
-        group = getgrnam(DAEMON_GROUP);
+    return r < 0 ? say_errno(directory, -r, failure) : 0;
+}
+
+static int set_rights(int fd, mode_t mode, const struct group *group) {
     if (group && fchown(fd, 0, group->gr_gid) < 0)
         return -errno;
-    return fchmod(fd, !is_secret ? 0644 : group ? 0640 : 0600) < 0 ? -errno : 0;
+    return fchmod(fd, mode) < 0 ? -errno : 0;
 }
 
 static int write_all(int fd, const struct buffer *text) {
@@ -206,19 +207,16 @@ int certificate_file_refuse(const char *directory, enum certificate_file file,
     return lstat(path, &ignored) == 0 ? say_exists(path, failure) : 0;
 }
 
-int certificate_file_write(const char *directory, enum certificate_file file,
-                           enum certificate_kind kind, const struct buffer *text, bool replace,
-                           struct failure *failure) {
-    _cleanup_free_ char *path = certificate_path(directory, file);
+static int write_atomically(const char *directory, const char *path, mode_t mode,
+                            const struct group *group, const struct buffer *text, bool replace,
+                            struct failure *failure) {
     _cleanup_free_ char *temporary = xasprintf("%s.XXXXXX", path);
-    int r = make_directory(directory, kind), fd;
+    int r, fd;
 
-    if (r < 0)
-        return say_errno(directory, -r, failure);
     fd = mkostemp(temporary, O_CLOEXEC);
     if (fd < 0)
         return say_errno(path, errno, failure);
-    r = set_rights(fd, file, kind);
+    r = set_rights(fd, mode, group);
     if (r == 0)
         r = write_all(fd, text);
     close(fd);
@@ -230,6 +228,27 @@ int certificate_file_write(const char *directory, enum certificate_file file,
     if (r == -EEXIST)
         return say_exists(path, failure);
     return r < 0 ? say_errno(path, -r, failure) : 0;
+}
+
+/* The daemon reads its key through the group, and cannot change it. */
+int certificate_file_write(const char *directory, enum certificate_file file,
+                           enum certificate_kind kind, const struct buffer *text, bool replace,
+                           struct failure *failure) {
+    _cleanup_free_ char *path = certificate_path(directory, file);
+    bool is_secret = file == FILE_KEY || file == FILE_AUTHORITY_KEY;
+    const struct group *group =
+        is_secret && kind == CERTIFICATE_NODE && geteuid() == 0 ? getgrnam(DAEMON_GROUP) : NULL;
+    mode_t mode = !is_secret ? 0644 : group ? 0640 : 0600;
+    int r = certificate_directory_create(directory, kind, failure);
+
+    return r != 0 ? r : write_atomically(directory, path, mode, group, text, replace, failure);
+}
+
+int file_replace(const char *directory, const char *name, mode_t mode, const struct buffer *text,
+                 struct failure *failure) {
+    _cleanup_free_ char *path = xasprintf("%s/%s", directory, name);
+
+    return write_atomically(directory, path, mode, NULL, text, true, failure);
 }
 
 /* Keeps the existing contents, including comments. */

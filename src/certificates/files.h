@@ -40,6 +40,12 @@ int certificates_load(const char *path, STACK_OF(X509) * *ret, struct buffer *re
 int certificate_file_write(const char *directory, enum certificate_file file,
                            enum certificate_kind kind, const struct buffer *text, bool replace,
                            struct failure *failure);
+/* The same for another file, in a directory that exists. */
+int file_replace(const char *directory, const char *name, mode_t mode, const struct buffer *text,
+                 struct failure *failure);
+/* Creates a directory and its parents, unless they exist. */
+int certificate_directory_create(const char *directory, enum certificate_kind kind,
+                                 struct failure *failure);
 /* Returns AlreadyExists if the file exists. */
 int certificate_file_refuse(const char *directory, enum certificate_file file,
                             struct failure *failure);

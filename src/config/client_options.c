@@ -127,8 +127,7 @@ static void read_optional_file(struct loading *loading, const char *file) {
         read_file(loading, file);
 }
 
-/* As in the XDG Base Directory Specification. NULL if the user has no home. */
-static char *file_of_user(void) {
+char *client_options_file_of_user(void) {
     const char *base = getenv("XDG_CONFIG_HOME"), *home = getenv("HOME");
 
     if (base && is_absolute(base))
@@ -137,7 +136,7 @@ static char *file_of_user(void) {
 }
 
 static void read_default_files(struct loading *loading) {
-    _cleanup_free_ char *own = file_of_user();
+    _cleanup_free_ char *own = client_options_file_of_user();
 
     loading->in_machine_file = true;
     if (!local_node_is_named_client())

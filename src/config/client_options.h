@@ -21,3 +21,6 @@ struct client_options {
 int client_options_load(struct client_options *ret, const char *file, option_report report,
                         void *data);
 void client_options_deinit(struct client_options *options);
+
+/* The path (malloc'd), as in the XDG Base Directory Specification. NULL if the user has no home. */
+char *client_options_file_of_user(void);

@@ -3,12 +3,9 @@
 
 #include <errno.h>
 #include <string.h>
-#include <time.h>
 
 #include "client/certificates/issuer.h"
 #include "client/core/option_rules.h"
-
-enum { DAYS_OF_AUTHORITY = 3650 };
 
 int64_t certificate_lifetime(const struct arguments *arguments) {
     return arguments->days > 0 ? (int64_t)arguments->days * CERTIFICATE_DAY
@@ -62,39 +59,21 @@ int certificate_save(struct certificate_task *task, const char *directory, X509 
 /* ---- authority ---- */
 
 static int make_authority(struct certificate_task *task) {
-    _cleanup_(identity_deinit) struct identity identity = {0};
-    _cleanup_(certificate_key_free) EVP_PKEY *key = NULL;
     _cleanup_(certificate_free) X509 *certificate = NULL;
-    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
     _cleanup_free_ char *directory = NULL, *path = NULL;
+    const struct identity owner = {.kind = CERTIFICATE_AUTHORITY};
     const struct arguments *arguments = task->arguments;
-    unsigned days = arguments->days > 0 ? (unsigned)arguments->days : DAYS_OF_AUTHORITY;
-    time_t now = time(NULL);
-    char name[64];
-    int r;
+    int r = certificate_directory(arguments, &owner, &directory, &task->failure);
 
-    strftime(name, sizeof name, "raftkv %Y-%m-%d", gmtime(&now));
-    r = certificate_identity(task, CERTIFICATE_AUTHORITY, task->count > 0 ? task->words[0] : name,
-                             &identity);
     if (r == 0)
-        r = certificate_directory(arguments, &identity, &directory, &task->failure);
-    if (r == 0 && !arguments->force)
-        r = certificate_file_refuse(directory, FILE_AUTHORITIES, &task->failure);
-    if (r == 0)
-        r = certificate_key_new(&key, &task->failure);
-    if (r == 0)
-        r = certificate_new(&identity, key, NULL, days, &certificate, &task->failure);
-    if (r == 0)
-        r = certificate_key_save(task, directory, FILE_AUTHORITY_KEY, identity.kind, key);
+        r = authority_create(directory, task->count > 0 ? task->words[0] : NULL,
+                             (unsigned)arguments->days, arguments->force, &certificate,
+                             &task->failure);
     if (r != 0)
         return r;
-    certificate_to_pem(certificate, &text);
-    r = certificate_file_write(directory, FILE_AUTHORITIES, identity.kind, &text, arguments->force,
-                               &task->failure);
     path = certificate_path(directory, FILE_AUTHORITIES);
-    if (r == 0)
-        certificate_show(&task->invocation->output, task->invocation->errors, path, certificate);
-    return r;
+    certificate_show(&task->invocation->output, task->invocation->errors, path, certificate);
+    return 0;
 }
 
 /* ---- node, user, renew ---- */

@@ -36,6 +36,10 @@ static bool has_files(const char *node) {
     return node_file_exists(node, "") || node_file_exists(node, ".conf");
 }
 
+bool certificate_name_is_reserved(const char *name) {
+    return strcmp(name, AUTHORITY) == 0 || strcmp(name, "client") == 0;
+}
+
 int certificate_directory(const struct arguments *arguments, const struct identity *identity,
                           char **ret, struct failure *failure) {
     struct member_identifier identifier;
@@ -51,8 +55,7 @@ int certificate_directory(const struct arguments *arguments, const struct identi
         *ret = xstrdup(CONFIG_DIRECTORY "/" AUTHORITY);
         return 0;
     }
-    /* These directories belong to the CA and to the clients of this machine. */
-    if (strcmp(identity->name, AUTHORITY) == 0 || strcmp(identity->name, "client") == 0)
+    if (certificate_name_is_reserved(identity->name))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            CONFIG_DIRECTORY
                            "/%s is reserved; choose another name or use --directory=.",

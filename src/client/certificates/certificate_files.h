@@ -14,5 +14,7 @@ int certificate_directory(const struct arguments *arguments, const struct identi
 /* While the node of a certificate for db-1 has no configuration, it may yet be named db_1, and must
  * not start without TLS then. This links that name to its default directory. */
 int certificate_directory_link(const char *common_name, struct failure *failure);
+/* Whether a node's directory of this name belongs to the CA or to the clients of this machine. */
+bool certificate_name_is_reserved(const char *name);
 /* The directory of the signing CA. */
 const char *authority_directory(const struct arguments *arguments);

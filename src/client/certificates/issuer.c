@@ -9,6 +9,40 @@
 #include "certificates/crl.h"
 #include "certificates/files.h"
 
+enum { DAYS_OF_AUTHORITY = 3650 };
+
+int authority_create(const char *directory, const char *name, unsigned days, bool replace,
+                     X509 **ret, struct failure *failure) {
+    _cleanup_(identity_deinit) struct identity identity = {.kind = CERTIFICATE_AUTHORITY};
+    _cleanup_(authority_deinit) struct authority authority = {0};
+    _cleanup_(secret_buffer_deinit) struct buffer secret = BUFFER_NULL;
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
+    int r;
+
+    identity.name =
+        name ? xstrdup(name) : xasprintf("raftkv %.10s", certificate_time(time(NULL)).text);
+    r = identity_check(&identity, failure);
+    if (r == 0 && !replace)
+        r = certificate_file_refuse(directory, FILE_AUTHORITIES, failure);
+    if (r == 0)
+        r = certificate_key_new(&authority.key, failure);
+    if (r == 0)
+        r = certificate_new(&identity, authority.key, NULL, days > 0 ? days : DAYS_OF_AUTHORITY,
+                            &authority.certificate, failure);
+    if (r != 0)
+        return r;
+    certificate_key_to_pem(authority.key, &secret);
+    certificate_to_pem(authority.certificate, &text);
+    r = certificate_file_write(directory, FILE_AUTHORITY_KEY, identity.kind, &secret, replace,
+                               failure);
+    if (r == 0)
+        r = certificate_file_write(directory, FILE_AUTHORITIES, identity.kind, &text, replace,
+                                   failure);
+    if (r == 0)
+        *ret = TAKE(authority.certificate);
+    return r;
+}
+
 /* Otherwise one of two simultaneous revocations would be lost. */
 static int lock_directory(struct issuer *issuer, struct failure *failure) {
     int error;

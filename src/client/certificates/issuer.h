@@ -20,6 +20,11 @@ struct issuer {
 
 #define ISSUER_NULL ((struct issuer){.lock = -1})
 
+/* Creates a CA, and writes its key and then its certificate. NULL and 0 select the default name and
+ * lifetime. AlreadyExists: one of the files exists, and `replace` is false. */
+int authority_create(const char *directory, const char *name, unsigned days, bool replace,
+                     X509 **ret, struct failure *failure);
+
 /* Needs issuer_close() even after a failure. */
 int issuer_open(struct issuer *issuer, const char *directory, FILE *warnings,
                 struct failure *failure);

@@ -1,11 +1,8 @@
 /* user, role and auth: manage and show users, roles and permissions. */
 #include <errno.h>
 #include <string.h>
-#include <sys/random.h>
 
-#include "base/check.h"
 #include "base/memory.h"
-#include "base/token.h"
 #include "base/without_const.h"
 #include "client/commands/commands.h"
 #include "client/output/text.h"
@@ -223,18 +220,15 @@ static int set_password(struct invocation *invocation, char **words, int count) 
 }
 
 static int set_token(struct invocation *invocation, char **words, int count) {
-    char token[TOKEN_LENGTH + 1] = TOKEN_PREFIX;
-    uint8_t bits[TOKEN_RANDOM_BYTES];
+    char *token = password_generate();
     uint64_t revision = 0;
     int status;
 
     (void)count;
-    check(getentropy(bits, sizeof bits) == 0);
-    for (size_t i = 0; i < sizeof bits; i++)
-        snprintf(token + TOKEN_PREFIX_LENGTH + 2 * i, 3, "%02x", bits[i]);
     status = send_password(invocation, words[0], token, &revision);
     if (status == 0)
         output_token(&invocation->output, token, revision);
+    password_free(token);
     return status;
 }
 

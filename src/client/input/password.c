@@ -5,10 +5,12 @@
 #include <poll.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/random.h>
 #include <sys/signalfd.h>
 #include <termios.h>
 #include <unistd.h>
 
+#include "base/check.h"
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/token.h"
@@ -201,6 +203,17 @@ char *password_read_new(const char *path, const char *user, FILE *errors) {
     }
     password_free(password);
     return again;
+}
+
+char *password_generate(void) {
+    char *token = xmalloc(TOKEN_LENGTH + 1);
+    uint8_t bits[TOKEN_RANDOM_BYTES];
+
+    check(getentropy(bits, sizeof bits) == 0);
+    strcpy(token, TOKEN_PREFIX);
+    for (size_t i = 0; i < sizeof bits; i++)
+        snprintf(token + TOKEN_PREFIX_LENGTH + 2 * i, 3, "%02x", bits[i]);
+    return token;
 }
 
 char *password_free(char *password) {

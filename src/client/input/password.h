@@ -14,5 +14,8 @@ char *password_read(const char *path, const char *user, FILE *errors);
 /* For setting a password: prompts twice, and is stricter about the contents of a file. */
 char *password_read_new(const char *path, const char *user, FILE *errors);
 
+/* A random password, in the form of base/token.h. */
+char *password_generate(void);
+
 /* Wipes and frees the password. Takes NULL; returns NULL. */
 char *password_free(char *password);
