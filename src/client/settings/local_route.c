@@ -8,6 +8,7 @@
 #include "base/address.h"
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "certificates/files.h"
 #include "client/core/invocation.h"
 #include "client/dbus/bus.h"
 #include "config/local_nodes.h"
@@ -78,13 +79,22 @@ static bool can_access(const char *directory, const char *name, int mode) {
     return access(path, mode) == 0;
 }
 
+/* Other users get a clearer error over TCP than over D-Bus. */
+static bool is_expired_and_of_root(const char *directory) {
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    struct failure ignored;
+
+    return geteuid() == 0 && certificate_load(directory, &certificate, &ignored) == 0 &&
+           X509_cmp_current_time(X509_get0_notAfter(certificate)) < 0;
+}
+
 static bool user_has_tls_files_for(const struct local_node *node) {
     _cleanup_free_ char *directory = tls_directory_of_user();
 
     if (!directory)
         return node->allows_plain;
     if (can_access(directory, "tls.crt", F_OK))
-        return can_access(directory, "tls.key", R_OK);
+        return can_access(directory, "tls.key", R_OK) && !is_expired_and_of_root(directory);
     return !node->requires_certificate;
 }
 
