@@ -87,7 +87,8 @@ new member: remove the old member, then add the new one under the same name. A c
 To move a member, restart it with new addresses in its configuration. It announces them to the cluster. Move voters one
 at a time: if all of them move at once, they cannot find each other.
 
-An administrator adds a node with *raftkvctl add-voter* or *add-nonvoter*. A node can also request to join, with
+*raftkvctl init* creates a cluster with TLS and access control, and *invite* and *join* add a machine to it. An administrator adds a
+node that is already configured with *raftkvctl add-voter* or *add-nonvoter*. A node can also request to join, with
 _Join=_. The leader's _AllowJoin=_ setting determines whether the request is refused, held for an administrator, or
 accepted. Use the same setting on all members, since any of them may become leader. With _AutoPromote=_, an up-to-date
 non-voter replaces a voter that has stopped responding. See *raftkv.conf*(5).

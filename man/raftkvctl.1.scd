@@ -38,12 +38,99 @@ do next. Scripts should rely on the exit status, not on messages.
 If no endpoint is set, *raftkvctl* connects to 127.0.0.1:4711. If nothing listens there and _/etc/raftkv_ configures exactly one
 node, it connects to that node's address instead. It never chooses among several nodes, except for the one at 127.0.0.1:4711.
 
-If that node requires TLS and you lack the files for it, *raftkvctl* acts as with *--bus=system*: anyone can see the status, and
+If that node requires TLS and you lack the files for it, or your certificate has expired, *raftkvctl* acts as with *--bus=system*: anyone can see the status, and
 root can do everything. This does not apply to *lock* and *elect*, or if a user or a TLS directory is set.
 
 With *--config*= or _$RAFTKV\_CONFIG_, the default is always 127.0.0.1:4711.
 
 # COMMANDS
+
+## Setting up
+
+*init* and *join* print each step, and can be repeated after an interruption. They never change a node that has data, or a file that
+you have written. Without systemd they write the files and name the program to start; repeat the command once it runs. Their JSON output
+has _kind_, _name_, _steps_ and _finished_, and if that is false _start_. They accept no option that selects a connection.
+
+*init*
+	Creates a cluster of one node, with TLS and access control. As root, it creates a CA in _/etc/raftkv/authority_, certificates for
+	the node and for the user _admin_, and _/etc/raftkv/NAME.conf_. It enables and starts _raftkv@NAME.service_, and a unit that renews
+	the certificate of _admin_.
+
+	*--name*=_NAME_
+		Name of the node. Default: the machine's only configured node, the node that waits at 127.0.0.1:4711, or the host name.
+
+	*--address*=_HOST_,...
+		Host names and IP addresses for the node's certificate. Others connect to the first. The node listens on those that belong to
+		this machine, and for clients also on 127.0.0.1. Default: the address of the host name unless that is a loopback address, or
+		else the address of the interface with the default route, or of the only interface. IPv4 is preferred.
+
+	*--port*=_PORT_
+		Port for clients. The next port is for peers. Default: 4711.
+
+	*--etcd-port*=_PORT_
+		Serve etcd's API on this port, usually 2379.
+
+	*--metrics-port*=_PORT_
+		Serve metrics and probes on this port. It uses neither TLS nor a login.
+
+	*--lifetime*=_TIME_
+		Validity period of certificates, as _CertificateLifetimeSec_= in *raftkv.conf*(5). Nodes that join inherit it. Default: 365d.
+
+	*--directory*=_DIR_
+		Directory for the certificate of _admin_. Default: _$RAFTKV\_TLS_ or _~/.config/raftkv_.
+
+*invite* [_NAME_]
+	Invites the node _NAME_, and prints a token for *join*. The token works once, and is a secret until then. It replaces earlier tokens
+	for that node. Needs an administrator, and a node that has the CA's key.
+
+	*--user*=_NAME_
+		Invite a person or an application instead, and create the user if necessary. To log in, put *--user*= before the command.
+
+	*--role*=_ROLE_,...
+		Replace the user's roles with these, which must exist. Can be repeated.
+
+	*--ttl*=_SECONDS_
+		How long the token is valid, from 1 second to 30 days. Units such as _10min_ are accepted. Default: 1d.
+
+*join* [_TOKEN_]
+	Uses a token. If _TOKEN_ is "-", it is read from standard input, where other users cannot see it. The key is created on this machine,
+	and the token's secret is sent only to a node of the cluster that issued it.
+
+	For a node, run it as root. It saves the node's certificate and a copy of the CA with its key, writes _/etc/raftkv/NAME.conf_, and
+	enables and starts the unit. It then waits until the node is a voter, by default for up to an hour.
+
+	For a user, it saves the key, the certificate and a _client.conf_, and starts a unit that renews the certificate.
+
+	*--file*=_PATH_
+		Read the token from this file.
+
+	*--address*=_HOST_,...
+		For a node: as for *init*. Default: the address from which this machine reaches the cluster.
+
+	*--port*=_PORT_
+		For a node: as for *init*.
+
+	*--etcd-port*=_PORT_
+		For a node: as for *init*.
+
+	*--metrics-port*=_PORT_
+		For a node: as for *init*.
+
+	*--directory*=_DIR_
+		For a user: where to save the files. They belong to the owner of the directory. Default: _$RAFTKV\_TLS_ or _~/.config/raftkv_.
+
+	*--force*
+		For a user: replace an existing key and certificate.
+
+*invitation* _ACTION_ [_ID_|_NAME_]
+	Manages invitations. The actions are:
+
+	*list*
+		List the invitations. Their states are _open_, _used_, _joined_, _expired_ and _revoked_.
+
+	*revoke* _ID_|_NAME_
+		Make a token invalid, or all tokens for a node or user. A certificate that was already issued stays valid; see
+		*certificate revoke*.
 
 ## Keys
 

@@ -3,6 +3,7 @@
  * responses. The node decides what a request means. Each folder uses only those below it:
  *
  *   commands
+ *   setup
  *   lock, certificates, etcd, settings
  *   core, dbus
  *   transport
@@ -23,6 +24,7 @@
 #include "client/lock/lock.h"
 #include "client/output/safe_stream.h"
 #include "client/settings/settings.h"
+#include "client/setup/setup.h"
 
 enum { PROBE_TIMEOUT_MS = 500 };
 
@@ -43,7 +45,7 @@ static int run_help(const struct arguments *arguments) {
 
 static bool asks_a_node(const struct command *command) {
     return command->run != run_check && command->run != run_certificate &&
-           command->run != run_backup_etcd;
+           command->run != run_backup_etcd && command->run != run_init && command->run != run_join;
 }
 
 /* Returns an exit status. */

@@ -10,6 +10,7 @@ lib_config = static_library(
     'options_change.c',
     'options_file.c',
     'parser.c',
+    'setup_options.c',
   ],
   include_directories: includes,
 )

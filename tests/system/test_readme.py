@@ -1,5 +1,5 @@
-"""The tour of docs/guide/install.md with nodes from packages: every command is run on a fresh host, and prints what the page
-shows, but for numbers, ids and times."""
+"""Nodes from packages on one fresh host. Every command of docs/guide/one-machine.md is run, and prints what the page shows,
+but for numbers, ids and times."""
 
 import pytest
 from documents import blocks, commands, form, section
@@ -8,16 +8,16 @@ from cluster import Node
 from hosts import Host, wait_until
 
 
-def of_page(heading):
-    return [commands(block) for block in blocks(section("docs/guide/install.md", heading), "console")]
+def of_page(page, heading):
+    return [commands(block) for block in blocks(section(f"docs/guide/{page}", heading), "console")]
 
 
 FIRST, *REST = [
-    *of_page("## From packages"),
-    *of_page("## The tour"),
-    *of_page("## Units: restart, journal, reload"),
-    *of_page("## Secure it with TLS"),
-    *of_page("## Remove it"),
+    *of_page("install.md", "## Install the packages"),
+    *of_page("one-machine.md", "## As units"),
+    *of_page("one-machine.md", "## The tour"),
+    *of_page("one-machine.md", "## Units: restart, journal, reload"),
+    *of_page("install.md", "## Remove it"),
 ]
 
 
@@ -41,13 +41,34 @@ def as_shown(said, shown):
     return [form(line) for line in said] == [form(line) for line in shown]
 
 
-@pytest.fixture
+@pytest.fixture(scope="module")
 def host(work, root, bare_hosts, packages):
     host = Host(work, root, 8)
     host.boot()
     install(host, packages)
     yield host
     host.scrap()
+
+
+@pytest.fixture
+def waiting_node(host):
+    """A node with a host name as its name, and no file. The host is fresh again afterwards."""
+    node = Node("db-1.example", host)
+    node.systemctl("start")
+    yield node
+    host.run("systemctl", "disable", "--now", node.unit, "raftkv-renew@root-.config-raftkv.service")
+    host.run("sh", "-c", "rm -rf /etc/raftkv/* /var/lib/raftkv/* /root/.config/raftkv")
+
+
+def test_init_adopts_a_waiting_node_whose_name_is_a_host_name(host, waiting_node):
+    assert "Enabled and started raftkv@db-1.example.service." in host.run("raftkvctl", "init")
+    host.run("raftkvctl", "put", "greeting", "hello")
+    assert waiting_node.call("KV.Get", "s", "greeting").startswith('st "hello"')
+    assert host.run("systemctl", "service-log-level", waiting_node.unit) == "info\n"
+    host.run("systemctl", "start", "raftkv-backup@db-1.example.service")
+    assert ", 1 key" in host.run("sh", "-c", "raftkvctl check /var/backups/raftkv/db-1.example/*")
+    waiting_node.systemctl("reload")
+    assert "already set up" in host.run("raftkvctl", "init")
 
 
 def test_the_tour_goes_as_shown(host):

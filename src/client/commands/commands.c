@@ -4,6 +4,7 @@
 
 #include "client/certificates/certificate.h"
 #include "client/lock/lock.h"
+#include "client/setup/setup.h"
 
 #define OPTIONS_OF_LIST                                                                         \
     (OPTION_BIT(OPTION_FROM) | OPTION_BIT(OPTION_TO) | OPTION_BIT(OPTION_REVERSE) |             \
@@ -11,7 +12,50 @@
      OPTION_BIT(OPTION_STALE) | OPTION_BIT(OPTION_MIN_REVISION) | OPTION_BIT(OPTION_REVISION) | \
      OPTION_BIT(OPTION_CONSISTENT) | OPTION_BIT(OPTION_FULL))
 
+#define OPTIONS_OF_NEW_NODE (OPTION_BIT(OPTION_ADDRESS) | OPTION_BIT(OPTION_PORT) | OPTION_BIT(OPTION_ETCD_PORT) | OPTION_BIT(OPTION_METRICS_PORT))
+
 const struct command commands[] = {
+    {"init", "", "Create a cluster on this machine",
+     "Sets up the first node of a cluster, with TLS and access control. Creates a CA, certificates "
+     "for the node and for you as the user admin, and /etc/raftkv/NAME.conf, and enables and starts "
+     "the unit. Run it as root. It can be repeated after an interruption, and never changes a node "
+     "that has data.\n\n"
+     "The name and address default to this machine's. Others connect to the first --address.",
+     OPTIONS_OF_NEW_NODE | OPTION_BIT(OPTION_NODE_NAME) | OPTION_BIT(OPTION_LIFETIME) |
+         OPTION_BIT(OPTION_DIRECTORY),
+     0, 0, run_init, GROUP_SETUP,
+     "raftkvctl init\n"
+     "raftkvctl init --name=db-1 --address=db-1.example --etcd-port=2379"},
+    {"invite", "[NAME]", "Print a token for a new node or user",
+     "Invites the node NAME, or with --user a person or an application, and prints a token for "
+     "\"raftkvctl join\". The token works once; keep it secret until then. A user is created if "
+     "necessary. To log in with a password, put --user before the command.",
+     OPTION_BIT(OPTION_INVITEE) | OPTION_BIT(OPTION_ROLE) | OPTION_BIT(OPTION_TTL), 0, 1, run_invite,
+     GROUP_SETUP,
+     "raftkvctl invite db-2\n"
+     "raftkvctl invite db-3 --ttl=10min | ssh db-3 raftkvctl join -\n"
+     "raftkvctl invite --user=shop --role=app"},
+    {"join", "[TOKEN]", "Join a cluster with a token",
+     "Uses a token from \"raftkvctl invite\". If TOKEN is \"-\", it is read from standard input, "
+     "where other users cannot see it. The command can be repeated after an interruption.\n\n"
+     "For a node, run it as root. It gets a certificate and a copy of the CA, writes "
+     "/etc/raftkv/NAME.conf, enables and starts the unit, and waits until the node is a voter.\n\n"
+     "For a user, it writes a key, a certificate and client.conf to ~/.config/raftkv or "
+     "--directory.",
+     OPTIONS_OF_NEW_NODE | OPTION_BIT(OPTION_FILE) | OPTION_BIT(OPTION_DIRECTORY) |
+         OPTION_BIT(OPTION_FORCE),
+     0, 1, run_join, GROUP_SETUP,
+     "raftkvctl join -  # then paste the token\n"
+     "raftkvctl join --file=db-2.token --address=192.0.2.12 --etcd-port=2379\n"
+     "raftkvctl join --file=shop.token --directory=/etc/shop/raftkv"},
+    {"invitation", "ACTION [ID|NAME]", "List or revoke invitations",
+     "Revoking a token does not affect a certificate that was issued for it.\n\n"
+     "  list         list the invitations and their states\n"
+     "  revoke ID    make a token invalid\n"
+     "  revoke NAME  make all tokens for a node or user invalid",
+     0, 1, 2, run_invitation, GROUP_SETUP,
+     "raftkvctl invitation list\n"
+     "raftkvctl invitation revoke db-2"},
     {"put", "KEY VALUE", "Set a key",
      "Sets the key, and returns once a majority of the voters has the write on disk. If VALUE is "
      "\"-\", the value is read from standard input. Put \"--\" before an argument that starts with "

@@ -19,7 +19,7 @@ __raftkvctl_listed() {
 }
 
 _raftkvctl() {
-    local commands='accept add-nonvoter add-voter auth await backup backup-etcd barrier cancel certificate check clients compact delete demote-voter elect get health help history import lease list lock member members metrics operations put reject remove-server role snapshot stats status transfer-leadership txn usage user verify verify-leader watch whoami'
+    local commands='accept add-nonvoter add-voter auth await backup backup-etcd barrier cancel certificate check clients compact delete demote-voter elect get health help history import init invitation invite join lease list lock member members metrics operations put reject remove-server role snapshot stats status transfer-leadership txn usage user verify verify-leader watch whoami'
     local global='--endpoints= --bus= --node= --output= --timeout= --user= --password-file= --config= --help --version'
     local -A own=(
         [accept]='--nonvoter --expected-index='
@@ -36,6 +36,9 @@ _raftkvctl() {
         [health]='--strict'
         [history]='--limit= --revision= --keys-only --stale --full'
         [import]='--prefix= --skip='
+        [init]='--name= --address= --port= --etcd-port= --metrics-port= --lifetime= --directory='
+        [invite]='--user= --role= --ttl='
+        [join]='--file= --address= --port= --etcd-port= --metrics-port= --directory= --force'
         [list]='--stale --min-revision= --revision= --consistent --from= --to= --reverse --limit= --keys-only --count --full'
         [lock]='--ttl= --nonblock --kill-descendants'
         [member]='--nonvoter --expected-index= --force --stale --pending'
@@ -68,6 +71,7 @@ _raftkvctl() {
         case ${COMP_WORDS[i]} in
         -o | --endpoints | --bus | --node | --output | --timeout | --file | --from | --to | --prefix | --limit | --expected-index | \
             --if-revision | --if-value | --min-revision | --revision | --skip | --from-revision | --lease | --ttl | --value | \
+            --name | --port | --etcd-port | --metrics-port | --lifetime | --role | \
             --cacert | --cert | --key | --address | --authority | --days | --directory | --user | --password-file | --config | --account | --keep | --depth | --separator)
             i=$((i + 1))
             ;;
@@ -119,11 +123,14 @@ _raftkvctl() {
     fi
     case $command:$action:$positional in
     member:remove:1 | member:list:1) command=members positional=0 ;;
+    invitation:revoke:1) command=invited positional=0 ;;
     esac
     [ "$positional" = 0 ] || return 0
     case $command in
     auth) words='enable disable status' ;;
     certificate) words='authority node user request sign install renew revoke show' ;;
+    invitation) words='list revoke' ;;
+    invited) words=$(__raftkvctl_listed invitation list) ;;
     lease) words='grant renew revoke show list' ;;
     member) words='add remove list' ;;
     role) words='set remove list' ;;

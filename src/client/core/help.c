@@ -9,13 +9,10 @@ enum { SUMMARY_COLUMN = 36 };
 
 static void print_group(FILE *file, const struct command *commands, enum command_group group) {
     static const char *const headings[GROUP_COUNT] = {
-        [GROUP_KEYS] = "Keys",
-        [GROUP_LEASES] = "Leases and locks",
-        [GROUP_ACCESS] = "Users and certificates",
-        [GROUP_MEMBERS] = "Members",
-        [GROUP_MONITORING] = "Monitoring",
-        [GROUP_BACKUP] = "Backups",
-        [GROUP_MAINTENANCE] = "Maintenance and help",
+        [GROUP_SETUP] = "Setting up",        [GROUP_KEYS] = "Keys",
+        [GROUP_LEASES] = "Leases and locks", [GROUP_ACCESS] = "Users and certificates",
+        [GROUP_MEMBERS] = "Members",         [GROUP_MONITORING] = "Monitoring",
+        [GROUP_BACKUP] = "Backups",          [GROUP_MAINTENANCE] = "Maintenance and help",
     };
 
     fprintf(file, "\n%s:\n", headings[group]);

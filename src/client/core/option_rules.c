@@ -53,6 +53,8 @@ static const struct unused {
     {"member", "add", ALL_BUT(BIT(NONVOTER) | BIT(EXPECTED_INDEX)), REFUSE},
     {"member", "remove", ALL_BUT(BIT(FORCE) | BIT(EXPECTED_INDEX)), REFUSE},
     {"member", "list", ALL_BUT(BIT(STALE) | BIT(PENDING)), REFUSE},
+    {"init", NULL, (CONNECTION & ~BIT(TIMEOUT)) | BIT(CONFIG), REFUSE},
+    {"join", NULL, (CONNECTION & ~BIT(TIMEOUT)) | BIT(CONFIG), REFUSE},
     {"lock", NULL, BIT(OUTPUT), WARN},
     {"backup-etcd", NULL, BIT(ENDPOINTS) | BIT(BUS) | BIT(NODE) | BIT(CONFIG), WARN},
     {"check", NULL, CONNECTION | BIT(CONFIG), WARN},

@@ -59,7 +59,7 @@ static const struct command_option descriptions[OPTION_COUNT] = {
                                .help =
                                    "Only if this is the current configuration index (see members)"},
     [OPTION_FORCE] = {"force", NULL,
-                      .help = "Skip the quorum check; for certificate, replace existing files"},
+                      .help = "Skip the quorum check; for certificate and join, replace existing files"},
     [OPTION_PENDING] = {"pending", NULL, .help = "List the nodes that are waiting to join"},
     [OPTION_NONVOTER] = {"nonvoter", NULL, .help = "Add the node as a non-voter"},
     [OPTION_REQUIRE_LEADER] = {"require-leader", NULL, .help = "Fail if there is no leader"},
@@ -93,7 +93,7 @@ static const struct command_option descriptions[OPTION_COUNT] = {
     [OPTION_SEPARATOR] = {"separator", "CHAR", .help = "Character between levels (default: /)",
                           .repeat = REPEAT_OVERRIDES},
     [OPTION_LEASE] = {"lease", "ID", .help = "Attach the key to this lease"},
-    [OPTION_TTL] = {"ttl", "SECONDS", .help = "Time to live of the holder's lease (default: 10)",
+    [OPTION_TTL] = {"ttl", "SECONDS", .help = "Time to live of the holder's lease (default: 10), or of an invitation (default: 1d)",
                     .repeat = REPEAT_OVERRIDES},
     [OPTION_NONBLOCK] = {"nonblock", NULL, .help = "Exit with status 5 instead of waiting"},
     [OPTION_KILL_DESCENDANTS] = {"kill-descendants", NULL,
@@ -119,6 +119,17 @@ static const struct command_option descriptions[OPTION_COUNT] = {
                        .exact = true},
     [OPTION_CERT] = {"cert", "PATH", .help = "Client certificate for etcd", .exact = true},
     [OPTION_KEY] = {"key", "PATH", .help = "Private key of that certificate", .exact = true},
+    [OPTION_NODE_NAME] = {"name", "NAME", .help = "Name of the node (default: the host name)"},
+    [OPTION_PORT] = {"port", "PORT",
+                     .help = "Port for clients; the next one is for peers (default: 4711)"},
+    [OPTION_ETCD_PORT] = {"etcd-port", "PORT", .help = "Serve etcd's API on this port, such as 2379"},
+    [OPTION_METRICS_PORT] = {"metrics-port", "PORT",
+                             .help = "Serve metrics and probes on this port, without TLS"},
+    [OPTION_LIFETIME] = {"lifetime", "TIME",
+                         .help = "Validity period of the cluster's certificates (default: 365d)"},
+    [OPTION_INVITEE] = {"user", "NAME", .help = "Invite this user or application, not a node"},
+    [OPTION_ROLE] = {"role", "ROLE,...", .help = "Replace the user's roles with these",
+                     .repeat = REPEAT_ADDS},
 };
 
 static int wrong(const char *format, ...) __attribute__((format(printf, 1, 2)));
@@ -184,6 +195,15 @@ static int parse_account(const char *option, const char *text, void *ret) {
     if (r == 0)
         *(uint32_t *)ret = (uint32_t)number;
     return r;
+}
+
+static int parse_port(const char *option, const char *text, void *ret) {
+    uint64_t number = number_parse(text);
+
+    if (number == 0 || number > UINT16_MAX)
+        return wrong("--%s must be a port from 1 to %d, not \"%s\".", option, UINT16_MAX, text);
+    *(uint16_t *)ret = (uint16_t)number;
+    return 0;
 }
 
 /* How many seconds the unit at the beginning of the text has; 0: it is none. systemd.time(7) */
@@ -295,12 +315,12 @@ static int parse_endpoints(const char *option, const char *text, void *ret) {
 }
 
 /* The option may be given several times. */
-static int add_addresses(const char *option, const char *text, void *ret) {
-    char **addresses = ret;
-    _cleanup_free_ char *before = TAKE(*addresses);
+static int add_to_list(const char *option, const char *text, void *ret) {
+    char **list = ret;
+    _cleanup_free_ char *before = TAKE(*list);
 
     (void)option;
-    *addresses = xasprintf("%s%s%s", before ? before : "", before ? "," : "", text);
+    *list = xasprintf("%s%s%s", before ? before : "", before ? "," : "", text);
     return 0;
 }
 
@@ -379,7 +399,7 @@ static const struct {
     [OPTION_NONBLOCK] = PLAIN(nonblock),
     [OPTION_KILL_DESCENDANTS] = PLAIN(kill_descendants),
     [OPTION_FOLLOW] = PLAIN(follow),
-    [OPTION_ADDRESS] = PARSED(addresses, add_addresses),
+    [OPTION_ADDRESS] = PARSED(addresses, add_to_list),
     [OPTION_AUTHORITY] = PARSED(authority, parse_path),
     [OPTION_DAYS] = PLAIN(days),
     [OPTION_DIRECTORY] = PARSED(directory, parse_path),
@@ -387,6 +407,13 @@ static const struct {
     [OPTION_CERT] = PARSED(cert, parse_path),
     [OPTION_KEY] = PARSED(key, parse_path),
     [OPTION_ACCOUNT] = PARSED(account, parse_account),
+    [OPTION_NODE_NAME] = PLAIN(name),
+    [OPTION_PORT] = PARSED(port, parse_port),
+    [OPTION_ETCD_PORT] = PARSED(etcd_port, parse_port),
+    [OPTION_METRICS_PORT] = PARSED(metrics_port, parse_port),
+    [OPTION_LIFETIME] = PARSED(lifetime_ms, parse_ttl),
+    [OPTION_INVITEE] = PLAIN(invitee),
+    [OPTION_ROLE] = PARSED(roles, add_to_list),
 };
 
 /* Reads options up to the next argument. Returns 1 and that argument, 0 at the end, or -EINVAL. */
@@ -409,6 +436,8 @@ static int parse_command(struct arguments *arguments, struct command_line *line)
 
     line->command = arguments->command->name;
     line->accepted |= arguments->command->options;
+    if (line->accepted & OPTION_BIT(OPTION_INVITEE))
+        line->accepted &= ~OPTION_BIT(OPTION_USER);
     line->options_ended = false;
     arguments->positional = xcalloc((size_t)line->argc, sizeof *arguments->positional);
     while ((r = next_argument(arguments, line, &word)) > 0) {
@@ -520,6 +549,7 @@ void arguments_deinit(struct arguments *arguments) {
     free(arguments->endpoints);
     free(arguments->endpoints_text);
     free(arguments->addresses);
+    free(arguments->roles);
     free(arguments->positional);
     password_free(arguments->login.password);
     *arguments = (struct arguments){0};

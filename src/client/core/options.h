@@ -68,6 +68,13 @@ enum option_id {
     OPTION_CACERT,
     OPTION_CERT,
     OPTION_KEY,
+    OPTION_NODE_NAME,
+    OPTION_PORT,
+    OPTION_ETCD_PORT,
+    OPTION_METRICS_PORT,
+    OPTION_LIFETIME,
+    OPTION_INVITEE, /* --user after the command invite */
+    OPTION_ROLE,
     OPTION_COUNT
 };
 
@@ -81,6 +88,7 @@ struct arguments;
 
 /* The sections of the help, in order. */
 enum command_group {
+    GROUP_SETUP,
     GROUP_KEYS,
     GROUP_LEASES,
     GROUP_ACCESS,
@@ -145,6 +153,10 @@ struct arguments {
     const char *cacert, *cert, *key; /* files for TLS to etcd */
     uint64_t days;                   /* 0: not given */
     uint32_t account;                /* 0: none */
+    const char *name, *invitee;
+    char *roles;                            /* all that were given, with commas; NULL: none */
+    uint16_t port, etcd_port, metrics_port; /* 0: not given */
+    uint64_t lifetime_ms;                   /* the same */
     char **positional;               /* of the command; ends with NULL */
     int positional_count;
     int command_at; /* of them, the first one behind "--", or positional_count */

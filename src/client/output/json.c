@@ -40,6 +40,14 @@ void json_add_bytes(struct json_object *object, const char *name, const char *ba
     json_add_string(object, base64_name, encoded);
 }
 
+struct json_object *json_names(char *const *names, size_t count) {
+    struct json_object *list = json_object_new_array();
+
+    for (size_t i = 0; i < count; i++)
+        json_object_array_add(list, json_object_new_string(names[i]));
+    return list;
+}
+
 struct json_object *json_item(const Raftkv__V1__KeyValue *item, bool with_value) {
     struct json_object *object = json_object_new_object();
 

@@ -15,6 +15,7 @@ void json_add_id(struct json_object *object, const char *name, uint64_t id);
 /* Adds the bytes as a string if they are text, otherwise as base64 under `base64_name`. */
 void json_add_bytes(struct json_object *object, const char *name, const char *base64_name,
                     const ProtobufCBinaryData *bytes);
+struct json_object *json_names(char *const *names, size_t count);
 struct json_object *json_item(const Raftkv__V1__KeyValue *item, bool with_value);
 struct json_object *json_event(const Raftkv__V1__Event *event, bool keys_only);
 

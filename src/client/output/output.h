@@ -35,6 +35,12 @@
  *             [{"read", "write", "prefix", and of a range "from" and "to"}]}]}
  *   user list                                {"users": [{"name", "roles": [string], "account" (0:
  *             none), "has_password"}]}
+ *   init, join                               {"kind" ("node" or "user"), "name", "steps": [text],
+ *             "finished", and unless finished "start": the command to start first}
+ *   invitation revoke                        for each {"id", "kind", "name", "roles": [string],
+ *             "state", "creator", "created", "expires" (RFC 3339), and once it is used "key" and
+ *             for a node "peer_address"}; invite: the same, and "token"
+ *   invitation list                          {"invitations": [as revoke]}
  *   whoami                                   {"user" ("": none), "roles": [string], "administers",
  *             "open": there are no roles, so everyone may do everything}
  *   elect --show, elect --follow             as get, of the key of who is elected
@@ -138,6 +144,8 @@ void output_transaction(const struct output *output, const Raftkv__V1__Transacti
 
 void output_count(const struct output *output, uint64_t count, uint64_t revision);
 
+/* Joins the names of roles with spaces, for a table cell. */
+char *output_names_cell(char *const *names, size_t count);
 void output_access_changed(const struct output *output, uint64_t revision);
 void output_token(const struct output *output, const char *token, uint64_t revision);
 void output_roles(const struct output *output, const Raftkv__V1__AccessResponse *access);

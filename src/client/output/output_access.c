@@ -32,21 +32,12 @@ void output_token(const struct output *output, const char *token, uint64_t revis
     json_print(output, object);
 }
 
-static struct json_object *json_names(char *const *names, size_t count) {
-    struct json_object *list = json_object_new_array();
-
-    for (size_t i = 0; i < count; i++)
-        json_object_array_add(list, json_object_new_string(names[i]));
-    return list;
-}
-
 static void add_word(struct buffer *line, const char *word) {
     buffer_append(line, " ", line->size > 0);
     buffer_append(line, word, strlen(word));
 }
 
-/* Joins the names with spaces, for a table cell. */
-static char *join_names(char *const *names, size_t count) {
+char *output_names_cell(char *const *names, size_t count) {
     struct buffer line = BUFFER_NULL;
 
     for (size_t i = 0; i < count; i++) {
@@ -177,7 +168,7 @@ void output_users(const struct output *output, const Raftkv__V1__AccessResponse 
         const Raftkv__V1__User *user = access->users[i];
 
         table_add(table, text_cell(user->name));
-        table_add(table, join_names(user->roles, user->n_roles));
+        table_add(table, output_names_cell(user->roles, user->n_roles));
         if (user->account > 0)
             table_add_format(table, "%" PRIu32, user->account);
         else
@@ -204,7 +195,7 @@ void output_who_am_i(const struct output *output, const Raftkv__V1__WhoAmIRespon
     }
     table = table_new(headers);
     table_add(table, text_cell(response->user));
-    table_add(table, join_names(response->roles, response->n_roles));
+    table_add(table, output_names_cell(response->roles, response->n_roles));
     table_add_format(table, response->administers ? "yes" : "no");
     table_print(table, output->file, output->color);
     table_free(table);

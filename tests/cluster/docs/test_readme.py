@@ -75,9 +75,9 @@ def test_the_first_command_starts_a_node_and_can_be_repeated(directory):
 
 
 def test_three_nodes_without_packages_do_what_is_shown(directory):
-    build, start = blocks(section("docs/guide/install.md", "## From source"), "console")
-    tour = blocks(section("docs/guide/install.md", "## The tour"), "console")
-    end = blocks(section("docs/guide/install.md", "## Stop the nodes built from source"), "console")
+    build, start = blocks(section("docs/guide/one-machine.md", "## From source"), "console")
+    tour = blocks(section("docs/guide/one-machine.md", "## The tour"), "console")
+    end = blocks(section("docs/guide/one-machine.md", "## Stop the nodes built from source"), "console")
     *building, (_, path, _) = commands(build)
     # scripts/test has done the same, in a directory of its own.
     assert [command for _, command, _ in building] == ["scripts/deps", "meson setup build", "ninja -C build"]

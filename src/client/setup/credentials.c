@@ -1,0 +1,185 @@
+#include "client/setup/credentials.h"
+
+#include <errno.h>
+
+#include "base/address.h"
+#include "base/without_const.h"
+#include "client/certificates/issuer.h"
+#include "client/certificates/renewal.h"
+#include "client/setup/units.h"
+#include "client/transport/invitation.h"
+
+bool credentials_exist(const char *directory) {
+    return certificate_file_refuse(directory, FILE_CERTIFICATE, NULL) != 0 ||
+           certificate_file_refuse(directory, FILE_KEY, NULL) != 0;
+}
+
+bool credentials_trust(const char *directory, const struct invitation_token *token) {
+    _cleanup_free_ char *path = certificate_path(directory, FILE_AUTHORITIES);
+    _cleanup_(certificates_free) STACK_OF(X509) *authorities = NULL;
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
+    uint8_t fingerprint[sizeof token->fingerprint];
+    struct failure ignored;
+
+    if (certificates_load(path, &authorities, &text, &ignored) != 0)
+        return false;
+    for (int i = 0; i < sk_X509_num(authorities); i++) {
+        certificate_fingerprint(sk_X509_value(authorities, i), fingerprint);
+        if (memcmp(fingerprint, token->fingerprint, sizeof fingerprint) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* The certificate comes last: it is what makes a client use the key. */
+static int save(struct task *task, const char *directory, enum certificate_kind kind, EVP_PKEY *key,
+                X509 *certificate, const struct trust *trust) {
+    _cleanup_(secret_buffer_deinit) struct buffer secret = BUFFER_NULL;
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
+    _cleanup_(certificate_summary_deinit) struct certificate_summary summary;
+    int r;
+
+    certificate_summarize(certificate, &summary);
+    certificate_key_to_pem(key, &secret);
+    certificate_to_pem(certificate, &text);
+    r = certificate_file_write(directory, FILE_KEY, kind, &secret, true, &task->failure);
+    if (r == 0)
+        r = authorities_add(directory, kind, trust->authorities, &task->failure);
+    if (r == 0)
+        r = crls_add(directory, kind, trust->crls, &task->failure);
+    if (r == 0)
+        r = certificate_file_write(directory, FILE_CERTIFICATE, kind, &text, true, &task->failure);
+    if (r == 0)
+        task_report(task, "Created the key and certificate of %s %s in %s.",
+                    kind == CERTIFICATE_NODE ? "node" : "user", summary.identity.name, directory);
+    return r;
+}
+
+/* ---- from this machine's CA ---- */
+
+int credentials_issue(struct task *task, const char *directory, const struct identity *identity,
+                      EVP_PKEY *key, int64_t lifetime) {
+    _cleanup_(issuer_close) struct issuer issuer = ISSUER_NULL;
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    const struct terms terms = {.lifetime = lifetime, .renewable = true};
+    int r = issuer_open(&issuer, authority_directory(task->arguments), task->invocation->errors,
+                        &task->failure);
+
+    if (r == 0)
+        r = issuer_sign(&issuer, identity, key, &terms, &certificate, &task->failure);
+    return r != 0 ? r : save(task, directory, identity->kind, key, certificate, &issuer.trust);
+}
+
+int credentials_issue_administrator(struct task *task, const char *directory, int64_t lifetime) {
+    const struct identity identity = {CERTIFICATE_USER, .name = without_const(ADMINISTRATOR)};
+    _cleanup_(certificate_key_free) EVP_PKEY *key = NULL;
+    int r = certificate_key_load(directory, &key, &task->failure);
+
+    if (r == ERROR_NOT_FOUND)
+        r = certificate_key_new(&key, &task->failure);
+    return r != 0 ? r : credentials_issue(task, directory, &identity, key, lifetime);
+}
+
+/* ---- from the cluster ---- */
+
+static int use_invitation(struct task *task, const struct invitation_token *token, EVP_PKEY *key,
+                          const struct identity *identity, const char *peer_address,
+                          Raftkv__V1__Response **ret) {
+    Raftkv__V1__UseInvitationRequest body;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    _cleanup_(certificate_request_free) X509_REQ *signing_request = NULL;
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
+    _cleanup_free_ char *hosts = xstrdup(identity->addresses ? identity->addresses : "");
+    _cleanup_free_ char **list = xcalloc(strlen(hosts) + 1, sizeof *list);
+    char *rest = hosts;
+    int r = certificate_request_new(identity, key, &signing_request, &task->failure);
+
+    if (r != 0)
+        return r;
+    certificate_request_to_pem(signing_request, &text);
+    buffer_append(&text, "", 1);
+    raftkv__v1__use_invitation_request__init(&body);
+    body.certificate_request = (char *)text.data;
+    while ((list[body.n_addresses] = endpoint_next(&rest)))
+        body.n_addresses++;
+    body.addresses = list;
+    if (peer_address)
+        body.peer_address = without_const(peer_address);
+    request.body_case = RAFTKV__V1__REQUEST__BODY_USE_INVITATION;
+    request.use_invitation = &body;
+    return invitation_call(token, &request, task_deadline(task), ret, &task->failure);
+}
+
+int credentials_request(struct task *task, const struct invitation_token *token,
+                        struct marker *marker, const struct identity *identity,
+                        const char *peer_address, Raftkv__V1__Response **ret) {
+    int r = marker_create(task, marker, identity->kind);
+
+    if (r != 0)
+        return r;
+    r = use_invitation(task, token, marker->key, identity, peer_address, ret);
+    /* After any other error the token may have been used, and then works only with this key. */
+    if (!marker->is_resumed && (r < 0 || r == ERROR_PERMISSION_DENIED))
+        marker_remove(task, marker, identity->kind);
+    return r;
+}
+
+static struct bytes text_bytes(const char *text) {
+    return (struct bytes){(const uint8_t *)text, strlen(text)};
+}
+
+int credentials_install(struct task *task, const struct marker *marker, enum certificate_kind kind,
+                        const Raftkv__V1__UseInvitationResponse *response) {
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    _cleanup_(trust_deinit) struct trust trust = {0};
+    struct failure *failure = &task->failure;
+    const char *authority = authority_directory(task->arguments);
+    int r = certificate_from_pem(text_bytes(response->certificate), &certificate, failure);
+
+    if (r == 0)
+        r = certificates_from_pem(text_bytes(response->authorities), &trust.authorities, failure);
+    if (r == 0)
+        r = crls_from_pem(text_bytes(response->crl), &trust.crls, failure);
+    if (r != 0)
+        return in_file("The cluster's response", r, failure);
+    r = trust_verify(&trust, certificate, NULL, NULL, NULL);
+    if (r != X509_V_OK)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The new certificate is not valid here: %s. Check this machine's clock.",
+                           X509_verify_cert_error_string(r));
+    if (X509_check_private_key(certificate, marker->key) != 1)
+        return failure_set(failure, ERROR_INTERNAL, "The new certificate is for another key.");
+    if (kind == CERTIFICATE_NODE) {
+        r = authority_install(authority, text_bytes(response->authority_certificate),
+                              text_bytes(response->crl), text_bytes(response->authority_key),
+                              failure);
+        if (r != 0)
+            return r;
+        task_report(task, "Saved a copy of the cluster's CA in %s.", authority);
+    }
+    return save(task, marker->directory, kind, marker->key, certificate, &trust);
+}
+
+/* ---- renewal ---- */
+
+int credentials_keep_renewed(struct task *task, const char *directory) {
+    _cleanup_free_ char *absolute = realpath(directory, NULL), *unit = NULL;
+    struct failure failure;
+    int r;
+
+    if (!absolute)
+        return task_fail_errno(task, directory);
+    unit = renewal_unit_name(absolute);
+    r = unit_enable_and_start(unit, true, &failure);
+    if (r == 0) {
+        task_report(task, "Enabled and started %s, which renews that certificate.", unit);
+        return 0;
+    }
+    if (r != ERROR_NOT_FOUND)
+        fprintf(task->invocation->errors, "raftkvctl: warning: %s\n", failure.message);
+    task_report(task,
+                "To renew the user's certificate while raftkvctl is not used, keep this running: "
+                "raftkvctl certificate renew --follow --directory=%s",
+                absolute);
+    return 0;
+}

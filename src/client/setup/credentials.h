@@ -1,0 +1,34 @@
+/* credentials: the TLS files of a new node or user. */
+#pragma once
+
+#include "base/invitation_token.h"
+#include "client/setup/marker.h"
+
+/* The user that init creates, and its role. */
+#define ADMINISTRATOR "admin"
+
+/* Whether the directory has tls.crt or tls.key. */
+bool credentials_exist(const char *directory);
+/* Whether the directory's ca.crt has the CA of the token. */
+bool credentials_trust(const char *directory, const struct invitation_token *token);
+
+/* Certifies a key with this machine's CA, and writes both to the directory. The certificate is
+ * renewable. */
+int credentials_issue(struct task *task, const char *directory, const struct identity *identity,
+                      EVP_PKEY *key, int64_t lifetime);
+
+/*
+ * Creates the marker, and uses the token to get a certificate for the marker's key. If the token is
+ * refused, a new marker is removed again. `peer_address` is NULL for a user.
+ */
+int credentials_request(struct task *task, const struct invitation_token *token,
+                        struct marker *marker, const struct identity *identity,
+                        const char *peer_address, Raftkv__V1__Response **ret);
+/* Validates the result of credentials_request(), and writes it to the marker's directory. */
+int credentials_install(struct task *task, const struct marker *marker, enum certificate_kind kind,
+                        const Raftkv__V1__UseInvitationResponse *response);
+
+/* Gives the caller a certificate for ADMINISTRATOR. A key that is already there is kept. */
+int credentials_issue_administrator(struct task *task, const char *directory, int64_t lifetime);
+/* Starts the unit that renews a user's certificate, or reports how to renew it without systemd. */
+int credentials_keep_renewed(struct task *task, const char *directory);

@@ -1,0 +1,267 @@
+/*
+ * init: sets up the first node of a cluster.
+ *
+ * Until access control is on, the cluster is protected by TLS alone: the node requires a client
+ * certificate, and the administrator has the only one.
+ */
+#include <inttypes.h>
+#include <unistd.h>
+
+#include "base/address.h"
+#include "base/without_const.h"
+#include "client/certificates/issuer.h"
+#include "client/setup/credentials.h"
+#include "client/setup/machine.h"
+#include "client/setup/new_node.h"
+#include "client/setup/setup.h"
+#include "config/local_nodes.h"
+#include "config/parser.h"
+
+typedef Raftkv__V1__Request Request;
+typedef Raftkv__V1__Response Response;
+
+/* ---- the name ---- */
+
+static int is_unfinished(const struct dirent *entry) {
+    _cleanup_free_ char *directory = xasprintf(CONFIG_DIRECTORY "/%s", entry->d_name);
+
+    return member_name_valid(entry->d_name) && marker_exists(directory);
+}
+
+static char *find_unfinished(void) {
+    struct dirent **entries = NULL;
+    int count = scandir(CONFIG_DIRECTORY, &entries, is_unfinished, NULL);
+    char *name = count == 1 ? xstrdup(entries[0]->d_name) : NULL;
+
+    for (int i = 0; i < count; i++)
+        free(entries[i]);
+    free(entries);
+    return name;
+}
+
+static char *find_configured(void) {
+    _cleanup_free_ struct local_node *nodes = NULL;
+
+    return local_nodes_list(&nodes) == 1 ? xstrdup(nodes[0].name) : NULL;
+}
+
+/* A second node needs --name, so that repeating the command never creates a second cluster. */
+static int choose_name(struct task *task) {
+    task->name = task->arguments->name ? xstrdup(task->arguments->name) : find_unfinished();
+    if (!task->name)
+        task->name = find_configured();
+    if (!task->name)
+        task->name = new_node_find_waiting();
+    if (task->name)
+        return 0;
+    task->name = machine_name();
+    if (new_node_check_name(task->name, NULL) == 0 && !host_is_localhost(task->name))
+        return 0;
+    return failure_set(&task->failure, ERROR_INVALID_ARGUMENT,
+                       "The host name \"%s\" is not suitable for a node. Use --name=.", task->name);
+}
+
+/* ---- files ---- */
+
+static bool is_our_administrator(const struct task *task, const char *directory) {
+    _cleanup_(certificate_summary_deinit) struct certificate_summary summary = {0};
+    _cleanup_(issuer_close) struct issuer issuer = ISSUER_NULL;
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    struct failure ignored;
+
+    if (certificate_load(directory, &certificate, &ignored) != 0 ||
+        issuer_open(&issuer, authority_directory(task->arguments), task->invocation->errors,
+                    &ignored) != 0)
+        return false;
+    certificate_summarize(certificate, &summary);
+    return issuer_has_signed(&issuer, certificate) &&
+           strcmp(summary.identity.name, ADMINISTRATOR) == 0;
+}
+
+/* Unless an earlier run has left them, existing files are the administrator's own. */
+static int check_files(struct new_node *node, const char *own_directory) {
+    struct task *task = node->task;
+    const char *authority = authority_directory(task->arguments);
+    bool is_new = !node->marker.is_resumed;
+
+    if (node->has_data && (is_new || !node->text))
+        return new_node_refuse_data(node);
+    if (is_new && new_node_was_created_by(node, NULL))
+        return failure_set(&task->failure, ERROR_ALREADY_EXISTS,
+                           "Node %s was set up before, and has lost its data. To get it back, "
+                           "remove the member from its cluster and invite it again. To create a "
+                           "new cluster, move %s away first.",
+                           task->name, node->file);
+    if (node->text && (is_new || !new_node_was_created_by(node, "init")))
+        return new_node_refuse_file(node, node->file);
+    if (is_new && credentials_exist(node->marker.directory))
+        return new_node_refuse_file(node, node->marker.directory);
+    if (is_new && access(authority, F_OK) == 0)
+        return failure_set(&task->failure, ERROR_ALREADY_EXISTS,
+                           "%s already exists, so nothing was changed. init creates a new CA, and "
+                           "gives its key to all nodes. Move that directory away first.",
+                           authority);
+    if (certificate_file_refuse(own_directory, FILE_CERTIFICATE, NULL) != 0 &&
+        !is_our_administrator(task, own_directory))
+        return failure_set(&task->failure, ERROR_ALREADY_EXISTS,
+                           "%s already has a certificate, so nothing was changed. Move it away, or "
+                           "choose a directory for the administrator's with --directory=.",
+                           own_directory);
+    if (node->options.admits_strangers)
+        return failure_set(&task->failure, ERROR_INVALID_ARGUMENT,
+                           "AllowPlain= or ClientCertificates= would let anyone use the cluster "
+                           "before access control is on. Set them after init has finished.");
+    return 0;
+}
+
+static int create_authority(struct task *task) {
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    const char *directory = authority_directory(task->arguments);
+    int r;
+
+    /* Its certificate is written last. */
+    if (certificate_file_refuse(directory, FILE_AUTHORITIES, NULL) == 0) {
+        r = authority_create(directory, NULL, 0, true, &certificate, &task->failure);
+        if (r != 0)
+            return r;
+        task_report(task, "Created a CA in %s.", directory);
+    }
+    return authority_share(directory, &task->failure);
+}
+
+static int write_files(struct new_node *node, const char *own_directory) {
+    struct task *task = node->task;
+    uint64_t lifetime_ms = task->arguments->lifetime_ms;
+    int64_t lifetime = (int64_t)((lifetime_ms ? lifetime_ms : node->options.lifetime_ms) / 1000);
+    int r = marker_create(task, &node->marker, CERTIFICATE_NODE);
+
+    if (r == 0)
+        r = create_authority(task);
+    /* Also when the task is resumed, as the earlier certificates may have expired. */
+    if (r == 0)
+        r = credentials_issue(task, node->marker.directory, &node->identity, node->marker.key,
+                              lifetime);
+    if (r == 0)
+        r = credentials_issue_administrator(task, own_directory, lifetime);
+    return r != 0 ? r : new_node_configure(node, lifetime_ms);
+}
+
+/* ---- the cluster ---- */
+
+/* Works for any request, because request bodies share a union. `ret` may be NULL. */
+static int call(struct task *task, struct transport *transport, Raftkv__V1__Request__BodyCase kind,
+                void *body, Response **ret) {
+    _cleanup_(response_free) Response *response = NULL;
+    Request request = RAFTKV__V1__REQUEST__INIT;
+
+    request.body_case = kind;
+    request.access = body;
+    return transport_call_checked(transport, &request, ret ? ret : &response, &task->failure);
+}
+
+static int create_cluster(struct task *task, struct transport *transport) {
+    Raftkv__V1__CreateClusterRequest body = RAFTKV__V1__CREATE_CLUSTER_REQUEST__INIT;
+    _cleanup_(response_free) Response *response = NULL;
+    int r = call(task, transport, RAFTKV__V1__REQUEST__BODY_CREATE_CLUSTER, &body, &response);
+
+    if (r == 0)
+        task_report(task, "Created cluster %016" PRIx64 ".", response->create_cluster->cluster_id);
+    return r == ERROR_ALREADY_EXISTS ? 0 : r;
+}
+
+/* The first role requires an administrator with a password. Nobody needs to know it: root can set
+ * another one over D-Bus. */
+static int create_administrator(struct task *task, struct transport *transport) {
+    Raftkv__V1__SetUserRequest set_user;
+    Raftkv__V1__SetRoleRequest set_role = RAFTKV__V1__SET_ROLE_REQUEST__INIT;
+    Raftkv__V1__AccessRole role;
+    Raftkv__V1__User user;
+    char *name = without_const(ADMINISTRATOR), *password = password_generate();
+    int r;
+
+    raftkv__v1__set_user_request__init(&set_user);
+    raftkv__v1__access_role__init(&role);
+    raftkv__v1__user__init(&user);
+    user.name = role.name = name;
+    user.roles = &name;
+    user.n_roles = 1;
+    role.administer = true;
+    set_user.user = &user;
+    set_user.password = password;
+    set_role.role = &role;
+    r = call(task, transport, RAFTKV__V1__REQUEST__BODY_SET_USER, &set_user, NULL);
+    password_free(password);
+    if (r == 0)
+        r = call(task, transport, RAFTKV__V1__REQUEST__BODY_SET_ROLE, &set_role, NULL);
+    if (r == 0)
+        task_report(task, "Created user " ADMINISTRATOR ", and turned access control on.");
+    return r;
+}
+
+static int set_up_cluster(struct new_node *node, const char *own_directory) {
+    Raftkv__V1__AccessRequest body = RAFTKV__V1__ACCESS_REQUEST__INIT;
+    _cleanup_(response_free) Response *response = NULL;
+    struct transport *transport = new_node_connect(node, own_directory);
+    int r = create_cluster(node->task, transport);
+
+    if (r == 0)
+        r = call(node->task, transport, RAFTKV__V1__REQUEST__BODY_ACCESS, &body, &response);
+    if (r == 0 && response->access->n_roles == 0)
+        r = create_administrator(node->task, transport);
+    transport_free(transport);
+    return r;
+}
+
+/* ---- the command ---- */
+
+static int set_up(struct new_node *node, const char *own_directory) {
+    struct task *task = node->task;
+    int r;
+
+    if (node->has_data && !node->marker.is_resumed && new_node_was_created_by(node, "init")) {
+        r = new_node_plan(node, NULL);
+        if (r == 0)
+            task_report(task, "Node %s is already set up; nothing was changed.", task->name);
+        return r;
+    }
+    r = check_files(node, own_directory);
+    if (r == 0)
+        r = new_node_plan(node, NULL);
+    if (r == 0)
+        r = write_files(node, own_directory);
+    if (r == 0)
+        r = new_node_start(node);
+    if (r != 0 || task->awaits)
+        return r;
+    r = set_up_cluster(node, own_directory);
+    if (r == 0)
+        r = credentials_keep_renewed(task, own_directory);
+    if (r == 0)
+        r = marker_remove(task, &node->marker, CERTIFICATE_NODE);
+    if (r == 0)
+        task_report(task, "%s is ready. To add a node, run \"raftkvctl invite NAME\".", task->name);
+    return r;
+}
+
+int run_init(struct invocation *invocation, const struct arguments *arguments) {
+    _cleanup_(new_node_deinit) struct new_node node = {0};
+    const struct identity administrator = {.kind = CERTIFICATE_USER};
+    _cleanup_free_ char *own_directory = NULL;
+    struct task task;
+    int r;
+
+    task_init(&task, invocation);
+    r = arguments->lifetime_ms ? setup_options_check_lifetime(arguments->lifetime_ms, &task.failure)
+                               : 0;
+    if (r == 0)
+        r = certificate_directory(arguments, &administrator, &own_directory, &task.failure);
+    if (r == 0)
+        r = task_lock(&task, CONFIG_DIRECTORY, CERTIFICATE_NODE);
+    if (r == 0)
+        r = choose_name(&task);
+    if (r == 0)
+        r = new_node_open(&node, &task);
+    if (r == 0)
+        r = set_up(&node, own_directory);
+    return task_end(&task, r);
+}

@@ -1,0 +1,163 @@
+/* invite and invitation: create, list and revoke invitations. */
+#include <inttypes.h>
+
+#include "base/address.h"
+#include "base/invitation_token.h"
+#include "base/without_const.h"
+#include "certificates/certificates.h"
+#include "client/output/output_invitations.h"
+#include "client/setup/new_node.h"
+#include "client/setup/setup.h"
+
+typedef Raftkv__V1__Request Request;
+typedef Raftkv__V1__Response Response;
+
+static int refuse(struct invocation *invocation, const char *message) {
+    fprintf(invocation->errors, "raftkvctl: %s\n", message);
+    return EXIT_STATUS_USAGE;
+}
+
+/* ---- invite ---- */
+
+static void warn_of_loopback(FILE *errors, const char *text) {
+    _cleanup_(invitation_token_erase) struct invitation_token token = {0};
+
+    if (invitation_token_parse(text, &token, NULL) != 0)
+        return;
+    for (size_t i = 0; i < token.address_count; i++)
+        if (!address_is_loopback(token.addresses[i]))
+            return;
+    fputs("raftkvctl: warning: The token works only on this machine, because the members advertise "
+          "loopback addresses.\n",
+          errors);
+}
+
+/* Standard output has only the token, so that it can be piped into join. */
+static void explain_token(FILE *errors, const Raftkv__V1__Invitation *invitation) {
+    fprintf(errors, "Run \"raftkvctl join TOKEN\" %s %s. The token works once, until %s.\n",
+            invitation->kind == RAFTKV__V1__INVITATION_KIND__INVITATION_KIND_NODE
+                ? "as root on"
+                : "on the machine of",
+            invitation->name, certificate_time((int64_t)invitation->expires).text);
+}
+
+static int create_invitation(struct invocation *invocation,
+                             Raftkv__V1__CreateInvitationRequest *body) {
+    _cleanup_(response_free) Response *response = NULL;
+    Request request = RAFTKV__V1__REQUEST__INIT;
+    const Raftkv__V1__CreateInvitationResponse *created;
+    int status;
+
+    request.body_case = RAFTKV__V1__REQUEST__BODY_CREATE_INVITATION;
+    request.create_invitation = body;
+    status = invocation_call(invocation, &request, &response);
+    if (status != 0)
+        return status;
+    created = response->create_invitation;
+    output_invitation_created(&invocation->output, created);
+    fflush(invocation->output.file);
+    warn_of_loopback(invocation->errors, created->token);
+    if (!invocation->output.json && created->invitation)
+        explain_token(invocation->errors, created->invitation);
+    return 0;
+}
+
+int run_invite(struct invocation *invocation, const struct arguments *arguments) {
+    Raftkv__V1__CreateInvitationRequest body;
+    _cleanup_free_ char *roles = xstrdup(arguments->roles ? arguments->roles : "");
+    _cleanup_free_ char **list = xcalloc(strlen(roles) + 1, sizeof *list);
+    const char *node = arguments->positional[0];
+    struct failure failure;
+    char *rest = roles;
+
+    if (!node == !arguments->invitee)
+        return refuse(invocation, "invite takes either the NAME of a node or --user=NAME. To log "
+                                  "in, put --user before the command.");
+    if (node && arguments->roles)
+        return refuse(invocation, "--role requires --user=NAME.");
+    if (node && new_node_check_name(node, &failure) != 0)
+        return report_failure(invocation->errors, &failure);
+    raftkv__v1__create_invitation_request__init(&body);
+    while ((list[body.n_roles] = endpoint_next(&rest)))
+        body.n_roles++;
+    if (arguments->roles && body.n_roles == 0)
+        return refuse(invocation, "--role must not be empty.");
+    body.roles = list;
+    body.kind = node ? RAFTKV__V1__INVITATION_KIND__INVITATION_KIND_NODE
+                     : RAFTKV__V1__INVITATION_KIND__INVITATION_KIND_USER;
+    body.name = without_const(node ? node : arguments->invitee);
+    if (arguments->given & OPTION_BIT(OPTION_TTL))
+        body.ttl_ms = arguments->ttl_ms;
+    return create_invitation(invocation, &body);
+}
+
+/* ---- invitation ---- */
+
+static int fetch_invitations(struct invocation *invocation, Response **ret) {
+    Raftkv__V1__InvitationsRequest body = RAFTKV__V1__INVITATIONS_REQUEST__INIT;
+    Request request = RAFTKV__V1__REQUEST__INIT;
+
+    request.body_case = RAFTKV__V1__REQUEST__BODY_INVITATIONS;
+    request.invitations = &body;
+    return invocation_call(invocation, &request, ret);
+}
+
+static int revoke_id(struct invocation *invocation, uint64_t id) {
+    Raftkv__V1__RevokeInvitationRequest body = RAFTKV__V1__REVOKE_INVITATION_REQUEST__INIT;
+    _cleanup_(response_free) Response *response = NULL;
+    Request request = RAFTKV__V1__REQUEST__INIT;
+    int status;
+
+    body.id = id;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_REVOKE_INVITATION;
+    request.revoke_invitation = &body;
+    status = invocation_call(invocation, &request, &response);
+    if (status == 0 && response->revoke_invitation->invitation)
+        output_invitation_revoked(&invocation->output, response->revoke_invitation->invitation);
+    return status;
+}
+
+/* A used token still works for the key that has used it. */
+static bool is_valid(const Raftkv__V1__Invitation *invitation) {
+    return invitation->state == RAFTKV__V1__INVITATION_STATE__INVITATION_STATE_OPEN ||
+           invitation->state == RAFTKV__V1__INVITATION_STATE__INVITATION_STATE_USED;
+}
+
+static int revoke_name(struct invocation *invocation, const char *name) {
+    _cleanup_(response_free) Response *response = NULL;
+    int status = fetch_invitations(invocation, &response);
+    struct failure failure;
+    bool found = false;
+
+    for (size_t i = 0; status == 0 && i < response->invitations->n_invitations; i++) {
+        const Raftkv__V1__Invitation *invitation = response->invitations->invitations[i];
+
+        if (strcmp(invitation->name, name) != 0 || !is_valid(invitation))
+            continue;
+        found = true;
+        status = revoke_id(invocation, invitation->id);
+    }
+    if (status != 0 || found)
+        return status;
+    failure = (struct failure){0};
+    failure_set(&failure, ERROR_NOT_FOUND, "There is no open invitation for %.80s.", name);
+    return report_failure(invocation->errors, &failure);
+}
+
+int run_invitation(struct invocation *invocation, const struct arguments *arguments) {
+    const char *action = arguments->positional[0], *subject = arguments->positional[1];
+    _cleanup_(response_free) Response *response = NULL;
+    int status;
+
+    if (strcmp(action, "revoke") == 0 && subject) {
+        uint64_t id = number_parse(subject);
+
+        return id != 0 ? revoke_id(invocation, id) : revoke_name(invocation, subject);
+    }
+    if (strcmp(action, "list") != 0 || subject)
+        return refuse(invocation, "invitation takes list, or revoke ID|NAME.");
+    status = fetch_invitations(invocation, &response);
+    if (status == 0)
+        output_invitations(&invocation->output, response->invitations);
+    return status;
+}

@@ -1,0 +1,71 @@
+/* join: reads a token, and sets up the node or user that it invites. */
+#include "client/setup/join.h"
+
+#include <unistd.h>
+
+#include "client/setup/setup.h"
+
+enum { TYPED_TOKEN_MAX = 4096 }; /* the longest line that a terminal delivers */
+
+/* A person ends the token with Enter, while a file may have it wrapped. */
+static int read_text(struct task *task, const char *path, struct buffer *text) {
+    char *line;
+
+    if (strcmp(path, "-") != 0 || !isatty(STDIN_FILENO))
+        return certificate_file_read(path, text, &task->failure);
+    fputs("Token: ", task->invocation->errors);
+    fflush(task->invocation->errors);
+    line = (char *)buffer_reserve(text, TYPED_TOKEN_MAX + 1);
+    if (fgets(line, TYPED_TOKEN_MAX + 1, stdin))
+        text->size = strlen(line);
+    return 0;
+}
+
+static int read_token(struct task *task, struct invitation_token *ret) {
+    _cleanup_(secret_buffer_deinit) struct buffer text = BUFFER_NULL;
+    const char *word = task->arguments->positional[0];
+    int r;
+
+    if (word && strcmp(word, "-") != 0)
+        return invitation_token_parse(word, ret, &task->failure);
+    r = read_text(task, word ? word : task->arguments->file, &text);
+    if (r != 0)
+        return r;
+    buffer_append(&text, "", 1);
+    return invitation_token_parse((const char *)text.data, ret, &task->failure);
+}
+
+static int check_options(struct task *task, const struct invitation_token *token) {
+    const uint64_t of_users = OPTION_BIT(OPTION_DIRECTORY) | OPTION_BIT(OPTION_FORCE);
+    const uint64_t of_both = OPTIONS_GLOBAL | OPTION_BIT(OPTION_FILE);
+    uint64_t wrong = task->arguments->given & (token->is_node ? of_users : ~(of_users | of_both));
+
+    if (wrong == 0)
+        return 0;
+    return failure_set(&task->failure, ERROR_INVALID_ARGUMENT,
+                       "--%s cannot be used with this token, which invites the %s %s.",
+                       option_name((enum option_id)__builtin_ctzll(wrong)), task->kind,
+                       token->name);
+}
+
+int run_join(struct invocation *invocation, const struct arguments *arguments) {
+    _cleanup_(invitation_token_erase) struct invitation_token token = {0};
+    struct task task;
+    int r;
+
+    if (!arguments->positional[0] == !arguments->file) {
+        fputs("raftkvctl: join takes either a TOKEN, \"-\" for standard input, or --file=PATH.\n",
+              invocation->errors);
+        return EXIT_STATUS_USAGE;
+    }
+    task_init(&task, invocation);
+    r = read_token(&task, &token);
+    if (r != 0)
+        return task_end(&task, r);
+    task.kind = token.is_node ? "node" : "user";
+    task.name = xstrdup(token.name);
+    r = check_options(&task, &token);
+    if (r == 0)
+        r = token.is_node ? join_as_node(&task, &token) : join_as_user(&task, &token);
+    return task_end(&task, r);
+}

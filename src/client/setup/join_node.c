@@ -1,0 +1,138 @@
+/* join for a node: its certificate, a copy of the CA, its configuration, its unit, and its vote. */
+#include <inttypes.h>
+#include <unistd.h>
+
+#include "client/setup/credentials.h"
+#include "client/setup/join.h"
+#include "client/setup/new_node.h"
+#include "client/transport/invitation.h"
+#include "config/parser.h"
+
+/* A node that has lost its data may join its cluster again, and then keeps its configuration. */
+static int check_files(struct new_node *node, const struct invitation_token *token) {
+    struct task *task = node->task;
+    const char *directory = node->marker.directory;
+    const char *authority = authority_directory(task->arguments);
+    bool is_known = node->marker.is_resumed || credentials_trust(directory, token);
+
+    if (node->has_data &&
+        (!node->marker.is_resumed || !node->text || node->cluster_id != token->cluster_id))
+        return new_node_refuse_data(node);
+    if (node->text && (!is_known || !new_node_was_created_by(node, NULL)))
+        return new_node_refuse_file(node, node->file);
+    if (!node->text && !node->marker.is_resumed && credentials_exist(directory))
+        return new_node_refuse_file(node, directory);
+    if (!credentials_trust(authority, token) &&
+        (certificate_file_refuse(authority, FILE_AUTHORITIES, NULL) != 0 ||
+         certificate_file_refuse(authority, FILE_AUTHORITY_KEY, NULL) != 0))
+        return failure_set(&task->failure, ERROR_ALREADY_EXISTS,
+                           "%s holds the CA of another cluster, so nothing was changed. Move it "
+                           "away first.",
+                           authority);
+    return 0;
+}
+
+static int write_files(struct new_node *node, const struct invitation_token *token) {
+    _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
+    Raftkv__V1__UseInvitationResponse *received;
+    int r = credentials_request(node->task, token, &node->marker, &node->identity,
+                                node->addresses.peer_address, &response);
+
+    if (r != 0)
+        return r;
+    received = response->use_invitation;
+    r = credentials_install(node->task, &node->marker, CERTIFICATE_NODE, received);
+    explicit_bzero(received->authority_key, strlen(received->authority_key));
+    return r != 0 ? r : new_node_configure(node, received->certificate_lifetime_ms);
+}
+
+/* The node must first receive all data, which may take much longer than a request. */
+static int add_voter(struct task *task, const struct invitation_token *token) {
+    Raftkv__V1__AddInvitedVoterRequest body = RAFTKV__V1__ADD_INVITED_VOTER_REQUEST__INIT;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
+    uint64_t deadline = task->arguments->timeout_given ? task_deadline(task)
+                                                       : transport_now() + REQUEST_TIMEOUT_MAX_MS;
+    int r;
+
+    request.body_case = RAFTKV__V1__REQUEST__BODY_ADD_INVITED_VOTER;
+    request.add_invited_voter = &body;
+    progress_phase("waiting until the node has caught up");
+    r = invitation_call(token, &request, deadline, &response, &task->failure);
+    progress_end();
+    return r;
+}
+
+/* Root reaches the node over D-Bus if it has no certificate. Otherwise it needs the right one. */
+static int admit_root(struct new_node *node, const char *directory,
+                      const struct invitation_token *token) {
+    struct task *task = node->task;
+    int r;
+
+    if (certificate_file_refuse(directory, FILE_CERTIFICATE, NULL) != 0) {
+        if (!credentials_trust(directory, token))
+            fprintf(task->invocation->errors,
+                    "raftkvctl: warning: Your certificate in %s is for another cluster. Move it "
+                    "away to use raftkvctl with this one.\n",
+                    directory);
+        return 0;
+    }
+    if (new_node_is_on_bus(node))
+        return 0;
+    r = credentials_issue_administrator(task, directory,
+                                        (int64_t)(node->options.lifetime_ms / 1000));
+    return r != 0 ? r : credentials_keep_renewed(task, directory);
+}
+
+static int become_voter(struct new_node *node, const struct invitation_token *token) {
+    struct task *task = node->task;
+    int r = node->has_data ? 0 : write_files(node, token);
+
+    if (r == 0)
+        r = new_node_start(node);
+    /* The token may have expired since it was added. */
+    if (r != 0 || task->awaits || (node->has_data && new_node_is_voter(node)))
+        return r;
+    return add_voter(task, token);
+}
+
+static int set_up(struct new_node *node, const struct invitation_token *token,
+                  const char *own_directory) {
+    struct task *task = node->task;
+    int r;
+
+    if (!node->marker.is_resumed && node->has_data && node->cluster_id == token->cluster_id &&
+        new_node_is_voter(node)) {
+        r = node->text ? new_node_plan(node, token->addresses[0]) : 0;
+        if (r == 0)
+            task_report(task, "Node %s has already joined; nothing was changed.", task->name);
+        return r;
+    }
+    r = check_files(node, token);
+    if (r == 0)
+        r = new_node_plan(node, token->addresses[0]);
+    if (r == 0)
+        r = become_voter(node, token);
+    if (r != 0 || task->awaits)
+        return r;
+    r = own_directory ? admit_root(node, own_directory, token) : 0;
+    if (r == 0)
+        r = marker_remove(task, &node->marker, CERTIFICATE_NODE);
+    if (r == 0)
+        task_report(task, "%s is a voter of cluster %016" PRIx64 ".", task->name,
+                    token->cluster_id);
+    return r;
+}
+
+int join_as_node(struct task *task, const struct invitation_token *token) {
+    _cleanup_(new_node_deinit) struct new_node node = {0};
+    const struct identity administrator = {.kind = CERTIFICATE_USER};
+    _cleanup_free_ char *own_directory = NULL;
+    int r = task_lock(task, CONFIG_DIRECTORY, CERTIFICATE_NODE);
+
+    /* It stays NULL for a script that runs without $HOME. */
+    certificate_directory(task->arguments, &administrator, &own_directory, NULL);
+    if (r == 0)
+        r = new_node_open(&node, task);
+    return r != 0 ? r : set_up(&node, token, own_directory);
+}

@@ -1,0 +1,113 @@
+/* join for a user or an application: its certificate, and a client.conf next to it. */
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/address.h"
+#include "base/check.h"
+#include "client/setup/addresses.h"
+#include "client/setup/credentials.h"
+#include "client/setup/join.h"
+#include "config/client_options.h"
+#include "config/parser.h"
+
+static char *list_endpoints(const struct invitation_token *token,
+                            const Raftkv__V1__UseInvitationResponse *response) {
+    char *list = NULL;
+
+    for (size_t i = 0; i < response->n_client_addresses; i++)
+        if (address_valid(response->client_addresses[i]))
+            word_list_add(&list, " ", response->client_addresses[i]);
+    return list ? list : xstrdup(token->addresses[0]);
+}
+
+static int write_configuration(struct task *task, const char *directory, const char *endpoints) {
+    _cleanup_free_ char *path = xasprintf("%s/" CONFIG_CLIENT_FILE, directory);
+    _cleanup_free_ char *usual = client_options_file_of_user(), *text = NULL, *settings = NULL;
+    _cleanup_free_ char *usual_target = NULL;
+    int r = task_read(task, path, &text);
+
+    if (r != 0)
+        return r;
+    if (text && strncmp(text, CREATED_BY, strlen(CREATED_BY)) != 0) {
+        task_report(task, "Kept your %s. The cluster's endpoints are %s.", path, endpoints);
+        return 0;
+    }
+    settings = xasprintf("# See raftkv-client.conf(5).\n[Client]\nEndpoints=%s\nTLS=\"%s\"\n",
+                         endpoints, directory);
+    r = task_write_configuration(task, directory, CONFIG_CLIENT_FILE, settings);
+    if (r != 0)
+        return r;
+    usual_target = usual ? realpath(usual, NULL) : NULL;
+    if (usual_target && strcmp(usual_target, path) == 0)
+        task_report(task, "Wrote %s.", path);
+    else
+        task_report(task, "Wrote %s. Pass it to raftkvctl with --config=.", path);
+    return 0;
+}
+
+static int write_files(struct task *task, const struct invitation_token *token,
+                       struct marker *marker) {
+    const struct identity identity = {CERTIFICATE_USER, .name = task->name};
+    _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
+    _cleanup_free_ char *endpoints = NULL;
+    const char *directory = marker->directory;
+    int r;
+
+    if (!marker->is_resumed && !task->arguments->force && credentials_exist(directory))
+        return failure_set(&task->failure, ERROR_ALREADY_EXISTS,
+                           "%s already has a key or certificate, so nothing was changed. Replace "
+                           "them with --force, or use --directory=.",
+                           directory);
+    r = credentials_request(task, token, marker, &identity, NULL, &response);
+    if (r == 0)
+        r = credentials_install(task, marker, CERTIFICATE_USER, response->use_invitation);
+    if (r != 0)
+        return r;
+    endpoints = list_endpoints(token, response->use_invitation);
+    return write_configuration(task, directory, endpoints);
+}
+
+/* Root may set up the directory of an application, which must be able to read its key. Acting as
+ * the owner also keeps that user's symbolic links from redirecting root's writes. */
+static int write_files_as_owner(struct task *task, const struct invitation_token *token,
+                                struct marker *marker) {
+    const gid_t group = getegid();
+    struct stat status;
+    int r;
+
+    if (fstat(task->lock, &status) < 0)
+        return task_fail_errno(task, marker->directory);
+    if (geteuid() != 0 || status.st_uid == 0)
+        return write_files(task, token, marker);
+    if (setegid(status.st_gid) < 0 || seteuid(status.st_uid) < 0)
+        r = task_fail_errno(task, marker->directory);
+    else
+        r = write_files(task, token, marker);
+    check(seteuid(0) == 0 && setegid(group) == 0);
+    return r;
+}
+
+int join_as_user(struct task *task, const struct invitation_token *token) {
+    const struct identity identity = {CERTIFICATE_USER, .name = task->name};
+    _cleanup_(marker_deinit) struct marker marker = {0};
+    _cleanup_free_ char *given = NULL, *directory = NULL;
+    int r = certificate_directory(task->arguments, &identity, &given, &task->failure);
+
+    if (r == 0)
+        r = task_lock(task, given, CERTIFICATE_USER);
+    if (r != 0)
+        return r;
+    directory = realpath(given, NULL);
+    if (!directory)
+        return task_fail_errno(task, given);
+    if (strpbrk(directory, "\"\r\n"))
+        return failure_set(&task->failure, ERROR_INVALID_ARGUMENT,
+                           CONFIG_CLIENT_FILE " cannot name a directory with a double quote or a "
+                                              "line break in its path. Use --directory=.");
+    r = marker_load(task, directory, &marker);
+    if (r == 0)
+        r = write_files_as_owner(task, token, &marker);
+    if (r == 0)
+        r = credentials_keep_renewed(task, directory);
+    return r != 0 ? r : marker_remove(task, &marker, CERTIFICATE_USER);
+}

@@ -1,0 +1,28 @@
+/* machine: the name, addresses and free ports of this machine. It sends no packets itself. */
+#pragma once
+
+#include <stdbool.h>
+
+#include "base/error.h"
+
+/* The host name, malloc'd. */
+char *machine_name(void);
+
+/*
+ * Chooses the IP address at which other machines probably reach this one: the one that the host
+ * name resolves to, or else that of the interface with the default route, or of the only interface.
+ * Returns 0, or ERROR_INVALID_ARGUMENT if there is none or the choice is ambiguous.
+ */
+int machine_default_address(char **ret, struct failure *failure);
+/* The source address (malloc'd) of a connection to HOST:PORT, or NULL if there is no route. */
+char *machine_address_towards(const char *endpoint);
+
+enum host_place {
+    HOST_ELSEWHERE, /* or unknown */
+    HOST_LOOPBACK,  /* it has only loopback addresses */
+    HOST_HERE,      /* it has the address of another interface of this machine */
+};
+
+enum host_place machine_locate(const char *host);
+/* Whether a socket is already listening on HOST:PORT. */
+bool machine_port_is_taken(const char *address);

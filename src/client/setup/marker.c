@@ -1,0 +1,75 @@
+#include "client/setup/marker.h"
+
+#include <fcntl.h>
+
+#include "base/cleanup.h"
+
+#define MARKER_FILE "unfinished"
+
+static char *marker_path(const char *directory) {
+    return xasprintf("%s/" MARKER_FILE, directory);
+}
+
+static char *first_line(const struct task *task) {
+    return xasprintf("raftkvctl %s\n", task->arguments->command->name);
+}
+
+bool marker_exists(const char *directory) {
+    _cleanup_free_ char *path = marker_path(directory);
+
+    return access(path, F_OK) == 0;
+}
+
+int marker_load(struct task *task, const char *directory, struct marker *marker) {
+    _cleanup_(secret_buffer_deinit) struct buffer text = BUFFER_NULL;
+    _cleanup_free_ char *path = marker_path(directory), *line = first_line(task);
+    int r;
+
+    *marker = (struct marker){.directory = xstrdup(directory)};
+    if (!marker_exists(directory))
+        return 0;
+    r = certificate_file_read(path, &text, &task->failure);
+    if (r != 0)
+        return r;
+    if (text.size < strlen(line) || memcmp(text.data, line, strlen(line)) != 0)
+        return failure_set(&task->failure, ERROR_ALREADY_EXISTS,
+                           "Another command has started to set up %s. Repeat the one that is named "
+                           "in the first line of %s, or remove the files that it has created.",
+                           task->name, path);
+    marker->is_resumed = true;
+    r = certificate_key_from_pem(buffer_bytes(&text), &marker->key, &task->failure);
+    return in_file(path, r, &task->failure);
+}
+
+int marker_create(struct task *task, struct marker *marker, enum certificate_kind kind) {
+    _cleanup_(secret_buffer_deinit) struct buffer text = BUFFER_NULL;
+    _cleanup_free_ char *line = first_line(task);
+    int r;
+
+    if (marker->key)
+        return 0;
+    r = certificate_directory_create(marker->directory, kind, &task->failure);
+    if (r == 0)
+        r = certificate_key_new(&marker->key, &task->failure);
+    if (r != 0)
+        return r;
+    buffer_append(&text, line, strlen(line));
+    certificate_key_to_pem(marker->key, &text);
+    return file_replace(marker->directory, MARKER_FILE, 0600, &text, &task->failure);
+}
+
+int marker_remove(struct task *task, struct marker *marker, enum certificate_kind kind) {
+    _cleanup_free_ char *path = marker_path(marker->directory);
+    _cleanup_close_ int fd = open(marker->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+    if (fd < 0 || unlink(path) < 0 || fsync(fd) < 0)
+        return task_fail_errno(task, path);
+    if (kind == CERTIFICATE_NODE)
+        rmdir(marker->directory);
+    return 0;
+}
+
+void marker_deinit(struct marker *marker) {
+    free(marker->directory);
+    certificate_key_free(&marker->key);
+}

@@ -1,0 +1,25 @@
+/*
+ * marker: the file "unfinished" in the directory of a node or user. A task creates it before any
+ * other file and removes it last, so a repeated task knows which files are its own.
+ *
+ * It holds the command's name and the new private key. Only that key can use a token again, and
+ * tls.key cannot be written yet: a node refuses to start with a key but no certificate.
+ */
+#pragma once
+
+#include "client/setup/task.h"
+
+struct marker {
+    char *directory;
+    bool is_resumed; /* an earlier run has created it */
+    EVP_PKEY *key;   /* NULL: it does not exist */
+};
+
+bool marker_exists(const char *directory);
+/* Looks for the marker. AlreadyExists: another command has left it. Needs marker_deinit(). */
+int marker_load(struct task *task, const char *directory, struct marker *marker);
+/* Creates it with a new key, unless it exists. */
+int marker_create(struct task *task, struct marker *marker, enum certificate_kind kind);
+/* Also removes the directory if that is then empty and belongs to a node. */
+int marker_remove(struct task *task, struct marker *marker, enum certificate_kind kind);
+void marker_deinit(struct marker *marker);

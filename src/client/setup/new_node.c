@@ -1,0 +1,289 @@
+#include "client/setup/new_node.h"
+
+#include <stdio.h>
+
+#include "base/address.h"
+#include "client/dbus/bus.h"
+#include "client/setup/credentials.h"
+#include "client/setup/machine.h"
+#include "client/setup/units.h"
+#include "config/parser.h"
+#include "tls/user.h"
+
+#define DEFAULT_PEER_ADDRESS "127.0.0.1:4712"
+
+enum { PROBE_TIMEOUT_MS = 2000 };
+
+int new_node_check_name(const char *name, struct failure *failure) {
+    if (!member_name_valid(name))
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "\"%.80s\" is not a valid node name: use " MEMBER_NAME_RULE ".", name);
+    if (certificate_name_is_reserved(name))
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           CONFIG_DIRECTORY "/%s is reserved; choose another name.", name);
+    return 0;
+}
+
+/* ---- the running node ---- */
+
+/* Frees the transport. Returns NULL if there is no answer. */
+static Raftkv__V1__Response *ask_status(struct transport *transport) {
+    Raftkv__V1__Response *response = NULL;
+    struct failure ignored;
+
+    transport_set_deadline(transport, transport_now() + PROBE_TIMEOUT_MS);
+    if (transport_get_status(transport, false, &response, &ignored) == 0 && !response->status->self)
+        response_free(&response);
+    transport_free(transport);
+    return response;
+}
+
+static struct transport *connect_with(const char *endpoint, const char *tls, uint64_t deadline) {
+    setenv("RAFTKV_TLS", tls, true);
+    return transport_tcp_new(&endpoint, 1, deadline);
+}
+
+char *new_node_find_waiting(void) {
+    _cleanup_(response_free) Raftkv__V1__Response *response =
+        ask_status(connect_with(ENDPOINT_DEFAULT, TLS_OF_NOBODY, 0));
+    const Raftkv__V1__MemberStatus *self = response ? response->status->self : NULL;
+
+    return self && self->cluster_id == 0 ? xstrdup(self->name) : NULL;
+}
+
+struct transport *new_node_connect(const struct new_node *node, const char *directory) {
+    return connect_with(node->options.endpoint, directory, task_deadline(node->task));
+}
+
+static Raftkv__V1__Response *ask_over_bus(const struct new_node *node) {
+    return ask_status(transport_bus_new("system", node->task->name, 0));
+}
+
+/* Status needs no user, so the node's own certificate will do. */
+static Raftkv__V1__Response *ask_over_tls(const struct new_node *node) {
+    return ask_status(new_node_connect(node, node->marker.directory));
+}
+
+bool new_node_is_on_bus(const struct new_node *node) {
+    _cleanup_(response_free) Raftkv__V1__Response *response = ask_over_bus(node);
+
+    return response;
+}
+
+bool new_node_is_voter(const struct new_node *node) {
+    _cleanup_(response_free) Raftkv__V1__Response *response = ask_over_tls(node);
+
+    /* The certificate in the node's directory expires, as renewed ones are kept with its data. */
+    if (!response)
+        response = ask_over_bus(node);
+    for (size_t i = 0; response && i <= response->status->n_members; i++) {
+        /* D-Bus reports the node only as one of the members. */
+        const Raftkv__V1__MemberStatus *member =
+            i > 0 ? response->status->members[i - 1] : response->status->self;
+
+        if (strcmp(member->name, node->task->name) == 0 &&
+            member->role == RAFTKV__V1__ROLE__ROLE_VOTER && *member->leader)
+            return true;
+    }
+    return false;
+}
+
+/* A node that was started before its file was written has not seen it. */
+static bool is_running_with_file(const struct new_node *node) {
+    _cleanup_(response_free) Raftkv__V1__Response *response =
+        node->text ? ask_over_tls(node) : NULL;
+
+    return response || (node->has_data && new_node_is_on_bus(node));
+}
+
+int new_node_start(struct new_node *node) {
+    struct task *task = node->task;
+    _cleanup_free_ char *unit = xasprintf("raftkv@%s.service", task->name);
+    /* A node that is waiting has not seen the new files. */
+    int r = unit_enable_and_start(unit, !node->has_data, &task->failure);
+
+    if (r == 0)
+        task_report(task, "Enabled and started %s.", unit);
+    if (r != ERROR_NOT_FOUND)
+        return r;
+    if (is_running_with_file(node))
+        return 0;
+    task_report(task, "The node was not started, because %s", task->failure.message);
+    task->awaits = xasprintf("raftkvd %s", task->name);
+    return 0;
+}
+
+/* ---- what exists ---- */
+
+/* A node that has only waited has cluster=0 in its identity; see docs/internals/disk-format.md. */
+static int examine_data(struct new_node *node) {
+    _cleanup_free_ char *path = xasprintf("%s/identity", node->options.data_directory),
+                        *text = NULL;
+    int r = task_read(node->task, path, &text);
+    const char *line = text ? strstr(text, "\ncluster=") : NULL;
+
+    if (line)
+        node->cluster_id = strtoull(line + strlen("\ncluster="), NULL, 10);
+    node->has_data = text && !strstr(text, "\ncluster=0\n");
+    return r;
+}
+
+int new_node_open(struct new_node *node, struct task *task) {
+    _cleanup_free_ char *directory = xasprintf(CONFIG_DIRECTORY "/%s", task->name);
+    int r = new_node_check_name(task->name, &task->failure);
+
+    *node = (struct new_node){.task = task, .file = xasprintf("%s.conf", directory)};
+    if (r == 0)
+        r = marker_load(task, directory, &node->marker);
+    if (r == 0)
+        r = task_read(task, node->file, &node->text);
+    if (r == 0)
+        r = setup_options_load(&node->options, task->name, node->file, !node->text, &task->failure);
+    return r != 0 ? r : examine_data(node);
+}
+
+void new_node_deinit(struct new_node *node) {
+    marker_deinit(&node->marker);
+    node_addresses_deinit(&node->addresses);
+    identity_deinit(&node->identity);
+    free(node->file);
+    free(node->text);
+}
+
+bool new_node_was_created_by(const struct new_node *node, const char *command) {
+    _cleanup_free_ char *start = xasprintf(CREATED_BY "%s", command ? command : "");
+
+    return node->text && strncmp(node->text, start, strlen(start)) == 0;
+}
+
+int new_node_refuse_data(struct new_node *node) {
+    return failure_set(&node->task->failure, ERROR_ALREADY_EXISTS,
+                       "Node %s already has data in %s, so nothing was changed. To discard that "
+                       "data, stop the node and remove the directory.",
+                       node->task->name, node->options.data_directory);
+}
+
+int new_node_refuse_file(struct new_node *node, const char *path) {
+    return failure_set(&node->task->failure, ERROR_ALREADY_EXISTS,
+                       "%s already exists, so nothing was changed. Move it away first. Your own "
+                       "settings can go into %s.d/.",
+                       path, node->file);
+}
+
+/* ---- the configuration ---- */
+
+static int check_ports(struct new_node *node) {
+    _cleanup_free_ char *list = xstrdup(node->addresses.listeners), *waiting = NULL;
+    char *rest = list, *address;
+
+    while ((address = endpoint_next(&rest))) {
+        bool is_default =
+            strcmp(address, ENDPOINT_DEFAULT) == 0 || strcmp(address, DEFAULT_PEER_ADDRESS) == 0;
+
+        if (!machine_port_is_taken(address))
+            continue;
+        if (!waiting)
+            waiting = new_node_find_waiting();
+        if (!is_default || !waiting)
+            return failure_set(&node->task->failure, ERROR_ALREADY_EXISTS,
+                               "%s is in use. Stop the program that listens there, or choose "
+                               "another port with --port=, --etcd-port= or --metrics-port=.",
+                               address);
+        if (strcmp(waiting, node->task->name) != 0)
+            return failure_set(&node->task->failure, ERROR_ALREADY_EXISTS,
+                               "%s is in use by node %s, which is in no cluster. Stop it first.",
+                               address, waiting);
+    }
+    return 0;
+}
+
+static int check_file_agrees(struct new_node *node, const char *member) {
+    const uint64_t of_addresses = OPTION_BIT(OPTION_ADDRESS) | OPTION_BIT(OPTION_PORT) |
+                                  OPTION_BIT(OPTION_ETCD_PORT) | OPTION_BIT(OPTION_METRICS_PORT);
+    _cleanup_(node_addresses_deinit) struct node_addresses wanted = {0};
+    struct task *task = node->task;
+    uint64_t lifetime_ms = task->arguments->lifetime_ms;
+    int r =
+        task->arguments->given & of_addresses ? node_addresses_choose(task, member, &wanted) : 0;
+
+    if (r != 0)
+        return r;
+    if ((!wanted.settings || strstr(node->text, wanted.settings)) &&
+        (lifetime_ms == 0 || lifetime_ms == node->options.lifetime_ms))
+        return 0;
+    return failure_set(&task->failure, ERROR_ALREADY_EXISTS,
+                       "%s has other settings than these options. Leave the options out, or edit "
+                       "the file.",
+                       node->file);
+}
+
+static void add_if_host(struct identity *identity, const char *host) {
+    _cleanup_(identity_deinit) struct identity trial = {CERTIFICATE_NODE, xstrdup(identity->name),
+                                                        xstrdup(host)};
+
+    if (identity_check(&trial, NULL) == 0)
+        word_list_add(&identity->addresses, ",", host);
+}
+
+/* The certificate names every host that clients may use, including those of an earlier one. */
+static int choose_identity(struct new_node *node) {
+    _cleanup_(certificate_summary_deinit) struct certificate_summary earlier = {0};
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    _cleanup_free_ char *host_name = machine_name(), *list = NULL;
+    struct task *task = node->task;
+    char host[ADDRESS_MAX + 1], *rest, *address;
+    struct failure ignored;
+    unsigned port;
+
+    node->identity = (struct identity){CERTIFICATE_NODE, .name = xstrdup(task->name)};
+    list = xasprintf("%s %s", node->addresses.peer_address,
+                     node->addresses.listeners ? node->addresses.listeners : "");
+    for (rest = list; (address = endpoint_next(&rest));)
+        if (address_split(address, host, &port) == 0)
+            word_list_add(&node->identity.addresses, ",", host);
+    if (task->arguments->addresses)
+        word_list_add(&node->identity.addresses, ",", task->arguments->addresses);
+    add_if_host(&node->identity, host_name);
+    add_if_host(&node->identity, task->name);
+    if (node->text && certificate_load(node->marker.directory, &certificate, &ignored) == 0)
+        certificate_summarize(certificate, &earlier);
+    if (earlier.identity.addresses)
+        word_list_add(&node->identity.addresses, ",", earlier.identity.addresses);
+    return identity_check(&node->identity, &task->failure);
+}
+
+int new_node_plan(struct new_node *node, const char *member) {
+    int r;
+
+    if (node->text) {
+        node->addresses.peer_address = xstrdup(node->options.peer_address);
+        r = check_file_agrees(node, member);
+    } else {
+        r = node_addresses_choose(node->task, member, &node->addresses);
+        if (r == 0)
+            r = check_ports(node);
+    }
+    return r != 0 ? r : choose_identity(node);
+}
+
+int new_node_configure(struct new_node *node, uint64_t lifetime_ms) {
+    _cleanup_free_ char *settings = NULL, *name = NULL, *lifetime = NULL;
+    struct task *task = node->task;
+    int r;
+
+    if (node->text)
+        return 0;
+    if (lifetime_ms != 0 && lifetime_ms / 1000 != CERTIFICATE_LIFETIME_DEFAULT)
+        lifetime = setup_options_lifetime_line(lifetime_ms);
+    name = xasprintf("%s.conf", task->name);
+    settings = xasprintf("# You may edit this file; see raftkv.conf(5).\n"
+                         "[Node]\n%s\n[TLS]\nRequired=yes\nSigningDirectory=%s\n%s",
+                         node->addresses.settings, authority_directory(task->arguments),
+                         lifetime ? lifetime : "");
+    r = task_write_configuration(task, CONFIG_DIRECTORY, name, settings);
+    if (r != 0)
+        return r;
+    task_report(task, "Wrote %s. Other nodes reach this one at %s.", node->file,
+                node->addresses.peer_address);
+    return setup_options_load(&node->options, task->name, node->file, false, &task->failure);
+}

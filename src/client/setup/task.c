@@ -1,0 +1,129 @@
+#include "client/setup/task.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdarg.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "client/core/hints.h"
+#include "client/output/json.h"
+
+void task_init(struct task *task, struct invocation *invocation) {
+    *task = (struct task){.invocation = invocation,
+                          .arguments = invocation->arguments,
+                          .kind = "node",
+                          .steps = json_object_new_array(),
+                          .lock = -1};
+}
+
+static void print_result(struct task *task) {
+    const struct output *output = &task->invocation->output;
+    struct json_object *object;
+
+    if (!output->json) {
+        if (task->awaits)
+            fprintf(output->file,
+                    "Not finished yet: start or restart \"%s\", then repeat this command.\n",
+                    task->awaits);
+        return;
+    }
+    object = json_object_new_object();
+    json_add_string(object, "kind", task->kind);
+    json_add_string(object, "name", task->name);
+    json_object_object_add(object, "steps", TAKE(task->steps));
+    json_add_boolean(object, "finished", !task->awaits);
+    if (task->awaits)
+        json_add_string(object, "start", task->awaits);
+    json_print(output, object);
+}
+
+int task_end(struct task *task, int r) {
+    FILE *errors = task->invocation->errors;
+    int status = r == 0 ? 0 : EXIT_STATUS_LOCAL;
+
+    if (r == 0)
+        print_result(task);
+    else if (r > 0)
+        status = report_failure(errors, &task->failure);
+    else
+        fprintf(errors, "raftkvctl: %s\n", task->failure.message);
+    if (r == -EHOSTUNREACH)
+        hint_for_unreachable(errors, task->failure.message, NULL);
+    if (r != 0 && json_object_array_length(task->steps) > 0)
+        fputs("raftkvctl: hint: Repeat the command to continue.\n", errors);
+    if (task->lock >= 0)
+        close(task->lock);
+    json_object_put(task->steps);
+    free(task->name);
+    free(task->awaits);
+    return status;
+}
+
+void task_report(struct task *task, const char *format, ...) {
+    const struct output *output = &task->invocation->output;
+    _cleanup_free_ char *sentence = NULL;
+    va_list list;
+
+    va_start(list, format);
+    check(vasprintf(&sentence, format, list) >= 0);
+    va_end(list);
+    json_object_array_add(task->steps, json_object_new_string(sentence));
+    if (output->json)
+        return;
+    fprintf(output->file, "%s\n", sentence);
+    fflush(output->file);
+}
+
+int task_fail_errno(struct task *task, const char *path) {
+    int error = errno;
+
+    failure_set(&task->failure, ERROR_INTERNAL, "%s: %s", path, strerror(error));
+    return -error;
+}
+
+uint64_t task_deadline(const struct task *task) {
+    return transport_now() + task->arguments->timeout_ms;
+}
+
+int task_lock(struct task *task, const char *directory, enum certificate_kind kind) {
+    int r = certificate_directory_create(directory, kind, &task->failure);
+
+    if (r != 0)
+        return r;
+    if (access(directory, W_OK) < 0 && errno == EACCES)
+        return failure_set(&task->failure, ERROR_PERMISSION_DENIED,
+                           "You may not write to %s. Run this command as root.", directory);
+    task->lock = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (task->lock >= 0 && flock(task->lock, LOCK_EX | LOCK_NB) == 0)
+        return 0;
+    if (errno != EWOULDBLOCK)
+        return task_fail_errno(task, directory);
+    return failure_set(&task->failure, ERROR_BUSY, "Another command is setting up %s.", directory);
+}
+
+int task_read(struct task *task, const char *path, char **ret) {
+    _cleanup_(secret_buffer_deinit) struct buffer text = BUFFER_NULL;
+    int r;
+
+    if (access(path, F_OK) < 0 && errno == ENOENT) {
+        *ret = NULL;
+        return 0;
+    }
+    r = certificate_file_read(path, &text, &task->failure);
+    if (r != 0)
+        return r;
+    buffer_append(&text, "", 1);
+    *ret = xstrdup((const char *)text.data);
+    return 0;
+}
+
+int task_write_configuration(struct task *task, const char *directory, const char *name,
+                             const char *settings) {
+    _cleanup_free_ char *text =
+        xasprintf(CREATED_BY "%s\".\n%s", task->arguments->command->name, settings);
+    const struct buffer buffer = {.data = (uint8_t *)text, .size = strlen(text)};
+
+    return file_replace(directory, name, 0644, &buffer, &task->failure);
+}

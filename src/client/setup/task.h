@@ -1,0 +1,44 @@
+/*
+ * task: one run of init or join, and the steps that it reports.
+ *
+ * Functions that take a task return 0, a positive enum error_code, or a negative errno. For both
+ * kinds of error, the task's failure has a message for the user.
+ */
+#pragma once
+
+#include "client/certificates/certificate_files.h"
+#include "client/core/invocation.h"
+
+/* The first line of a configuration file that a command has written. */
+#define CREATED_BY "# Created by \"raftkvctl "
+
+struct task {
+    struct invocation *invocation;
+    const struct arguments *arguments;
+    struct failure failure;
+    const char *kind; /* "node" or "user" */
+    char *name;
+    struct json_object *steps;
+    char *awaits; /* the command that must be started before the task can finish; NULL: none */
+    int lock;
+};
+
+void task_init(struct task *task, struct invocation *invocation);
+/* Reports the result `r` of the steps, and releases the task. Returns the exit status. */
+int task_end(struct task *task, int r);
+
+/* Reports what was done, as a sentence. */
+void task_report(struct task *task, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Reports that a system call has failed for a path. Returns -errno. */
+int task_fail_errno(struct task *task, const char *path);
+/* The end of the time limit for a step that starts now. */
+uint64_t task_deadline(const struct task *task);
+
+/* Creates the directory if necessary, and keeps other tasks out of it until the task ends. */
+int task_lock(struct task *task, const char *directory, enum certificate_kind kind);
+/* Loads a text file. *ret is malloc'd, or NULL if the file does not exist. */
+int task_read(struct task *task, const char *path, char **ret);
+/* Creates or replaces a configuration file atomically. It starts with CREATED_BY and the command.
+ */
+int task_write_configuration(struct task *task, const char *directory, const char *name,
+                             const char *settings);

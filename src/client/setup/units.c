@@ -1,0 +1,86 @@
+#include "client/setup/units.h"
+
+#include <errno.h>
+#include <systemd/sd-bus.h>
+#include <systemd/sd-daemon.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+
+#define SYSTEMD "org.freedesktop.systemd1"
+#define UNIT_PATHS "/org/freedesktop/systemd1/unit"
+#define MANAGER SYSTEMD, "/org/freedesktop/systemd1", SYSTEMD ".Manager"
+
+enum { POLL_INTERVAL_US = 50 * 1000 };
+
+/* On a machine without a D-Bus daemon, root can still call systemd directly. */
+static int open_private_socket(sd_bus **ret) {
+    _cleanup_(sd_bus_unrefp) sd_bus *bus = NULL;
+    int r = sd_bus_new(&bus);
+
+    if (r >= 0)
+        r = sd_bus_set_address(bus, "unix:path=/run/systemd/private");
+    if (r >= 0)
+        r = sd_bus_start(bus);
+    if (r >= 0)
+        *ret = TAKE(bus);
+    return r;
+}
+
+static int open_manager(sd_bus **ret) {
+    if (sd_booted() <= 0)
+        return -ENOENT;
+    if (geteuid() != 0)
+        return sd_bus_open_user(ret);
+    return sd_bus_open_system(ret) >= 0 ? 0 : open_private_socket(ret);
+}
+
+static bool has_state(sd_bus *bus, const char *unit, const char *property, const char *wanted) {
+    _cleanup_free_ char *path = NULL, *value = NULL;
+
+    return sd_bus_path_encode(UNIT_PATHS, unit, &path) >= 0 &&
+           sd_bus_get_property_string(bus, SYSTEMD, path, SYSTEMD ".Unit", property, NULL,
+                                      &value) >= 0 &&
+           strcmp(value, wanted) == 0;
+}
+
+/* The job's object exists until it has finished, which the unit's own timeouts guarantee. */
+static int run_job(sd_bus *bus, const char *method, const char *unit, sd_bus_error *error) {
+    _cleanup_(sd_bus_message_unrefp) sd_bus_message *reply = NULL;
+    const char *job;
+    uint32_t id;
+    int r = sd_bus_call_method(bus, MANAGER, method, error, &reply, "ss", unit, "replace");
+
+    if (r >= 0)
+        r = sd_bus_message_read(reply, "o", &job);
+    if (r < 0)
+        return r;
+    while (sd_bus_get_property_trivial(bus, SYSTEMD, job, SYSTEMD ".Job", "Id", NULL, 'u', &id) >=
+           0)
+        usleep(POLL_INTERVAL_US);
+    return 0;
+}
+
+int unit_enable_and_start(const char *unit, bool restart, struct failure *failure) {
+    _cleanup_(sd_bus_error_free) sd_bus_error error = SD_BUS_ERROR_NULL;
+    _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;
+    int r = open_manager(&bus);
+
+    if (r < 0)
+        return failure_set(failure, ERROR_NOT_FOUND, "systemd is not available.");
+    if (has_state(bus, unit, "LoadState", "not-found"))
+        return failure_set(failure, ERROR_NOT_FOUND, "%s is not installed.", unit);
+    r = sd_bus_call_method(bus, MANAGER, "EnableUnitFiles", &error, NULL, "asbb", 1, unit, false,
+                           false);
+    if (r >= 0)
+        r = sd_bus_call_method(bus, MANAGER, "Reload", &error, NULL, "");
+    if (r >= 0)
+        r = run_job(bus, restart ? "RestartUnit" : "StartUnit", unit, &error);
+    if (r < 0)
+        return failure_set(failure, ERROR_UNAVAILABLE, "Cannot enable and start %s: %s", unit,
+                           error.message ? error.message : strerror(-r));
+    if (!has_state(bus, unit, "ActiveState", "active"))
+        return failure_set(failure, ERROR_UNAVAILABLE,
+                           "%s failed to start. See \"journalctl --unit=%s\".", unit, unit);
+    return 0;
+}

@@ -1,0 +1,13 @@
+/* units: enables and starts units through systemd's D-Bus API; see org.freedesktop.systemd1(5). */
+#pragma once
+
+#include <stdbool.h>
+
+#include "base/error.h"
+
+/*
+ * Enables a unit, starts or restarts it, and waits until it is active. Root uses the system's
+ * service manager, and other users their own. Returns 0, ERROR_NOT_FOUND if there is no such
+ * manager or it lacks the unit, or ERROR_UNAVAILABLE.
+ */
+int unit_enable_and_start(const char *unit, bool restart, struct failure *failure);

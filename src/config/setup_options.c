@@ -1,0 +1,78 @@
+#include "config/setup_options.h"
+
+#include <stdio.h>
+#include <syslog.h>
+
+#include "base/address.h"
+#include "base/memory.h"
+#include "config/option_values.h"
+#include "config/options.h"
+#include "config/parser.h"
+#include "tls/tls.h"
+
+static void note_error(void *data, int priority, const char *file, unsigned line,
+                       const char *message) {
+    struct failure *failure = data;
+
+    if (priority == LOG_ERR && failure->code == ERROR_OK)
+        failure_set(failure, ERROR_INVALID_ARGUMENT, "%s:%u: %s", file, line, message);
+}
+
+static void note_conflict(void *data, const struct option_key *key, const struct options *options,
+                          const char *file, unsigned line) {
+    static const int keys[] = {
+        KEY_LISTEN_CLIENTS,        KEY_LISTEN_PEERS, KEY_ADVERTISE_CLIENTS,
+        KEY_ADVERTISE_PEERS,       KEY_BOOTSTRAP,    KEY_JOIN,
+        KEY_TLS_CERTIFICATE,       KEY_TLS_KEY,      KEY_TLS_AUTHORITY,
+        KEY_TLS_SIGNING_DIRECTORY,
+    };
+
+    (void)options;
+    for (size_t i = 0; file && i < sizeof keys / sizeof *keys; i++)
+        if (key == &option_keys[keys[i]])
+            failure_set(data, ERROR_ALREADY_EXISTS,
+                        "%s:%u sets %s=, which this command has to choose. Remove that line.", file,
+                        line, key->name);
+}
+
+static void find_endpoint(const struct options *options, char ret[static ADDRESS_MAX + 1]) {
+    for (const char *rest = options->listen_clients; address_list_next(&rest, ret);)
+        if (strncmp(ret, "127.0.0.1:", strlen("127.0.0.1:")) == 0)
+            return;
+    strcpy(ret, options->advertise_clients);
+}
+
+int setup_options_load(struct setup_options *ret, const char *name, const char *file, bool is_new,
+                       struct failure *failure) {
+    _cleanup_free_ struct options *options = xmalloc(sizeof *options);
+    int r;
+
+    *failure = (struct failure){0};
+    r = options_load_from(options, name, file, note_error, failure, is_new ? note_conflict : NULL);
+    if (r != 0 || failure->code != ERROR_OK)
+        return r != 0 ? r : (int)failure->code;
+    strcpy(ret->data_directory, options->data_directory);
+    strcpy(ret->peer_address, options->advertise_peers);
+    find_endpoint(options, ret->endpoint);
+    ret->lifetime_ms = options->certificate_lifetime;
+    ret->admits_strangers =
+        options->allow_plain || options->client_certificates != TLS_REQUIRES_CERTIFICATE;
+    return 0;
+}
+
+int setup_options_check_lifetime(uint64_t lifetime_ms, struct failure *failure) {
+    const struct option_key *key = &option_keys[KEY_TLS_CERTIFICATE_LIFETIME];
+    char allowed[CONFIG_ALLOWED_SIZE];
+
+    if (lifetime_ms >= key->minimum && lifetime_ms <= key->maximum)
+        return 0;
+    return failure_set(failure, ERROR_INVALID_ARGUMENT, "--lifetime must be %s.",
+                       option_allowed(key, allowed, sizeof allowed));
+}
+
+char *setup_options_lifetime_line(uint64_t lifetime_ms) {
+    char span[VALUE_TEXT_MAX];
+
+    return xasprintf("%s=%s\n", option_keys[KEY_TLS_CERTIFICATE_LIFETIME].name,
+                     span_format(lifetime_ms, span));
+}

@@ -1,0 +1,29 @@
+/* What raftkvctl init and join need to know of a node's configuration. */
+#pragma once
+
+#include <limits.h>
+#include <stdint.h>
+
+#include "base/error.h"
+#include "base/limits.h"
+
+struct setup_options {
+    char data_directory[PATH_MAX];
+    char endpoint[ADDRESS_MAX + 1];     /* at which its own machine reaches the node */
+    char peer_address[ADDRESS_MAX + 1]; /* the advertised one */
+    uint64_t lifetime_ms;               /* of certificates */
+    bool admits_strangers;              /* clients without a certificate may connect */
+};
+
+/*
+ * Reads the node's file and its drop-ins. Returns 0 or ERROR_INVALID_ARGUMENT. If the file is yet
+ * to be written, a drop-in that would override its addresses or certificates, or that starts a
+ * cluster in another way, gives ERROR_ALREADY_EXISTS.
+ */
+int setup_options_load(struct setup_options *ret, const char *name, const char *file, bool is_new,
+                       struct failure *failure);
+
+/* Returns 0, or ERROR_INVALID_ARGUMENT unless CertificateLifetimeSec= accepts this value. */
+int setup_options_check_lifetime(uint64_t lifetime_ms, struct failure *failure);
+/* The line that sets it (malloc'd). */
+char *setup_options_lifetime_line(uint64_t lifetime_ms);

@@ -1,0 +1,121 @@
+"""Machines without systemd on a private network, each with its own host name, /etc and /var/lib."""
+
+import json
+import subprocess
+
+from lib.bus import Bus
+from lib.cluster import RAFTKVCTL, RAFTKVD, assert_no_complaint, environment, run
+from lib.processes import die_with_the_tests, start_process
+from lib.waiting import LIMIT, PATIENT, wait_until
+
+NAMESPACES = ["--net", "--mount", "--uts"]
+
+
+def write(path, *lines, mode=0o644):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text("".join(f"{line}\n" for line in lines))
+    path.chmod(mode)
+    return path
+
+
+class Namespaces:
+    """They exist until close(), and are prepared by a shell script."""
+
+    def __init__(self, script, *arguments):
+        script += "; echo ready; exec cat"
+        command = ["unshare", *NAMESPACES, "--propagation=private", "sh", "-ec", script]
+        self.holder = subprocess.Popen(
+            [*command, *arguments], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+            preexec_fn=die_with_the_tests,
+        )  # fmt: skip
+        assert self.holder.stdout.readline() == "ready\n"
+        self.enter = ["nsenter", f"--target={self.holder.pid}", *NAMESPACES]
+
+    def ip(self, *commands):
+        subprocess.run([*self.enter, "ip", "-batch", "-"], input="\n".join(commands), text=True, check=True)
+
+    def close(self):
+        self.holder.communicate(timeout=LIMIT)
+
+
+class Machine(Namespaces):
+    """It has a loopback interface, a home directory and, if `with_bus`, a system bus."""
+
+    def __init__(self, directory, name="machine", with_bus=True):
+        self.directory, self.name = directory, name
+        self.etc, self.data = directory / "etc/raftkv", directory / "lib/raftkv"
+        self.home = directory / "home"
+        self.etc.mkdir(parents=True)
+        self.data.mkdir(parents=True)
+        write(directory / "etc/nsswitch.conf", "hosts: files")
+        self.write_hosts(f"127.0.1.1 {name}")
+        self.bus, self.nodes = Bus() if with_bus else None, {}
+        self.variables = {
+            "HOME": str(self.home), "XDG_CONFIG_HOME": "", "RAFTKV_CONFIG": "", "RAFTKV_TLS": "",
+            "DBUS_SYSTEM_BUS_ADDRESS": self.bus.address if with_bus else f"unix:path={directory}/no-bus",
+        }  # fmt: skip
+        # An empty /run hides the real machine's systemd.
+        super().__init__(
+            'ip link set lo up; echo "$1" > /proc/sys/kernel/hostname; mount -t tmpfs tmpfs /run;'
+            'mount --bind "$0/lib" /var/lib; mount --bind "$0/etc" /etc', directory, name,
+        )  # fmt: skip
+
+    def write_hosts(self, *lines):
+        write(self.directory / "etc/hosts", "127.0.0.1 localhost", *lines)
+
+    def ctl(self, *words, wrapper=(), input=None, **variables):
+        command = [*self.enter, *wrapper, RAFTKVCTL, "--output=json", *words]
+        return run(*command, input=input, variables=self.variables | variables)
+
+    def ok(self, *words, **options):
+        """Returns the JSON output of a command that must succeed."""
+        result = self.ctl(*words, **options)
+        assert result.returncode == 0, result.stderr
+        return json.loads(result.stdout)
+
+    def launch(self, name):
+        """Starts raftkvd, and waits until it is ready."""
+        journal = write(self.directory / f"{name}.journal")
+        self.nodes[name] = start_process([RAFTKVD, name], journal, environment(**self.variables), self.enter)
+        wait_until(f"{name} is ready", lambda: " is ready" in journal.read_text() or self.nodes[name].poll())
+        assert self.nodes[name].poll() is None, journal.read_text()
+        if self.bus:
+            wait_until("it is on the bus", lambda: f"org.raftkv1.{name}" in self.bus.busctl("list").stdout)
+
+    def stop(self, name):
+        node = self.nodes.pop(name)
+        node.kill()
+        node.wait(LIMIT)
+        assert_no_complaint((self.directory / f"{name}.journal").read_text())
+
+    def close(self):
+        for name in list(self.nodes):
+            self.stop(name)
+        super().close()
+        if self.bus:
+            self.bus.close()
+
+
+class Network(Namespaces):
+    """A bridge for the machines db-1, db-2 ... at 192.0.2.11, 192.0.2.12 ..."""
+
+    def __init__(self, directory):
+        super().__init__("ip link add switch type bridge; ip link set switch up")
+        self.directory, self.machines = directory, []
+
+    def add(self, **options):
+        number = len(self.machines) + 1
+        machine = Machine(self.directory / f"db-{number}", f"db-{number}", **options)
+        self.machines.append(machine)
+        self.ip(
+            f"link add port{number} type veth peer name eth0 netns {machine.holder.pid}",
+            f"link set port{number} master switch up",
+        )
+        machine.ip(f"address add 192.0.2.{10 + number}/24 dev eth0", "link set eth0 up")
+        write(machine.etc / f"{machine.name}.conf.d/patient.conf", *PATIENT)
+        return machine
+
+    def close(self):
+        for machine in self.machines:
+            machine.close()
+        super().close()

@@ -1,0 +1,204 @@
+"""Follows docs/guide/install.md on four fresh hosts, with certificates that live for seconds."""
+
+import json
+import re
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from datetime import datetime
+
+import pytest
+from documents import blocks, form, section
+
+from hosts import Failed, Host, wait_until
+
+LIFETIME = 20  # seconds; a renewal has half of that, even on a busy machine
+ETCD = " --etcd-port=2379"
+OPTIONS = {"raftkvctl init": f"{ETCD} --lifetime={LIFETIME}s", "raftkvctl join TOKEN": ETCD}
+SHOP = "/etc/shop/raftkv"
+AS_SHOP = ["raftkvctl", f"--config={SHOP}/client.conf", "--timeout=60"]
+# What Patroni's etcd3 driver does to hold the leader key. Prints when the node's certificate expires.
+PATRONI = """
+import base64, http.client, json, ssl, sys
+
+directory, host = sys.argv[1:]
+context = ssl.create_default_context(cafile=f"{directory}/ca.crt")
+context.load_cert_chain(f"{directory}/tls.crt", f"{directory}/tls.key")
+connection = http.client.HTTPSConnection(host, 2379, context=context)
+
+def post(path, **body):
+    connection.request("POST", f"/v3/{path}", json.dumps(body))
+    response = connection.getresponse()
+    text = response.read()
+    assert response.status == 200, text
+    return json.loads(text)
+
+key, value = (base64.b64encode(text).decode() for text in (b"app/leader", b"pg1"))
+members = post("cluster/member/list")["members"]
+assert all(url.startswith("https://") for member in members for url in member.get("clientURLs", []))
+expires = ssl.cert_time_to_seconds(connection.sock.getpeercert()["notAfter"])
+lease = post("lease/grant", TTL=30)["ID"]
+absent = {"key": key, "target": "CREATE", "create_revision": 0}
+put = {"request_put": {"key": key, "value": value, "lease": lease}}
+assert post("kv/txn", compare=[absent], success=[put])["succeeded"]
+assert int(post("lease/keepalive", ID=lease)["result"]["TTL"]) == 30
+assert post("kv/range", key=key)["kvs"][0]["value"] == value
+post("lease/revoke", ID=lease)
+print(expires)
+"""
+
+
+class Site:
+    """The machines of the guide. The application runs on the one that later becomes db-4."""
+
+    def __init__(self, hosts):
+        self.hosts = {f"db-{number}": host for number, host in enumerate(hosts, 1)}
+        self.web = hosts[3]
+        self.token = None
+        self.tokens = []
+
+    def follow(self, block):
+        for name, command, shown in re.findall(r"^([\w-]+)# (.*)\n((?:(?![\w-]+# ).*\n)*)", block, re.M):
+            host = self.hosts.get(name, self.web)
+            command += OPTIONS.get(command.removesuffix(" > /dev/null"), "")
+            script = f"{{ {command.replace('TOKEN', self.token or '')}; }} 2>&1"
+            said = host.run("bash", "-c", script)
+            if found := re.search(r"raftkv_invite_\w+", said):
+                self.token = found[0]
+                self.tokens.append(self.token)
+            if command == "raftkvctl status":  # a member may not have met the others yet
+                wait_until(shown, lambda: forms(host.run("bash", "-c", script)) == forms(shown))
+            else:
+                assert forms(said) == forms(shown), f"{command}: {said}"
+
+    def follow_section(self, heading):
+        for block in of_guide(heading):
+            self.follow(block)
+
+    def patroni(self, name):
+        """Returns when the certificate of that node expires."""
+        return int(self.web.run("python3", "-c", PATRONI, SHOP, self.hosts[name].address, user="www-data"))
+
+    def shop_expires(self):
+        shown = json.loads(self.web.run("raftkvctl", "-o", "json", "certificate", "show", f"{SHOP}/tls.crt"))
+        return datetime.fromisoformat(shown["certificates"][0]["until"]).timestamp()
+
+
+def of_guide(heading):
+    return blocks(section("docs/guide/install.md", heading), "console")
+
+
+def forms(text):
+    return [form(re.sub(r"raftkv_invite_\S+", "TOKEN", line)) for line in text.splitlines()]
+
+
+class Load:
+    """The application, which opens a new connection for each write; as a context."""
+
+    def __init__(self, host):
+        self.host, self.written, self.failures = host, 0, []
+        self.ended = threading.Event()
+        self.thread = threading.Thread(target=self.write)
+
+    def write(self):
+        while not self.ended.wait(0.05):
+            try:
+                self.host.run(*AS_SHOP, "put", "app/count", self.written + 1, user="www-data")
+                self.written += 1
+            except Failed as failure:
+                self.failures.append(str(failure))
+
+    def __enter__(self):
+        self.thread.start()
+        return self
+
+    def __exit__(self, *_):
+        self.ended.set()
+        self.thread.join()
+
+
+@pytest.fixture(scope="module")
+def site(work, root, bare_hosts, packages):
+    hosts = [Host(work, root, number) for number in (21, 22, 23, 24)]
+
+    def prepare(number, host):
+        packages.install(host)
+        host.run("hostname", f"db-{number}")
+        host.write("/etc/hosts", f"127.0.0.1 localhost\n127.0.1.1 db-{number}\n")
+        host.write(f"/etc/raftkv/db-{number}.conf.d/patient.conf", "[Raft]\nElectionTimeoutSec=3s\n")
+
+    for host in hosts:
+        host.boot()
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(prepare, range(1, 5), hosts))
+    yield Site(hosts)
+    for host in hosts:
+        host.scrap()
+
+
+def set_up_the_cluster(site):
+    init, second, use = of_guide("## Set up a cluster")
+    for block in (init, second, second.replace("db-2", "db-3"), use):
+        site.follow(block)
+    for name in ("db-1", "db-2", "db-3"):
+        host = site.hosts[name]
+        assert host.run("systemctl", "is-enabled", f"raftkv@{name}.service") == "enabled\n"
+        assert "Bootstrap" not in host.run("cat", f"/etc/raftkv/{name}.conf")
+        assert host.run("raftkvctl", "auth", "status") == "enabled\n"
+        host.fails("cat", "/etc/raftkv/authority/ca.key", user="nobody")
+        host.fails("raftkvctl", "get", "greeting", user="nobody")
+        plain = site.web.fails("raftkvctl", f"--endpoints={host.address}:4711", "status")
+        assert "requires TLS" in plain.output
+
+
+def refuse_bad_tokens(site):
+    def refusal(token):
+        return site.web.fails("raftkvctl", "join", "-", input=token).output
+
+    first = site.hosts["db-1"]
+    brief = first.run("raftkvctl", "invite", "late", "--ttl=1s")
+    assert "used" in refusal(site.tokens[0])
+    assert "altered" in refusal(brief[:40] + ("a" if brief[40] != "a" else "b") + brief[41:])
+    wait_until("it has expired", lambda: "expired" in first.run("raftkvctl", "invitation", "list"))
+    assert "expired" in refusal(brief)
+    assert site.web.run("ls", "/etc/raftkv") == "db-4.conf.d\n"
+
+
+def refuse_a_foreign_token(site):
+    """db-1 comes back as the first node of another cluster."""
+    first, second = site.hosts["db-1"], site.hosts["db-2"]
+    first.boot()
+    first.run("systemctl", "disable", "--now", "raftkv@db-1.service")
+    first.run("sh", "-c", "rm -r /etc/raftkv/* /var/lib/raftkv/* /root/.config/raftkv")
+    first.run("raftkvctl", "init", "--name=other")
+    token = first.run("raftkvctl", "invite", "db-2")
+    assert "already has data" in second.fails("raftkvctl", "join", token.strip()).output
+    token = first.run("raftkvctl", "invite", "db-5")
+    assert "CA of another cluster" in second.fails("raftkvctl", "join", "--port=4721", token.strip()).output
+
+
+def test_the_guide_leads_to_a_cluster_that_outlives_its_certificates_and_its_first_host(site):
+    set_up_the_cluster(site)
+    site.follow_section("## Add an application")
+    assert "may not read" in site.web.fails(*AS_SHOP, "get", "greeting", user="www-data").output
+
+    with Load(site.web) as load:
+        expiries = [site.patroni(name) for name in ("db-1", "db-2", "db-3")] + [site.shop_expires()]
+        refuse_bad_tokens(site)
+        wait_until("all first certificates have expired", lambda: time.time() > max(expiries) + 1)
+        assert site.hosts["db-1"].run("raftkvctl", "whoami").split()[3] == "admin"
+        site.hosts["db-1"].power_off()
+        lost, written = time.time(), load.written
+        wait_until("writes go on", lambda: load.written > written + 1 or load.failures)
+        site.follow_section("## Replace a machine")
+
+        def renewed():
+            times = [site.patroni(name) for name in ("db-2", "db-3", "db-4")] + [site.shop_expires()]
+            return min(times) > lost + LIFETIME
+
+        wait_until("all certificates are newer than the loss", lambda: load.failures or renewed())
+    assert not load.failures
+    assert site.web.run("raftkvctl", "get", "app/count") == f"{load.written}\n"
+    for name in ("db-2", "db-3"):
+        assert site.hosts[name].show(f"raftkv@{name}.service", "NRestarts") == "0"
+    refuse_a_foreign_token(site)
