@@ -27,7 +27,8 @@ them are optional, but a file that is named with *--config* must exist.
 The node reports readiness to the service manager once it has recovered its data and is listening. It does not wait
 until it is a member or has a leader.
 
-If the data directory is empty, the node creates a new cluster (_Bootstrap=yes_), requests to join one (_Join=_, subject
+If the data directory is empty, the node creates a new cluster (_Bootstrap=yes_, _InitialCluster=_),
+requests to join one (_Join=_, subject
 to the leader's _AllowJoin=_), or waits. While it waits, requests for data fail immediately with _NoLeader_. A member of a
 cluster can add it with *raftkvctl add-voter*, and the method *CreateCluster* of *org.raftkv1*(5) makes it a new cluster.
 
@@ -239,6 +240,9 @@ _4e29191c594c47e68a8392c54fdf0ece_
 
 _77d0ad2477b149baa7cc32917e8bdf7c_
 	The node created a new cluster. RAFTKV_CLUSTER.
+
+_9e41c7a0b35d4f86a1d2068c7be53f14_
+	This node has not formed the cluster of InitialCluster=. The message gives the reason. RAFTKV_TERM.
 
 _73862d781c0446ce88351ca4388bf606_
 	The node is joining a cluster. RAFTKV_TERM, RAFTKV_CLUSTER.

@@ -44,6 +44,22 @@ struct job {
 /* Of how many starts of a node others can tell whether they are in the past of a later one. */
 enum { RUNS_KEPT = 32 };
 
+/* Bytes of an encoded configuration with the members of InitialCluster=. */
+enum {
+    FOUNDING_CONFIGURATION_MAX = 16 + INITIAL_MEMBERS_MAX * (MEMBER_NAME_MAX + 2 * ADDRESS_MAX + 12)
+};
+
+/* A node's durable part in forming a cluster by InitialCluster= (node/forming/agreement.h). */
+struct founding {
+    uint64_t list;               /* the checksum of InitialCluster=; 0: the node has no part */
+    uint64_t promised, accepted; /* ballots; 0: none */
+    uint64_t existing_id;        /* of a cluster that was chosen or met; 0: none */
+    /* The accepted proposal: a cluster id, and the data of its entry 1. */
+    uint64_t proposed_id;
+    size_t size;
+    uint8_t configuration[FOUNDING_CONFIGURATION_MAX];
+};
+
 /* Who a node is, as a hello says (proto/peer.proto, Identity). */
 struct identity {
     uint64_t cluster_id;      /* 0: has not joined a cluster yet */
@@ -56,6 +72,7 @@ struct identity {
     char name[MEMBER_NAME_MAX + 1];
     char peer_address[ADDRESS_MAX + 1];   /* as advertised */
     char client_address[ADDRESS_MAX + 1]; /* as advertised */
+    struct founding founding;
 };
 
 /* Where to reach a member. */

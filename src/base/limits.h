@@ -23,8 +23,8 @@ enum {
     RANGE_DELETE_BYTES_MAX = 16 * 1024 * 1024, /* of those keys and their values */
     LEASE_KEYS_V5_MAX = 100000, /* replaces LEASE_KEYS_MAX once all members speak protocol 5 */
     TRANSACTION_DEPTH_MAX = 16,
-    TRANSACTION_PARTS_MAX = 2048, /* comparisons and operations on all levels */
-    TRANSACTION_SCAN_KEYS_MAX = 1000000, /* that a transaction with writes may read, */
+    TRANSACTION_PARTS_MAX = 2048,                   /* comparisons and operations on all levels */
+    TRANSACTION_SCAN_KEYS_MAX = 1000000,            /* that a transaction with writes may read, */
     TRANSACTION_SCAN_BYTES_MAX = 256 * 1024 * 1024, /* and the bytes of those that it compares */
     RANGE_DELETES_MAX = 64,              /* deletes of ranges whose keys are not all removed yet */
     DELETE_STEP_KEYS = 100,              /* of a range, that are removed at once */
@@ -47,12 +47,12 @@ enum {
     USERS_MAX = 10000,
     USER_NAME_MAX = 64, /* characters; of a role's name, too */
     ROLES_OF_USER_MAX = 32,
-    PERMISSIONS_MAX = 64,                    /* of one role */
-    PASSWORD_MAX = 1024,                     /* bytes */
-    ACCESS_BYTES_MAX = 2 * 1024 * 1024,      /* of all roles and users */
-    ACCESS_RECORD_MAX = 1024 * 1024,         /* of one of them */
-    PASSWORDS_WAITING_MAX = 64,              /* to be checked or hashed on one node */
-    INVITATIONS_MAX = 1000,                  /* that a cluster stores */
+    PERMISSIONS_MAX = 64,               /* of one role */
+    PASSWORD_MAX = 1024,                /* bytes */
+    ACCESS_BYTES_MAX = 2 * 1024 * 1024, /* of all roles and users */
+    ACCESS_RECORD_MAX = 1024 * 1024,    /* of one of them */
+    PASSWORDS_WAITING_MAX = 64,         /* to be checked or hashed on one node */
+    INVITATIONS_MAX = 1000,             /* that a cluster stores */
     INVITATION_TTL_MIN_SEC = 1,
     INVITATION_TTL_DEFAULT_SEC = 24 * 3600,
     INVITATION_TTL_MAX_SEC = 30 * 24 * 3600,
@@ -134,7 +134,7 @@ enum {
     APPEND_ENTRIES_MAX = 1024,
     CONFIGURATION_SIZE_MAX = 64 * 1024, /* of raft's encoding of one */
     LOG_RECORD_SIZE_MAX = 9 * 1024 * 1024,
-    SNAPSHOT_ENTRIES_DEFAULT = 100000, /* of SnapshotEntries= */
+    SNAPSHOT_ENTRIES_DEFAULT = 100000,         /* of SnapshotEntries= */
     SNAPSHOT_BYTES_DEFAULT = 64 * 1024 * 1024, /* of SnapshotBytes= */
     TRAILING_ENTRIES_DEFAULT = 10240,          /* of TrailingEntries= */
     TRAILING_BYTES_DEFAULT = 64 * 1024 * 1024, /* of TrailingBytes= */
@@ -150,7 +150,8 @@ enum {
     OPERATION_KEPT_MS = 5 * 60 * 1000, /* after its end */
     OPERATION_PROGRESS_MS = 500,       /* between two words of how one comes on */
     JOIN_ADDRESSES_MAX = 16,           /* of Join= */
-    LISTEN_ADDRESSES_MAX = 8, /* in one Listen...= */
+    LISTEN_ADDRESSES_MAX = 8,          /* in one Listen...= */
+    INITIAL_MEMBERS_MAX = 9,           /* of InitialCluster= */
     ETCD_URL_MAX = 8 + ADDRESS_MAX,    /* characters of https://HOST:PORT */
     VERIFICATIONS_MAX = 4,             /* in flight on the leader */
     VERIFY_SEC_DEFAULT = 24 * 3600,    /* of VerifySec= */
@@ -160,7 +161,7 @@ enum {
     JOIN_KEPT_MS = 20 * 1000,          /* after one has asked last */
     UNREACHED_MS = 30 * 1000,          /* until a node that could not be asked who it is is asked */
     UNREACHED_MAX_MS = 10 * 60 * 1000, /* again by itself; twice as long each time, up to this */
-    FORMAT_VERSION = 1, /* of the data directory */
+    FORMAT_VERSION = 1,                /* of the data directory */
 };
 
 #define LEASE_TTL_MAX_MS 9000000000000ull

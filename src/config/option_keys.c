@@ -42,6 +42,10 @@ const struct option_key option_keys[KEY_COUNT] = {
     [KEY_JOIN] = {"Node", "Join", OPTION_ADDRESSES, AT(join), "<none>", 0, 0,
                   "Join the cluster of these nodes (HOST:PORT ...) if the data directory is empty.",
                   .reloads = false},
+    [KEY_INITIAL_CLUSTER] =
+        {"Node", "InitialCluster", OPTION_MEMBERS, AT(initial_cluster), "<none>", 0, 0,
+         "Form a cluster of these voters (NAME=HOST:PORT ...) if the data directory is empty.",
+         .reloads = false},
     [KEY_ALLOW_JOIN] =
         {"Node", "AllowJoin", OPTION_POLICY, AT(allow_join), "ask", 0, 0,
          "How this node, as leader, handles requests to join: no, ask, nonvoter or voter.",
@@ -196,6 +200,12 @@ const char *option_allowed(const struct option_key *key, char *buffer, size_t si
     case OPTION_ADDRESSES:
         snprintf(buffer, size, "1 to %d peer addresses (HOST:PORT), separated by spaces",
                  JOIN_ADDRESSES_MAX);
+        break;
+    case OPTION_MEMBERS:
+        snprintf(buffer, size,
+                 "1 to %d entries NAME=HOST:PORT with different names and different peer "
+                 "addresses, separated by spaces",
+                 INITIAL_MEMBERS_MAX);
         break;
     case OPTION_POLICY:
         snprintf(buffer, size, "no, ask, nonvoter or voter");

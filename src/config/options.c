@@ -60,6 +60,15 @@ static int addresses_set(char *ret, const char *value, unsigned max,
     return 0;
 }
 
+static int members_set(struct options *options, const char *value) {
+    struct initial_cluster cluster;
+    int r = initial_cluster_parse(value, &cluster);
+
+    if (r == 0)
+        initial_cluster_format(&cluster, options->initial_cluster);
+    return r;
+}
+
 static int number_set(struct options *options, const struct option_key *key, const char *value) {
     uint64_t number = 0;
     int r = key->type == OPTION_COUNT  ? count_parse(value, &number)
@@ -88,6 +97,8 @@ static int value_set(struct options *options, const struct option_key *key, cons
         return url_valid(value) || can_be_dialed(value) ? text_set(options, key, value) : -EINVAL;
     case OPTION_ADDRESSES:
         return addresses_set(options->join, value, JOIN_ADDRESSES_MAX, can_be_dialed);
+    case OPTION_MEMBERS:
+        return members_set(options, value);
     case OPTION_POLICY:
         return policy_parse(value, (uint64_t *)(void *)((char *)options + key->offset));
     case OPTION_DEMAND:
@@ -234,6 +245,31 @@ static void settle_beginning(struct loading *loading, const char *file) {
             "Join= and Bootstrap=yes are both set; a node either creates a cluster or joins one");
 }
 
+static void settle_initial_cluster(struct loading *loading, const char *file) {
+    const struct options *options = &loading->options;
+    const struct initial_member *self;
+    struct initial_cluster cluster;
+    unsigned line;
+    const char *where = place(loading, KEY_INITIAL_CLUSTER, file, &line);
+
+    if (!options->name[0] || initial_cluster_parse(options->initial_cluster, &cluster) < 0)
+        return;
+    self = initial_cluster_find(&cluster, options->name);
+    if (options->bootstrap || options->join[0])
+        config_report(&loading->parser, LOG_ERR, where, line,
+                      "InitialCluster= and %s are both set; use only one of them",
+                      options->bootstrap ? "Bootstrap=yes" : "Join=");
+    else if (!self)
+        config_report(&loading->parser, LOG_ERR, where, line,
+                      "InitialCluster= does not list this node, %s; add it, or use Join= instead",
+                      options->name);
+    else if (options->advertise_peers[0] && strcmp(self->address, options->advertise_peers) != 0)
+        config_report(&loading->parser, LOG_ERR, where, line,
+                      "InitialCluster= has %s=%s, but this node advertises %s; ListenPeers= or "
+                      "AdvertisePeers= must be the same as the entry",
+                      self->name, self->address, options->advertise_peers);
+}
+
 static void settle_heartbeat(struct loading *loading, const char *file) {
     const struct options *options = &loading->options;
     char heartbeat[VALUE_TEXT_MAX], election[VALUE_TEXT_MAX], third[VALUE_TEXT_MAX];
@@ -333,6 +369,7 @@ int options_load_from(struct options *ret, const char *name, const char *file,
     settle_advertised_etcd(&loading.options);
     settle_listeners(&loading, file);
     settle_beginning(&loading, file);
+    settle_initial_cluster(&loading, file);
     settle_heartbeat(&loading, file);
     settle_auto_promote(&loading, file);
     loading.options.history_changes =

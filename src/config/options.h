@@ -8,6 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/initial_cluster.h"
 #include "base/limits.h"
 #include "config/options_file.h"
 
@@ -27,6 +28,7 @@ struct options {
     char data_directory[PATH_MAX];
     bool bootstrap;
     char join[JOIN_ADDRESSES_MAX * (ADDRESS_MAX + 1)]; /* one blank between two */
+    char initial_cluster[INITIAL_CLUSTER_SIZE];        /* sorted by name */
     uint64_t allow_join;                               /* enum join_policy */
     uint64_t max_connections;
     uint64_t max_in_flight;
@@ -75,6 +77,7 @@ enum option_type {
     OPTION_ADDRESSES, /* several of them */
     OPTION_URL,       /* one of them, perhaps after http:// or https:// */
     OPTION_PATH,      /* absolute */
+    OPTION_MEMBERS,   /* of InitialCluster= */
     OPTION_POLICY,    /* of AllowJoin= */
     OPTION_DEMAND,    /* of ClientCertificates= */
     OPTION_LEADERSHIP,
@@ -95,6 +98,7 @@ enum {
     KEY_DATA_DIRECTORY,
     KEY_BOOTSTRAP,
     KEY_JOIN,
+    KEY_INITIAL_CLUSTER,
     KEY_ALLOW_JOIN,
     KEY_LEADERSHIP,
     KEY_MAX_CONNECTIONS,

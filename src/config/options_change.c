@@ -22,6 +22,7 @@ const char *option_value(const struct options *options, const struct option_key 
     case OPTION_ADVERTISE:
     case OPTION_URL:
     case OPTION_ADDRESSES:
+    case OPTION_MEMBERS:
     case OPTION_PATH:
         return place;
     case OPTION_POLICY:

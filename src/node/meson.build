@@ -3,7 +3,10 @@ lib_node = static_library(
   [
     'core/logging.c',
     'core/random_id.c',
+    'forming/agreement.c',
     'forming/creation.c',
+    'forming/founding.c',
+    'forming/founding_file.c',
     'messages.c',
     'node.c',
     'open.c',

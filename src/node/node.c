@@ -44,7 +44,7 @@ static void update_peers(struct node *node) {
     for (size_t i = 0; i < configuration.count; i++) {
         const struct server *server = &configuration.servers[i];
 
-        if (server->id == node->identity.member_id)
+        if (server->id == node->identity.member_id || server_is_vacant(server))
             continue;
         peers[count] = (struct peer){.member_id = server->id};
         strcpy(peers[count].address, server->peer_address);
@@ -80,6 +80,7 @@ static const struct node_part parts[] = {
     {scrubbing_tick, NULL, scrubbing_deadline, scrubbing_busy, scrubbing_deinit},
     {NULL, NULL, slow_disk_deadline, NULL, NULL},
     {NULL, NULL, NULL, measure_busy, NULL},
+    {founding_tick, NULL, founding_deadline, NULL, founding_deinit},
     {announce_tick, NULL, announce_deadline, NULL, NULL},
     {copies_tick, NULL, copies_deadline, NULL, NULL},
     {NULL, stop_advance, stop_deadline, NULL, NULL},

@@ -25,6 +25,8 @@ struct node_options {
     const char *peer_address;   /* as advertised */
     const char *client_address; /* as advertised */
     const char *join; /* addresses, with spaces between, of nodes to ask for an empty directory */
+    /* A valid value of InitialCluster= that has this name and peer address; NULL or empty: none. */
+    const char *initial_cluster;
     enum join_policy allow_join;  /* who asks this node, as leader */
     bool bootstrap;               /* makes a cluster of one out of an empty directory */
     uint64_t election_timeout;    /* ms */

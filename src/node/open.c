@@ -101,6 +101,15 @@ static int open_member(struct node *node, const struct node_options *options,
     return 0;
 }
 
+static int open_forming(struct node *node, const struct node_options *options,
+                        struct failure *failure) {
+    bool is_set = options->initial_cluster && options->initial_cluster[0];
+    struct initial_cluster list;
+
+    check(!is_set || initial_cluster_parse(options->initial_cluster, &list) == 0);
+    return founding_open(node, is_set ? &list : NULL, options->election_timeout, failure);
+}
+
 static int open_stores(struct node *node, const struct node_options *options,
                        struct log_recovery *recovery, struct failure *failure) {
     struct state_options state = {
@@ -113,6 +122,8 @@ static int open_stores(struct node *node, const struct node_options *options,
 
     if (result == 0)
         result = open_log(node, options, recovery, failure);
+    if (result == 0)
+        result = open_forming(node, options, failure);
     if (result == 0)
         result = creation_at_start(node, options->bootstrap, recovery, failure);
     return result;
@@ -225,7 +236,7 @@ static int make_service(struct node *node, const struct node_options *options,
         .reader_lanes = node->reader_lanes,
         .access = access,
         .identity = &node->identity,
-        .joins = options->join && options->join[0],
+        .joins = (options->join && options->join[0]) || node->forming->founder,
         .read_slice_work = options->read_slice_work,
         .delete_step_keys = options->delete_step_keys,
     });

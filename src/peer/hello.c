@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/address.h"
+#include "base/without_const.h"
 
 /* Releases before 0.3.0 refuse a host name with the same words. */
 #define NAME_REFUSED "The peer sent a node name that is not allowed."
@@ -29,6 +30,28 @@ static uint64_t *numbers(const uint64_t *array) {
     return u.pointer;
 }
 
+static void put_founding(Raftkv__V1__Identity *message, const struct founding *founding) {
+    message->founding_list = founding->list;
+    message->founding_promised = founding->promised;
+    message->founding_accepted = founding->accepted;
+    message->founding_proposed_id = founding->proposed_id;
+    message->founding_configuration.data = without_const(founding->configuration);
+    message->founding_configuration.len = founding->size;
+    message->founding_existing_id = founding->existing_id;
+}
+
+/* The node validates the content before it uses it. */
+static void get_founding(const Raftkv__V1__Identity *message, struct founding *ret) {
+    ret->list = message->founding_list;
+    ret->promised = message->founding_promised;
+    ret->accepted = message->founding_accepted;
+    ret->proposed_id = message->founding_proposed_id;
+    ret->size = message->founding_configuration.len;
+    if (ret->size > 0)
+        memcpy(ret->configuration, message->founding_configuration.data, ret->size);
+    ret->existing_id = message->founding_existing_id;
+}
+
 void hello_put_identity(Raftkv__V1__Identity *message, const struct identity *identity) {
     raftkv__v1__identity__init(message);
     message->cluster_id = identity->cluster_id;
@@ -45,6 +68,7 @@ void hello_put_identity(Raftkv__V1__Identity *message, const struct identity *id
     message->n_runs = RUNS_KEPT;
     while (message->n_runs > 0 && identity->runs[message->n_runs - 1] == 0)
         message->n_runs--;
+    put_founding(message, &identity->founding);
 }
 
 static int agree_on_protocol(const Raftkv__V1__Identity *message, uint32_t *ret_protocol,
@@ -81,6 +105,10 @@ int hello_get_identity(const Raftkv__V1__Identity *message, struct identity *ret
     if (!address_valid(message->peer_address) || !address_valid(message->client_address))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "Peer '%s' sent an address that is not HOST:PORT.", message->name);
+    if (message->founding_configuration.len > FOUNDING_CONFIGURATION_MAX)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "Peer '%s' sent a first configuration of more than %d bytes.",
+                           message->name, FOUNDING_CONFIGURATION_MAX);
     *ret = (struct identity){.cluster_id = message->cluster_id,
                              .member_id = message->member_id,
                              .incarnation = message->incarnation,
@@ -92,6 +120,7 @@ int hello_get_identity(const Raftkv__V1__Identity *message, struct identity *ret
     strcpy(ret->client_address, message->client_address);
     for (size_t i = 0; i < message->n_runs && i < RUNS_KEPT; i++)
         ret->runs[i] = message->runs[i];
+    get_founding(message, &ret->founding);
     return 0;
 }
 

@@ -2,6 +2,10 @@
  * adding: how a node becomes a member. It is asked who it is, and enters the configuration as a
  * standby. One that is to vote is marked as promoting there, and the change awaits its promotion
  * (promotion.c).
+ *
+ * A node whose place is vacant takes it in one step, with its vote. That is as safe as a change of
+ * one server: a vacancy never votes, so old and new majorities are both majorities of the new
+ * voters, and overlap.
  */
 #include <stdio.h>
 #include <string.h>
@@ -40,7 +44,7 @@ static enum member_role wanted_role(const struct change *change) {
 
 /* Whether this member of the wanted name and address is what the change wants it to be. */
 static bool is_added(const struct change *change, const struct server *server) {
-    return server->role == wanted_role(change) && !server->promoting;
+    return server->role == wanted_role(change) && !server->promoting && !server_is_vacant(server);
 }
 
 /* Whether name, id and addresses of the newcomer are free, or all those of one member. */
@@ -49,7 +53,8 @@ static int check_free(const struct configuration *configuration, const struct se
     for (size_t i = 0; i < configuration->count; i++) {
         const struct server *server = &configuration->servers[i];
 
-        if (server->id == newcomer->id && strcmp(server->name, newcomer->name) == 0 &&
+        if ((server->id == newcomer->id || server_is_vacant(server)) &&
+            strcmp(server->name, newcomer->name) == 0 &&
             strcmp(server->peer_address, newcomer->peer_address) == 0)
             continue;
         if (strcmp(server->name, newcomer->name) == 0)
@@ -99,6 +104,28 @@ static void say_adding(const struct member *member, const struct server *newcome
                  newcomer->peer_address);
 }
 
+static void fill_vacancy(struct member *member, const struct server *vacancy,
+                         const struct identity *identity, struct server *newcomer) {
+    struct configuration configuration = member->committed;
+    struct failure failure;
+
+    if (identity->protocol < PROTOCOL_V6) {
+        failure_set(&failure, ERROR_INVALID_ARGUMENT,
+                    "The node %s runs a raftkv without InitialCluster=; upgrade it first.",
+                    newcomer->name);
+        membership_fail(member, &failure);
+        return;
+    }
+    if (vacancy->role == MEMBER_VOTER) {
+        newcomer->role = MEMBER_VOTER;
+        newcomer->promoting = false;
+    }
+    configuration_fill(&configuration, vacancy->id, newcomer);
+    member->change_target = newcomer->id;
+    say_adding(member, newcomer);
+    membership_commit(member, &configuration);
+}
+
 static void add_identified(struct member *member, const struct identity *identity) {
     struct change *change = member->change;
     struct configuration configuration = member->committed;
@@ -120,6 +147,11 @@ static void add_identified(struct member *member, const struct identity *identit
              identity->client_address);
     if (check_free(&configuration, &newcomer, &failure) != 0) {
         membership_fail(member, &failure);
+        return;
+    }
+    known = configuration_find_vacancy(&configuration, newcomer.name);
+    if (known) {
+        fill_vacancy(member, known, identity, &newcomer);
         return;
     }
     known = configuration_find(&configuration, newcomer.id);
@@ -178,7 +210,8 @@ static int check_request(const struct member *member, const struct change *chang
                                "The name %s is too similar to that of member %s: certificates do "
                                "not distinguish \"-\" and \".\" from \"_\". Choose another name.",
                                change->name, configuration->servers[i].name);
-    if (named && change->kind == CHANGE_ADD_NONVOTER && !is_added(change, named))
+    if (named && change->kind == CHANGE_ADD_NONVOTER &&
+        (named->role == MEMBER_VOTER || named->promoting))
         return failure_set(failure, ERROR_ALREADY_EXISTS,
                            "Member %s %s; demote it to make it a non-voter.", named->name,
                            named->promoting ? "is being promoted to voter" : "is a voter");

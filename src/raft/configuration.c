@@ -134,6 +134,27 @@ struct server server_of_identity(const struct identity *identity, enum member_ro
     return server;
 }
 
+/* The form is one that earlier releases can decode. */
+struct server server_vacancy(size_t place, const char *name, const char *peer_address) {
+    struct server server = {.id = place + 1, .role = MEMBER_VOTER};
+
+    strcpy(server.name, name);
+    strcpy(server.peer_address, peer_address);
+    strcpy(server.client_address, peer_address);
+    return server;
+}
+
+bool server_is_vacant(const struct server *server) {
+    return server->id <= INITIAL_MEMBERS_MAX &&
+           strcmp(server->client_address, server->peer_address) == 0;
+}
+
+const struct server *configuration_find_vacancy(const struct configuration *c, const char *name) {
+    const struct server *server = configuration_find_name(c, name);
+
+    return server && server_is_vacant(server) ? server : NULL;
+}
+
 bool server_is_at(const struct server *server, const char *peer_address,
                   const char *client_address) {
     return strcmp(server->peer_address, peer_address) == 0 &&
@@ -344,6 +365,16 @@ void configuration_remove(struct configuration *c, uint64_t id) {
     memmove(server, server + 1, (size_t)(end - (server + 1)) * sizeof(*server));
     c->count--;
     c->servers[c->count] = (struct server){0};
+}
+
+void configuration_fill(struct configuration *c, uint64_t vacancy, const struct server *server) {
+    struct server *place = server_of(c, vacancy);
+    struct configuration others = *c;
+
+    check(server_is_vacant(place));
+    configuration_remove(&others, vacancy);
+    configuration_add(&others, server); /* for its checks */
+    *place = *server;
 }
 
 void configuration_set_role(struct configuration *c, uint64_t id, enum member_role role,

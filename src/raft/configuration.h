@@ -34,6 +34,8 @@ void server_format(const struct server *server, char *ret);
 int server_parse(const char *text, struct server *ret);
 /* The server of a node, at the addresses that it advertises. */
 struct server server_of_identity(const struct identity *identity, enum member_role role);
+/* A vacant voter. Its id follows from its place in the configuration, from 0. */
+struct server server_vacancy(size_t place, const char *name, const char *peer_address);
 /* Whether these are its addresses. */
 bool server_is_at(const struct server *server, const char *peer_address,
                   const char *client_address);
@@ -47,6 +49,8 @@ const char *configuration_taken(const struct configuration *c, const struct serv
 /* The deltas. Each asserts that it applies (name, id and addresses not taken; server there; room
  * left). */
 void configuration_add(struct configuration *c, const struct server *server);
+/* Hazard L4 does not apply: the newcomer inherits the progress of a server that never answered. */
+void configuration_fill(struct configuration *c, uint64_t vacancy, const struct server *server);
 void configuration_remove(struct configuration *c, uint64_t id);
 void configuration_set_role(struct configuration *c, uint64_t id, enum member_role role,
                             bool promoting);

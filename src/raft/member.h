@@ -47,6 +47,11 @@ const struct server *configuration_find(const struct configuration *c, uint64_t 
 /* Its name; "" when there is no server of this id. */
 const char *configuration_name_of(const struct configuration *c, uint64_t id);
 const struct server *configuration_find_name(const struct configuration *c, const char *name);
+/* A vacancy holds the place of a node of InitialCluster= that has never been a member. It counts
+ * like a member that is down. No node has its id. */
+bool server_is_vacant(const struct server *server);
+/* NULL when no vacancy has this name. */
+const struct server *configuration_find_vacancy(const struct configuration *c, const char *name);
 
 /* A reason why a member should not lead while a fitter one can. Each outweighs all lower ones
  * together. The numbers are part of the peer protocol. */

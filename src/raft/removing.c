@@ -105,7 +105,8 @@ void removing_notify(struct member *member, const struct configuration *before) 
     if (!member_is_leader(member))
         return;
     for (size_t i = 0; i < before->count; i++) {
-        if (configuration_find(&member->committed, before->servers[i].id))
+        if (configuration_find(&member->committed, before->servers[i].id) ||
+            server_is_vacant(&before->servers[i]))
             continue;
         member->removed = before->servers[i];
         member->removed_until = member_now(member) + NOTICES_MS;

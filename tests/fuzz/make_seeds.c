@@ -146,6 +146,7 @@ static void add_hello(struct buffer *stream) {
         .name = "nodeB",
         .peer_address = "127.0.0.1:5002",
         .client_address = "127.0.0.1:4002",
+        .founding = {.list = 1, .promised = 2, .accepted = 2, .proposed_id = 7, .size = 8},
     };
     Raftkv__V1__LinkFrame frame = RAFTKV__V1__LINK_FRAME__INIT;
     Raftkv__V1__Hello hello;
@@ -189,6 +190,15 @@ static void add_refusal(struct buffer *stream) {
     frame.body_case = RAFTKV__V1__LINK_FRAME__BODY_REFUSAL;
     frame.refusal = &refusal;
     add_frame(stream, FRAME_CHECKED, &frame.base);
+}
+
+static void founding(void) {
+    static const char setting[] = "\0b=db.example:4712,a=[::1]:4712 c=192.0.2.1:1";
+    /* A ballot, a promise, an acceptance. */
+    static const uint8_t answers[] = {1, 4, 1, 0, 0, 7, 0, 0, 7, 0, 1, 7, 0};
+
+    write_seed("founding", setting, sizeof setting - 1);
+    write_seed("founding", answers, sizeof answers);
 }
 
 static void links(void) {
@@ -563,6 +573,7 @@ int main(int count, char **arguments) {
     seeds_of_http();
     seeds_of_invitations();
     links();
+    founding();
     configurations();
     peer_messages();
     streams();

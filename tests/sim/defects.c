@@ -11,6 +11,8 @@ enum defect defect_chosen;
 static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_ACKNOWLEDGE_BEFORE_FLUSH] = "acknowledge-before-flush",
     [DEFECT_VOTE_NOT_SYNCED] = "vote-not-synced",
+    [DEFECT_FOUNDED_WITHOUT_MAJORITY] = "founded-without-majority",
+    [DEFECT_FOUNDING_FORGOTTEN] = "founding-forgotten",
     [DEFECT_STALE_READ] = "stale-read",
     [DEFECT_WATCH_SKIPS_AT_THE_SWITCH] = "watch-skips-at-the-switch",
     [DEFECT_WATCH_SILENT_WITHOUT_LEADER] = "watch-silent-without-leader",

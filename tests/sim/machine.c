@@ -479,7 +479,14 @@ static void list_others(const struct machine *machine, char *ret, size_t size) {
             length += (size_t)snprintf(ret + length, size - length, "%s ", machines[i].address);
 }
 
+static void list_all(const struct machine *machine, char ret[static INITIAL_CLUSTER_SIZE]) {
+    ret[0] = '\0';
+    for (unsigned i = 1; i <= machine_count && machine->initial_cluster; i++)
+        ret += sprintf(ret, "%s=%s ", machines[i].name, machines[i].address);
+}
+
 void machine_start(struct machine *machine) {
+    char initial_cluster[INITIAL_CLUSTER_SIZE];
     char join[MACHINES_MAX * (sizeof machine->address + 1)];
     struct node_options options = {
         .name = machine->name,
@@ -488,6 +495,7 @@ void machine_start(struct machine *machine) {
         .client_address = machine->client_address,
         .bootstrap = machine->bootstrap,
         .join = join,
+        .initial_cluster = initial_cluster,
         .allow_join = machine->allow_join,
         .election_timeout = 1000,
         .heartbeat = 100,
@@ -516,6 +524,7 @@ void machine_start(struct machine *machine) {
     second_clusters_make_way(machine);
     faults->write_failed = faults->read_failed = false;
     list_others(machine, join, sizeof join);
+    list_all(machine, initial_cluster);
     rot_configure(machine, &options);
     machine->life++;
     machine->starts++;

@@ -52,6 +52,7 @@ struct machine {
     const char *dying_of; /* set while the node runs; it dies at the end of the turn */
     char name[16], address[32], client_address[32], directory[32];
     bool bootstrap;
+    bool initial_cluster; /* its InitialCluster= lists all machines */
     bool second_cluster; /* see second_clusters.h */
     bool joins; /* with an empty disk it asks the others to be taken in (Join=) */
     enum join_policy allow_join;

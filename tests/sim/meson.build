@@ -55,7 +55,8 @@ foreach name : [
   'kv/access/access_write', 'kv/write/delete_range', 'kv/mvcc/gaps', 'kv/mvcc/interests', 'kv/core/range', 'kv/mvcc/times',
   'kv/invitation_records', 'kv/transaction/transaction',
   'net/frame',
-  'node/core/random_id', 'node/messages', 'node/peers/admission', 'node/peers/copies', 'node/peers/incarnations',
+  'node/core/random_id', 'node/forming/agreement', 'node/forming/founding',
+  'node/messages', 'node/peers/admission', 'node/peers/copies', 'node/peers/incarnations',
   'node/peers/second_cluster', 'node/storage/compaction', 'node/storage/storage', 'node/transfer/snapshot_streams',
   'raft/apply', 'raft/codec', 'raft/entries', 'raft/failover', 'raft/guard', 'raft/member', 'raft/send', 'raft/withdrawal',
   'raft/write',
@@ -248,6 +249,23 @@ foreach defect, how : {
     suite: ['sim', 'rotating', 'without-sanitizers'],
     timeout: 600,
   )
+endforeach
+
+test_first_start = executable(
+  'test_first_start',
+  ['test_first_start.c', 'first_start.c', 'defects.c'],
+  objects: lib_defects.extract_objects('../../src/node/forming/agreement.c', '../../src/node/forming/founding.c'),
+  c_args: ['-DRAFTKV_DEFECTS'],
+  link_whole: lib_sim,
+  link_args: sim_link_args,
+  link_with: [node_libraries, lib_peer],
+  dependencies: [dep_proto, node_dependencies],
+  include_directories: includes,
+)
+test('first-start', test_first_start, args: ['1', '60'], suite: 'sim', timeout: 300)
+# A node takes its own proposal for chosen; a restarted empty node forgets its part. Symptom of both: a second cluster.
+foreach defect : ['founded-without-majority', 'founding-forgotten']
+  test('finds-' + defect, test_first_start, args: ['1', '3000', defect], suite: ['sim', 'rotating', 'without-sanitizers'], timeout: 300)
 endforeach
 
 if cmocka.found()

@@ -277,6 +277,8 @@ static bool majority_has(const struct voters *voters, uint64_t index, uint64_t t
     for (size_t i = 0; i < voters->count; i++) {
         const struct seen *seen = seen_of_member(voters->ids[i]);
 
+        if (!seen && voters->ids[i] <= INITIAL_MEMBERS_MAX)
+            continue; /* a vacancy */
         /* What a disk had before it was wiped may have been answered. */
         count += !seen || index <= seen->durable.begin || term_at(&seen->durable, index) == term;
     }
@@ -346,6 +348,9 @@ static void check_step(const struct configuration *before, const struct configur
         const struct server *old = &before->servers[i];
         const struct server *new = configuration_find(after, old->id);
 
+        /* Filling a vacancy counts once, below. */
+        if (!new &&server_is_vacant(old) && configuration_find_name(after, old->name))
+            continue;
         changes += (old->role == MEMBER_VOTER) != (new &&new->role == MEMBER_VOTER);
     }
     for (size_t i = 0; i < after->count; i++)
@@ -457,6 +462,9 @@ void oracle_look(struct machine *machine) {
     must(member->raft.current_term >= seen->term, "%s's term falls from %" PRIu64 " to %" PRIu64,
          machine->name, seen->term, (uint64_t)member->raft.current_term);
     seen->term = member->raft.current_term;
+    /* The founders have chosen entry 1, so it needs no leader. */
+    if (machine->initial_cluster && member->entries.last_index > 0 && oracle.committed.last == 0)
+        set_term(&oracle.committed, 1, 1);
     changed = look_at_log(machine, member);
     if (member->raft.state == RAFT_LEADER)
         look_at_leader(machine, member);
@@ -587,6 +595,8 @@ void oracle_ran(struct machine *machine, struct job *job) {
 
     if (job == &node->storage->persist_job)
         look_at_write(machine);
+    if (job == &node->forming->creation.job && node->forming->creation.result == 0)
+        set_term(&oracle.seen[machine->number].durable, 1, 1);
     if (job == &node->storage->install.job)
         look_at_install(machine);
     oracle.figures.flushes += job == &node->storage->merge.job &&

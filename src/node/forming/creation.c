@@ -1,6 +1,6 @@
 /*
  * creation: writes a cluster's id and its entry 1, a configuration of term 1, into an empty data
- * directory: at the start for Bootstrap=, or later for CreateCluster.
+ * directory: at the start for Bootstrap=, or later for CreateCluster and InitialCluster=.
  *
  * The id is written first, with a flag that is cleared after the entry. After a crash in between,
  * the next start completes the creation regardless of Bootstrap=.
@@ -14,22 +14,35 @@
 #include "node/forming/forming.h"
 #include "store/fs/space.h"
 
-/* The caller frees the entry's data. */
-static struct log_entry entry_of(const struct configuration *configuration) {
-    struct log_entry entry = {.term = 1, .type = ENTRY_CHANGE};
-    uint8_t *data;
+bool creation_is_founder(const struct node *node) {
+    const struct founding *own = &node->identity.founding;
+    struct configuration configuration;
+    const char *reason;
 
-    configuration_encode(configuration, &data, &entry.size);
-    entry.data = data;
-    return entry;
+    return own->existing_id != 0 && own->proposed_id == own->existing_id &&
+           configuration_decode(own->configuration, own->size, &configuration, &reason) == 0 &&
+           configuration_find(&configuration, node->identity.member_id);
 }
 
-static struct log_entry entry_of_self(const struct node *node) {
+static bool was_agreed(const struct node *node, uint64_t cluster_id) {
+    return cluster_id == node->identity.founding.existing_id && creation_is_founder(node);
+}
+
+/* The chosen configuration, or else this node alone. The caller frees the entry's data. */
+static struct log_entry first_entry(const struct node *node, uint64_t cluster_id) {
+    const struct founding *own = &node->identity.founding;
     const struct server self = server_of_identity(&node->identity, MEMBER_VOTER);
+    struct log_entry entry = {.term = 1, .type = ENTRY_CHANGE, .size = own->size};
     struct configuration configuration = {.count = 0};
+    uint8_t *data;
 
     configuration_add(&configuration, &self);
-    return entry_of(&configuration);
+    if (was_agreed(node, cluster_id))
+        data = xmemdup(own->configuration, own->size);
+    else
+        configuration_encode(&configuration, &data, &entry.size);
+    entry.data = data;
+    return entry;
 }
 
 static int write_cluster(struct creation *creation) {
@@ -54,9 +67,10 @@ static void note_created(struct node *node, uint64_t cluster_id) {
     node->identity.cluster_id = cluster_id;
     second_cluster_suspect(node);
     journal_field(&event, "RAFTKV_CLUSTER=%016" PRIx64, cluster_id);
-    journal_with(LOG_NOTICE, event.fields,
-                 "Created the new cluster %016" PRIx64 " with this node as its first member.",
-                 cluster_id);
+    journal_with(LOG_NOTICE, event.fields, "Created the new cluster %016" PRIx64 " with %s.",
+                 cluster_id,
+                 was_agreed(node, cluster_id) ? "the members of InitialCluster="
+                                              : "this node as its first member");
 }
 
 static int explain(const struct node *node, int error, struct failure *failure) {
@@ -68,11 +82,12 @@ static int explain(const struct node *node, int error, struct failure *failure) 
 /* ---- at the start ---- */
 
 static int create_now(struct node *node, struct log_recovery *recovery) {
+    uint64_t cluster_id = node->identity.cluster_id ?: node_random_id(node->host);
     struct creation creation = {
         .node = node,
-        .cluster_id = node->identity.cluster_id ?: node_random_id(node->host),
+        .cluster_id = cluster_id,
         .term = MAX(recovery->term, 1),
-        .entry = entry_of_self(node),
+        .entry = first_entry(node, cluster_id),
     };
     int result = write_cluster(&creation);
 
@@ -81,7 +96,7 @@ static int create_now(struct node *node, struct log_recovery *recovery) {
     recovery->term = creation.term;
     recovery->last_index = 1;
     if (result == 0)
-        note_created(node, creation.cluster_id);
+        note_created(node, cluster_id);
     return result;
 }
 
@@ -126,8 +141,7 @@ static void create_done(struct job *job) {
     service_cluster_created(node->service, NULL);
 }
 
-/* Takes over the entry's data. */
-static void begin(struct node *node, uint64_t cluster_id, struct log_entry entry) {
+static void begin(struct node *node, uint64_t cluster_id) {
     struct creation *creation = &node->forming->creation;
     struct member_view view;
 
@@ -138,9 +152,13 @@ static void begin(struct node *node, uint64_t cluster_id, struct log_entry entry
         .job = {.run = create_work, .done = create_done},
         .cluster_id = cluster_id,
         .term = MAX(view.term, 1), /* a leader that tried to add this node has raised it */
-        .entry = entry,
+        .entry = first_entry(node, cluster_id),
     };
     node->host->submit(node->host, LANE_LOG, &creation->job);
+}
+
+void creation_found(struct node *node) {
+    begin(node, node->identity.founding.existing_id);
 }
 
 int creation_request(void *data, struct failure *failure) {
@@ -160,6 +178,6 @@ int creation_request(void *data, struct failure *failure) {
                            "directory is lost or not mounted. Mount it, or remove that member and "
                            "add this node again.",
                            former, node->identity.name);
-    begin(node, node_random_id(node->host), entry_of_self(node));
+    begin(node, node_random_id(node->host));
     return 0;
 }

@@ -4,6 +4,7 @@
  */
 #pragma once
 
+#include "node/forming/agreement.h"
 #include "node/peers/peers.h"
 
 /* The write of entry 1 on a running node. */
@@ -17,8 +18,35 @@ struct creation {
     bool has_id; /* the data directory has the cluster id, so there is no way back */
 };
 
+/* A node of InitialCluster=, as this one knows it. */
+struct listed_node {
+    struct founder *founder;
+    uint64_t ask_at; /* host time; UINT64_MAX: a question is in flight, or it is this node */
+    bool was_asked;  /* a question has ended, with or without an answer */
+    struct identity identity;
+    struct failure failure; /* why it does not count; ERROR_OK: it does */
+};
+
+/* An empty node with InitialCluster=. Times are host times. */
+struct founder {
+    struct node *node;
+    uint64_t turn_ms; /* about an election timeout */
+    struct agreement agreement;
+    struct listed_node listed[INITIAL_MEMBERS_MAX];
+    uint64_t majority_since; /* 0: no cluster can be formed now */
+    uint64_t changed_at;     /* of this node's state */
+    uint64_t advance_at, not_before;
+    char reported[768]; /* the text that was logged last */
+
+    bool writing;
+    struct job job;
+    struct founding next;
+    int result;
+};
+
 struct forming {
     struct creation creation;
+    struct founder *founder; /* NULL unless the node started empty, with InitialCluster= */
 };
 
 /* creation.c */
@@ -28,3 +56,15 @@ int creation_at_start(struct node *node, bool bootstrap, struct log_recovery *re
                       struct failure *failure);
 /* Implements service_node.create_cluster(). */
 int creation_request(void *data, struct failure *failure);
+/* Whether this node has the chosen proposal, and its member id is in there. */
+bool creation_is_founder(const struct node *node);
+/* Begins to write that proposal. If the disk is full, the node stays empty. */
+void creation_found(struct node *node);
+
+/* founding.c */
+/* Reads the node's state into its identity. `list` is NULL without InitialCluster=. */
+int founding_open(struct node *node, const struct initial_cluster *list, uint64_t election_timeout,
+                  struct failure *failure);
+void founding_tick(struct node *node);
+uint64_t founding_deadline(const struct node *node);
+void founding_deinit(struct node *node);

@@ -25,7 +25,7 @@ static int check_against_configuration(const struct node *node, const struct ide
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "Member %016llx is named %s in the configuration, but calls itself %s.",
                            (unsigned long long)from->member_id, server->name, from->name);
-    if (!server && named &&
+    if (!server && named && !server_is_vacant(named) &&
         (from->cluster_id == 0 || view.serving || DEFECT(REPLACED_MEMBER_LOCKED_OUT)))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "The name %s belongs to member %016llx, not to %016llx. If its data "

@@ -54,6 +54,16 @@ static uint64_t wanted_from(const struct node *node) {
     return lonely_from(node, &view);
 }
 
+void announce_add_join(struct node *node, const char *address) {
+    struct announcement *announcement = &node->peers->announcement;
+
+    for (unsigned i = 0; i < announcement->join_count; i++)
+        if (strcmp(announcement->join[i], address) == 0)
+            return;
+    check(announcement->join_count < JOIN_ADDRESSES_MAX);
+    strcpy(announcement->join[announcement->join_count++], address);
+}
+
 void announce_init(struct node *node, const char *join, uint64_t election_timeout) {
     struct announcement *announcement = &node->peers->announcement;
     _cleanup_free_ char *copy = xstrdup(join ? join : "");

@@ -78,7 +78,9 @@ static uint32_t find_common_protocol(const struct node *node) {
 
     member_peers(node->member, &peers);
     for (size_t i = 0; i < peers.count; i++)
-        if (peers.servers[i].id != node->identity.member_id)
+        if (server_is_vacant(&peers.servers[i]))
+            common = MIN(common, PROTOCOL_V6); /* no older node may fill it */
+        else if (peers.servers[i].id != node->identity.member_id)
             common = MIN(common, least_protocol_of(node, peers.servers[i].id));
     /* Nodes that cannot read the names in the log are not admitted. */
     return MAX(common, member_names_protocol(node->member));

@@ -162,6 +162,8 @@ void incarnations_deinit(struct node *node);
 
 /* announce.c */
 void announce_init(struct node *node, const char *join, uint64_t election_timeout);
+/* As if Join= had this address. */
+void announce_add_join(struct node *node, const char *address);
 /* `peers` is the newest configuration. */
 void announce_update_peers(struct node *node, const struct configuration *peers);
 void announce_tick(struct node *node);

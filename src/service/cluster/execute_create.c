@@ -25,7 +25,8 @@ static int check_creation(const struct call *call, struct failure *failure) {
                            name);
     if (service->asks_to_join)
         return failure_set(failure, ERROR_CONFIGURATION_CONFLICT,
-                           "%s has Join= in its configuration. To create a cluster instead, remove "
+                           "%s has Join= or InitialCluster= in its configuration. To create a "
+                           "cluster instead, remove "
                            "that setting and restart the node.",
                            name);
     return 0;

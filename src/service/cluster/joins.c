@@ -74,17 +74,29 @@ const char *joins_address(struct service *service, const char *name) {
 
 /* ---- being asked by a node ---- */
 
+static const struct server *vacancy_of(const struct service *service, const char *name) {
+    return configuration_find_vacancy(member_configuration(service->member), name);
+}
+
 /* What keeps it from ever being added as it is now. */
 static int check_newcomer(struct service *service, const struct identity *newcomer,
                           struct failure *failure) {
     const struct configuration *configuration = member_configuration(service->member);
     const struct join *named = find_name(service, newcomer->name);
     const struct join *known = find(service, newcomer->member_id);
+    const struct server *vacancy = vacancy_of(service, newcomer->name);
 
+    if (vacancy && strcmp(vacancy->peer_address, newcomer->peer_address) != 0)
+        return failure_set(failure, ERROR_ALREADY_EXISTS,
+                           "The cluster was formed with %s=%s in InitialCluster=. To use the "
+                           "address %s, remove that member and add the node.",
+                           vacancy->name, vacancy->peer_address, newcomer->peer_address);
     for (size_t i = 0; i < configuration->count; i++) {
         const struct server *server = &configuration->servers[i];
         bool same_peers = strcmp(server->peer_address, newcomer->peer_address) == 0;
 
+        if (server == vacancy)
+            continue;
         if (same_peers || strcmp(server->client_address, newcomer->client_address) == 0)
             return failure_set(
                 failure, ERROR_ALREADY_EXISTS, "The address %s is in use by member %s.",
@@ -100,7 +112,7 @@ static int check_newcomer(struct service *service, const struct identity *newcom
                            "Node %s is already asking to join from %s. If it has moved, its new "
                            "address is accepted %d s after its last request from the old one.",
                            known->name, known->peer_address, JOIN_KEPT_MS / 1000);
-    if (configuration->count == MEMBERS_MAX)
+    if (!vacancy && configuration->count == MEMBERS_MAX)
         return failure_set(failure, ERROR_TOO_LARGE, "A cluster can have at most %d members.",
                            MEMBERS_MAX);
     return 0;
@@ -202,7 +214,9 @@ static void add(struct service *service, struct join *join, enum join_policy pol
     join->adding = true;
     if (join->failure.code == ERROR_OK) /* the first time */
         say_accepted(service, join,
-                     policy == JOIN_VOTER ? "AllowJoin=voter" : "AllowJoin=nonvoter");
+                     vacancy_of(service, join->name) ? "InitialCluster="
+                     : policy == JOIN_VOTER          ? "AllowJoin=voter"
+                                                     : "AllowJoin=nonvoter");
     service_handle_for(service, request, &caller);
 }
 
@@ -223,9 +237,12 @@ static void add_unless_adding(struct service *service, struct join *join, enum j
 
 void service_join(struct service *service, const struct identity *newcomer, enum join_policy policy,
                   struct announce_reply *ret) {
+    const struct server *vacancy = vacancy_of(service, newcomer->name);
     struct join *join;
     bool is_new;
 
+    if (vacancy)
+        policy = vacancy->role == MEMBER_VOTER ? JOIN_VOTER : JOIN_NONVOTER;
     joins_forget_old(service);
     if (check_newcomer(service, newcomer, &ret->said) != 0)
         return;

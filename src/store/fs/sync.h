@@ -56,7 +56,7 @@ bool store_finds_space(int fd);
  * Small text files that are replaced as a whole: lines `key=value`, and a last line with the
  * CRC-32C of those before.
  */
-enum { SMALL_FILE_MAX = 4096 };
+enum { SMALL_FILE_MAX = 32 * 1024 };
 
 /* Replaces directory/name durably: write, fsync, rename, fsync of the directory. Negative errno. */
 int store_replace_file(const char *directory, const char *name, const char *text);

@@ -145,6 +145,12 @@ const struct server *configuration_find(const struct configuration *c, uint64_t 
     return NULL;
 }
 
+/* The configurations of this world have no vacancies. */
+const struct server *configuration_find_vacancy(const struct configuration *c, const char *name) {
+    (void)c, (void)name;
+    return NULL;
+}
+
 const char *configuration_name_of(const struct configuration *c, uint64_t id) {
     return configuration_find(c, id) ? configuration_find(c, id)->name : "";
 }

@@ -85,6 +85,33 @@ static void a_node_joins_through_those_that_are_named(void **state) {
         "joins one\n");
 }
 
+static void the_initial_cluster_lists_this_node_at_its_address(void **state) {
+    static const char *const invalid[] = {
+        "a:1",
+        "a=",
+        "=a:1",
+        "a=b",
+        "a=0.0.0.0:1",
+        "a=a:1 a=b:1",
+        "a=a:1 b=a:1",
+        "a-b=a:1 a_b=b:1",
+        "a=a:1 b=a:2 c=a:3 d=a:4 e=a:5 f=a:6 g=a:7 h=a:8 i=a:9 j=a:10"};
+    struct initial_cluster cluster;
+    struct options o = good(*state, "[Node]\nInitialCluster=z=z:1,  nodeA=127.0.0.1:4712\n");
+
+    assert_string_equal(o.initial_cluster, "nodeA=127.0.0.1:4712 z=z:1");
+    for (size_t i = 0; i < sizeof invalid / sizeof *invalid; i++)
+        assert_true(initial_cluster_parse(invalid[i], &cluster) < 0);
+    bad(*state, "[Node]\nInitialCluster=z=z:1\n",
+        "e nodeA.conf:2: InitialCluster= does not list this node, nodeA; add it, or use Join= "
+        "instead\n");
+    bad(*state, "[Node]\nInitialCluster=nodeA=a:1\n",
+        "e nodeA.conf:2: InitialCluster= has nodeA=a:1, but this node advertises 127.0.0.1:4712; "
+        "ListenPeers= or AdvertisePeers= must be the same as the entry\n");
+    bad(*state, "[Node]\nInitialCluster=nodeA=127.0.0.1:4712\nBootstrap=yes\n",
+        "e nodeA.conf:2: InitialCluster= and Bootstrap=yes are both set; use only one of them\n");
+}
+
 static void every_key_says_what_it_takes_and_what_for(void **state) {
     char text[256];
 
@@ -355,6 +382,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(an_empty_file_gives_every_default),
         TEST(a_listen_key_takes_a_list_and_advertises_what_others_can_reach),
+        TEST(the_initial_cluster_lists_this_node_at_its_address),
         TEST(the_last_changes_stay_unless_the_age_of_the_history_is_set),
         TEST(every_key_can_be_set),
         TEST(a_node_joins_through_those_that_are_named),

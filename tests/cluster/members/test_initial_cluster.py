@@ -1,0 +1,80 @@
+"""InitialCluster=: the same line on every node. The simulator adds crashes and partitions."""
+
+from lib.cluster import free_port
+from lib.waiting import wait_until
+
+QUICK = ["[Raft]", "ElectionTimeoutSec=500ms", "HeartbeatSec=50ms"]
+
+
+def configure(node, listed, *settings):
+    line = " ".join(f"{other.name}={other.peer_address}" for other in listed)
+    node.settings = [f"InitialCluster={line}", *settings, *QUICK]
+    node.write_configuration()
+
+
+def start(cluster, *nodes):
+    for node in nodes:
+        node.launch()
+    for node in nodes:
+        node.wait_until_it_answers()
+        if node in cluster.outsiders:
+            cluster.outsiders.remove(node)
+            cluster.nodes.append(node)
+
+
+def wait_for_words(node, words):
+    wait_until(f"{node.name} logs '{words}'", lambda: words in node.said())
+
+
+def is_member(cluster, node):
+    return node.status().id in [member.id for member in cluster.members().members]
+
+
+def test_a_majority_forms_it_a_late_node_joins_and_an_emptied_one_must_be_added_again(secured):
+    cluster = secured.cluster
+    late, *early = nodes = [secured.make_node() for _ in range(3)]
+    for node in nodes:
+        configure(node, nodes[::-1] if node is late else nodes, "AllowJoin=no")
+    start(cluster, early[1])
+    wait_for_words(early[1], "Waiting for a majority of InitialCluster=; 1 of 3 are up.")
+    start(cluster, early[0])
+    cluster.put(early[0], b"key", b"value")
+    assert cluster.member_roles() == {node.name: "voter" for node in nodes}
+    start(cluster, late)
+    wait_until("the late node is a member", lambda: is_member(cluster, late))
+    wait_until("it has the data", lambda: b"key" in late.contents())
+
+    late.stop()
+    late.wipe()
+    late.start()
+    wait_for_words(late, "exists already, so this node creates none")
+    wait_for_words(late, "remove the member and add it again")
+    assert late.status().cluster_id == 0 and not is_member(cluster, late)
+    cluster.change("remove_server", name=late.name)
+    cluster.add(late)
+    assert is_member(cluster, late)
+
+
+def test_lines_that_differ_form_nothing_until_they_are_corrected(make_cluster):
+    cluster = make_cluster(0)
+    first, second, absent = (cluster.make_node() for _ in range(3))
+    configure(first, [first, second])
+    configure(second, [first, second, absent])
+    start(cluster, first, second)
+    for node, other in (first, second), (second, first):
+        wait_for_words(node, f"InitialCluster= differs between this node and {other.name}")
+        assert node.status().cluster_id == 0
+    second.stop()
+    configure(second, [first, second])
+    second.start()
+    cluster.put(first, b"key", b"value")
+
+
+def test_nodes_with_the_same_client_address_are_reported(make_cluster):
+    cluster = make_cluster(0)
+    nodes = [cluster.make_node() for _ in range(2)]
+    shared = f"AdvertiseClients=127.0.0.1:{free_port()}"
+    for node in nodes:
+        configure(node, nodes, shared)
+    start(cluster, *nodes)
+    wait_for_words(nodes[0], "two servers have the same client address")

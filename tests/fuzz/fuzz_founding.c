@@ -1,0 +1,97 @@
+/*
+ * InitialCluster=, and the agreement of one node with others that show arbitrary states.
+ *
+ * Input: 1 byte. Even: the rest is a value of the setting. Odd: the rest is a sequence of answers,
+ * each a variation of an earlier state.
+ */
+#include "fuzz.h"
+#include "node/forming/agreement.h"
+
+static void take_setting(struct input *input) {
+    _cleanup_free_ char *text = xcalloc(1, input->size + 1);
+    struct initial_cluster cluster, again;
+    char sorted[INITIAL_CLUSTER_SIZE];
+
+    if (input->size > 0)
+        memcpy(text, input->data, input->size);
+    if (initial_cluster_parse(text, &cluster) < 0)
+        return;
+    initial_cluster_format(&cluster, sorted);
+    check(initial_cluster_parse(sorted, &again) == 0);
+    check(again.count == cluster.count && again.checksum == cluster.checksum &&
+          again.checksum != 0);
+}
+
+static void vary(struct identity *node, const struct identity *nodes, struct input *input) {
+    struct founding *founding = &node->founding;
+    uint64_t *const numbers[] = {
+        &founding->list,        &founding->promised, &founding->accepted, &founding->proposed_id,
+        &founding->existing_id, &node->cluster_id,   &node->member_id};
+    uint8_t kind = take_byte(input) % 11, value = take_byte(input);
+
+    if (kind < sizeof numbers / sizeof *numbers)
+        *numbers[kind] = value < 0xf0 ? value : UINT64_MAX >> (value - 0xf0);
+    else if (kind == 7)
+        *founding = nodes[0].founding;
+    else if (kind == 8)
+        founding->configuration[value] = take_byte(input);
+    else if (kind == 9)
+        founding->size = value;
+    else
+        memmove(node->client_address,
+                value & 4 ? nodes[value % 3].peer_address : nodes[value % 3].client_address,
+                sizeof node->client_address);
+    node->member_id = node->member_id ?: 1; /* as hello_get_identity() ensures */
+}
+
+/* As founding.c does it. */
+static void step(const struct agreement *agreement, struct identity *self, bool starts_ballot) {
+    struct founding next = self->founding;
+    const char *reason;
+
+    agreement_learn(agreement, &next);
+    if (next.existing_id == 0 && !agreement_find_dissenter(agreement) &&
+        !agreement_find_conflict(agreement, &reason)) {
+        agreement_vote(agreement, 77, &next);
+        if (starts_ballot)
+            agreement_start_ballot(agreement, &next);
+    }
+    check(agreement_is_valid(&agreement->list, &next) && next.promised >= self->founding.promised);
+    check(self->founding.existing_id == 0 || next.existing_id == self->founding.existing_id);
+    self->founding = next;
+}
+
+static void take_answers(struct input *input) {
+    struct agreement agreement = {.self = 0};
+    struct identity nodes[3];
+
+    check(initial_cluster_parse("a=a:2 b=b:2 c=c:2", &agreement.list) == 0);
+    for (size_t i = 0; i < 3; i++) {
+        nodes[i] =
+            (struct identity){.member_id = 100 + i, .founding.list = agreement.list.checksum};
+        strcpy(nodes[i].name, agreement.list.members[i].name);
+        strcpy(nodes[i].peer_address, agreement.list.members[i].address);
+        strcpy(stpcpy(nodes[i].client_address, nodes[i].name), ":1");
+    }
+    agreement.nodes[0] = &nodes[0];
+    while (input->size > 0) {
+        uint8_t flags = take_byte(input);
+        size_t place = 1 + (flags & 1);
+
+        vary(&nodes[place], nodes, input);
+        agreement.nodes[place] =
+            !(flags & 2) && agreement_takes(&agreement.list, place, &nodes[place]) ? &nodes[place]
+                                                                                   : NULL;
+        step(&agreement, &nodes[0], flags & 4);
+    }
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    struct input input = {data, size};
+
+    if (take_byte(&input) % 2 == 0)
+        take_setting(&input);
+    else
+        take_answers(&input);
+    return 0;
+}

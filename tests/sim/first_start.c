@@ -1,0 +1,290 @@
+#include "first_start.h"
+
+#include <string.h>
+
+#include "base/memory.h"
+#include "network.h"
+#include "node/parts.h"
+#include "oracle.h"
+#include "proto/copy.h"
+#include "store/fs/hooks.h"
+
+static struct {
+    uint64_t cluster_id;          /* the first that any node had */
+    bool wiped[MACHINES_MAX + 1]; /* its present disk is not its first */
+    uint64_t start_at[MACHINES_MAX + 1];
+    bool changing; /* a request of the administrator is in flight */
+} story;
+
+static const struct identity *identity_of(const struct machine *machine) {
+    return node_identity(machine->node);
+}
+
+/* ---- what must hold after each event, besides the oracle's rules ---- */
+
+static void check_one_cluster(void) {
+    for (unsigned i = 1; i <= machine_count; i++) {
+        uint64_t id = machines[i].node ? identity_of(&machines[i])->cluster_id : 0;
+
+        if (story.cluster_id == 0)
+            story.cluster_id = id;
+        must(id == 0 || id == story.cluster_id, "%s is in a second cluster", machines[i].name);
+    }
+}
+
+static void nothing(struct happening *happening) {
+    free(happening);
+}
+
+static void pass(uint64_t time) {
+    uint64_t end = world_now() + time;
+
+    world_at(end, xcalloc(1, sizeof(struct happening)), nothing);
+    while (world_now() < end) {
+        must(world_step(), "nothing is left to happen");
+        check_one_cluster();
+    }
+}
+
+static void start_those_due(void) {
+    for (unsigned i = 1; i <= machine_count; i++)
+        if (!machines[i].node && world_now() >= story.start_at[i])
+            machine_start(&machines[i]);
+}
+
+static void wait_for(bool (*condition)(void), unsigned seconds, const char *complaint) {
+    for (unsigned i = 0; !condition(); i++) {
+        must(i < seconds * 10, "%s", complaint);
+        start_those_due();
+        pass(100 * MS);
+    }
+}
+
+/* ---- faults ---- */
+
+static bool is_member_with_data(const struct machine *machine) {
+    return machine->node && configuration_find(member_configuration(node_member(machine->node)),
+                                               identity_of(machine)->member_id);
+}
+
+/* Within the guarantee: the disk has had no part yet, or a majority keeps the cluster. */
+static bool may_wipe(const struct machine *victim) {
+    unsigned others = 0, wiped = 0;
+
+    for (unsigned i = 1; i <= machine_count; i++) {
+        others += &machines[i] != victim && is_member_with_data(&machines[i]);
+        wiped += story.wiped[i];
+    }
+    if (!victim->node || wiped >= (machine_count - 1) / 2)
+        return false;
+    return others > machine_count / 2 || (wiped == 0 && identity_of(victim)->cluster_id == 0 &&
+                                          identity_of(victim)->founding.promised == 0 &&
+                                          !victim->node->forming->founder->writing);
+}
+
+static void isolate(unsigned number, bool isolated) {
+    for (unsigned i = 1; i <= machine_count; i++) {
+        network_block(number, i, isolated && i != number);
+        network_block(i, number, isolated && i != number);
+    }
+}
+
+static void inject_fault(bool wipes) {
+    unsigned number = (unsigned)chance_between(1, machine_count);
+    unsigned other = (unsigned)chance_between(1, machine_count);
+    struct machine *machine = &machines[number];
+    uint64_t kind = chance_below(8);
+
+    if (kind == 0 && machine->node) {
+        machine_crash(machine, "the power fails");
+        story.start_at[number] = world_now() + chance_latency(MS, 8 * (uint64_t)SECOND);
+    } else if (kind == 1 && machine->node) {
+        machine_crash_at_write(machine, chance_between(1, 20));
+    } else if (kind == 2 && other != number) {
+        network_block(number, other, true);
+    } else if (kind == 3) {
+        isolate(number, chance_one_in(2));
+    } else if (kind == 4 && wipes && may_wipe(machine)) {
+        machine_wipe(machine);
+        story.wiped[number] = true;
+    } else if (kind == 5 && machine_up(machine)) {
+        machine_pause(machine, chance_latency(MS, 3 * (uint64_t)SECOND));
+    } else if (kind >= 6) {
+        network_heal();
+    }
+}
+
+/* The agreement is at its most fragile when a node has just proposed, or learned the outcome. */
+static bool isolate_founder(bool at_proposal) {
+    for (unsigned i = 1; i <= machine_count; i++) {
+        const struct founding *own = machines[i].node ? &identity_of(&machines[i])->founding : NULL;
+
+        if (own && (at_proposal ? own->accepted : own->existing_id) != 0) {
+            isolate(i, true);
+            return true;
+        }
+    }
+    return false;
+}
+
+static void ignore_response(void *data, const Raftkv__V1__Response *response) {
+    (void)data, (void)response;
+}
+
+static void ask(struct machine *machine, Raftkv__V1__Request *request, service_reply reply) {
+    service_handle_for(node_service(machine->node), message_copy(&request->base),
+                       &(struct service_caller){.door = "", .asker.machine = true, .reply = reply});
+    machine_turn(machine);
+}
+
+/* Gives the oracle committed entries that a later leader must have. */
+static void write_something(void) {
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    Raftkv__V1__BarrierRequest barrier = RAFTKV__V1__BARRIER_REQUEST__INIT;
+
+    request.body_case = RAFTKV__V1__REQUEST__BODY_BARRIER;
+    request.barrier = &barrier;
+    if (oracle_leader())
+        ask(oracle_leader(), &request, ignore_response);
+}
+
+static void run_with_faults(bool wipes) {
+    uint64_t end = world_now() + chance_between(2, 25) * SECOND;
+    uint64_t rarity = chance_latency(3, 100);
+    bool strikes = chance_one_in(2), at_proposal = chance_one_in(2);
+
+    while (world_now() < end) {
+        start_those_due();
+        if (strikes && story.cluster_id == 0)
+            strikes = !isolate_founder(at_proposal);
+        if (chance_one_in(rarity))
+            inject_fault(wipes);
+        if (chance_one_in(20))
+            write_something();
+        pass(20 * MS);
+    }
+    network_heal();
+    for (unsigned i = 1; i <= machine_count; i++) {
+        machine_crash_at_write(&machines[i], 0);
+        story.start_at[i] = 0;
+    }
+}
+
+/* ---- the end ---- */
+
+static const struct server *server_of(const struct machine *machine) {
+    return configuration_find_name(member_configuration(node_member(oracle_leader()->node)),
+                                   machine->name);
+}
+
+static bool is_voter(const struct machine *machine) {
+    const struct server *server = server_of(machine);
+
+    return machine->node && server && server->role == MEMBER_VOTER &&
+           server->id == identity_of(machine)->member_id &&
+           server_is_at(server, machine->address, machine->client_address);
+}
+
+static bool is_lost(const struct machine *machine) {
+    const struct server *server = server_of(machine);
+
+    return story.wiped[machine->number] && machine->node && server && !server_is_vacant(server) &&
+           server->id != identity_of(machine)->member_id;
+}
+
+static bool all_are_voters_or_lost(void) {
+    for (unsigned i = 1; i <= machine_count; i++)
+        if (!oracle_leader() || (!is_voter(&machines[i]) && !is_lost(&machines[i])))
+            return false;
+    return true;
+}
+
+static void changed(void *data, const Raftkv__V1__Response *response) {
+    (void)data, (void)response;
+    story.changing = false;
+}
+
+static void replace(struct machine *machine) {
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    Raftkv__V1__RemoveServerRequest removal;
+    Raftkv__V1__AddVoterRequest addition;
+
+    raftkv__v1__remove_server_request__init(&removal);
+    raftkv__v1__add_voter_request__init(&addition);
+    removal.name = addition.name = machine->name;
+    addition.peer_address = machine->address;
+    if (is_lost(machine)) {
+        request.body_case = RAFTKV__V1__REQUEST__BODY_REMOVE_SERVER;
+        request.remove_server = &removal;
+    } else {
+        request.body_case = RAFTKV__V1__REQUEST__BODY_ADD_VOTER;
+        request.add_voter = &addition;
+    }
+    story.changing = true;
+    ask(oracle_leader(), &request, changed);
+}
+
+/* As the administrator, replaces the members whose disks were wiped. */
+static bool all_are_voters(void) {
+    for (unsigned i = 1; i <= machine_count; i++) {
+        if (!oracle_leader() || story.changing)
+            return false;
+        if (is_voter(&machines[i]))
+            continue;
+        if (story.wiped[i])
+            replace(&machines[i]);
+        return false;
+    }
+    return oracle_agree();
+}
+
+/* One member tells the empty ones, and they remember it when that member is gone too. */
+static void lose_majority(void) {
+    unsigned survivor = (unsigned)chance_between(1, machine_count);
+
+    for (unsigned i = 1; i <= machine_count; i++)
+        if (i != survivor)
+            machine_wipe(&machines[i]);
+    start_those_due();
+    pass(10 * SECOND);
+    for (unsigned i = 1; i <= machine_count; i++)
+        machine_crash(&machines[i], "the power fails");
+    story.start_at[survivor] = UINT64_MAX;
+    start_those_due();
+    pass(15 * SECOND);
+    for (unsigned i = 1; i <= machine_count; i++)
+        must(i == survivor || identity_of(&machines[i])->cluster_id == 0,
+             "%s has joined by itself after the loss of its disk", machines[i].name);
+}
+
+static bool has_leader(void) {
+    return oracle_leader();
+}
+
+static void start_bare_majority(void) {
+    for (unsigned late = 0; late < (machine_count - 1) / 2; late++)
+        story.start_at[chance_between(1, machine_count)] = UINT64_MAX;
+    wait_for(has_leader, 30, "a majority is up, and forms no cluster");
+    memset(story.start_at, 0, sizeof story.start_at);
+}
+
+void first_start_run(uint64_t seed, bool trace) {
+    store_hooks_init();
+    world_init(seed, trace);
+    oracle_init();
+    machine_count = chance_one_in(2) ? 3 : (unsigned)chance_between(2, 5);
+    for (unsigned i = 1; i <= machine_count; i++) {
+        machine_init(&machines[i], i);
+        machines[i].initial_cluster = true;
+        machines[i].allow_join = chance_one_in(2) ? JOIN_NO : JOIN_ASK;
+        machines[i].snapshot_entries = machines[i].trailing_entries = chance_between(2, 30);
+        story.start_at[i] = world_now() + chance_below(chance_one_in(2) ? SECOND : 10 * SECOND);
+    }
+    if (chance_one_in(5))
+        start_bare_majority();
+    run_with_faults(chance_one_in(2));
+    wait_for(all_are_voters_or_lost, 300, "not all nodes become voters by themselves");
+    wait_for(all_are_voters, 120, "a member that lost its disk cannot be replaced");
+    if (chance_one_in(4))
+        lose_majority();
+}

@@ -1,0 +1,53 @@
+/* Runs the seeds FIRST to LAST of first_start.h. With a DEFECT, one of them has to fail. A single
+ * seed is traced. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/journal.h"
+#include "defects.h"
+#include "first_start.h"
+#include "world.h"
+
+static void journal_line(void *data, int priority, const char *message, const char *const *fields,
+                         size_t count) {
+    (void)data, (void)fields, (void)count;
+    remark("journal <%d> %s", priority, message);
+}
+
+static bool passes(unsigned long seed, bool trace) {
+    pid_t child = fork();
+    int status;
+
+    check(child >= 0);
+    if (child == 0) {
+        first_start_run(seed, trace);
+        fflush(NULL);
+        _exit(EXIT_SUCCESS); /* crashed nodes leave Berkeley DB's memory behind */
+    }
+    check(waitpid(child, &status, 0) == child);
+    return status == 0;
+}
+
+int main(int argc, char **argv) {
+    bool has_defect = argc == 4;
+    unsigned long first, last;
+
+    if (argc < 3 || argc > 4 || (has_defect && !defects_choose(argv[3]))) {
+        fprintf(stderr, "Usage: %s FIRST LAST [DEFECT]\n", argv[0]);
+        return 2;
+    }
+    first = strtoul(argv[1], NULL, 10);
+    last = strtoul(argv[2], NULL, 10);
+    journal_set_sink(journal_line, NULL, "console");
+    for (unsigned long seed = first; seed <= last; seed++) {
+        if (passes(seed, first == last))
+            continue;
+        printf("Seed %lu fails; replay it with: %s %lu %lu %s\n", seed, argv[0], seed, seed,
+               has_defect ? argv[3] : "");
+        return has_defect ? EXIT_SUCCESS : EXIT_FAILURE;
+    }
+    return has_defect ? EXIT_FAILURE : EXIT_SUCCESS;
+}
