@@ -84,8 +84,8 @@ A _voter_ counts towards the majority. A _non-voter_ only replicates the data. E
 client address, and a random ID that is generated with its data directory. A node that has lost its disk is therefore a
 new member: remove the old member, then add the new one under the same name. A cluster has at most 32 members.
 
-To move a member, restart it with new addresses in its configuration. It announces them to the cluster. Move voters one
-at a time: if all of them move at once, they cannot find each other.
+To move a member, restart it with new addresses in its configuration. It announces them to the cluster. If several move at
+once, list the new peer addresses of all members in _Join=_ or _InitialCluster=_ on each of them.
 
 *raftkvctl init* creates a cluster with TLS and access control, and *invite* and *join* add a machine to it. An administrator adds a
 node that is already configured with *raftkvctl add-voter* or *add-nonvoter*. A node can also request to join, with

@@ -85,16 +85,16 @@ Changes require a restart, unless the description of the key mentions a reload (
 *Join*=
 	The peer addresses of a cluster to join if the data directory is empty: 1 to 16 _HOST:PORT_ entries, separated by
 	spaces. The node tries them in turn until it finds the leader, and repeats its request every few seconds. The leader's
-	_AllowJoin_= determines the result. The setting is ignored once the node has been added, and cannot be combined with
-	_Bootstrap=yes_. Default: none.
+	_AllowJoin_= determines the result. A member without a leader looks for the other members at these addresses, so that
+	all of them can move at once. The setting cannot be combined with _Bootstrap=yes_. Default: none.
 
 *InitialCluster*=
 	The voters of a new cluster: 1 to 9 _NAME=HOST:PORT_ entries with their peer addresses, separated by spaces or commas.
 	Use the same entries on all nodes, in any order. This node's entry must be the address that it advertises. Nodes with
 	empty data directories form one cluster once a majority of them is up, and the others become voters when they start. An
 	empty node that finds an existing cluster creates none, and requests to join it; if it has been a member before, it
-	must be removed and added again. A majority of empty nodes that reaches no member forms a new cluster. The setting
-	cannot be combined with _Bootstrap=yes_ or _Join_=. Default: none.
+	must be removed and added again. A majority of empty nodes that reaches no member forms a new cluster. A member uses
+	the addresses like those of _Join_=. The setting cannot be combined with _Bootstrap=yes_ or _Join_=. Default: none.
 
 *AllowJoin*=
 	How this node handles join requests while it is the leader. _no_ refuses them. _ask_ holds them for an administrator to

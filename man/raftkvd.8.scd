@@ -301,6 +301,9 @@ _4b6e91d3c0a84f0d9b7e52f1a6c83d27_
 _d1f0a7b25c3e4e6c8a94b07f63e2195d_
 	A member was not found at the new address that it announced. RAFTKV_TERM, RAFTKV_MEMBER, RAFTKV_PEER.
 
+_b60d3f8a71c24e95a84f19e2c5d7036b_
+	This node found a member at another address, or gave up its old one. RAFTKV_TERM, RAFTKV_MEMBER, RAFTKV_PEER.
+
 _6cfcb826116e4c74b612792fdf1edea3_
 	The cluster has not yet accepted this node's new address. The message contains the response. RAFTKV_TERM, RAFTKV_MEMBER, RAFTKV_PEER.
 

@@ -39,9 +39,10 @@ const struct option_key option_keys[KEY_COUNT] = {
         {"Node", "Bootstrap", OPTION_BOOLEAN, AT(bootstrap), "no", 0, 0,
          "Create a single-node cluster if the data directory is empty; otherwise ignored.",
          .reloads = false},
-    [KEY_JOIN] = {"Node", "Join", OPTION_ADDRESSES, AT(join), "<none>", 0, 0,
-                  "Join the cluster of these nodes (HOST:PORT ...) if the data directory is empty.",
-                  .reloads = false},
+    [KEY_JOIN] =
+        {"Node", "Join", OPTION_ADDRESSES, AT(join), "<none>", 0, 0,
+         "Join the cluster of these nodes (HOST:PORT ...), or look for moved members there.",
+         .reloads = false},
     [KEY_INITIAL_CLUSTER] =
         {"Node", "InitialCluster", OPTION_MEMBERS, AT(initial_cluster), "<none>", 0, 0,
          "Form a cluster of these voters (NAME=HOST:PORT ...) if the data directory is empty.",

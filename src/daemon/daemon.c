@@ -283,6 +283,7 @@ static struct node_options node_options(const struct options *options) {
         .client_address = options->advertise_clients,
         .bootstrap = options->bootstrap,
         .join = options->join,
+        .hints = options->join,
         .initial_cluster = options->initial_cluster,
         .allow_join = (enum join_policy)options->allow_join,
         .election_timeout = options->election_timeout,

@@ -16,6 +16,7 @@ lib_node = static_library(
     'peers/copies.c',
     'peers/incarnations.c',
     'peers/known_members.c',
+    'peers/relocation.c',
     'peers/removal.c',
     'peers/second_cluster.c',
     'status.c',

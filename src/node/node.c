@@ -41,13 +41,15 @@ static void update_peers(struct node *node) {
     member_peers(node->member, &configuration);
     announce_update_peers(node, &configuration);
     copies_update(node);
+    relocation_update(node, &configuration);
     for (size_t i = 0; i < configuration.count; i++) {
         const struct server *server = &configuration.servers[i];
+        const char *address = relocation_address(node, server);
 
-        if (server->id == node->identity.member_id || server_is_vacant(server))
+        if (server->id == node->identity.member_id || server_is_vacant(server) || !address[0])
             continue;
         peers[count] = (struct peer){.member_id = server->id};
-        strcpy(peers[count].address, server->peer_address);
+        strcpy(peers[count].address, address);
         strcpy(peers[count].name, server->name);
         count++;
     }
@@ -82,6 +84,7 @@ static const struct node_part parts[] = {
     {NULL, NULL, NULL, measure_busy, NULL},
     {founding_tick, NULL, founding_deadline, NULL, founding_deinit},
     {announce_tick, NULL, announce_deadline, NULL, NULL},
+    {relocation_tick, relocation_flush, relocation_deadline, NULL, NULL},
     {copies_tick, NULL, copies_deadline, NULL, NULL},
     {NULL, stop_advance, stop_deadline, NULL, NULL},
 };

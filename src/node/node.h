@@ -25,6 +25,8 @@ struct node_options {
     const char *peer_address;   /* as advertised */
     const char *client_address; /* as advertised */
     const char *join; /* addresses, with spaces between, of nodes to ask for an empty directory */
+    /* The same form: where to look for members that have moved, unless initial_cluster is set. */
+    const char *hints;
     /* A valid value of InitialCluster= that has this name and peer address; NULL or empty: none. */
     const char *initial_cluster;
     enum join_policy allow_join;  /* who asks this node, as leader */

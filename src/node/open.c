@@ -101,12 +101,16 @@ static int open_member(struct node *node, const struct node_options *options,
     return 0;
 }
 
-static int open_forming(struct node *node, const struct node_options *options,
-                        struct failure *failure) {
+static int open_peer_lists(struct node *node, const struct node_options *options,
+                           struct failure *failure) {
     bool is_set = options->initial_cluster && options->initial_cluster[0];
     struct initial_cluster list;
 
     check(!is_set || initial_cluster_parse(options->initial_cluster, &list) == 0);
+    relocation_init(node, is_set ? NULL : options->hints, options->election_timeout);
+    for (size_t i = 0; is_set && i < list.count; i++)
+        relocation_add_hint(node, list.members[i].address);
+    relocation_load(node);
     return founding_open(node, is_set ? &list : NULL, options->election_timeout, failure);
 }
 
@@ -123,7 +127,7 @@ static int open_stores(struct node *node, const struct node_options *options,
     if (result == 0)
         result = open_log(node, options, recovery, failure);
     if (result == 0)
-        result = open_forming(node, options, failure);
+        result = open_peer_lists(node, options, failure);
     if (result == 0)
         result = creation_at_start(node, options->bootstrap, recovery, failure);
     return result;

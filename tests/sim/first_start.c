@@ -257,6 +257,17 @@ static void lose_majority(void) {
              "%s has joined by itself after the loss of its disk", machines[i].name);
 }
 
+/* Each gets the line with the new addresses. */
+static void move_all(void) {
+    for (unsigned i = 1; i <= machine_count; i++) {
+        machine_move(&machines[i]);
+        story.start_at[i] = world_now() + chance_below(5 * SECOND);
+    }
+    memset(story.wiped, 0, sizeof story.wiped);
+    run_with_faults(false);
+    wait_for(all_are_voters, 300, "the cluster does not return at its new addresses");
+}
+
 static bool has_leader(void) {
     return oracle_leader();
 }
@@ -285,6 +296,8 @@ void first_start_run(uint64_t seed, bool trace) {
     run_with_faults(chance_one_in(2));
     wait_for(all_are_voters_or_lost, 300, "not all nodes become voters by themselves");
     wait_for(all_are_voters, 120, "a member that lost its disk cannot be replaced");
+    if (chance_one_in(4))
+        move_all();
     if (chance_one_in(4))
         lose_majority();
 }

@@ -90,6 +90,7 @@ static int check_membership(const struct node *node, const struct identity *from
 
 static void remember(struct node *node, const struct identity *from) {
     known_remember(node, from);
+    relocation_note_hello(node, from);
     incarnations_save(node);
 }
 

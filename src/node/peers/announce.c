@@ -163,6 +163,7 @@ static void add_known(const struct node *node, struct configuration *members) {
 /* The leader, as far as it is known, then each of the others. */
 static void next_address(struct node *node, char *ret) {
     struct announcement *announcement = &node->peers->announcement;
+    const struct relocation *relocation = &node->peers->relocation;
     unsigned turn = announcement->turn++;
     struct configuration members;
     const struct server *server;
@@ -175,10 +176,15 @@ static void next_address(struct node *node, char *ret) {
     member_get_view(node->member, &view);
     member_peers(node->member, &members);
     add_known(node, &members);
+    /* It has the id of its cluster, but no entry yet. */
+    if (members.count == 0 && relocation->hint_count > 0) {
+        strcpy(ret, relocation->hints[turn % relocation->hint_count]);
+        return;
+    }
     turn %= (unsigned)members.count + 1;
     server = turn == 0 ? configuration_find(&members, view.leader) : &members.servers[turn - 1];
     if (server && server->id != view.id)
-        strcpy(ret, server->peer_address);
+        strcpy(ret, relocation_address(node, server));
 }
 
 void announce_tick(struct node *node) {

@@ -178,8 +178,8 @@ static void name_leader(const struct node *node, const struct member_view *view,
         return;
     }
     announce_reply_set(ret, ERROR_NOT_LEADER, "The leader is %s at %s.", leader->name,
-                       leader->peer_address);
-    strcpy(ret->leader_address, leader->peer_address);
+                       relocation_address(node, leader));
+    strcpy(ret->leader_address, relocation_address(node, leader));
 }
 
 static bool is_of_this_cluster(const struct node *node, const struct identity *from) {

@@ -101,6 +101,28 @@ struct copies {
     uint64_t examined_id, examined_nonce;
 };
 
+/* Where to dial a member while the configuration has that address for it. */
+struct redirection {
+    uint64_t id;
+    char configured[ADDRESS_MAX + 1];
+    char address[ADDRESS_MAX + 1]; /* empty: nowhere */
+};
+
+struct relocation {
+    char hints[JOIN_ADDRESSES_MAX][ADDRESS_MAX + 1]; /* where members may be */
+    size_t hint_count, turn;
+    uint64_t patience;        /* ms without a leader before the search */
+    uint64_t ask_at;          /* UINT64_MAX: a question is in flight */
+    struct redirection found; /* what that question is about */
+
+    struct redirection redirections[MEMBERS_MAX];
+    size_t count;
+    bool changed; /* since the file was written */
+    char *text;   /* that is being written; NULL: none */
+    struct job job;
+    int result;
+};
+
 struct second_cluster {
     uint64_t new_until;   /* 0 unless this incarnation created the cluster */
     uint64_t original_id; /* of the other cluster; 0: none was found */
@@ -128,6 +150,7 @@ struct peers {
     struct announce_replies replies;
     struct removal removal;
     struct copies copies;
+    struct relocation relocation;
     struct second_cluster second;
 };
 
@@ -171,6 +194,22 @@ uint64_t announce_deadline(const struct node *node);
 
 /* announce_replies.c: as serving leader, updates a member's address unless a move is in flight. */
 void announce_replies_move(struct node *node, const struct identity *mover);
+
+/* relocation.c */
+/* `hints` has addresses with spaces between, and may be NULL. */
+void relocation_init(struct node *node, const char *hints, uint64_t election_timeout);
+void relocation_add_hint(struct node *node, const char *address);
+/* After all hints were added. */
+void relocation_load(struct node *node);
+/* Where to dial this member. Empty: nowhere. */
+const char *relocation_address(const struct node *node, const struct server *server);
+/* `peers` is the newest configuration. */
+void relocation_update(struct node *node, const struct configuration *peers);
+/* A link with this node was admitted. */
+void relocation_note_hello(struct node *node, const struct identity *from);
+void relocation_tick(struct node *node);
+void relocation_flush(struct node *node);
+uint64_t relocation_deadline(const struct node *node);
 
 /* removal.c */
 void removal_begin(const struct node *node);

@@ -1,0 +1,293 @@
+/*
+ * relocation: members that move together cannot find each other by the configuration. A member
+ * without a leader therefore asks the addresses of Join= or InitialCluster= who is there. If it
+ * finds a member that does not answer at its configured address, it redirects its link. The
+ * ordinary moves then update the configuration (announce.c).
+ *
+ * Such a group may also be a clone of a cluster that it cannot reach at the moment. Once its
+ * configuration is updated, it no longer probes for its originals (copies.c). So a member that
+ * redirects a link abandons the addresses of all others that are neither listed nor connected, and
+ * does not dial them again. The file `addresses` keeps this across restarts.
+ */
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "base/address.h"
+#include "node/peers/peers.h"
+#include "store/fs/space.h"
+#include "store/fs/sync.h"
+
+#define ADDRESSES_FILE "addresses"
+
+enum {
+    ANSWER_MS = 1500,
+    PAUSE_MS = 250,
+    PATIENCE_ELECTIONS = 3, /* timeouts without a leader; all links that can be up are by then */
+};
+
+/* ---- redirections ---- */
+
+static bool applies_to(const struct redirection *redirection, const struct server *server) {
+    return server && server->id == redirection->id &&
+           strcmp(server->peer_address, redirection->configured) == 0;
+}
+
+const char *relocation_address(const struct node *node, const struct server *server) {
+    const struct relocation *relocation = &node->peers->relocation;
+
+    for (size_t i = 0; i < relocation->count; i++)
+        if (applies_to(&relocation->redirections[i], server))
+            return relocation->redirections[i].address;
+    return server->peer_address;
+}
+
+static struct redirection *find(struct relocation *relocation, uint64_t id) {
+    for (size_t i = 0; i < relocation->count; i++)
+        if (relocation->redirections[i].id == id)
+            return &relocation->redirections[i];
+    return NULL;
+}
+
+static void forget(struct relocation *relocation, struct redirection *redirection) {
+    *redirection = relocation->redirections[--relocation->count];
+    relocation->changed = true;
+}
+
+/* An empty address abandons the configured one, and the configured one ends the redirection. */
+static void redirect(struct node *node, const struct server *server, const char *address) {
+    struct relocation *relocation = &node->peers->relocation;
+    struct redirection *old = find(relocation, server->id);
+    struct redirection redirection = {.id = server->id};
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_MEMBER_REDIRECTED);
+
+    if (strcmp(relocation_address(node, server), address) == 0)
+        return;
+    strcpy(redirection.configured, server->peer_address);
+    strcpy(redirection.address, address);
+    if (old)
+        forget(relocation, old);
+    if (strcmp(address, server->peer_address) != 0 && relocation->count < MEMBERS_MAX)
+        relocation->redirections[relocation->count++] = redirection;
+    relocation->changed = true;
+    node->peers->version = 0;
+    member_event_at(&event, node->member, server->name, server->peer_address);
+    if (address[0])
+        journal_with(LOG_NOTICE, event.fields, "Found member %s at %s.", server->name, address);
+    else
+        journal_with(LOG_WARNING, event.fields,
+                     "Several members have moved, so this node no longer looks for %s at %s. List "
+                     "the addresses of all members in Join= or InitialCluster= on all of them.",
+                     server->name, server->peer_address);
+}
+
+void relocation_note_hello(struct node *node, const struct identity *from) {
+    const struct redirection *redirection = find(&node->peers->relocation, from->member_id);
+    struct configuration members;
+    const struct server *server;
+
+    if (!redirection)
+        return;
+    member_peers(node->member, &members);
+    server = configuration_find(&members, from->member_id);
+    /* It may advertise an address at which this node cannot reach it. */
+    if (server &&
+        (!redirection->address[0] || strcmp(from->peer_address, server->peer_address) == 0))
+        redirect(node, server, from->peer_address);
+}
+
+/* ---- the file: lines "MEMBER=CONFIGURED ADDRESS", with "-" for an abandoned one ---- */
+
+static void write_work(struct job *job) {
+    struct peers *peers = container_of(job, struct peers, relocation.job);
+
+    peers->relocation.result =
+        store_replace_file(peers->node->directory.path, ADDRESSES_FILE, peers->relocation.text);
+}
+
+static void write_done(struct job *job) {
+    struct peers *peers = container_of(job, struct peers, relocation.job);
+    int result = store_space_error(peers->relocation.result);
+
+    free(TAKE(peers->relocation.text));
+    /* Without disk space, the next change writes the file. */
+    if (result < 0 && result != -ENOSPC)
+        node_fatal(peers->node, "Cannot write the file `" ADDRESSES_FILE "`", result);
+}
+
+/* On the log lane, so that it precedes the entries that the new links bring. */
+static void save(struct node *node) {
+    struct relocation *relocation = &node->peers->relocation;
+
+    relocation->changed = false;
+    relocation->text = xstrdup("");
+    for (size_t i = 0; i < relocation->count; i++) {
+        const struct redirection *each = &relocation->redirections[i];
+        _cleanup_free_ char *before = relocation->text;
+
+        relocation->text = xasprintf("%s%016" PRIx64 "=%s %s\n", before, each->id, each->configured,
+                                     each->address[0] ? each->address : "-");
+    }
+    relocation->job = (struct job){.run = write_work, .done = write_done};
+    node->host->submit(node->host, LANE_LOG, &relocation->job);
+}
+
+static void parse_line(struct relocation *relocation, char *line) {
+    struct redirection redirection = {.id = strtoull(strsep(&line, "="), NULL, 16)};
+    const char *configured = strsep(&line, " ");
+
+    if (!line || !address_valid(configured) || relocation->count == MEMBERS_MAX)
+        return;
+    strcpy(redirection.configured, configured);
+    if (address_valid(line))
+        strcpy(redirection.address, line);
+    relocation->redirections[relocation->count++] = redirection;
+}
+
+/* Removing the setting ends all redirections. A file that cannot be read costs another search. */
+void relocation_load(struct node *node) {
+    struct relocation *relocation = &node->peers->relocation;
+    _cleanup_free_ char *text = NULL;
+
+    if (relocation->hint_count == 0 ||
+        store_read_file(node->directory.path, ADDRESSES_FILE, &text) < 0)
+        return;
+    for (char *rest = text; rest;)
+        parse_line(relocation, strsep(&rest, "\n"));
+}
+
+void relocation_flush(struct node *node) {
+    const struct relocation *relocation = &node->peers->relocation;
+
+    if (relocation->changed && !relocation->text)
+        save(node);
+}
+
+void relocation_update(struct node *node, const struct configuration *peers) {
+    const struct configuration *committed = member_configuration(node->member);
+    struct relocation *relocation = &node->peers->relocation;
+
+    for (size_t i = relocation->count; i > 0; i--) {
+        struct redirection *each = &relocation->redirections[i - 1];
+
+        if (!applies_to(each, configuration_find(peers, each->id)) &&
+            !applies_to(each, configuration_find(committed, each->id)))
+            forget(relocation, each);
+    }
+}
+
+/* ---- the search ---- */
+
+void relocation_add_hint(struct node *node, const char *address) {
+    struct relocation *relocation = &node->peers->relocation;
+
+    check(relocation->hint_count < JOIN_ADDRESSES_MAX);
+    strcpy(relocation->hints[relocation->hint_count++], address);
+}
+
+static bool is_listed(const struct relocation *relocation, const char *address) {
+    for (size_t i = 0; i < relocation->hint_count; i++)
+        if (strcmp(relocation->hints[i], address) == 0)
+            return true;
+    return false;
+}
+
+static void abandon_unlisted(struct node *node, const struct configuration *members) {
+    struct relocation *relocation = &node->peers->relocation;
+
+    for (size_t i = 0; i < members->count; i++) {
+        const struct server *server = &members->servers[i];
+        const struct known_member *known = known_find(node, server->id);
+
+        if (server->id == node->identity.member_id || server_is_vacant(server) ||
+            relocation_address(node, server) != server->peer_address ||
+            is_listed(relocation, server->peer_address))
+            continue;
+        redirect(node, server, known ? known->peer_address : "");
+    }
+}
+
+static void end_question(struct node *node) {
+    node->peers->relocation.ask_at = node->host->now(node->host) + PAUSE_MS;
+}
+
+static bool is_member(const struct node *node, const struct identity *there, uint64_t id) {
+    return there && there->member_id == id && there->cluster_id == node->identity.cluster_id;
+}
+
+/* If the member answers here too, the listed address is another name for it, or has a copy. */
+static void answered_at_configured(void *data, const struct identity *there,
+                                   const struct failure *failure) {
+    struct node *node = data;
+    const struct redirection *found = &node->peers->relocation.found;
+    struct configuration members;
+    const struct server *server;
+
+    (void)failure;
+    end_question(node);
+    member_peers(node->member, &members);
+    server = configuration_find(&members, found->id);
+    if (node->stopping || !applies_to(found, server) || is_member(node, there, found->id))
+        return;
+    redirect(node, server, found->address);
+    abandon_unlisted(node, &members);
+}
+
+static void answered_at_hint(void *data, const struct identity *there,
+                             const struct failure *failure) {
+    struct node *node = data;
+    struct redirection *found = &node->peers->relocation.found;
+    struct configuration members;
+    const struct server *server;
+
+    (void)failure;
+    end_question(node);
+    member_peers(node->member, &members);
+    server = there ? configuration_find(&members, there->member_id) : NULL;
+    if (node->stopping || !server || server->id == node->identity.member_id ||
+        !is_member(node, there, server->id) ||
+        strcmp(relocation_address(node, server), found->address) == 0)
+        return;
+    if (strcmp(server->peer_address, found->address) == 0) {
+        redirect(node, server, found->address);
+        return;
+    }
+    found->id = server->id;
+    strcpy(found->configured, server->peer_address);
+    node->peers->relocation.ask_at = UINT64_MAX;
+    node->host->identify(node->host, found->configured, ANSWER_MS, answered_at_configured, node);
+}
+
+uint64_t relocation_deadline(const struct node *node) {
+    const struct relocation *relocation = &node->peers->relocation;
+    struct member_statistics statistics;
+    uint64_t heard;
+
+    if (relocation->hint_count == 0 || node->identity.cluster_id == 0 || node->stopping ||
+        node->peers->copies.undecided || member_is_leader(node->member))
+        return UINT64_MAX;
+    member_get_statistics(node->member, &statistics);
+    heard = MAX(statistics.leader_heard, node->peers->announcement.begun);
+    return MAX(relocation->ask_at, heard + relocation->patience);
+}
+
+void relocation_tick(struct node *node) {
+    struct relocation *relocation = &node->peers->relocation;
+
+    if (node->host->now(node->host) < relocation_deadline(node))
+        return;
+    relocation->ask_at = UINT64_MAX;
+    strcpy(relocation->found.address,
+           relocation->hints[relocation->turn++ % relocation->hint_count]);
+    node->host->identify(node->host, relocation->found.address, ANSWER_MS, answered_at_hint, node);
+}
+
+void relocation_init(struct node *node, const char *hints, uint64_t election_timeout) {
+    _cleanup_free_ char *copy = xstrdup(hints ?: "");
+    char *rest = copy, *address;
+
+    node->peers->relocation.patience = PATIENCE_ELECTIONS * election_timeout;
+    while ((address = endpoint_next(&rest)))
+        relocation_add_hint(node, address);
+}
