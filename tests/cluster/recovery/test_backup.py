@@ -308,6 +308,7 @@ def places(node):
 @pytest.mark.long  # 30 s; tests/unit/node/test_node_backups.c has it in a time of its own
 def test_clients_that_ask_no_more_are_given_up(cluster):
     node = cluster.leader()  # from another one raftkvctl would go there
+    write(node, 10, 100000)  # more than one chunk, or the first request completes the backup
     before = len(node.said())
     with node.client() as client:
         tokens = [client.call("backup").token for _ in range(BACKUPS_MAX)]
