@@ -224,6 +224,8 @@ def cluster_with_one_behind(make_cluster):
     behind.stop()
     values = write(leader, STATE, size=SIZE)
     cut_the_logs(leader, other)
+    if cluster.leader() is other:  # a busy machine may have caused an election
+        leader, other = other, leader
     return cluster, leader, other, behind, values
 
 
