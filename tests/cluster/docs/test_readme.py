@@ -119,7 +119,8 @@ class Administrator:
 
 def test_a_node_asks_to_join_and_is_accepted_as_shown(make_cluster):
     cluster = make_cluster(1)
-    asks, pending, accept = guide_block("members.md").splitlines()
+    [block] = blocks(section("docs/guide/members.md", "## Let a node ask to join"))
+    asks, pending, accept = block.splitlines()
     node = cluster.make_node("nodeB")
     administrator = Administrator(cluster)
     node.settings = [administrator.own(asks.removeprefix("# on the new node: "))]
