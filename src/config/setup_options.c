@@ -21,10 +21,9 @@ static void note_error(void *data, int priority, const char *file, unsigned line
 static void note_conflict(void *data, const struct option_key *key, const struct options *options,
                           const char *file, unsigned line) {
     static const int keys[] = {
-        KEY_LISTEN_CLIENTS,        KEY_LISTEN_PEERS, KEY_ADVERTISE_CLIENTS,
-        KEY_ADVERTISE_PEERS,       KEY_BOOTSTRAP,    KEY_JOIN,
-        KEY_TLS_CERTIFICATE,       KEY_TLS_KEY,      KEY_TLS_AUTHORITY,
-        KEY_TLS_SIGNING_DIRECTORY,
+        KEY_LISTEN_CLIENTS, KEY_LISTEN_PEERS,  KEY_ADVERTISE_CLIENTS,     KEY_ADVERTISE_PEERS,
+        KEY_BOOTSTRAP,      KEY_JOIN,          KEY_INITIAL_CLUSTER,       KEY_TLS_CERTIFICATE,
+        KEY_TLS_KEY,        KEY_TLS_AUTHORITY, KEY_TLS_SIGNING_DIRECTORY,
     };
 
     (void)options;

@@ -94,7 +94,7 @@ int task_lock(struct task *task, const char *directory, enum certificate_kind ki
         return r;
     if (access(directory, W_OK) < 0 && errno == EACCES)
         return failure_set(&task->failure, ERROR_PERMISSION_DENIED,
-                           "You may not write to %s. Run this command as root.", directory);
+                           "Cannot write to %s. Run this command as root.", directory);
     task->lock = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (task->lock >= 0 && flock(task->lock, LOCK_EX | LOCK_NB) == 0)
         return 0;

@@ -8,18 +8,12 @@ import pytest
 
 from lib.bus import Bus
 from lib.cluster import RAFTKVCTL, RAFTKVD, environment, free_port, run
+from lib.machines import write
 from lib.processes import die_with_the_tests, start_process
 from lib.small_disks import needs_mounts
 from lib.waiting import LIMIT, wait_until
 
 TOKEN = "raftkv-token-" + "0" * 64  # a token is checked much faster than other passwords
-
-
-def write(path, *lines, mode=0o644):
-    path.parent.mkdir(parents=True, exist_ok=True)
-    path.write_text("".join(f"{line}\n" for line in lines))
-    path.chmod(mode)
-    return path
 
 
 def answer(result, member):

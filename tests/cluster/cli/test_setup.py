@@ -139,6 +139,8 @@ def test_init_changes_nothing_if_something_is_in_the_way(machine):
         wipe(machine)
     drop_in = write(machine.etc / f"{machine.name}.conf.d/own.conf", "[Node]", "Bootstrap=yes")
     assert "own.conf:2 sets Bootstrap=" in refused(ALREADY_EXISTS)
+    write(drop_in, "[Node]", f"InitialCluster={machine.name}=127.0.0.1:4712")
+    assert "own.conf:2 sets InitialCluster=" in refused(ALREADY_EXISTS)
     write(drop_in, "[TLS]", "AllowPlain=yes")
     assert "before access control is on" in refused(INVALID_ARGUMENT)
     drop_in.unlink()
