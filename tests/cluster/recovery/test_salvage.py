@@ -211,6 +211,7 @@ def test_the_directory_of_an_earlier_release_is_salvaged(make_node, release, dam
             client.put(b"key/%04d" % number, (b"value %d " % number).ljust(300, b"."))
     before = node.contents()
     node.stop()
+    said = node.said()
     node.program = RAFTKVD
     remove_log(node)
     file = next(node.data.glob("state/*/keys"))
@@ -222,7 +223,7 @@ def test_the_directory_of_an_earlier_release_is_salvaged(make_node, release, dam
         flip(file.with_name("flushed"), 10)
     report = salvage(node, variables=WITHOUT_LEAKS)
     if damaged == "keys":
-        assert len(assert_names_the_loss(report, before, node.contents())) < 60
+        assert len(assert_names_the_loss(report, before, node.contents())) < 60, report + said
     else:
         assert node.contents() == before and "Missing key" not in report
 
