@@ -361,7 +361,7 @@ static void explain_unknown_request(const struct raftkv_pending *call, Raftkv__V
 bool call_answered(struct raftkv_pending *call, Raftkv__V1__Response *response) {
     if (!fits(call, response))
         return false;
-    call->client->failed = 0;
+    call->client->failed = call->client->keeps_reason = 0;
     call->client->answered_at = call->connection->heard;
     call->connection->useful = true;
     if (response->error)

@@ -162,6 +162,8 @@ struct raftkv_client {
     uint64_t dial_at;
     struct dial dial;
     struct failure unreachable; /* why the last endpoint failed */
+    /* A TLS error stays the reason while so many further endpoints cannot be reached. */
+    size_t keeps_reason;
 
     struct connection *current; /* for new requests; NULL: none yet */
     TAILQ_HEAD(, connection) connections;

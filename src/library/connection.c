@@ -166,6 +166,7 @@ static void fail_tls(struct connection *connection, const char *reason) {
     struct failure failure = {0};
 
     failure_set(&failure, ERROR_UNAVAILABLE, "%s: no TLS: %s.", connection->address, reason);
+    connection->client->keeps_reason = connection->client->endpoints_count - 1;
     client_lost(connection, &failure, tls_is_refused(connection->tls));
 }
 

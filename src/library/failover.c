@@ -54,7 +54,10 @@ void client_dial_failed(struct raftkv_client *client, const struct endpoint *end
                         const struct failure *failure) {
     if (endpoint == &client->leader)
         return; /* the current node forwards requests to it */
-    client->unreachable = *failure;
+    if (client->keeps_reason > 0)
+        client->keeps_reason--;
+    else
+        client->unreachable = *failure;
     tell_waiting(client);
     note_failed(client, endpoint->lookup != NULL); /* its name is still being resolved */
 }

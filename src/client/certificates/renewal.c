@@ -14,6 +14,7 @@
 #include "base/message_ids.h"
 #include "certificates/signer.h"
 #include "client/certificates/certificate.h"
+#include "client/core/hints.h"
 #include "client/dbus/bus.h"
 #include "config/local_nodes.h"
 #include "tls/user.h"
@@ -264,6 +265,7 @@ int renewal_run(const struct arguments *arguments) {
         return report_failure(stderr, &failure);
     if (r < 0) {
         fprintf(stderr, "raftkvctl: %s\n", failure.message);
+        hint_for_unreachable(stderr, failure.message, NULL);
         return EXIT_STATUS_LOCAL;
     }
     path = certificate_path(place ? place : directory, FILE_CERTIFICATE);

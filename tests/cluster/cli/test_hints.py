@@ -35,6 +35,9 @@ def test_errors_of_tls_and_users(secured, directory):
     assert "lacks the node's CA" in hints(ask(node, stranger, "status"))
     shutil.copy(alice / "ca.crt", stranger)
     assert "from this cluster's CA" in hints(ask(node, stranger, "status"))
+    both = f"--endpoints={node.client_address},127.0.0.1:{free_port()}"
+    result = run(RAFTKVCTL, both, "get", "k", variables={"RAFTKV_TLS": str(stranger)})
+    assert "from this cluster's CA" in hints(result), "an endpoint that is down must not hide it"
 
     with node.client() as client:
         client.call("set_user", user={"name": "alice", "roles": ["admin"]}, password=TOKEN)
