@@ -37,6 +37,7 @@ static int save(struct task *task, const char *directory, enum certificate_kind 
     _cleanup_(secret_buffer_deinit) struct buffer secret = BUFFER_NULL;
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
     _cleanup_(certificate_summary_deinit) struct certificate_summary summary;
+    bool replaces = certificate_file_refuse(directory, FILE_CERTIFICATE, NULL) != 0;
     int r;
 
     certificate_summarize(certificate, &summary);
@@ -50,7 +51,8 @@ static int save(struct task *task, const char *directory, enum certificate_kind 
     if (r == 0)
         r = certificate_file_write(directory, FILE_CERTIFICATE, kind, &text, true, &task->failure);
     if (r == 0)
-        task_report(task, "Created the key and certificate of %s %s in %s.",
+        task_report(task, "%s certificate of %s %s in %s.",
+                    replaces ? "Replaced the" : "Created the key and",
                     kind == CERTIFICATE_NODE ? "node" : "user", summary.identity.name, directory);
     return r;
 }
@@ -150,12 +152,15 @@ int credentials_install(struct task *task, const struct marker *marker, enum cer
     if (X509_check_private_key(certificate, marker->key) != 1)
         return failure_set(failure, ERROR_INTERNAL, "The new certificate is for another key.");
     if (kind == CERTIFICATE_NODE) {
+        bool is_new = certificate_file_refuse(authority, FILE_AUTHORITY_KEY, NULL) == 0;
+
         r = authority_install(authority, text_bytes(response->authority_certificate),
                               text_bytes(response->crl), text_bytes(response->authority_key),
                               failure);
         if (r != 0)
             return r;
-        task_report(task, "Saved a copy of the cluster's CA in %s.", authority);
+        if (is_new)
+            task_report(task, "Saved a copy of the cluster's CA in %s.", authority);
     }
     return save(task, marker->directory, kind, marker->key, certificate, &trust);
 }

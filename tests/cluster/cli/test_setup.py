@@ -45,7 +45,8 @@ def set_up(machine, *command, **options):
     begun = machine.ok(*command, **options)
     assert not begun["finished"] and begun["start"] == f"raftkvd {begun['name']}"
     machine.launch(begun["name"])
-    assert machine.ok(*command, **options)["finished"]
+    repeated = machine.ok(*command, **options)
+    assert repeated["finished"] and not set(repeated["steps"]) & set(begun["steps"])
 
 
 def refusal(result, status):
