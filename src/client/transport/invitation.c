@@ -241,6 +241,10 @@ int invitation_call(const struct invitation_token *token, Raftkv__V1__Request *r
     *field = NULL;
     if (r == 0)
         return 0;
+    if (pass.answer.code == ERROR_NO_LEADER) /* its message is about the last attempt only */
+        return failure_set(failure, ERROR_NO_LEADER,
+                           "The cluster has no leader. Repeat this command with the same token "
+                           "once a majority of the voters is running.");
     if (pass.answer.code != ERROR_OK) {
         *failure = pass.answer;
         return (int)failure->code;
