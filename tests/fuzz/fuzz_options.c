@@ -77,6 +77,9 @@ static void look_at(const struct options *options, const struct option_key *key)
     case OPTION_ADDRESSES:
         look_at_addresses(text);
         break;
+    case OPTION_MEMBERS:
+        check(!text[0] || (strchr(text, '=') && strchr(text, ':')));
+        break;
     case OPTION_POLICY:
         look_at_word(options, key, JOIN_VOTER);
         break;

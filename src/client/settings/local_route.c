@@ -182,5 +182,5 @@ struct local_route local_route_find(bool may_use_bus) {
 
     if (node)
         return route_to(node, may_use_bus);
-    return (struct local_route){.origin = count > 0 ? describe_nodes(nodes, count) : NULL};
+    return (struct local_route){.origin = nodes && count > 0 ? describe_nodes(nodes, count) : NULL};
 }

@@ -120,9 +120,7 @@ static void create_work(struct job *job) {
     creation->result = write_cluster(creation);
 }
 
-static void create_done(struct job *job) {
-    struct creation *creation = container_of(job, struct creation, job);
-    _cleanup_free_ void *data = without_const(creation->entry.data);
+static void finish(struct creation *creation) {
     struct node *node = creation->node;
     struct failure failure;
 
@@ -139,6 +137,14 @@ static void create_done(struct job *job) {
     note_created(node, creation->cluster_id);
     member_restart(node->member, &creation->entry);
     service_cluster_created(node->service, NULL);
+}
+
+static void create_done(struct job *job) {
+    struct creation *creation = container_of(job, struct creation, job);
+    void *data = without_const(creation->entry.data); /* a callback may begin the next attempt */
+
+    finish(creation);
+    free(data);
 }
 
 static void begin(struct node *node, uint64_t cluster_id) {
