@@ -32,6 +32,21 @@ static void warn_of_loopback(FILE *errors, const char *text) {
           errors);
 }
 
+static void warn_of_open_access(struct invocation *invocation) {
+    Raftkv__V1__WhoAmIRequest body = RAFTKV__V1__WHO_AM_IREQUEST__INIT;
+    _cleanup_(response_free) Response *response = NULL;
+    Request request = RAFTKV__V1__REQUEST__INIT;
+    struct failure ignored;
+
+    request.body_case = RAFTKV__V1__REQUEST__BODY_WHO_AM_I;
+    request.who_am_i = &body;
+    if (transport_call_checked(invocation->transport, &request, &response, &ignored) == 0 &&
+        response->who_am_i->open)
+        fputs("raftkvctl: warning: Access control is off, so every client can invite a node and "
+              "obtain the CA's key. See \"raftkvctl help role\".\n",
+              invocation->errors);
+}
+
 /* Standard output has only the token, so that it can be piped into join. */
 static void explain_token(FILE *errors, const Raftkv__V1__Invitation *invitation) {
     fprintf(errors, "Run \"raftkvctl join TOKEN\" %s %s. The token works once, until %s.\n",
@@ -57,6 +72,7 @@ static int create_invitation(struct invocation *invocation,
     output_invitation_created(&invocation->output, created);
     fflush(invocation->output.file);
     warn_of_loopback(invocation->errors, created->token);
+    warn_of_open_access(invocation);
     if (!invocation->output.json && created->invitation)
         explain_token(invocation->errors, created->invitation);
     return 0;

@@ -269,6 +269,15 @@ def test_a_server_of_another_cluster_is_not_given_the_token(network, first, mach
     assert list(place.iterdir()) == []
 
 
+def test_invite_warns_while_access_control_is_off(first):
+    assert "Access control is off" not in first.ctl("invite", "db-99").stderr
+    first.ok("auth", "disable")
+    result = first.ctl("invite", "db-99")
+    first.ok("auth", "enable")
+    first.ok("invitation", "revoke", "db-99")
+    assert result.returncode == 0 and "Access control is off" in result.stderr
+
+
 def test_wrong_usage_is_refused(first):
     of_invite = ["invite", "invite a --user=b", "invite a --role=b", "invitation revoke"]
     for line in [*of_invite, "join", "--user=a init", "init --port=0"]:
