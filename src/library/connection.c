@@ -231,6 +231,8 @@ static void take_last_word(struct connection *connection, const Raftkv__V1__Resp
     /* An overloaded node has not executed the last request. */
     if (failure.code == ERROR_BUSY && connection->written == 0 && last)
         call_lost(last, &failure, true);
+    if (failure.code == ERROR_UNAUTHENTICATED) /* the port requires TLS */
+        connection->client->keeps_reason = connection->client->endpoints_count - 1;
     client_lost(connection, &failure,
                 response->error->nothing_happened ||
                     (failure.code == ERROR_UNAVAILABLE && !failure.outcome_unknown));

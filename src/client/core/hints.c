@@ -70,6 +70,9 @@ static const struct hint of_tls[] = {
      "show\" prints them."},
     {.part = "does not trust the CA of our certificate",
      "You need a certificate from this cluster's CA. " GET_CERTIFICATE},
+    {.part = "reports that our certificate has expired",
+     "You need a new certificate; root on a node's machine can run \"raftkvctl certificate "
+     "renew\". " GET_CERTIFICATE},
     {.part = "reports that our certificate has", "You need a new certificate. " GET_CERTIFICATE},
     {0},
 };
@@ -117,7 +120,8 @@ void hint_for_error(FILE *file, enum error_code code, const char *message) {
 }
 
 void hint_for_unreachable(FILE *file, const char *message, const char *origin) {
-    if (print_hint(file, of_tls, ERROR_OK, message))
+    if (print_hint(file, of_tls, ERROR_OK, message) ||
+        print_hint(file, of_errors, ERROR_UNAUTHENTICATED, message))
         return;
     print_hint(file, of_addresses, ERROR_OK, message);
     if (origin)

@@ -38,6 +38,7 @@ def test_errors_of_tls_and_users(secured, directory):
     both = f"--endpoints={node.client_address},127.0.0.1:{free_port()}"
     result = run(RAFTKVCTL, both, "get", "k", variables={"RAFTKV_TLS": str(stranger)})
     assert "from this cluster's CA" in hints(result), "an endpoint that is down must not hide it"
+    assert "Put ca.crt" in hints(run(RAFTKVCTL, both, "get", "k", variables={"RAFTKV_TLS": "no"}))
 
     with node.client() as client:
         client.call("set_user", user={"name": "alice", "roles": ["admin"]}, password=TOKEN)
