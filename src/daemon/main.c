@@ -73,6 +73,7 @@ static int run_tool(const struct options *options, const struct arguments *argum
         .advertise_clients = options->advertise_clients,
         .backup = arguments->backup,
         .yes = arguments->yes,
+        .initial_cluster = options->initial_cluster[0] != '\0',
         .min_revision = arguments->min_revision,
     });
 }

@@ -135,6 +135,11 @@ static void say_what_next(const struct tool_options *options, const struct ident
            "Start it, then add the others, each with an empty data directory:\n"
            "  raftkvctl --endpoints=%s add-voter NAME ADDRESS\n",
            options->name, identity->cluster_id, options->advertise_clients);
+    if (options->initial_cluster)
+        fprintf(stderr,
+                "raftkvd: warning: start the others only once %s is ready. With InitialCluster=, "
+                "empty nodes that do not find it form a second cluster.\n",
+                options->name);
 }
 
 /* ---- --verify ---- */

@@ -11,6 +11,7 @@ struct tool_options {
     const char *name, *data_directory, *advertise_peers, *advertise_clients;
     const char *backup;    /* the file to restore from, or to salvage to */
     bool yes;              /* recover without asking */
+    bool initial_cluster;  /* InitialCluster= is set */
     uint64_t min_revision; /* for a restore or a recovery; 0: not given */
 };
 

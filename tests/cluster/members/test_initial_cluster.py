@@ -1,6 +1,6 @@
 """InitialCluster=: the same line on every node. The simulator adds crashes and partitions."""
 
-from lib.cluster import free_port
+from lib.cluster import RAFTKVCTL, RAFTKVD, free_port, run
 from lib.waiting import wait_until
 
 QUICK = ["[Raft]", "ElectionTimeoutSec=500ms", "HeartbeatSec=50ms"]
@@ -78,3 +78,19 @@ def test_nodes_with_the_same_client_address_are_reported(make_cluster):
         configure(node, nodes, shared)
     start(cluster, *nodes)
     wait_for_words(nodes[0], "two servers have the same client address")
+
+
+def test_empty_nodes_wait_for_one_that_was_restored(make_cluster, tmp_path):
+    original = make_cluster(1).leader()
+    backup = tmp_path / "backup"
+    assert run(RAFTKVCTL, f"--endpoints={original.client_address}", "backup", backup).returncode == 0
+    cluster = make_cluster(0)
+    restored, *others = nodes = [cluster.make_node() for _ in range(3)]
+    for node in nodes:
+        configure(node, nodes)
+    result = run(RAFTKVD, f"--config={restored.configuration}", f"--restore={backup}", restored.name)
+    assert result.returncode == 0 and f"only once {restored.name} is ready" in result.stderr, result.stderr
+    start(cluster, restored)
+    start(cluster, *others)
+    for node in others:
+        wait_for_words(node, "exists already, so this node creates none")
