@@ -194,6 +194,8 @@ def test_a_node_joins_and_can_do_so_again_after_losing_its_data(first, machine):
     assert "already joined" in machine.ok("join", token)["steps"][0]
     assert "already has data" in refusal(machine.ctl("init"), ALREADY_EXISTS)
     assert machine.ok("invite", "--user=guest")["creator"] == "root" and not machine.home.exists()
+    machine.ok("invitation", "revoke", "guest")
+    assert machine.ok("invitation", "list") == first.ok("invitation", "list"), "over D-Bus and over TCP"
 
     first.ok("member", "remove", machine.name)
     machine.stop(machine.name)
