@@ -22,6 +22,7 @@ struct tls {
     enum tls_role role;
     bool http;
     bool admits_guests;
+    bool admitted_guest; /* no certificate is verified, even if a second hello lacks the protocol */
     uint8_t fingerprint[TLS_FINGERPRINT_SIZE]; /* for TLS_DIALS_AS_GUEST */
     struct trust trust;                        /* until the handshake is done */
     struct bytes input;                        /* not read by OpenSSL yet, within tls_receive() */
@@ -167,12 +168,13 @@ const char *tls_recheck(struct tls *tls, const struct tls_credentials *credentia
 int tls_select_protocol(SSL *ssl, const unsigned char **ret, unsigned char *ret_size,
                         const unsigned char *offered, unsigned offered_size, void *unused) {
     static const unsigned char supported[] = "\2h2\10http/1.1";
-    const struct tls *tls = SSL_get_app_data(ssl);
+    struct tls *tls = SSL_get_app_data(ssl);
     unsigned char *selected;
 
     (void)unused;
     if (tls && tls->admits_guests && offered_size == sizeof guest_protocol - 1 &&
         memcmp(offered, guest_protocol, offered_size) == 0) {
+        tls->admitted_guest = true;
         SSL_set_verify(ssl, SSL_VERIFY_NONE, NULL);
         *ret = guest_protocol + 1;
         *ret_size = guest_protocol[0];
@@ -361,6 +363,8 @@ bool tls_is_guest(const struct tls *tls) {
     const unsigned char *selected;
     unsigned size;
 
+    if (tls->role != TLS_DIALS_AS_GUEST)
+        return tls->admitted_guest;
     SSL_get0_alpn_selected(tls->ssl, &selected, &size);
     return size == guest_protocol[0] && memcmp(selected, guest_protocol + 1, size) == 0;
 }

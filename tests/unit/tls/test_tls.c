@@ -10,6 +10,7 @@
 #include "tests/support/certificates.h"
 #include "tests/support/directories.h"
 #include "tls/expiry.h"
+#include "tls/private.h"
 #include "tls/tls.h"
 
 static struct authority *ours, *theirs;
@@ -372,6 +373,42 @@ static void a_guest_needs_no_certificate_where_guests_are_admitted(void **state)
     }
 }
 
+/* The server asks for another key share, and the client's second hello has no ALPN list. */
+static void a_guest_stays_one_whatever_its_second_hello_says(void **state) {
+    static const unsigned char protocol[] = "\021raftkv-invitation";
+    const struct tls_options options = {
+        .role = TLS_ACCEPTS_CLIENT, .demand = TLS_REQUIRES_CERTIFICATE, .admits_guests = true};
+    struct side server = {.credentials = authority_credentials(ours, &node_a)};
+    _cleanup_(buffer_deinit) struct buffer said = BUFFER_NULL;
+    SSL_CTX *context = SSL_CTX_new(TLS_client_method());
+    SSL *client = SSL_new(context);
+    uint8_t sent[4096];
+
+    (void)state;
+    assert_int_equal(SSL_CTX_set1_groups_list(server.credentials->context, "P-256"), 1);
+    assert_int_equal(SSL_set1_groups_list(client, "X25519:P-256"), 1);
+    server.tls = tls_new(server.credentials, &options);
+    SSL_set_bio(client, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
+    assert_int_equal(SSL_set_alpn_protos(client, protocol, sizeof protocol - 1), 0);
+    for (int flight = 0; flight < 3; flight++) {
+        struct buffer *reply = tls_output(server.tls);
+        int size;
+
+        SSL_connect(client);
+        assert_int_equal(SSL_set_alpn_protos(client, NULL, 0), 0);
+        size = BIO_read(SSL_get_wbio(client), sent, sizeof sent);
+        assert_true(size > 0);
+        assert_int_equal(tls_receive(server.tls, sent, (size_t)size, &said), TLS_GOES_ON);
+        BIO_write(SSL_get_rbio(client), reply->data, (int)reply->size);
+        reply->size = 0;
+    }
+    assert_true(tls_is_open(server.tls));
+    assert_true(tls_is_guest(server.tls));
+    SSL_free(client);
+    SSL_CTX_free(context);
+    close_side(&server);
+}
+
 static void a_guest_trusts_only_a_valid_node_certificate_of_its_ca(void **state) {
     const struct wanted expired = {"nodeA", USAGE_NODE, NULL, -7200, -3600};
     const struct {
@@ -408,6 +445,7 @@ int main(void) {
         cmocka_unit_test(the_warning_period_is_a_tenth_of_the_lifetime),
         cmocka_unit_test(a_ca_with_the_name_of_a_trusted_one_is_not_trusted),
         cmocka_unit_test(a_guest_needs_no_certificate_where_guests_are_admitted),
+        cmocka_unit_test(a_guest_stays_one_whatever_its_second_hello_says),
         cmocka_unit_test(a_guest_trusts_only_a_valid_node_certificate_of_its_ca),
     };
 
