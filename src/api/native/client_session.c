@@ -232,7 +232,6 @@ static void take_user(struct client_session *session,
                       const Raftkv__V1__AuthenticateResponse *response) {
     struct asker *asker = &session->asker;
 
-    asker->outsider = caller_is_outsider(&session->connection);
     snprintf(asker->user, sizeof asker->user, "%s", response->user);
     asker->password_revision = response->password_revision;
     if (session->watcher)
