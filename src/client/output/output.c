@@ -255,8 +255,8 @@ void output_status(const struct output *output, const Raftkv__V1__StatusResponse
         _cleanup_free_ char *address = text_cell(response->self->peer_address);
 
         fprintf(output->file,
-                "\n%s is in no cluster. Create one with raftkvctl init or Bootstrap=yes, set "
-                "Join= to join one, or run this on a member: raftkvctl add-voter %s %s\n",
+                "\n%s is in no cluster: set Bootstrap=yes (a new one) or Join= in its "
+                "configuration, or add it on a member: raftkvctl add-voter %s %s\n",
                 name, name, address);
     }
 }
