@@ -38,8 +38,6 @@ enum {
     OPTION_COUNT,
 };
 
-#define BIT(option) (UINT64_C(1) << (option))
-
 static const struct command_option descriptions[OPTION_COUNT] = {
     [OPTION_ENDPOINTS] = {"endpoints", "HOST:PORT,...", .help = "Nodes to spread the clients over",
                           .repeat = REPEAT_OVERRIDES},
@@ -230,16 +228,16 @@ static void print_help(const struct command_line *line, const char *default_endp
         "The clients share up to 100 connections. get and mixed write the keys first.\n"
         "The default endpoint is %s.\n\n",
         line->program, default_endpoint);
-    command_line_print_options(stdout, descriptions, OPTION_COUNT, line->accepted);
+    for (int i = 0; i < OPTION_COUNT; i++)
+        if (!line->excluded[i])
+            command_line_print_option(stdout, &descriptions[i]);
     puts(
         "\nExit status: 0 on success, 1 if no operation succeeded, 2 for an invalid command line.");
 }
 
-static void warn_of_unused(const struct bench_options *options, uint64_t given) {
-    uint64_t unused = options->reads == 0 ? BIT(OPTION_CONSISTENCY) | BIT(OPTION_LOADED) : 0;
-
-    for (int i = 0; i < OPTION_COUNT; i++)
-        if (given & unused & BIT(i))
+static void warn_of_unused(const struct bench_options *options, const bool *given) {
+    for (int i = 0; i < OPTION_COUNT && options->reads == 0; i++)
+        if (given[i] && (i == OPTION_CONSISTENCY || i == OPTION_LOADED))
             fprintf(stderr, "%s: warning: --%s has no effect without reads.\n", options->program,
                     descriptions[i].name);
 }
@@ -267,8 +265,8 @@ int bench_options_parse(struct bench_options *options, const char *program,
     struct command_line line = {.program = program,
                                 .options = descriptions,
                                 .options_count = OPTION_COUNT,
-                                .accepted = is_raftkv ? UINT64_MAX
-                                                      : ~(BIT(OPTION_LEADER) | BIT(OPTION_REMOVE)),
+                                .excluded[OPTION_LEADER] = !is_raftkv,
+                                .excluded[OPTION_REMOVE] = !is_raftkv,
                                 .argc = argc,
                                 .argv = argv};
     char *value = NULL, *operation = NULL;

@@ -13,10 +13,6 @@ enum {
     HELP_COLUMN = 29, /* where the description of an option starts */
 };
 
-static bool contains(uint64_t set, int index) {
-    return (set >> index & 1) != 0;
-}
-
 /* Whether the word is a form of the option: long, abbreviated or short, with or without a value. */
 static bool spells(const char *word, const struct command_option *option) {
     size_t length = strcspn(word, "=");
@@ -34,7 +30,7 @@ static int count_matches(const struct command_line *line, const char *word) {
     int count = 0;
 
     for (int i = 0; i < line->options_count; i++)
-        count += contains(line->accepted, i) && spells(word, &line->options[i]);
+        count += !line->excluded[i] && spells(word, &line->options[i]);
     return count;
 }
 
@@ -45,7 +41,7 @@ static int call_getopt(const struct command_line *line, int argc) {
     for (int i = 0; i < line->options_count; i++) {
         const struct command_option *option = &line->options[i];
 
-        if (!contains(line->accepted, i))
+        if (line->excluded[i])
             continue;
         if (option->exact && (optind >= argc || !spells(line->argv[optind], option)))
             continue;
@@ -146,7 +142,7 @@ static int read_option(struct command_line *line, char **ret_value) {
         return COMMAND_LINE_ERROR;
     if (check_repeat(line, index, optarg) < 0)
         return COMMAND_LINE_ERROR;
-    line->given |= UINT64_C(1) << index;
+    line->given[index] = true;
     line->values[index] = *ret_value = optarg;
     return index;
 }
@@ -191,17 +187,10 @@ void command_line_print_text(FILE *file, const char *text, int indent) {
     }
 }
 
-void command_line_print_options(FILE *file, const struct command_option *options, int count,
-                                uint64_t set) {
-    for (int i = 0; i < count; i++) {
-        const char *argument = options[i].argument;
-        _cleanup_free_ char *form = NULL;
+void command_line_print_option(FILE *file, const struct command_option *option) {
+    _cleanup_free_ char *form = xasprintf("  --%s%s%s  ", option->name, option->argument ? "=" : "",
+                                          option->argument ? option->argument : "");
 
-        if (!contains(set, i))
-            continue;
-        form = xasprintf("  --%s%s%s  ", options[i].name, argument ? "=" : "",
-                         argument ? argument : "");
-        fprintf(file, "%-*s", HELP_COLUMN, form);
-        command_line_print_text(file, options[i].help, HELP_COLUMN);
-    }
+    fprintf(file, "%-*s", HELP_COLUMN, form);
+    command_line_print_text(file, option->help, HELP_COLUMN);
 }

@@ -7,12 +7,11 @@
 #pragma once
 
 #include <stdbool.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 
 enum {
-    COMMAND_LINE_OPTIONS_MAX = 64,
+    COMMAND_LINE_OPTIONS_MAX = 128,
     /* Results of command_line_next() other than the index of an option. */
     COMMAND_LINE_END = -1,
     COMMAND_LINE_ARGUMENT = -2,
@@ -36,18 +35,18 @@ struct command_option {
 };
 
 struct command_line {
-    /* Set by the caller. `accepted` and `command` may change after an argument. */
+    /* Set by the caller. `excluded` and `command` may change after an argument. */
     const char *program;
     const char *command; /* the subcommand, for messages; NULL: none */
     const struct command_option *options;
     int options_count;
-    uint64_t accepted; /* bit i: options[i] is allowed */
+    bool excluded[COMMAND_LINE_OPTIONS_MAX]; /* options[i] is not allowed */
     int argc;
     char **argv;
 
     bool started;
-    bool options_ended; /* "--" was read; the caller may reset it */
-    uint64_t given;     /* bit i: options[i] was read */
+    bool options_ended;                   /* "--" was read; the caller may reset it */
+    bool given[COMMAND_LINE_OPTIONS_MAX]; /* options[i] was read */
     const char *values[COMMAND_LINE_OPTIONS_MAX];
 };
 
@@ -58,9 +57,8 @@ struct command_line {
  */
 int command_line_next(struct command_line *line, char **ret_value);
 
-/* Lists the options in `set` for --help. */
-void command_line_print_options(FILE *file, const struct command_option *options, int count,
-                                uint64_t set);
+/* Describes an option for --help. */
+void command_line_print_option(FILE *file, const struct command_option *option);
 
 /* Prints text for --help and a newline, wrapped at spaces. The cursor is at column `indent`, where
  * continuation lines start too. */

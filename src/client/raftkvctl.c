@@ -67,8 +67,7 @@ static int configure(struct settings *settings, struct arguments *arguments) {
 static int read_password(struct arguments *arguments) {
     struct login *login = &arguments->login;
 
-    if (!login->user && (arguments->given & OPTION_BIT(OPTION_PASSWORD_FILE)) &&
-        !(arguments->given & OPTION_BIT(OPTION_BUS))) {
+    if (!login->user && arguments->given[OPTION_PASSWORD_FILE] && !arguments->given[OPTION_BUS]) {
         fputs("raftkvctl: --password-file requires --user=NAME.\n", stderr);
         return EXIT_STATUS_USAGE;
     }

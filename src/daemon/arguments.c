@@ -58,7 +58,8 @@ static const struct command_option options[OPTIONS_COUNT] = {
 static int help(void) {
     puts("Usage: raftkvd [OPTION...] NAME\n\n"
          "Runs the node NAME of a replicated key-value store.\n");
-    command_line_print_options(stdout, options, OPTIONS_COUNT, UINT64_MAX);
+    for (int i = 0; i < OPTIONS_COUNT; i++)
+        command_line_print_option(stdout, &options[i]);
     puts("\nConfiguration keys and their defaults:");
     for (size_t i = 0; i < KEY_COUNT; i++) {
         const struct option_key *key = &option_keys[i];
@@ -168,7 +169,6 @@ int arguments_parse(struct arguments *ret, int argc, char **argv) {
     struct command_line line = {.program = "raftkvd",
                                 .options = options,
                                 .options_count = OPTIONS_COUNT,
-                                .accepted = UINT64_MAX,
                                 .argc = argc,
                                 .argv = argv};
     char *value;

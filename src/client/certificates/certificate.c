@@ -139,7 +139,7 @@ static int renew(struct certificate_task *task) {
         return failure_set(&task->failure, ERROR_INVALID_ARGUMENT,
                            "--follow is for the certificates of users. A node with "
                            "SigningDirectory= renews its own.");
-    if (task->arguments->given & OPTIONS_ROUTE)
+    if (arguments_have_any(task->arguments, OPTIONS(OPTIONS_ROUTE)))
         fputs("raftkvctl: warning: Connection options have no effect, because the CA on this "
               "machine renews this certificate.\n",
               task->invocation->errors);

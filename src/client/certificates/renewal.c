@@ -67,7 +67,7 @@ static int ask_cluster(const struct arguments *arguments, uint64_t deadline, X50
                    failure);
     /* An expired certificate cannot connect, but root on a node's machine needs none. */
     if (X509_cmp_current_time(X509_get0_notAfter(certificate)) <= 0 && geteuid() == 0 &&
-        !(arguments->given & OPTION_BIT(OPTION_ENDPOINTS)) && local_nodes_list(&nodes) == 1)
+        !arguments->given[OPTION_ENDPOINTS] && local_nodes_list(&nodes) == 1)
         return ask(transport_bus_new("system", nodes->name, deadline), certificate, ret, failure);
     /* Not every node may have the CA's key. */
     for (size_t i = 0; i < arguments->endpoints_count && r == ERROR_UNSUPPORTED; i++) {

@@ -136,11 +136,11 @@ static int save(const struct invocation *invocation, struct remote *remote, cons
 /* $RAFTKV_USER and $RAFTKV_PASSWORD_FILE are for raftkv, and must not be sent to another server. */
 static int log_in_and_save(const struct invocation *invocation, struct remote *remote) {
     const struct arguments *arguments = invocation->arguments;
-    bool has_file = arguments->given & OPTION_BIT(OPTION_PASSWORD_FILE);
+    bool has_file = arguments->given[OPTION_PASSWORD_FILE];
     char *password = NULL;
     int status;
 
-    if (arguments->given & OPTION_BIT(OPTION_USER)) {
+    if (arguments->given[OPTION_USER]) {
         remote->user = arguments->login.user;
         if (login_check_user_name(remote->user, "--password-file", invocation->errors) < 0)
             return EXIT_STATUS_USAGE;

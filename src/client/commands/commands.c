@@ -6,32 +6,27 @@
 #include "client/lock/lock.h"
 #include "client/setup/setup.h"
 
-#define OPTIONS_OF_LIST                                                                         \
-    (OPTION_BIT(OPTION_FROM) | OPTION_BIT(OPTION_TO) | OPTION_BIT(OPTION_REVERSE) |             \
-     OPTION_BIT(OPTION_LIMIT) | OPTION_BIT(OPTION_KEYS_ONLY) | OPTION_BIT(OPTION_COUNT_KEYS) |  \
-     OPTION_BIT(OPTION_STALE) | OPTION_BIT(OPTION_MIN_REVISION) | OPTION_BIT(OPTION_REVISION) | \
-     OPTION_BIT(OPTION_CONSISTENT) | OPTION_BIT(OPTION_FULL))
-
-#define OPTIONS_OF_NEW_NODE (OPTION_BIT(OPTION_ADDRESS) | OPTION_BIT(OPTION_PORT) | OPTION_BIT(OPTION_ETCD_PORT) | OPTION_BIT(OPTION_METRICS_PORT))
+#define OPTIONS_OF_LIST                                                                        \
+    OPTION_FROM, OPTION_TO, OPTION_REVERSE, OPTION_LIMIT, OPTION_KEYS_ONLY, OPTION_COUNT_KEYS, \
+        OPTION_STALE, OPTION_MIN_REVISION, OPTION_REVISION, OPTION_CONSISTENT, OPTION_FULL
+#define OPTIONS_OF_NEW_NODE OPTION_ADDRESS, OPTION_PORT, OPTION_ETCD_PORT, OPTION_METRICS_PORT
 
 const struct command commands[] = {
     {"init", "", "Create a cluster on this machine",
      "Sets up the first node of a cluster, with TLS and access control. Creates a CA, certificates "
-     "for the node and for you as the user admin, and /etc/raftkv/NAME.conf, and enables and starts "
-     "the unit. Run it as root. It can be repeated after an interruption, and never changes a node "
+     "for the node and for you as the user admin, and /etc/raftkv/NAME.conf, and enables and "
+     "starts the unit. Run it as root. It can be repeated after an interruption, and never changes a node "
      "that has data.\n\n"
      "The name and address default to this machine's. Others connect to the first --address.",
-     OPTIONS_OF_NEW_NODE | OPTION_BIT(OPTION_NODE_NAME) | OPTION_BIT(OPTION_LIFETIME) |
-         OPTION_BIT(OPTION_DIRECTORY),
-     0, 0, run_init, GROUP_SETUP,
+     OPTIONS(OPTIONS_OF_NEW_NODE, OPTION_NODE_NAME, OPTION_LIFETIME, OPTION_DIRECTORY), 0, 0,
+     run_init, GROUP_SETUP,
      "raftkvctl init\n"
      "raftkvctl init --name=db-1 --address=db-1.example --etcd-port=2379"},
     {"invite", "[NAME]", "Print a token for a new node or user",
      "Invites the node NAME, or with --user a person or an application, and prints a token for "
      "\"raftkvctl join\". The token works once; keep it secret until then. A user is created if "
      "necessary. To log in with a password, put --user before the command.",
-     OPTION_BIT(OPTION_INVITEE) | OPTION_BIT(OPTION_ROLE) | OPTION_BIT(OPTION_TTL), 0, 1, run_invite,
-     GROUP_SETUP,
+     OPTIONS(OPTION_INVITEE, OPTION_ROLE, OPTION_TTL), 0, 1, run_invite, GROUP_SETUP,
      "raftkvctl invite db-2\n"
      "raftkvctl invite db-3 --ttl=10min | ssh db-3 raftkvctl join -\n"
      "raftkvctl invite --user=shop --role=app"},
@@ -42,9 +37,8 @@ const struct command commands[] = {
      "/etc/raftkv/NAME.conf, enables and starts the unit, and waits until the node is a voter.\n\n"
      "For a user, it writes a key, a certificate and client.conf to ~/.config/raftkv or "
      "--directory.",
-     OPTIONS_OF_NEW_NODE | OPTION_BIT(OPTION_FILE) | OPTION_BIT(OPTION_DIRECTORY) |
-         OPTION_BIT(OPTION_FORCE),
-     0, 1, run_join, GROUP_SETUP,
+     OPTIONS(OPTIONS_OF_NEW_NODE, OPTION_FILE, OPTION_DIRECTORY, OPTION_FORCE), 0, 1, run_join,
+     GROUP_SETUP,
      "raftkvctl join -  # then paste the token\n"
      "raftkvctl join --file=db-2.token --address=192.0.2.12 --etcd-port=2379\n"
      "raftkvctl join --file=shop.token --directory=/etc/shop/raftkv"},
@@ -53,7 +47,7 @@ const struct command commands[] = {
      "  list         list the invitations and their states\n"
      "  revoke ID    make a token invalid\n"
      "  revoke NAME  make all tokens for a node or user invalid",
-     0, 1, 2, run_invitation, GROUP_SETUP,
+     NULL, 1, 2, run_invitation, GROUP_SETUP,
      "raftkvctl invitation list\n"
      "raftkvctl invitation revoke db-2"},
     {"put", "KEY VALUE", "Set a key",
@@ -61,8 +55,8 @@ const struct command commands[] = {
      "\"-\", the value is read from standard input. Put \"--\" before an argument that starts with "
      "\"-\". If an --if condition is false, nothing is written and the command fails with "
      "CompareFailed.",
-     OPTION_BIT(OPTION_FILE) | OPTION_BIT(OPTION_IF_ABSENT) | OPTION_BIT(OPTION_IF_REVISION) |
-         OPTION_BIT(OPTION_IF_VALUE) | OPTION_BIT(OPTION_PREVIOUS) | OPTION_BIT(OPTION_LEASE),
+     OPTIONS(OPTION_FILE, OPTION_IF_ABSENT, OPTION_IF_REVISION, OPTION_IF_VALUE, OPTION_PREVIOUS,
+             OPTION_LEASE),
      1, 2, run_put, GROUP_KEYS,
      "raftkvctl put app/colour blue\n"
      "raftkvctl put app/owner alice --if-absent\n"
@@ -70,8 +64,7 @@ const struct command commands[] = {
     {"get", "[KEY]", "Print the value of a key",
      "Prints the value, followed by a newline. On a terminal, a value that is not text is escaped. "
      "With --prefix instead of KEY, get works like list and accepts the same options.",
-     OPTION_BIT(OPTION_RAW) | OPTION_BIT(OPTION_PREFIX) | OPTIONS_OF_LIST, 0, 1, run_get,
-     GROUP_KEYS,
+     OPTIONS(OPTION_RAW, OPTION_PREFIX, OPTIONS_OF_LIST), 0, 1, run_get, GROUP_KEYS,
      "raftkvctl get app/colour\n"
      "raftkvctl get app/colour --output=json  # with its revisions and version\n"
      "raftkvctl get app/host --raw > host.txt"},
@@ -79,15 +72,14 @@ const struct command commands[] = {
      "Lists all keys, or those that start with PREFIX, in byte order. A long list is read in "
      "pages, and later pages may include later writes. In a pipe, --keys-only prints one key per "
      "line and escapes keys that are not text.",
-     OPTIONS_OF_LIST, 0, 1, run_list, GROUP_KEYS,
+     OPTIONS(OPTIONS_OF_LIST), 0, 1, run_list, GROUP_KEYS,
      "raftkvctl list app/\n"
      "raftkvctl list app/ --keys-only --limit=10\n"
      "raftkvctl list --count"},
     {"history", "KEY", "Show the versions of a key",
      "Lists the puts and deletes of the key that the history still has, newest first.",
-     OPTION_BIT(OPTION_LIMIT) | OPTION_BIT(OPTION_REVISION) | OPTION_BIT(OPTION_KEYS_ONLY) |
-         OPTION_BIT(OPTION_STALE) | OPTION_BIT(OPTION_FULL),
-     1, 1, run_history, GROUP_KEYS, "raftkvctl history app/colour --limit=10"},
+     OPTIONS(OPTION_LIMIT, OPTION_REVISION, OPTION_KEYS_ONLY, OPTION_STALE, OPTION_FULL), 1, 1,
+     run_history, GROUP_KEYS, "raftkvctl history app/colour --limit=10"},
     {"txn", "", "Run a transaction",
      "Reads comparisons and operations from standard input, one per line. If all comparisons are "
      "true, runs the operations atomically.\n\n"
@@ -104,14 +96,13 @@ const struct command commands[] = {
      "status is 3. Without that branch, it fails with CompareFailed. "
      "Use double quotes around a word that contains spaces. See raftkvctl(1) for the "
      "JSON format.",
-     OPTION_BIT(OPTION_FILE) | OPTION_BIT(OPTION_FULL), 0, 0, run_transaction, GROUP_KEYS,
+     OPTIONS(OPTION_FILE, OPTION_FULL), 0, 0, run_transaction, GROUP_KEYS,
      "printf '%s\\n' 'if app/colour value = blue' 'put app/colour green' | raftkvctl txn"},
     {"delete", "[KEY]", "Delete a key or a range of keys",
      "Deletes the key. A key that does not exist is not an error. With --prefix, or --from and "
      "--to, deletes all selected keys atomically and prints their number.",
-     OPTION_BIT(OPTION_IF_REVISION) | OPTION_BIT(OPTION_PREVIOUS) | OPTION_BIT(OPTION_PREFIX) |
-         OPTION_BIT(OPTION_FROM) | OPTION_BIT(OPTION_TO),
-     0, 1, run_delete, GROUP_KEYS,
+     OPTIONS(OPTION_IF_REVISION, OPTION_PREVIOUS, OPTION_PREFIX, OPTION_FROM, OPTION_TO), 0, 1,
+     run_delete, GROUP_KEYS,
      "raftkvctl delete app/colour\n"
      "raftkvctl delete --prefix=app/"},
     {"watch", "[KEY...] [-- COMMAND...]", "Watch keys for changes",
@@ -121,9 +112,8 @@ const struct command commands[] = {
      "or SIGTERM, or until its output is closed.\n\n"
      "If COMMAND is given, it runs once per change, with RAFTKV_EVENT, RAFTKV_KEY, RAFTKV_VALUE "
      "and RAFTKV_REVISION in its environment and the value on its standard input.",
-     OPTION_BIT(OPTION_PREFIX) | OPTION_BIT(OPTION_FROM) | OPTION_BIT(OPTION_TO) |
-         OPTION_BIT(OPTION_FROM_REVISION) | OPTION_BIT(OPTION_PREVIOUS) |
-         OPTION_BIT(OPTION_KEYS_ONLY) | OPTION_BIT(OPTION_KILL_DESCENDANTS),
+     OPTIONS(OPTION_PREFIX, OPTION_FROM, OPTION_TO, OPTION_FROM_REVISION, OPTION_PREVIOUS,
+             OPTION_KEYS_ONLY, OPTION_KILL_DESCENDANTS),
      0, INT_MAX, run_watch, GROUP_KEYS,
      "raftkvctl watch --prefix=app/\n"
      "raftkvctl watch app/colour -- systemctl reload shop"},
@@ -133,13 +123,13 @@ const struct command commands[] = {
      "--prefix selects keys from a backup. Existing keys are overwritten, and keys that have a "
      "lease in the input are skipped. A backup or a regular file is validated before anything is "
      "written. An import that stops early reports what it wrote and how to resume with --skip.",
-     OPTION_BIT(OPTION_PREFIX) | OPTION_BIT(OPTION_SKIP), 1, 1, run_import, GROUP_KEYS,
+     OPTIONS(OPTION_PREFIX, OPTION_SKIP), 1, 1, run_import, GROUP_KEYS,
      "raftkvctl import keys.json\n"
      "raftkvctl import saved.raftkv --prefix=app/"},
     {"compact", "REVISION", "Discard the history before a revision",
      "Discards old versions on all members. REVISION itself can still be read and watched from. "
      "Nodes also compact automatically, according to HistorySec= and HistoryBytes=.",
-     0, 1, 1, run_compact, GROUP_KEYS, "raftkvctl compact 1000"},
+     NULL, 1, 1, run_compact, GROUP_KEYS, "raftkvctl compact 1000"},
     {"lease", "ACTION [SECONDS|ID]", "Manage leases",
      "A lease expires unless it is renewed within its time to live. Keys attached to it are "
      "deleted when it expires or is revoked.\n\n"
@@ -148,7 +138,7 @@ const struct command commands[] = {
      "  revoke ID      delete a lease and its keys\n"
      "  show ID        show a lease and its keys\n"
      "  list           list all leases",
-     0, 1, 2, run_lease, GROUP_LEASES,
+     NULL, 1, 2, run_lease, GROUP_LEASES,
      "raftkvctl lease grant 60  # prints the ID, for put --lease=\n"
      "raftkvctl lease renew 1234\n"
      "raftkvctl lease list"},
@@ -160,16 +150,16 @@ const struct command commands[] = {
      "The command's environment contains RAFTKV_LOCK_NAME, RAFTKV_LOCK_KEY and RAFTKV_LOCK_TOKEN, "
      "a fencing token that increases with each new holder. \"raftkvctl list locks/NAME/\" shows "
      "the holder and the waiters.",
-     OPTION_BIT(OPTION_TTL) | OPTION_BIT(OPTION_NONBLOCK) | OPTION_BIT(OPTION_KILL_DESCENDANTS), 1,
-     INT_MAX, run_lock, GROUP_LEASES,
+     OPTIONS(OPTION_TTL, OPTION_NONBLOCK, OPTION_KILL_DESCENDANTS), 1, INT_MAX, run_lock,
+     GROUP_LEASES,
      "raftkvctl lock report -- ./write-report\n"
      "raftkvctl lock report --nonblock -- ./write-report  # unless it runs elsewhere"},
     {"elect", "NAME [-- COMMAND...]", "Take part in an election, or show its winner",
      "With --value, waits until it is elected and then runs the command as lock does. Without a "
      "command, it stays elected until it receives a signal. --show and --follow observe the "
      "election without taking part.",
-     OPTION_BIT(OPTION_VALUE) | OPTION_BIT(OPTION_TTL) | OPTION_BIT(OPTION_NONBLOCK) |
-         OPTION_BIT(OPTION_KILL_DESCENDANTS) | OPTION_BIT(OPTION_SHOW) | OPTION_BIT(OPTION_FOLLOW),
+     OPTIONS(OPTION_VALUE, OPTION_TTL, OPTION_NONBLOCK, OPTION_KILL_DESCENDANTS, OPTION_SHOW,
+             OPTION_FOLLOW),
      1, INT_MAX, run_elect, GROUP_LEASES,
      "raftkvctl elect primary --value=web1 -- ./serve\n"
      "raftkvctl elect primary --show"},
@@ -180,7 +170,7 @@ const struct command commands[] = {
      "  token NAME          set and print a random password, for use by a program\n"
      "  remove NAME         remove a user\n"
      "  list                list all users",
-     OPTION_BIT(OPTION_ACCOUNT) | OPTION_BIT(OPTION_FILE), 1, INT_MAX, run_user, GROUP_ACCESS,
+     OPTIONS(OPTION_ACCOUNT, OPTION_FILE), 1, INT_MAX, run_user, GROUP_ACCESS,
      "raftkvctl user set shop app\n"
      "raftkvctl user token shop > shop.token\n"
      "raftkvctl user list"},
@@ -190,7 +180,7 @@ const struct command commands[] = {
      "  set NAME PERMISSION...  create a role, or replace its permissions\n"
      "  remove NAME             remove a role; removing the last one turns access control off\n"
      "  list                    list all roles",
-     0, 1, INT_MAX, run_role, GROUP_ACCESS,
+     NULL, 1, INT_MAX, run_role, GROUP_ACCESS,
      "raftkvctl role set app read:config/ read-write:app/\n"
      "raftkvctl role set admin administer"},
     {"auth", "ACTION", "Turn access control on or off",
@@ -198,10 +188,10 @@ const struct command commands[] = {
      "  disable  allow every request, but keep the users and roles\n"
      "  enable   enforce the roles again\n"
      "  status   print enabled or disabled",
-     0, 1, 1, run_auth, GROUP_ACCESS, "raftkvctl auth status"},
+     NULL, 1, 1, run_auth, GROUP_ACCESS, "raftkvctl auth status"},
     {"whoami", "", "Show the current user and roles",
      "Shows which user you are authenticated as, your roles, and whether you are an administrator.",
-     0, 0, 0, run_exchange, GROUP_ACCESS,
+     NULL, 0, 0, run_exchange, GROUP_ACCESS,
      "raftkvctl whoami\n"
      "raftkvctl --user=alice whoami"},
     {"certificate", "ACTION [ARGUMENT...]", "Manage TLS certificates",
@@ -221,8 +211,8 @@ const struct command commands[] = {
      "If your certificate is from init or an invitation, renew asks the cluster; with --follow it "
      "keeps running, and does so whenever half of the lifetime is over. No other action connects "
      "to a node.",
-     OPTION_BIT(OPTION_ADDRESS) | OPTION_BIT(OPTION_AUTHORITY) | OPTION_BIT(OPTION_DAYS) |
-         OPTION_BIT(OPTION_DIRECTORY) | OPTION_BIT(OPTION_FORCE) | OPTION_BIT(OPTION_FOLLOW),
+     OPTIONS(OPTION_ADDRESS, OPTION_AUTHORITY, OPTION_DAYS, OPTION_DIRECTORY, OPTION_FORCE,
+             OPTION_FOLLOW),
      1, INT_MAX, run_certificate, GROUP_ACCESS,
      "raftkvctl certificate authority\n"
      "raftkvctl certificate node db1 --address=db1.example\n"
@@ -234,57 +224,55 @@ const struct command commands[] = {
      "  add NAME PEER-ADDRESS  add-voter, or add-nonvoter with --nonvoter\n"
      "  remove NAME            remove-server\n"
      "  list [MEMBER]          members",
-     OPTION_BIT(OPTION_NONVOTER) | OPTION_BIT(OPTION_EXPECTED_INDEX) | OPTION_BIT(OPTION_FORCE) |
-         OPTION_BIT(OPTION_STALE) | OPTION_BIT(OPTION_PENDING),
-     1, INT_MAX, run_member, GROUP_MEMBERS,
+     OPTIONS(OPTION_NONVOTER, OPTION_EXPECTED_INDEX, OPTION_FORCE, OPTION_STALE, OPTION_PENDING), 1,
+     INT_MAX, run_member, GROUP_MEMBERS,
      "raftkvctl member add db2 db2.example:4712\n"
      "raftkvctl member list\n"
      "raftkvctl member remove db2"},
     {"members", "[MEMBER]", "List the members",
      "Lists the committed membership and its configuration index, for use with --expected-index. "
      "MEMBER selects one member by name or by ID (hexadecimal, or decimal as on D-Bus).",
-     OPTION_BIT(OPTION_STALE) | OPTION_BIT(OPTION_PENDING), 0, 1, run_members, GROUP_MEMBERS,
+     OPTIONS(OPTION_STALE, OPTION_PENDING), 0, 1, run_members, GROUP_MEMBERS,
      "raftkvctl members\n"
      "raftkvctl members --pending"},
     {"add-voter", "NAME PEER-ADDRESS", "Add a node to the cluster as a voter",
      "Connects to PEER-ADDRESS (HOST:PORT), verifies that the node there is NAME, and adds it as a "
      "non-voter. Returns when the node has caught up and has been promoted to voter.",
-     OPTION_BIT(OPTION_EXPECTED_INDEX), 2, 2, run_exchange, GROUP_MEMBERS,
+     OPTIONS(OPTION_EXPECTED_INDEX), 2, 2, run_exchange, GROUP_MEMBERS,
      "raftkvctl add-voter db2 db2.example:4712\n"
      "raftkvctl add-voter db2 db2.example:4712 --timeout=30min  # with much data"},
     {"add-nonvoter", "NAME PEER-ADDRESS", "Add a node to the cluster as a non-voter",
      "Connects to PEER-ADDRESS (HOST:PORT), verifies that the node there is NAME, and adds it as a "
      "non-voter, which replicates the data but does not count towards a majority. Does not wait "
      "for the node to catch up. Use add-voter to promote it.",
-     OPTION_BIT(OPTION_EXPECTED_INDEX), 2, 2, run_exchange, GROUP_MEMBERS,
+     OPTIONS(OPTION_EXPECTED_INDEX), 2, 2, run_exchange, GROUP_MEMBERS,
      "raftkvctl add-nonvoter db4 db4.example:4712"},
     {"accept", "NAME", "Accept a request to join the cluster",
      "Adds a node that is waiting to join (see \"members --pending\"). Works like add-voter, or "
      "like add-nonvoter with --nonvoter.",
-     OPTION_BIT(OPTION_NONVOTER) | OPTION_BIT(OPTION_EXPECTED_INDEX), 1, 1, run_exchange,
-     GROUP_MEMBERS,
+     OPTIONS(OPTION_NONVOTER, OPTION_EXPECTED_INDEX), 1, 1, run_exchange, GROUP_MEMBERS,
      "raftkvctl accept db2\n"
      "raftkvctl accept db4 --nonvoter"},
     {"reject", "NAME", "Reject a request to join the cluster",
      "Rejects a node that is waiting to join. The current leader stops listing it as pending, but "
      "accept can still add it.",
-     0, 1, 1, run_exchange, GROUP_MEMBERS, "raftkvctl reject db2"},
+     NULL, 1, 1, run_exchange, GROUP_MEMBERS, "raftkvctl reject db2"},
     {"remove-server", "NAME", "Remove a member",
      "Removes the member from the cluster. Fails with WouldLoseQuorum unless a majority of the "
      "remaining voters responds. --force starts the removal anyway; it and all writes are then "
      "blocked until enough voters return. If they never do, the cluster is lost.",
-     OPTION_BIT(OPTION_EXPECTED_INDEX) | OPTION_BIT(OPTION_FORCE), 1, 1, run_exchange,
-     GROUP_MEMBERS, "raftkvctl remove-server db2"},
+     OPTIONS(OPTION_EXPECTED_INDEX, OPTION_FORCE), 1, 1, run_exchange, GROUP_MEMBERS,
+     "raftkvctl remove-server db2"},
     {"demote-voter", "NAME", "Demote a voter to a non-voter",
      "Demotes the voter to a non-voter, which replicates the data but does not count towards a "
      "majority. The WouldLoseQuorum check and --force work as for remove-server.",
-     OPTION_BIT(OPTION_EXPECTED_INDEX) | OPTION_BIT(OPTION_FORCE), 1, 1, run_exchange,
-     GROUP_MEMBERS, "raftkvctl demote-voter db2"},
+     OPTIONS(OPTION_EXPECTED_INDEX, OPTION_FORCE), 1, 1, run_exchange, GROUP_MEMBERS,
+     "raftkvctl demote-voter db2"},
     {"transfer-leadership", "[NAME]", "Transfer leadership to another voter",
      "Transfers leadership to NAME, or to the most up-to-date voter, and returns when the new "
      "leader is known. If the voter does not catch up in time, the command fails with Timeout and "
      "the leader stays the same.",
-     0, 0, 1, run_exchange, GROUP_MEMBERS,
+     NULL, 0, 1, run_exchange, GROUP_MEMBERS,
      "raftkvctl transfer-leadership\n"
      "raftkvctl transfer-leadership db2"},
     {"status", "", "Show the state of every member",
@@ -292,7 +280,7 @@ const struct command commands[] = {
      "commit index, and whether it responds. A second table shows snapshot transfers in progress. "
      "A lost majority is reported on standard error, but the exit status is still 0; use health in "
      "scripts.",
-     0, 0, 0, run_exchange, GROUP_MONITORING,
+     NULL, 0, 0, run_exchange, GROUP_MONITORING,
      "raftkvctl status\n"
      "raftkvctl --endpoints=db1.example:4711 status --output=json"},
     {"health", "", "Check whether a majority follows a leader",
@@ -303,35 +291,34 @@ const struct command commands[] = {
      "The default timeout is 5 seconds. With --strict, also fails with "
      "Unavailable unless it is safe to stop a member: the cluster must be healthy, and tolerate "
      "the failure of a voter.",
-     OPTION_BIT(OPTION_STRICT), 0, 0, run_health, GROUP_MONITORING,
+     OPTIONS(OPTION_STRICT), 0, 0, run_health, GROUP_MONITORING,
      "raftkvctl health\n"
      "raftkvctl health --strict  # before you stop a member"},
     {"stats", "", "Show the statistics of a node",
      "Shows the node's statistics since it started: Raft, log, state, snapshots, requests and "
      "connections. Over D-Bus, units and descriptions are omitted; see org.raftkv1(5).",
-     0, 0, 0, run_exchange, GROUP_MONITORING, "raftkvctl stats"},
+     NULL, 0, 0, run_exchange, GROUP_MONITORING, "raftkvctl stats"},
     {"metrics", "", "Print the metrics of a node",
      "Prints the node's metrics in the Prometheus text format, as served at /metrics. Works "
      "without "
      "ListenMetrics= and without a leader.",
-     0, 0, 0, run_metrics, GROUP_MONITORING, "raftkvctl metrics | grep raftkv_alarm"},
+     NULL, 0, 0, run_metrics, GROUP_MONITORING, "raftkvctl metrics | grep raftkv_alarm"},
     {"clients", "", "List the client connections of a node",
      "Lists the node's TCP, etcd and D-Bus connections with their user, request rate, bytes, "
      "watches and leases, busiest first. For administrators. The default limit is 1000.",
-     OPTION_BIT(OPTION_LIMIT), 0, 0, run_clients, GROUP_MONITORING, "raftkvctl clients --limit=10"},
+     OPTIONS(OPTION_LIMIT), 0, 0, run_clients, GROUP_MONITORING, "raftkvctl clients --limit=10"},
     {"usage", "[PREFIX]", "Show which prefixes take the most space",
      "Adds up the keys that start with PREFIX, and their history, in groups that end at the next "
      "separator, like du. Shows the 50 largest groups, or up to 1000 with --limit, and the total. "
      "Sizes are those of keys and values, not of files.",
-     OPTION_BIT(OPTION_DEPTH) | OPTION_BIT(OPTION_SEPARATOR) | OPTION_BIT(OPTION_LIMIT) |
-         OPTION_BIT(OPTION_STALE),
-     0, 1, run_usage, GROUP_MONITORING,
+     OPTIONS(OPTION_DEPTH, OPTION_SEPARATOR, OPTION_LIMIT, OPTION_STALE), 0, 1, run_usage,
+     GROUP_MONITORING,
      "raftkvctl usage\n"
      "raftkvctl usage app/ --depth=2"},
     {"verify-leader", "", "Confirm which node is the leader",
      "Asks the leader to confirm its leadership with a majority of the voters, and prints its name "
      "and term.",
-     0, 0, 0, run_exchange, GROUP_MONITORING, "raftkvctl verify-leader"},
+     NULL, 0, 0, run_exchange, GROUP_MONITORING, "raftkvctl verify-leader"},
     {"backup", "FILE", "Save a backup to a file",
      "Writes a consistent copy of all data to FILE, or to standard output for \"-\", while writes "
      "continue. The backup holds every write that was acknowledged before the command started. "
@@ -339,51 +326,51 @@ const struct command commands[] = {
      "by a complete backup, and only its owner can read it. --timeout= applies to each step, not "
      "to the whole backup. To restore it, use \"raftkvd --restore\". With --keep, a leader is "
      "required, and the oldest backups are removed after the new one has been verified.",
-     OPTION_BIT(OPTION_KEEP) | OPTION_BIT(OPTION_REQUIRE_LEADER) | OPTION_BIT(OPTION_STALE), 1, 1,
-     run_backup, GROUP_BACKUP,
+     OPTIONS(OPTION_KEEP, OPTION_REQUIRE_LEADER, OPTION_STALE), 1, 1, run_backup, GROUP_BACKUP,
      "raftkvctl backup saved.raftkv\n"
      "raftkvctl backup --keep=7 /var/backups/shop"},
     {"check", "FILE", "Verify a backup",
      "Verifies the backup in FILE, or on standard input for \"-\", and shows what it holds and "
      "when it was taken. Needs no node. A damaged backup fails with InvalidArgument.",
-     0, 1, 1, run_check, GROUP_BACKUP, "raftkvctl check saved.raftkv"},
+     NULL, 1, 1, run_check, GROUP_BACKUP, "raftkvctl check saved.raftkv"},
     {"backup-etcd", "URL FILE", "Save a running etcd as a backup",
      "Copies all keys of the etcd at URL, with their revisions, versions and leases, into a backup "
      "for \"raftkvd --restore\". Verifies the copy, reports whether etcd was written to meanwhile, "
      "and prints the commands that create its users and roles. --user and --password-file log in "
      "to etcd. Needs no node, and does not change etcd.",
-     OPTION_BIT(OPTION_CACERT) | OPTION_BIT(OPTION_CERT) | OPTION_BIT(OPTION_KEY), 2, 2,
-     run_backup_etcd, GROUP_BACKUP,
+     OPTIONS(OPTION_CACERT, OPTION_CERT, OPTION_KEY), 2, 2, run_backup_etcd, GROUP_BACKUP,
      "raftkvctl backup-etcd http://etcd1.example:2379 etcd.raftkv\n"
      "raftkvctl backup-etcd https://etcd1.example:2379 etcd.raftkv --cacert=ca.crt"},
     {"verify", "", "Compare the data of all members",
      "Compares the keys, users and roles of all members at one revision while they serve. A member "
      "that differs gets the alarm data-differs, and one that agrees loses it. The exit status is 6 "
      "if a member differs, and otherwise 7 if one could not be checked.",
-     0, 0, 0, run_verify, GROUP_MAINTENANCE, "raftkvctl verify"},
+     NULL, 0, 0, run_verify, GROUP_MAINTENANCE, "raftkvctl verify"},
     {"snapshot", "", "Compact the log of a node",
      "Compacts the node's log, keeping the last TrailingEntries= entries. This does not create a "
      "backup. Prints the index of the snapshot and the time taken. Nodes also take "
      "snapshots automatically.",
-     0, 0, 0, run_exchange, GROUP_MAINTENANCE, "raftkvctl --endpoints=db2.example:4711 snapshot"},
+     NULL, 0, 0, run_exchange, GROUP_MAINTENANCE,
+     "raftkvctl --endpoints=db2.example:4711 snapshot"},
     {"barrier", "", "Wait until all earlier writes are applied",
-     "Appends an empty log entry, waits until the leader has applied it, and prints its index.", 0,
-     0, 0, run_exchange, GROUP_MAINTENANCE, "raftkvctl barrier"},
+     "Appends an empty log entry, waits until the leader has applied it, and prints its index.",
+     NULL, 0, 0, run_exchange, GROUP_MAINTENANCE, "raftkvctl barrier"},
     {"operations", "", "List long-running operations",
      "Lists the node's membership changes, leadership transfers, snapshots and backups that are "
      "running or finished in the last 5 minutes. Each has a token for use with await and cancel.",
-     0, 0, 0, run_exchange, GROUP_MAINTENANCE, "raftkvctl operations"},
+     NULL, 0, 0, run_exchange, GROUP_MAINTENANCE, "raftkvctl operations"},
     {"await", "TOKEN", "Wait for an operation to finish",
      "Waits for an operation on the node to finish, and reports the same result or error as the "
      "command that started it. For a backup, reports only that it was read completely.",
-     0, 1, 1, run_exchange, GROUP_MAINTENANCE, "raftkvctl await 00003f9a1c2b7d40 --timeout=10min"},
+     NULL, 1, 1, run_exchange, GROUP_MAINTENANCE,
+     "raftkvctl await 00003f9a1c2b7d40 --timeout=10min"},
     {"cancel", "TOKEN", "Cancel an operation",
      "Reports the operation as cancelled to all clients that wait for it. A backup is aborted, and "
      "an operation that is still waiting for a leader is dropped. Other work that has started "
      "continues; use remove-server to undo the addition of a member.",
-     0, 1, 1, run_exchange, GROUP_MAINTENANCE, "raftkvctl cancel 00003f9a1c2b7d40"},
+     NULL, 1, 1, run_exchange, GROUP_MAINTENANCE, "raftkvctl cancel 00003f9a1c2b7d40"},
     {"help", "[COMMAND]", "Show help",
-     "Lists the commands and global options, or describes one command.", 0, 0, 1, NULL,
+     "Lists the commands and global options, or describes one command.", NULL, 0, 1, NULL,
      GROUP_MAINTENANCE, "raftkvctl help put"},
     {0},
 };

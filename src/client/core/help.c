@@ -33,7 +33,7 @@ static void print_command(FILE *file, const struct command *command) {
     command_line_print_text(file, command->details, 0);
     if (command->options) {
         fputs("\nOptions:\n", file);
-        options_print(file, command->options);
+        options_print(file, command);
     }
     fputs("\nExamples:\n", file);
     while ((example = strsep(&rest, "\n")))
@@ -53,7 +53,7 @@ void help_print(FILE *file, const struct command *commands, const struct command
     for (enum command_group group = 0; group < GROUP_COUNT; group++)
         print_group(file, commands, group);
     fputs("\nOptions:\n", file);
-    options_print(file, OPTIONS_GLOBAL);
+    options_print(file, NULL);
     fputs(
         "\n"
         "Exit status:\n"

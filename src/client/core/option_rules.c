@@ -5,106 +5,118 @@
 
 #include "base/memory.h"
 
-#define BIT(name) OPTION_BIT(OPTION_##name)
-#define LOGIN (BIT(USER) | BIT(PASSWORD_FILE))
-#define CONNECTION (OPTIONS_ROUTE | LOGIN)
-#define SIGNING (BIT(AUTHORITY) | BIT(DAYS))
-#define SAVING (BIT(DIRECTORY) | BIT(FORCE))
+#define LOGIN OPTION_USER, OPTION_PASSWORD_FILE
+#define CONNECTION OPTIONS_ROUTE, LOGIN
+#define SIGNING OPTION_AUTHORITY, OPTION_DAYS
+#define SAVING OPTION_DIRECTORY, OPTION_FORCE
 
 enum verdict { REFUSE, WARN };
 
 /* `options` cannot be honoured together with the option `with`. */
 static const struct conflict {
-    uint64_t options;
+    const enum option_id *options;
     enum option_id with;
     enum verdict verdict;
 } conflicts[] = {
-    {BIT(IF_REVISION) | BIT(IF_VALUE), OPTION_IF_ABSENT, REFUSE},
-    {BIT(IF_VALUE), OPTION_IF_REVISION, REFUSE},
-    {BIT(LIMIT) | BIT(KEYS_ONLY), OPTION_COUNT_KEYS, REFUSE},
-    {BIT(REVERSE), OPTION_COUNT_KEYS, WARN},
-    {BIT(RAW), OPTION_PREFIX, REFUSE},
-    {BIT(RAW), OPTION_OUTPUT, WARN},
-    {BIT(STALE), OPTION_PENDING, REFUSE},
-    {BIT(STALE), OPTION_REQUIRE_LEADER, REFUSE},
-    {BIT(STALE), OPTION_KEEP, REFUSE},
-    {BIT(TTL), OPTION_SHOW, WARN},
-    {BIT(TTL), OPTION_FOLLOW, WARN},
-    {SIGNING, OPTION_FOLLOW, REFUSE},
-    {BIT(SHOW) | BIT(FOLLOW), OPTION_NONBLOCK, REFUSE},
-    {BIT(PASSWORD_FILE) | BIT(CONFIG), OPTION_BUS, WARN},
+    {OPTIONS(OPTION_IF_REVISION, OPTION_IF_VALUE), OPTION_IF_ABSENT, REFUSE},
+    {OPTIONS(OPTION_IF_VALUE), OPTION_IF_REVISION, REFUSE},
+    {OPTIONS(OPTION_LIMIT, OPTION_KEYS_ONLY), OPTION_COUNT_KEYS, REFUSE},
+    {OPTIONS(OPTION_REVERSE), OPTION_COUNT_KEYS, WARN},
+    {OPTIONS(OPTION_RAW), OPTION_PREFIX, REFUSE},
+    {OPTIONS(OPTION_RAW), OPTION_OUTPUT, WARN},
+    {OPTIONS(OPTION_STALE), OPTION_PENDING, REFUSE},
+    {OPTIONS(OPTION_STALE), OPTION_REQUIRE_LEADER, REFUSE},
+    {OPTIONS(OPTION_STALE), OPTION_KEEP, REFUSE},
+    {OPTIONS(OPTION_TTL), OPTION_SHOW, WARN},
+    {OPTIONS(OPTION_TTL), OPTION_FOLLOW, WARN},
+    {OPTIONS(SIGNING), OPTION_FOLLOW, REFUSE},
+    {OPTIONS(OPTION_SHOW, OPTION_FOLLOW), OPTION_NONBLOCK, REFUSE},
+    {OPTIONS(OPTION_PASSWORD_FILE, OPTION_CONFIG), OPTION_BUS, WARN},
 };
-
-/* All options of the command but these, so that no action ignores an option that is added later. */
-#define ALL_BUT(set) (~(OPTIONS_GLOBAL | (set)))
 
 /* Options that a command, or one of its actions, does not use. */
 static const struct unused {
     const char *command;
     const char *action; /* NULL: any */
-    uint64_t options;
+    /* ALL_BUT: the command's other options, so that no action ignores one that is added later. */
+    enum { THESE, ALL_BUT } which;
+    const enum option_id *options;
     enum verdict verdict;
 } unused[] = {
-    {"user", "set", ALL_BUT(BIT(ACCOUNT)), REFUSE},
-    {"user", "password", ALL_BUT(BIT(FILE)), REFUSE},
-    {"user", "token", ALL_BUT(0), REFUSE},
-    {"user", "remove", ALL_BUT(0), WARN},
-    {"user", "list", ALL_BUT(0), WARN},
-    {"member", "add", ALL_BUT(BIT(NONVOTER) | BIT(EXPECTED_INDEX)), REFUSE},
-    {"member", "remove", ALL_BUT(BIT(FORCE) | BIT(EXPECTED_INDEX)), REFUSE},
-    {"member", "list", ALL_BUT(BIT(STALE) | BIT(PENDING)), REFUSE},
-    {"init", NULL, (CONNECTION & ~BIT(TIMEOUT)) | BIT(CONFIG), REFUSE},
-    {"join", NULL, (CONNECTION & ~BIT(TIMEOUT)) | BIT(CONFIG), REFUSE},
-    {"lock", NULL, BIT(OUTPUT), WARN},
-    {"backup-etcd", NULL, BIT(ENDPOINTS) | BIT(BUS) | BIT(NODE) | BIT(CONFIG), WARN},
-    {"check", NULL, CONNECTION | BIT(CONFIG), WARN},
-    {"certificate", "authority", ALL_BUT(BIT(DAYS) | SAVING), REFUSE},
-    {"certificate", "node", ALL_BUT(BIT(ADDRESS) | SIGNING | SAVING), REFUSE},
-    {"certificate", "user", ALL_BUT(SIGNING | SAVING), REFUSE},
-    {"certificate", "request", ALL_BUT(BIT(ADDRESS) | BIT(DIRECTORY)), REFUSE},
-    {"certificate", "sign", ALL_BUT(SIGNING), REFUSE},
-    {"certificate", "install", ALL_BUT(SAVING), REFUSE},
-    {"certificate", "renew", ALL_BUT(SIGNING | BIT(DIRECTORY) | BIT(FOLLOW)), REFUSE},
-    {"certificate", "revoke", ALL_BUT(BIT(AUTHORITY)), REFUSE},
-    {"certificate", "show", ALL_BUT(0), REFUSE},
-    {"certificate", NULL, LOGIN, WARN},
-    {"certificate", "authority", OPTIONS_ROUTE, WARN},
-    {"certificate", "node", OPTIONS_ROUTE, WARN},
-    {"certificate", "user", OPTIONS_ROUTE, WARN},
-    {"certificate", "request", OPTIONS_ROUTE, WARN},
-    {"certificate", "sign", OPTIONS_ROUTE, WARN},
-    {"certificate", "install", OPTIONS_ROUTE, WARN},
-    {"certificate", "revoke", OPTIONS_ROUTE, WARN},
-    {"certificate", "show", OPTIONS_ROUTE, WARN},
-    {"certificate", "request", BIT(OUTPUT), WARN},
-    {"certificate", "sign", BIT(OUTPUT), WARN},
+    {"user", "set", ALL_BUT, OPTIONS(OPTION_ACCOUNT), REFUSE},
+    {"user", "password", ALL_BUT, OPTIONS(OPTION_FILE), REFUSE},
+    {"user", "token", ALL_BUT, NULL, REFUSE},
+    {"user", "remove", ALL_BUT, NULL, WARN},
+    {"user", "list", ALL_BUT, NULL, WARN},
+    {"member", "add", ALL_BUT, OPTIONS(OPTION_NONVOTER, OPTION_EXPECTED_INDEX), REFUSE},
+    {"member", "remove", ALL_BUT, OPTIONS(OPTION_FORCE, OPTION_EXPECTED_INDEX), REFUSE},
+    {"member", "list", ALL_BUT, OPTIONS(OPTION_STALE, OPTION_PENDING), REFUSE},
+    {"init", NULL, THESE, OPTIONS(OPTION_ENDPOINTS, OPTION_BUS, OPTION_NODE, LOGIN, OPTION_CONFIG),
+     REFUSE},
+    {"join", NULL, THESE, OPTIONS(OPTION_ENDPOINTS, OPTION_BUS, OPTION_NODE, LOGIN, OPTION_CONFIG),
+     REFUSE},
+    {"lock", NULL, THESE, OPTIONS(OPTION_OUTPUT), WARN},
+    {"backup-etcd", NULL, THESE, OPTIONS(OPTION_ENDPOINTS, OPTION_BUS, OPTION_NODE, OPTION_CONFIG),
+     WARN},
+    {"check", NULL, THESE, OPTIONS(CONNECTION, OPTION_CONFIG), WARN},
+    {"certificate", "authority", ALL_BUT, OPTIONS(OPTION_DAYS, SAVING), REFUSE},
+    {"certificate", "node", ALL_BUT, OPTIONS(OPTION_ADDRESS, SIGNING, SAVING), REFUSE},
+    {"certificate", "user", ALL_BUT, OPTIONS(SIGNING, SAVING), REFUSE},
+    {"certificate", "request", ALL_BUT, OPTIONS(OPTION_ADDRESS, OPTION_DIRECTORY), REFUSE},
+    {"certificate", "sign", ALL_BUT, OPTIONS(SIGNING), REFUSE},
+    {"certificate", "install", ALL_BUT, OPTIONS(SAVING), REFUSE},
+    {"certificate", "renew", ALL_BUT, OPTIONS(SIGNING, OPTION_DIRECTORY, OPTION_FOLLOW), REFUSE},
+    {"certificate", "revoke", ALL_BUT, OPTIONS(OPTION_AUTHORITY), REFUSE},
+    {"certificate", "show", ALL_BUT, NULL, REFUSE},
+    {"certificate", NULL, THESE, OPTIONS(LOGIN), WARN},
+    {"certificate", "authority", THESE, OPTIONS(OPTIONS_ROUTE), WARN},
+    {"certificate", "node", THESE, OPTIONS(OPTIONS_ROUTE), WARN},
+    {"certificate", "user", THESE, OPTIONS(OPTIONS_ROUTE), WARN},
+    {"certificate", "request", THESE, OPTIONS(OPTIONS_ROUTE), WARN},
+    {"certificate", "sign", THESE, OPTIONS(OPTIONS_ROUTE), WARN},
+    {"certificate", "install", THESE, OPTIONS(OPTIONS_ROUTE), WARN},
+    {"certificate", "revoke", THESE, OPTIONS(OPTIONS_ROUTE), WARN},
+    {"certificate", "show", THESE, OPTIONS(OPTIONS_ROUTE), WARN},
+    {"certificate", "request", THESE, OPTIONS(OPTION_OUTPUT), WARN},
+    {"certificate", "sign", THESE, OPTIONS(OPTION_OUTPUT), WARN},
 };
 
-static int report(FILE *errors, uint64_t options, enum verdict verdict, const char *context) {
-    for (enum option_id id = 0; id < OPTION_COUNT; id++) {
-        if (!(options & OPTION_BIT(id)))
-            continue;
-        if (verdict == REFUSE) {
-            fprintf(errors, "raftkvctl: --%s cannot be used with %s.\n", option_name(id), context);
-            return -EINVAL;
-        }
-        fprintf(errors, "raftkvctl: warning: --%s has no effect with %s.\n", option_name(id),
-                context);
+static int report(FILE *errors, enum option_id id, enum verdict verdict, const char *context) {
+    if (verdict == REFUSE) {
+        fprintf(errors, "raftkvctl: --%s cannot be used with %s.\n", option_name(id), context);
+        return -EINVAL;
     }
+    fprintf(errors, "raftkvctl: warning: --%s has no effect with %s.\n", option_name(id), context);
     return 0;
 }
 
-static int check_conflict(const struct conflict *rule, uint64_t given, FILE *errors) {
+/* --output=table only spells out the default. */
+static bool is_given(const struct arguments *arguments, enum option_id id) {
+    return id == OPTION_OUTPUT ? arguments->json : arguments->given[id];
+}
+
+static int check_conflict(const struct conflict *rule, const struct arguments *arguments,
+                          FILE *errors) {
     _cleanup_free_ char *context = NULL;
 
-    if (!(given & OPTION_BIT(rule->with)))
+    if (!is_given(arguments, rule->with))
         return 0;
     context = xasprintf("--%s", option_name(rule->with));
-    return report(errors, given & rule->options, rule->verdict, context);
+    for (enum option_id id = 0; id < OPTION_COUNT; id++)
+        if (is_given(arguments, id) && options_contain(rule->options, id) &&
+            report(errors, id, rule->verdict, context) < 0)
+            return -EINVAL;
+    return 0;
+}
+
+static bool is_unused(const struct unused *rule, enum option_id id) {
+    bool listed = options_contain(rule->options, id);
+
+    return rule->which == THESE ? listed : !listed && !option_is_global(id);
 }
 
 static int check_unused(const struct unused *rule, const struct arguments *arguments,
-                        uint64_t given, FILE *errors) {
+                        FILE *errors) {
     _cleanup_free_ char *context = NULL;
 
     if (strcmp(rule->command, arguments->command->name) != 0 ||
@@ -112,20 +124,22 @@ static int check_unused(const struct unused *rule, const struct arguments *argum
         return 0;
     context = xasprintf("\"%s%s%s\"", rule->command, rule->action ? " " : "",
                         rule->action ? rule->action : "");
-    return report(errors, given & rule->options, rule->verdict, context);
+    for (enum option_id id = 0; id < OPTION_COUNT; id++)
+        if (is_given(arguments, id) && is_unused(rule, id) &&
+            report(errors, id, rule->verdict, context) < 0)
+            return -EINVAL;
+    return 0;
 }
 
 int option_rules_check(const struct arguments *arguments, FILE *errors) {
-    /* --output=table only spells out the default. */
-    uint64_t given = arguments->json ? arguments->given : arguments->given & ~BIT(OUTPUT);
-
     for (size_t i = 0; i < sizeof conflicts / sizeof *conflicts; i++)
-        if (check_conflict(&conflicts[i], given, errors) < 0)
+        if (check_conflict(&conflicts[i], arguments, errors) < 0)
             return -EINVAL;
     for (size_t i = 0; i < sizeof unused / sizeof *unused; i++)
-        if (check_unused(&unused[i], arguments, given, errors) < 0)
+        if (check_unused(&unused[i], arguments, errors) < 0)
             return -EINVAL;
-    if (arguments->command_at == arguments->positional_count)
-        return report(errors, given & BIT(KILL_DESCENDANTS), WARN, "no COMMAND to run");
+    if (arguments->given[OPTION_KILL_DESCENDANTS] &&
+        arguments->command_at == arguments->positional_count)
+        return report(errors, OPTION_KILL_DESCENDANTS, WARN, "no COMMAND to run");
     return 0;
 }

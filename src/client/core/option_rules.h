@@ -4,9 +4,7 @@
 #include "client/core/options.h"
 
 /* The options that say how to reach a node. */
-#define OPTIONS_ROUTE                                                                  \
-    (OPTION_BIT(OPTION_ENDPOINTS) | OPTION_BIT(OPTION_BUS) | OPTION_BIT(OPTION_NODE) | \
-     OPTION_BIT(OPTION_TIMEOUT))
+#define OPTIONS_ROUTE OPTION_ENDPOINTS, OPTION_BUS, OPTION_NODE, OPTION_TIMEOUT
 
 /*
  * Reports each given option that would be ignored. Returns -EINVAL if the command would then do

@@ -149,8 +149,24 @@ const char *option_name(enum option_id id) {
     return descriptions[id].name;
 }
 
-void options_print(FILE *file, uint64_t set) {
-    command_line_print_options(file, descriptions, OPTION_COUNT, set);
+bool options_contain(const enum option_id *list, enum option_id id) {
+    for (; list && *list != OPTION_COUNT; list++)
+        if (*list == id)
+            return true;
+    return false;
+}
+
+void options_print(FILE *file, const struct command *command) {
+    for (enum option_id id = 0; id < OPTION_COUNT; id++)
+        if (command ? options_contain(command->options, id) : option_is_global(id))
+            command_line_print_option(file, &descriptions[id]);
+}
+
+bool arguments_have_any(const struct arguments *arguments, const enum option_id *list) {
+    for (; *list != OPTION_COUNT; list++)
+        if (arguments->given[*list])
+            return true;
+    return false;
 }
 
 const struct command *command_find(const struct command *commands, const char *name) {
@@ -424,9 +440,16 @@ static int next_argument(struct arguments *arguments, struct command_line *line,
         if (targets[id].parse(descriptions[id].name, *ret, (char *)arguments + targets[id].offset) <
             0)
             return -EINVAL;
-    arguments->given = line->given;
-    arguments->timeout_given = line->given & OPTION_BIT(OPTION_TIMEOUT);
+    memcpy(arguments->given, line->given, sizeof arguments->given);
+    arguments->timeout_given = line->given[OPTION_TIMEOUT];
     return id == COMMAND_LINE_ERROR ? -EINVAL : id == COMMAND_LINE_ARGUMENT;
+}
+
+/* Allows the global options and those of the list. */
+static void accept_options(struct command_line *line, const enum option_id *list) {
+    for (enum option_id id = 0; id < OPTION_COUNT; id++)
+        line->excluded[id] = !option_is_global(id) && !options_contain(list, id);
+    line->excluded[OPTION_USER] = options_contain(list, OPTION_INVITEE);
 }
 
 /* Reads what follows the command name. */
@@ -435,9 +458,7 @@ static int parse_command(struct arguments *arguments, struct command_line *line)
     int r;
 
     line->command = arguments->command->name;
-    line->accepted |= arguments->command->options;
-    if (line->accepted & OPTION_BIT(OPTION_INVITEE))
-        line->accepted &= ~OPTION_BIT(OPTION_USER);
+    accept_options(line, arguments->command->options);
     line->options_ended = false;
     arguments->positional = xcalloc((size_t)line->argc, sizeof *arguments->positional);
     while ((r = next_argument(arguments, line, &word)) > 0) {
@@ -512,7 +533,6 @@ int command_arguments_parse(struct arguments *arguments, int argc, char **argv,
     struct command_line line = {.program = "raftkvctl",
                                 .options = descriptions,
                                 .options_count = OPTION_COUNT,
-                                .accepted = OPTIONS_GLOBAL,
                                 .argc = argc,
                                 .argv = argv};
     char *name;
@@ -520,6 +540,7 @@ int command_arguments_parse(struct arguments *arguments, int argc, char **argv,
 
     *arguments =
         (struct arguments){.timeout_ms = REQUEST_TIMEOUT_DEFAULT_MS, .ttl_ms = LOCK_TTL_DEFAULT_MS};
+    accept_options(&line, NULL);
     r = next_argument(arguments, &line, &name);
     if (r < 0)
         return r;

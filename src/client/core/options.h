@@ -78,10 +78,14 @@ enum option_id {
     OPTION_COUNT
 };
 
-/* In a set of options, each is the bit of its number. These can stand before and after a command.
- */
-#define OPTION_BIT(id) (UINT64_C(1) << (id))
-#define OPTIONS_GLOBAL (OPTION_BIT(OPTION_FILE) - 1)
+/* A list of options ends with OPTION_COUNT. NULL is an empty list. */
+#define OPTIONS(...) ((const enum option_id[]){__VA_ARGS__, OPTION_COUNT})
+bool options_contain(const enum option_id *list, enum option_id id);
+
+/* A global option can stand before and after any command. */
+static inline bool option_is_global(enum option_id id) {
+    return id < OPTION_FILE;
+}
 
 struct invocation;
 struct arguments;
@@ -105,7 +109,7 @@ struct command {
     const char *arguments; /* as help shows them */
     const char *summary;   /* for the list of commands */
     const char *details;   /* sentences for its own help */
-    uint64_t options;      /* its own, as a set */
+    const enum option_id *options; /* its own */
     int arguments_min, arguments_max;
     /* Returns the exit status. NULL: help, which needs no node. */
     int (*run)(struct invocation *invocation, const struct arguments *arguments);
@@ -115,7 +119,7 @@ struct command {
 
 struct arguments {
     const struct command *command; /* NULL with help or version of the whole */
-    uint64_t given;                /* the set of options on the command line */
+    bool given[OPTION_COUNT];      /* the options on the command line */
     bool help, version;
     char **endpoints; /* at least one; what to free is in endpoints_text */
     size_t endpoints_count;
@@ -175,8 +179,10 @@ int arguments_set_endpoints(struct arguments *arguments, const char *list);
 /* The name of an option, without the dashes. */
 const char *option_name(enum option_id id);
 
-/* Lists a set of options for the help. */
-void options_print(FILE *file, uint64_t set);
+/* Lists the options of a command for the help. NULL: the global options. */
+void options_print(FILE *file, const struct command *command);
+/* Whether any option of the list is on the command line. */
+bool arguments_have_any(const struct arguments *arguments, const enum option_id *list);
 
 /* Reads a time as --timeout= takes it, seconds or numbers with units. Returns milliseconds, or 0
  * when the text is neither. */

@@ -102,7 +102,7 @@ int run_invite(struct invocation *invocation, const struct arguments *arguments)
     body.kind = node ? RAFTKV__V1__INVITATION_KIND__INVITATION_KIND_NODE
                      : RAFTKV__V1__INVITATION_KIND__INVITATION_KIND_USER;
     body.name = without_const(node ? node : arguments->invitee);
-    if (arguments->given & OPTION_BIT(OPTION_TTL))
+    if (arguments->given[OPTION_TTL])
         body.ttl_ms = arguments->ttl_ms;
     return create_invitation(invocation, &body);
 }

@@ -36,16 +36,16 @@ static int read_token(struct task *task, struct invitation_token *ret) {
 }
 
 static int check_options(struct task *task, const struct invitation_token *token) {
-    const uint64_t of_users = OPTION_BIT(OPTION_DIRECTORY) | OPTION_BIT(OPTION_FORCE);
-    const uint64_t of_both = OPTIONS_GLOBAL | OPTION_BIT(OPTION_FILE);
-    uint64_t wrong = task->arguments->given & (token->is_node ? of_users : ~(of_users | of_both));
+    for (enum option_id id = 0; id < OPTION_COUNT; id++) {
+        bool of_users = id == OPTION_DIRECTORY || id == OPTION_FORCE;
+        bool of_both = option_is_global(id) || id == OPTION_FILE;
 
-    if (wrong == 0)
-        return 0;
-    return failure_set(&task->failure, ERROR_INVALID_ARGUMENT,
-                       "--%s cannot be used with this token, which invites the %s %s.",
-                       option_name((enum option_id)__builtin_ctzll(wrong)), task->kind,
-                       token->name);
+        if (task->arguments->given[id] && !of_both && of_users == token->is_node)
+            return failure_set(&task->failure, ERROR_INVALID_ARGUMENT,
+                               "--%s cannot be used with this token, which invites the %s %s.",
+                               option_name(id), task->kind, token->name);
+    }
+    return 0;
 }
 
 int run_join(struct invocation *invocation, const struct arguments *arguments) {

@@ -198,13 +198,13 @@ static int check_ports(struct new_node *node) {
 }
 
 static int check_file_agrees(struct new_node *node, const char *member) {
-    const uint64_t of_addresses = OPTION_BIT(OPTION_ADDRESS) | OPTION_BIT(OPTION_PORT) |
-                                  OPTION_BIT(OPTION_ETCD_PORT) | OPTION_BIT(OPTION_METRICS_PORT);
+    bool has_addresses =
+        arguments_have_any(node->task->arguments, OPTIONS(OPTION_ADDRESS, OPTION_PORT,
+                                                          OPTION_ETCD_PORT, OPTION_METRICS_PORT));
     _cleanup_(node_addresses_deinit) struct node_addresses wanted = {0};
     struct task *task = node->task;
     uint64_t lifetime_ms = task->arguments->lifetime_ms;
-    int r =
-        task->arguments->given & of_addresses ? node_addresses_choose(task, member, &wanted) : 0;
+    int r = has_addresses ? node_addresses_choose(task, member, &wanted) : 0;
 
     if (r != 0)
         return r;
