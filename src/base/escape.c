@@ -37,3 +37,51 @@ char *escape_line(char *buffer, size_t size, const char *text) {
     buffer[used] = 0;
     return buffer;
 }
+
+/* The letter that stands behind a backslash for this byte; 0: none. */
+static char short_escape(uint8_t byte) {
+    switch (byte) {
+    case '\\':
+        return '\\';
+    case '\n':
+        return 'n';
+    case '\r':
+        return 'r';
+    case '\t':
+        return 't';
+    default:
+        return 0;
+    }
+}
+
+char *text_escape(const uint8_t *data, size_t size) {
+    char *text = xmalloc(size * 4 + 1), *end = text;
+
+    for (size_t i = 0; i < size;) {
+        uint32_t character = 0;
+        size_t length = utf8_decode(data + i, size - i, &character);
+
+        if (short_escape(data[i])) {
+            *end++ = '\\';
+            *end++ = short_escape(data[i++]);
+        } else if (length > 0 && !escape_is_control(character)) {
+            end = mempcpy(end, data + i, length);
+            i += length;
+        } else {
+            /* Every byte of a control character that takes several, or the next one would begin in
+             * its middle. */
+            for (size_t n = length > 0 ? length : 1; n > 0; n--)
+                end += sprintf(end, "\\x%02x", data[i++]);
+        }
+    }
+    *end = 0;
+    return text;
+}
+
+char *escape_excerpt(struct bytes key) {
+    enum { EXCERPT_SIZE = 100 };
+    bool is_cut = key.size > EXCERPT_SIZE;
+    _cleanup_free_ char *start = text_escape(key.data, is_cut ? EXCERPT_SIZE : key.size);
+
+    return xasprintf("\"%s\"%s", start, is_cut ? "..." : "");
+}

@@ -1,9 +1,11 @@
-/* escape: makes untrusted text safe for one line of a log. */
+/* escape: makes untrusted text safe for a terminal, or for one line of a log. */
 #pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+
+#include "base/memory.h"
 
 /* Whether a terminal may act on the character: C0, DEL, C1 and bidirectional overrides. */
 bool escape_is_control(uint32_t character);
@@ -14,3 +16,11 @@ bool escape_is_control(uint32_t character);
  * escaping twice changes nothing. Truncates at a character boundary. Returns `buffer`.
  */
 char *escape_line(char *buffer, size_t size, const char *text);
+
+/*
+ * What can be shown on a terminal and read back: printable UTF-8 as it is; \\, \n, \r, \t, and
+ * \xNN for each other byte. Returns a malloc'd string.
+ */
+char *text_escape(const uint8_t *data, size_t size);
+/* The start of a key, escaped like that and quoted, for a message. Returns a malloc'd string. */
+char *escape_excerpt(struct bytes key);

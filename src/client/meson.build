@@ -45,11 +45,10 @@ lib_client = static_library(
     'etcd/accounts.c',
     'etcd/copy.c',
     'etcd/keyspace.c',
-    'etcd/lease_index.c',
+    'etcd/leases.c',
     'etcd/remote.c',
     'grpc/channel.c',
     'grpc/grpc.c',
-    'input/backup_keys.c',
     'input/export.c',
     'input/json_read.c',
     'input/password.c',
@@ -102,7 +101,7 @@ lib_client = static_library(
   ],
   dependencies: [dep_etcd_proto, openssl, libjson_c, libnghttp2, libsystemd, threads],
   include_directories: includes,
-  link_with: [lib_config, lib_dbus_mapping],
+  link_with: [lib_backup_source, lib_config, lib_dbus_mapping],
 )
 
 client_libraries = [

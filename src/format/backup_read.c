@@ -8,6 +8,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "base/crc32c.h"
@@ -18,15 +19,6 @@ static const struct unpack_limits header_limits = {
     .repeated = 0,
     .fields = 64,
     .depth = 3,
-};
-
-struct backup_file {
-    int fd;
-    uint64_t offset; /* of the next byte to read */
-    uint32_t checksum;
-    struct snapshot_reader reader;
-    struct buffer data; /* a header or a chunk */
-    struct failure *failure;
 };
 
 static int damaged(struct backup_file *file, uint64_t offset, const char *format, ...)
@@ -46,8 +38,12 @@ static int damaged(struct backup_file *file, uint64_t offset, const char *format
 
 /* Reads up to `size` bytes; fewer only at the end of the file. */
 static int read_some(struct backup_file *file, void *data, size_t size, size_t *ret) {
-    size_t done = 0;
+    size_t done = MIN(size, file->head.size);
 
+    if (done > 0) {
+        memcpy(data, file->head.data, done);
+        file->head = (struct bytes){file->head.data + done, file->head.size - done};
+    }
     while (done < size) {
         ssize_t n = read(file->fd, (uint8_t *)data + done, size - done);
 
@@ -190,8 +186,7 @@ static int read_header(struct backup_file *file, struct backup_header *ret) {
     return 0;
 }
 
-static int read_chunk(struct backup_file *file, uint32_t size,
-                      const struct backup_visitor *visitor) {
+static int read_chunk(struct backup_file *file, uint32_t size, struct snapshot_chunk *ret) {
     uint64_t offset = file->offset;
     struct snapshot_chunk chunk;
     struct failure why;
@@ -207,14 +202,12 @@ static int read_chunk(struct backup_file *file, uint32_t size,
     if (snapshot_reader_decode(&file->reader, file->data.data, size, &chunk, &why) < 0)
         return damaged(file, offset, "%s", why.message);
     snapshot_reader_accept(&file->reader, &chunk);
-    if (file->reader.history.from != 0)
-        r = damaged(file, offset, "the chunk has a history, which a backup cannot contain.");
-    else if (visitor && visitor->decoded)
-        r = visitor->decoded(visitor->data, &chunk, file->failure);
-    snapshot_chunk_deinit(&chunk);
-    if (r == 0 && visitor && visitor->chunk)
-        r = visitor->chunk(visitor->data, file->data.data, size, file->failure);
-    return r;
+    if (file->reader.history.from != 0) {
+        snapshot_chunk_deinit(&chunk);
+        return damaged(file, offset, "the chunk has a history, which a backup cannot contain.");
+    }
+    *ret = chunk;
+    return 0;
 }
 
 /* A file from etcdctl ends with zeros up to a multiple of 512 bytes, and a SHA-256. That is not
@@ -259,25 +252,55 @@ static int read_trailer(struct backup_file *file) {
     return read_padding(file);
 }
 
-static int read_file(struct backup_file *file, const struct backup_visitor *visitor,
-                     backup_progress progress, void *data, struct backup_summary *ret) {
-    uint32_t size;
+int backup_file_begin(struct backup_file *file, struct backup_header *ret, struct failure *failure) {
     int r;
 
-    r = read_header(file, &ret->header);
+    file->failure = failure;
+    r = read_header(file, ret);
+    if (r == 0)
+        snapshot_reader_init(&file->reader, ret->snapshot.index);
+    return r;
+}
+
+int backup_file_next(struct backup_file *file, struct snapshot_chunk *ret, struct failure *failure) {
+    uint32_t size = 0;
+    int r;
+
+    file->failure = failure;
+    r = read_number32(file, &size);
     if (r != 0)
         return r;
-    snapshot_reader_init(&file->reader, ret->header.snapshot.index);
-    r = visitor && visitor->header ? visitor->header(visitor->data, &ret->header, file->failure)
-                                   : 0;
+    return size > 0 ? read_chunk(file, size, ret) : read_trailer(file) ?: ERROR_NOT_FOUND;
+}
+
+void backup_file_count(const struct backup_file *file, struct backup_summary *summary) {
+    summary->chunks = file->reader.chunks;
+    summary->records = file->reader.records;
+    summary->bytes = file->reader.bytes;
+    summary->size = file->offset;
+}
+
+void backup_file_deinit(struct backup_file *file) {
+    snapshot_reader_deinit(&file->reader);
+    buffer_deinit(&file->data);
+    *file = (struct backup_file){0};
+}
+
+static int visit_chunks(struct backup_file *file, const struct backup_visitor *visitor,
+                        backup_progress progress, void *data, struct failure *failure) {
     for (;;) {
-        if (r == 0)
-            r = read_number32(file, &size);
+        _cleanup_(snapshot_chunk_deinit) struct snapshot_chunk chunk = {0};
+        int r = backup_file_next(file, &chunk, failure);
+
+        if (r != 0)
+            return r == ERROR_NOT_FOUND ? 0 : r;
+        if (visitor && visitor->decoded)
+            r = visitor->decoded(visitor->data, &chunk, failure);
+        snapshot_chunk_deinit(&chunk);
+        if (r == 0 && visitor && visitor->chunk)
+            r = visitor->chunk(visitor->data, file->data.data, file->data.size, failure);
         if (r != 0)
             return r;
-        if (size == 0)
-            return read_trailer(file);
-        r = read_chunk(file, size, visitor);
         if (progress)
             progress(data, file->offset);
     }
@@ -285,23 +308,21 @@ static int read_file(struct backup_file *file, const struct backup_visitor *visi
 
 int backup_read(int fd, const struct backup_visitor *visitor, backup_progress progress, void *data,
                 struct backup_summary *ret, struct failure *failure) {
-    struct backup_file file = {.fd = fd, .failure = failure};
+    _cleanup_(backup_file_deinit) struct backup_file file = {.fd = fd};
     struct backup_summary summary = {0};
-    int r;
+    int r = backup_file_begin(&file, &summary.header, failure);
 
-    r = read_file(&file, visitor, progress, data, &summary);
-    if (r == 0) {
-        summary.chunks = file.reader.chunks;
-        summary.records = file.reader.records;
-        summary.bytes = file.reader.bytes;
-        summary.size = file.offset;
-        *ret = summary;
-    } else {
+    if (r == 0 && visitor && visitor->header)
+        r = visitor->header(visitor->data, &summary.header, failure);
+    if (r == 0)
+        r = visit_chunks(&file, visitor, progress, data, failure);
+    if (r != 0) {
         backup_summary_deinit(&summary);
+        return r;
     }
-    snapshot_reader_deinit(&file.reader);
-    buffer_deinit(&file.data);
-    return r;
+    backup_file_count(&file, &summary);
+    *ret = summary;
+    return 0;
 }
 
 int backup_check(int fd, backup_progress progress, void *data, struct backup_summary *ret,

@@ -11,8 +11,10 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "backup_source/backup_source.h"
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/temporary.h"
 #include "store/fs/owner.h"
 #include "offline/offline.h"
 #include "store/fs/sync.h"
@@ -160,6 +162,12 @@ int tools_verify(const struct tool_options *options) {
 
 /* ---- --restore= ---- */
 
+static int refuse_restore(const struct tool_options *options, int r, const struct failure *failure) {
+    fprintf(stderr, "raftkvd: %s can't be restored to %s.\n", options->backup,
+            options->data_directory);
+    return refuse(r, failure);
+}
+
 static int restore(const struct tool_options *options, int backup) {
     const struct revision_options revision = revision_options_now(options);
     struct identity identity = new_identity(options);
@@ -170,11 +178,8 @@ static int restore(const struct tool_options *options, int backup) {
                             &progress, &restored, &failure);
 
     progress_end(&progress);
-    if (r != 0) {
-        fprintf(stderr, "raftkvd: %s can't be restored to %s.\n", options->backup,
-                options->data_directory);
-        return refuse(r, &failure);
-    }
+    if (r != 0)
+        return refuse_restore(options, r, &failure);
     printf("Restored %" PRIu64 " keys, %" PRIu64 " bytes of keys and values, of revision %" PRIu64
            " of cluster %016" PRIx64 ".\n",
            restored.backup.records, restored.backup.bytes, restored.backup.header.snapshot.index,
@@ -185,15 +190,29 @@ static int restore(const struct tool_options *options, int backup) {
     return EXIT_SUCCESS;
 }
 
-/* The file is opened first, because the owner of the directory may not be allowed to read it. */
-int tools_restore(const struct tool_options *options) {
-    _cleanup_close_ int backup = open(options->backup, O_RDONLY | O_CLOEXEC);
+static void warn(void *progress, const char *sentence) {
+    progress_end(progress);
+    fprintf(stderr, "raftkvd: warning: %s\n", sentence);
+}
 
-    if (backup < 0) {
-        fprintf(stderr, "raftkvd: Can't open %s: %s.\n", options->backup, strerror(errno));
-        return EXIT_FAILURE;
-    }
-    return become_owner(options) ? restore(options, backup) : EXIT_FAILURE;
+static void show_phase(void *progress, const char *phase, uint64_t done, uint64_t total) {
+    (void)phase;
+    progress_show(progress, done, total);
+}
+
+/* The source is opened first, because the owner of the directory may not be allowed to read it. */
+int tools_restore(const struct tool_options *options) {
+    struct progress progress = progress_begin();
+    const struct backup_source_options source_options = {
+        .context = {.warn = warn, .progress = show_phase, .data = &progress}};
+    _cleanup_(backup_source_close) struct backup_source source = {0};
+    struct failure failure = {0};
+    int r = backup_source_open(&source, options->backup, &source_options, &failure);
+
+    progress_end(&progress);
+    if (r != 0)
+        return refuse_restore(options, r, &failure);
+    return become_owner(options) ? restore(options, source.keys.fd) : EXIT_FAILURE;
 }
 
 /* ---- --recover ---- */
@@ -324,7 +343,7 @@ int tools_salvage(const struct tool_options *options) {
         .path = options->data_directory,
         .name = options->name,
         .backup = backup,
-        .temporary = getenv("TMPDIR") ?: "/var/tmp",
+        .temporary = temporary_directory(),
         .now = (uint64_t)time(NULL),
         .say = say,
         .progress = progress_show,

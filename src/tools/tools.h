@@ -1,6 +1,6 @@
 /*
  * tools: raftkvd --verify, --restore=, --recover and --salvage=. It opens files, asks for
- * confirmation and prints; src/offline does the work. May use base, store and offline.
+ * confirmation and prints; src/offline does the work. May use base, store, offline and backup_source.
  */
 #pragma once
 

@@ -1,13 +1,12 @@
 /* backup and check: a backup file is made of what a node sends, or read to its end. */
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "backup_source/backup_source.h"
 #include "base/alarm.h"
 #include "base/memory.h"
 #include "client/commands/backup_rotation.h"
@@ -315,31 +314,31 @@ int run_backup(struct invocation *invocation, const struct arguments *arguments)
 
 /* ---- check ---- */
 
-static void show_read(void *size, uint64_t bytes) {
-    progress_show_bytes("being checked", bytes, *(const uint64_t *)size);
+static void show_read(void *data, const char *phase, uint64_t done, uint64_t total) {
+    (void)data;
+    (void)phase;
+    progress_show_bytes("being checked", done, total);
 }
 
 int run_check(struct invocation *invocation, const struct arguments *arguments) {
     const char *path = arguments->positional[0];
-    bool is_standard = strcmp(path, "-") == 0;
-    int fd = is_standard ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC), r;
-    struct backup_summary summary;
-    uint64_t size = 0;
-    struct failure failure;
-    struct stat found;
+    const struct backup_source_options options = {
+        .context = {.warn = report_warning, .progress = show_read, .data = invocation->errors},
+        .only_verify = true,
+    };
+    _cleanup_(backup_source_close) struct backup_source source = {0};
+    struct failure failure = {0};
+    int r = backup_source_open(&source, path, &options, &failure);
 
-    if (fd < 0)
-        return say_local(invocation, path, -errno);
-    if (fstat(fd, &found) == 0)
-        size = (uint64_t)found.st_size;
-    r = backup_check(fd, show_read, &size, &summary, &failure);
-    if (!is_standard)
-        close(fd);
-    if (r < 0)
-        return say_local(invocation, is_standard ? "standard input" : path, r);
+    if (r == 0)
+        r = backup_keys_verify(&source.keys, &failure);
+    if (r < 0) {
+        fprintf(invocation->errors, "raftkvctl: %s: %s\n",
+                strcmp(path, "-") == 0 ? "standard input" : path, failure.message);
+        return EXIT_STATUS_LOCAL;
+    }
     if (r > 0)
         return report_failure(invocation->errors, &failure);
-    output_backup(&invocation->output, &summary);
-    backup_summary_deinit(&summary);
+    output_backup(&invocation->output, &source.keys.summary);
     return 0;
 }

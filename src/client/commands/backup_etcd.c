@@ -26,10 +26,10 @@ static void print_json(const struct output *output, const struct report *report)
     json_add_id(object, "cluster_id", report->copy.keyspace.cluster_id);
     json_add_number(object, "revision", report->copy.keyspace.revision);
     json_add_number(object, "keys", report->copy.keyspace.count);
-    json_add_number(object, "bytes", report->copy.bytes);
-    json_add_number(object, "size", report->copy.size);
-    json_add_number(object, "leases", report->copy.leases);
-    json_add_number(object, "expired_leases", report->copy.expired_leases);
+    json_add_number(object, "bytes", report->copy.totals.bytes);
+    json_add_number(object, "size", report->copy.totals.size);
+    json_add_number(object, "leases", report->copy.totals.leases);
+    json_add_number(object, "expired_leases", report->copy.totals.ended_leases);
     json_add_number(object, "latest_revision", report->latest.revision);
     json_add_boolean(object, "written_meanwhile", was_written(report));
     if (report->accounts_listed) {
@@ -48,15 +48,15 @@ static void print_text(FILE *file, const struct report *report) {
     fprintf(file,
             "Copied and verified revision %" PRIu64 ": %" PRIu64 " keys with %" PRIu64
             " bytes, %" PRIu64 " leases.\n",
-            copy->keyspace.revision, copy->keyspace.count, copy->bytes, copy->leases);
+            copy->keyspace.revision, copy->keyspace.count, copy->totals.bytes, copy->totals.leases);
     if (!was_written(report))
         fputs("etcd was not written to during the copy.\n", file);
-    if (copy->expired_leases > 0)
+    if (copy->totals.ended_leases > 0)
         fprintf(
             file,
             "%" PRIu64
             " of the leases ended during the copy. The restored cluster will delete their keys.\n",
-            copy->expired_leases);
+            copy->totals.ended_leases);
     if (count > 0)
         fputs("\nUsers and roles are not copied. After the restore, set RAFTKV_URL to the URL of "
               "raftkv's etcd port, and run:\n",

@@ -1,5 +1,5 @@
 /*
- * import: writes the keys of an export (input/export.h) or a backup (input/backup_keys.h) in
+ * import: writes the keys of an export (input/export.h) or a backup (src/backup_source) in
  * transactions of many puts. Keys with a lease, such as those of locks, are skipped: the lease ends
  * with its owner, and without it they would never expire.
  */
@@ -9,10 +9,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "backup_source/backup_source.h"
 #include "base/limits.h"
 #include "client/commands/import_report.h"
 #include "client/commands/writes.h"
-#include "client/input/backup_keys.h"
 #include "client/input/export.h"
 
 /* A batch is sent when its keys and values reach this size, or at the limit on operations. */
@@ -174,37 +174,65 @@ static int import_export(struct import *import, off_t start, struct failure *fai
     return read_export(import, failure);
 }
 
-static void show_backup_progress(void *data, uint64_t bytes) {
-    const struct import *import = data;
+static void show_backup_progress(void *data, const char *phase, uint64_t done, uint64_t total) {
+    (void)data;
+    progress_count(phase, done, total, "bytes");
+}
 
-    progress_count(import->only_checks ? "checking the backup" : "searching the backup", bytes,
-                   import->size, "bytes");
+static int take_record(struct import *import, const struct snapshot_record *record,
+                       struct failure *failure) {
+    const struct state_record *stored = &record->record;
+    struct export_item item = {
+        .key = {record->key_size, xmemdup(record->key, record->key_size)},
+        .value = {stored->value_size, xmemdup(stored->value, stored->value_size)},
+        .leased = stored->lease != 0,
+    };
+    int r = take_item(import, &item, failure);
+
+    free(item.key.data);
+    free(item.value.data);
+    return r;
+}
+
+static int import_keys(struct import *import, struct backup_keys *keys, struct failure *failure) {
+    FILE *errors = import->invocation->errors;
+    const struct snapshot_record *record;
+    uint64_t visible = 0;
+    int r;
+
+    import->only_checks = false;
+    /* How many keys the tombstones hide is known only at the end. */
+    if (keys->tombstones_count == 0 && keys->stored > import->skip)
+        import->total = keys->stored - import->skip;
+    while ((r = backup_keys_next(keys, &record, failure)) == 0) {
+        r = ++visible > import->skip ? take_record(import, record, failure) : 0;
+        if (r != 0)
+            return r;
+    }
+    if (r != ERROR_NOT_FOUND)
+        return r;
+    if (visible == 0 && keys->context->prefix.size > 0)
+        report_warning(errors, "The backup has no keys with this prefix.");
+    else if (visible < import->skip)
+        report_warning(errors, "--skip exceeds the number of keys in the input.");
+    return 0;
 }
 
 static int import_backup(struct import *import, const char *prefix, struct failure *failure) {
-    _cleanup_(backup_keys_deinit) struct backup_keys keys = {
-        .prefix = {(const uint8_t *)prefix, strlen(prefix)},
-        .progress = show_backup_progress,
-        .take = take_item,
-        .data = import,
+    const struct backup_source_options options = {
+        .context.prefix = {(const uint8_t *)prefix, strlen(prefix)},
+        .context.keys_only = true,
+        .context.warn = report_warning,
+        .context.progress = show_backup_progress,
+        .context.data = import->invocation->errors,
     };
-    FILE *errors = import->invocation->errors;
-    int r;
+    _cleanup_(backup_source_close) struct backup_source source = {0};
+    int r = backup_source_open_fd(&source, import->source.fd, buffer_bytes(&import->source.buffer),
+                                  &options, failure);
 
-    import->only_checks = true;
-    r = backup_keys_verify(&keys, &import->source, failure);
-    if (r != 0)
-        return r;
-    import->only_checks = false;
-    /* How many keys the tombstones hide is known only at the end. */
-    if (keys.tombstones_count == 0 && keys.stored > import->skip)
-        import->total = keys.stored - import->skip;
-    r = backup_keys_read(&keys, import->skip, failure);
-    if (r == 0 && keys.visible == 0 && *prefix)
-        fputs("raftkvctl: warning: The backup has no keys with this prefix.\n", errors);
-    else if (r == 0 && keys.visible < import->skip)
-        fputs("raftkvctl: warning: --skip exceeds the number of keys in the input.\n", errors);
-    return r;
+    if (r == 0)
+        r = backup_keys_verify(&source.keys, failure);
+    return r != 0 ? r : import_keys(import, &source.keys, failure);
 }
 
 static int report(struct import *import, const char *path, int r, const struct failure *failure) {
@@ -235,7 +263,8 @@ static int import_from(struct import *import, const char *path, int fd) {
     }
     source_init(&import->source, fd, import->invocation->errors);
     show_progress(import);
-    if (source_is_backup(&import->source))
+    if (source_peek(&import->source) >= 0 &&
+        backup_source_matches(buffer_bytes(&import->source.buffer)))
         r = import_backup(import, prefix ?: "", &failure);
     else if (import->source.error)
         r = -import->source.error;

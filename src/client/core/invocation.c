@@ -30,6 +30,10 @@ int report_failure(FILE *file, const struct failure *failure) {
     return report(file, failure->code, failure->message, failure->outcome_unknown);
 }
 
+void report_warning(void *file, const char *sentence) {
+    fprintf(file, "raftkvctl: warning: %s\n", sentence);
+}
+
 int report_unreachable(const struct invocation *invocation, const struct failure *failure) {
     fprintf(invocation->errors, "raftkvctl: no node could be reached: %s\n", failure->message);
     hint_for_unreachable(invocation->errors, failure->message,

@@ -29,6 +29,8 @@ struct invocation {
  */
 int report_error(FILE *file, const Raftkv__V1__Error *error);
 int report_failure(FILE *file, const struct failure *failure);
+/* Fits backup_context.warn, with a FILE as its data. */
+void report_warning(void *file, const char *sentence);
 /* The same if no node could be reached. */
 int report_unreachable(const struct invocation *invocation, const struct failure *failure);
 

@@ -1,8 +1,8 @@
 #include "client/etcd/copy.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <openssl/evp.h>
 #include <openssl/sha.h>
 #include <sys/param.h>
@@ -10,46 +10,20 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/version.h"
-#include "client/etcd/lease_index.h"
-#include "client/output/progress.h"
+#include "client/etcd/leases.h"
 #include "format/backup_read.h"
-#include "format/snapshot_write.h"
 
 struct copy {
     struct remote *remote;
-    struct target *target;
-    FILE *errors;
-    struct lease_index leases;
-    struct snapshot_writer snapshot;
-    struct backup_writer backup;
-    struct buffer chunk, output;
-    uint64_t size;
-    uint64_t excess; /* items above a limit; after the first, the rest is only checked */
+    struct backup_builder *builder;
 };
 
-static void copy_deinit(struct copy *copy) {
-    lease_index_deinit(&copy->leases);
-    backup_writer_deinit(&copy->backup);
-    buffer_deinit(&copy->chunk);
-    buffer_deinit(&copy->output);
+static void print_warning(void *errors, const char *sentence) {
+    fprintf(errors, "raftkvctl: %s\n", sentence);
 }
 
-/* Next to the backup, because /tmp may be in memory. */
-static int open_spool(struct copy *copy) {
-    _cleanup_free_ char *path = xasprintf("%s.XXXXXX", copy->target->final);
-    int fd = mkostemp(path, O_CLOEXEC);
-
-    if (fd < 0)
-        return -errno;
-    unlink(path);
-    copy->leases.spool = fdopen(fd, "w+");
-    check(copy->leases.spool);
-    return 0;
-}
-
-static int begin(struct copy *copy, const struct keyspace *keyspace) {
-    struct backup_header header = {
+static struct backup_header header_of(const struct keyspace *keyspace) {
+    return (struct backup_header){
         .cluster_id = keyspace->cluster_id,
         .snapshot.index = keyspace->revision,
         .snapshot.term = keyspace->term, /* Patroni refuses a term that falls */
@@ -57,104 +31,50 @@ static int begin(struct copy *copy, const struct keyspace *keyspace) {
         .snapshot.protocol = PROTOCOL_V5,
         .taken = MIN((uint64_t)time(NULL), BACKUP_TAKEN_MAX),
     };
-
-    if (ftruncate(copy->target->fd, 0) < 0 || lseek(copy->target->fd, 0, SEEK_SET) < 0)
-        return -errno;
-    snprintf(header.version, sizeof header.version, "%s", raftkv_version);
-    copy->snapshot.index = header.snapshot.index;
-    copy->snapshot.protocol = header.snapshot.protocol;
-    backup_writer_begin(&copy->backup, &header, &copy->output);
-    return open_spool(copy);
-}
-
-/* Writes the open chunk if it is full or the last one. */
-static int flush(struct copy *copy, bool last) {
-    struct failure why;
-    int r;
-
-    if (!last && !snapshot_chunk_is_full(&copy->snapshot, SNAPSHOT_CHUNK_BYTES_MAX))
-        return 0;
-    snapshot_end_chunk(&copy->snapshot, last, &copy->chunk);
-    r = backup_writer_chunk(&copy->backup, copy->chunk.data, copy->chunk.size, &copy->output, &why);
-    if (r == 0 && last)
-        r = backup_writer_end(&copy->backup, &copy->output, &why);
-    if (r < 0)
-        return failure_set(&copy->remote->failure, ERROR_INTERNAL, "etcd sent invalid data: %s",
-                           why.message);
-    copy->chunk.size = 0;
-    copy->size += copy->output.size;
-    return target_write(copy->target, &copy->output);
-}
-
-static void check_size(struct copy *copy, const struct snapshot_record *record, const char *what,
-                       size_t size, size_t limit) {
-    _cleanup_free_ char *key = NULL;
-
-    if (size <= limit)
-        return;
-    key = keyspace_excerpt(record->key, record->key_size);
-    fprintf(copy->errors, "raftkvctl: The %s %s has %zu bytes; the limit is %zu.\n", what, key,
-            size, limit);
-    copy->excess++;
 }
 
 static int write_key(void *data, const struct snapshot_record *record) {
     struct copy *copy = data;
-    int r = record->record.lease != 0 ? lease_index_add(&copy->leases, record) : 0;
 
-    check_size(copy, record, "key", record->key_size, KEY_SIZE_MAX);
-    check_size(copy, record, "value of", record->record.value_size, VALUE_SIZE_MAX);
-    if (r != 0 || copy->excess > 0)
-        return r;
-    snapshot_write_record(&copy->snapshot, record, &copy->chunk);
-    return flush(copy, false);
+    return backup_builder_add_key(copy->builder, record, &copy->remote->failure);
 }
 
-static int write_shared(void *data, const struct snapshot_shared *record) {
-    struct copy *copy = data;
+static int fill(struct copy *copy, const struct keyspace *keyspace, struct backup_totals *ret) {
+    struct remote *remote = copy->remote;
+    int r = keyspace_walk(remote, keyspace, "copying", write_key, copy);
 
-    snapshot_write_shared(&copy->snapshot, record, &copy->chunk);
-    return flush(copy, false);
-}
-
-static int write_leases(struct copy *copy) {
-    int r = lease_index_complete(&copy->leases, copy->remote);
-
+    if (r == 0)
+        r = leases_copy(remote, copy->builder);
     if (r != 0)
         return r;
-    copy->excess += lease_index_report_excess(&copy->leases, copy->errors);
-    if (copy->excess > 0)
-        return failure_set(
-            &copy->remote->failure, ERROR_TOO_LARGE,
-            "No backup was written. Delete or shrink the data listed above in etcd.");
-    return lease_index_write(&copy->leases, write_shared, copy);
+    r = backup_builder_finish(copy->builder, ret, &remote->failure);
+    if (r == ERROR_TOO_LARGE)
+        failure_set(&remote->failure, ERROR_TOO_LARGE,
+                    "No backup was written. Delete or shrink the data listed above in etcd.");
+    return r;
 }
 
 int copy_write(struct remote *remote, struct target *target, FILE *errors,
                struct copy_result *ret) {
-    _cleanup_(copy_deinit) struct copy copy = {
-        .remote = remote, .target = target, .errors = errors};
-    struct keyspace keyspace;
-    int r = keyspace_read(remote, &keyspace);
+    _cleanup_free_ char *path = xstrdup(target->final);
+    const struct backup_context context = {
+        .temporary = dirname(path), .warn = print_warning, .data = errors};
+    struct copy copy = {.remote = remote};
+    struct backup_header header;
+    struct copy_result result;
+    int r = keyspace_read(remote, &result.keyspace);
 
-    if (r == 0)
-        r = begin(&copy, &keyspace);
-    if (r == 0)
-        r = keyspace_walk(remote, &keyspace, "copying", write_key, &copy);
-    if (r == 0)
-        r = write_leases(&copy);
-    if (r == 0)
-        r = flush(&copy, true);
     if (r != 0)
         return r;
-    *ret = (struct copy_result){
-        .keyspace = keyspace,
-        .bytes = copy.snapshot.bytes,
-        .size = copy.size,
-        .leases = copy.leases.count,
-        .expired_leases = copy.leases.expired,
-    };
-    return 0;
+    if (ftruncate(target->fd, 0) < 0 || lseek(target->fd, 0, SEEK_SET) < 0)
+        return -errno;
+    header = header_of(&result.keyspace);
+    copy.builder = backup_builder_new(target->fd, &header, &context);
+    r = fill(&copy, &result.keyspace, &result.totals);
+    backup_builder_free(copy.builder);
+    if (r == 0)
+        *ret = result;
+    return r;
 }
 
 /* ---- verifying ---- */

@@ -5,12 +5,11 @@
 
 #include "client/etcd/keyspace.h"
 #include "client/output/backup_target.h"
+#include "format/backup_builder.h"
 
 struct copy_result {
     struct keyspace keyspace;
-    uint64_t bytes; /* of keys and values */
-    uint64_t size;  /* of the file */
-    uint64_t leases, expired_leases;
+    struct backup_totals totals;
 };
 
 /*

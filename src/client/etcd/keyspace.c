@@ -3,8 +3,8 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
+#include "base/escape.h"
 #include "client/output/progress.h"
-#include "client/output/text.h"
 #include "proto/bytes.h"
 
 enum {
@@ -12,7 +12,6 @@ enum {
     PAGE_KEYS_MAX = 512,          /* etcd builds a page in memory, whatever its size */
     PAGE_BYTES = 4 * 1024 * 1024, /* the target */
     RANGE_KEYS_MAX = 8 * PAGE_KEYS_MAX,
-    EXCERPT_SIZE = 100,
 };
 
 /*
@@ -40,12 +39,6 @@ void keyspace_prefix_end(struct bytes prefix, struct buffer *end) {
         end->data[prefix.size - 1]++;
     else
         buffer_append(end, "", 1);
-}
-
-char *keyspace_excerpt(const uint8_t *key, size_t size) {
-    _cleanup_free_ char *start = text_escape(key, MIN(size, EXCERPT_SIZE));
-
-    return xasprintf("\"%s\"%s", start, size > EXCERPT_SIZE ? "..." : "");
 }
 
 static void widen(struct cursor *cursor) {
@@ -107,7 +100,7 @@ static void explain_huge_value(struct remote *remote, Etcd__RangeRequest *reques
     request->keys_only = true;
     if (range(remote, request, &page) != 0 || page->n_kvs == 0)
         return;
-    key = keyspace_excerpt(page->kvs[0]->key.data, page->kvs[0]->key.len);
+    key = escape_excerpt((struct bytes){page->kvs[0]->key.data, page->kvs[0]->key.len});
     failure_set(&remote->failure, ERROR_TOO_LARGE, "The value of %s exceeds the limit of %d bytes.",
                 key, VALUE_SIZE_MAX);
 }

@@ -19,5 +19,3 @@ int keyspace_walk(struct remote *remote, const struct keyspace *keyspace, const 
 
 /* Stores etcd's range_end for a prefix in *end. */
 void keyspace_prefix_end(struct bytes prefix, struct buffer *end);
-/* The start of a key, escaped for a message. The caller frees it. */
-char *keyspace_excerpt(const uint8_t *key, size_t size);

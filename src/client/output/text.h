@@ -5,13 +5,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/escape.h"
+
 /* Whether it is UTF-8 without control characters; with `lines`, newlines and tabs are fine. */
 bool text_is_printable(const uint8_t *data, size_t size, bool lines);
-/*
- * What can be shown on a terminal and read back: printable UTF-8 as it is; \\, \n, \r, \t, and
- * \xNN for each other byte. Returns a malloc'd string.
- */
-char *text_escape(const uint8_t *data, size_t size);
 /* One word for bash, quoted if necessary. Returns a malloc'd string. */
 char *text_shell_word(const uint8_t *data, size_t size);
 /* For a cell of a table: text from other nodes may hold anything that a terminal would obey. "-"

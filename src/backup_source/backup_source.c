@@ -1,0 +1,118 @@
+#include "backup_source/backup_source.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/param.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/temporary.h"
+
+enum { HEAD_SIZE = 64, COPY_SIZE = 64 * 1024 };
+
+static int fail_errno(struct failure *failure) {
+    int r = -errno;
+
+    failure_set(failure, ERROR_INTERNAL, "%s", strerror(-r));
+    return r;
+}
+
+/* A pipe may deliver less than a magic number at first. */
+bool backup_source_matches(struct bytes head) {
+    return memcmp(head.data, BACKUP_MAGIC, MIN(head.size, (size_t)BACKUP_MAGIC_SIZE)) == 0;
+}
+
+/* Reads until the buffer has `size` bytes, or the input ends. */
+static int fill(int fd, struct buffer *buffer, size_t size, struct failure *failure) {
+    while (buffer->size < size) {
+        size_t wanted = size - buffer->size;
+        ssize_t n = TEMP_FAILURE_RETRY(read(fd, buffer_reserve(buffer, wanted), wanted));
+
+        if (n <= 0)
+            return n < 0 ? fail_errno(failure) : 0;
+        buffer->size += (size_t)n;
+    }
+    return 0;
+}
+
+static void replace_file(struct backup_source *source, int fd) {
+    if (source->owns_fd)
+        close(source->keys.fd);
+    source->keys.fd = fd;
+    source->owns_fd = true;
+}
+
+static int copy_to_temporary_file(struct backup_source *source, struct failure *failure) {
+    const char *directory = source->context.temporary;
+    _cleanup_(buffer_deinit) struct buffer data = BUFFER_NULL;
+    int fd = temporary_open(directory, failure), r = 0;
+    uint64_t copied = 0;
+
+    if (fd < 0)
+        return fd;
+    buffer_append(&data, source->head.data, source->head.size);
+    while (r == 0 && data.size > 0) {
+        r = temporary_write(fd, directory, buffer_bytes(&data), failure);
+        copied += data.size;
+        backup_show_progress(&source->context, "copying the input", copied, 0);
+        data.size = 0;
+        if (r == 0)
+            r = fill(source->keys.fd, &data, COPY_SIZE, failure);
+    }
+    replace_file(source, fd);
+    return r;
+}
+
+/* Whether it is a regular file of which exactly the head has been read. */
+static bool is_whole_file(const struct backup_source *source) {
+    struct stat found;
+
+    return fstat(source->keys.fd, &found) == 0 && S_ISREG(found.st_mode) &&
+           lseek(source->keys.fd, 0, SEEK_CUR) == (off_t)source->head.size;
+}
+
+static int prepare(struct backup_source *source, bool only_verify, struct failure *failure) {
+    int r = fill(source->keys.fd, &source->head, HEAD_SIZE, failure);
+
+    if (r != 0 || is_whole_file(source))
+        return r;
+    if (!only_verify && source->head.size > 0)
+        return copy_to_temporary_file(source, failure);
+    source->keys.head = buffer_bytes(&source->head);
+    return 0;
+}
+
+static void init(struct backup_source *source, int fd, const struct backup_context *context) {
+    *source = (struct backup_source){.keys.fd = fd, .context = *context};
+    source->keys.context = &source->context;
+    if (!context->temporary)
+        source->context.temporary = temporary_directory();
+}
+
+int backup_source_open_fd(struct backup_source *source, int fd, struct bytes head,
+                          const struct backup_source_options *options, struct failure *failure) {
+    init(source, fd, &options->context);
+    buffer_append(&source->head, head.data, head.size);
+    return prepare(source, options->only_verify, failure);
+}
+
+int backup_source_open(struct backup_source *source, const char *path,
+                       const struct backup_source_options *options, struct failure *failure) {
+    init(source, STDIN_FILENO, &options->context);
+    if (strcmp(path, "-") != 0) {
+        int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+        if (fd < 0)
+            return fail_errno(failure);
+        replace_file(source, fd);
+    }
+    return prepare(source, options->only_verify, failure);
+}
+
+void backup_source_close(struct backup_source *source) {
+    backup_keys_deinit(&source->keys);
+    buffer_deinit(&source->head);
+    if (source->owns_fd)
+        close(source->keys.fd);
+    source->owns_fd = false;
+}

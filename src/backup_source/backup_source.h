@@ -1,0 +1,42 @@
+/*
+ * backup_source: anything that can be restored, checked, imported or compared, presented as a
+ * backup. This is the one place that recognises what a path is. Other kinds than a raftkv backup
+ * are converted into one, in an unnamed temporary file. It never prints. May use base, proto and
+ * format.
+ *
+ * All errors come with a message in `failure`. A negative errno is that of a file.
+ */
+#pragma once
+
+#include "format/backup_keys.h"
+
+enum backup_source_kind {
+    BACKUP_SOURCE_BACKUP,
+};
+
+struct backup_source_options {
+    struct backup_context context; /* `temporary` may be NULL for temporary_directory() */
+    bool only_verify;              /* a backup in a pipe then needs no temporary copy */
+};
+
+/* Must not be moved once it is open. Zeroed, it is closed. */
+struct backup_source {
+    enum backup_source_kind kind;
+    /* Use backup_keys_verify() and backup_keys_next(), or read the backup from keys.fd. */
+    struct backup_keys keys;
+
+    struct backup_context context;
+    struct buffer head;
+    bool owns_fd;
+};
+
+/* Whether input that starts with these bytes, at least one, is meant as a source. */
+bool backup_source_matches(struct bytes head);
+
+/* "-" is standard input. Call backup_source_close() also after an error. */
+int backup_source_open(struct backup_source *source, const char *path,
+                       const struct backup_source_options *options, struct failure *failure);
+/* The same for a borrowed descriptor, from which `head` has been read already. */
+int backup_source_open_fd(struct backup_source *source, int fd, struct bytes head,
+                          const struct backup_source_options *options, struct failure *failure);
+void backup_source_close(struct backup_source *source);

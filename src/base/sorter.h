@@ -1,0 +1,34 @@
+/*
+ * sorter: an external merge sort of keys with values, in bounded memory. What does not fit goes to
+ * unnamed temporary files. Keys are ordered by bytes_compare(), and equal keys stay in the order in
+ * which they were added.
+ *
+ * Errors are a negative errno with a message in `failure`. The sorter can then only be freed.
+ */
+#pragma once
+
+#include "base/error.h"
+#include "base/memory.h"
+
+enum {
+    SORTER_KEY_MAX = 8192,
+    SORTER_MEMORY_DEFAULT = 32 * 1024 * 1024,
+};
+
+struct sorter;
+
+/* Uses about `memory` bytes, plus the largest item. `directory` is borrowed, and is not touched
+ * while everything fits. */
+struct sorter *sorter_new(const char *directory, size_t memory);
+struct sorter *sorter_free(struct sorter *sorter);
+
+static inline void sorter_freep(struct sorter **sorter) {
+    sorter_free(*sorter);
+}
+
+/* Copies an item. The value has less than 4 GiB. Not allowed after sorter_next(). */
+int sorter_add(struct sorter *sorter, struct bytes key, struct bytes value,
+               struct failure *failure);
+/* Returns the next item, which is valid until the next call, or ERROR_NOT_FOUND after the last. */
+int sorter_next(struct sorter *sorter, struct bytes *ret_key, struct bytes *ret_value,
+                struct failure *failure);

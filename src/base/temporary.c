@@ -1,0 +1,43 @@
+#include "base/temporary.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+const char *temporary_directory(void) {
+    const char *variable = getenv("TMPDIR");
+
+    return variable && *variable ? variable : "/var/tmp";
+}
+
+static int fail(const char *directory, struct failure *failure) {
+    int error = errno;
+
+    failure_set(failure, error == ENOSPC ? ERROR_NO_SPACE : ERROR_INTERNAL,
+                "Cannot write a temporary file in %s: %s. Set TMPDIR to use another directory.",
+                directory, strerror(error));
+    return -error;
+}
+
+/* Not all file systems have O_TMPFILE. */
+int temporary_open(const char *directory, struct failure *failure) {
+    _cleanup_free_ char *path = xasprintf("%s/.raftkv.XXXXXX", directory);
+    int fd = mkostemp(path, O_CLOEXEC);
+
+    if (fd < 0)
+        return fail(directory, failure);
+    (void)unlink(path);
+    return fd;
+}
+
+int temporary_write(int fd, const char *directory, struct bytes data, struct failure *failure) {
+    for (size_t done = 0; done < data.size;) {
+        ssize_t n = write(fd, data.data + done, data.size - done);
+
+        if (n < 0 && errno != EINTR)
+            return fail(directory, failure);
+        if (n > 0)
+            done += (size_t)n;
+    }
+    return 0;
+}

@@ -1,0 +1,15 @@
+/* Temporary files without a name, which disappear when they are closed. */
+#pragma once
+
+#include "base/error.h"
+#include "base/memory.h"
+
+/* $TMPDIR, or else /var/tmp, because /tmp may be in memory. */
+const char *temporary_directory(void);
+
+/* These return a negative errno with a message that names the directory. */
+
+/* Returns the descriptor. */
+int temporary_open(const char *directory, struct failure *failure);
+/* Writes at the file's position. */
+int temporary_write(int fd, const char *directory, struct bytes data, struct failure *failure);

@@ -1,0 +1,23 @@
+/* What the caller tells the code that reads the keys of a backup, or builds a backup. */
+#pragma once
+
+#include "base/memory.h"
+
+/* All members but `temporary` may be zero. */
+struct backup_context {
+    const char *temporary; /* the directory for temporary files */
+    struct bytes prefix;   /* only keys with this prefix are wanted */
+    bool keys_only;        /* leases, users and roles are not wanted */
+    /* Gets a sentence about data that is left out, exceeds a limit, or may be missing. */
+    void (*warn)(void *data, const char *sentence);
+    /* In bytes. total 0: unknown. */
+    void (*progress)(void *data, const char *phase, uint64_t done, uint64_t total);
+    void *data;
+};
+
+void backup_warn(const struct backup_context *context, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+void backup_show_progress(const struct backup_context *context, const char *phase, uint64_t done,
+                          uint64_t total);
+/* 0 if the key has the prefix; otherwise its order relative to the keys that have it. */
+int compare_with_prefix(struct bytes key, struct bytes prefix);
