@@ -161,7 +161,7 @@ Changes require a restart, unless the description of the key mentions a reload (
 	Changes take effect on reload.
 
 *ListenMetrics*=
-	The _HOST:PORT_ on which to serve /metrics, /livez and /readyz. The port uses plain HTTP and needs no login, even with
+	The _HOST:PORT_ on which to serve /metrics, /health, /livez and /readyz. The port uses plain HTTP and needs no login, even with
 	TLS and roles. It shows no keys, values or user names. Default: none.
 
 *SlowRequestSec*=

@@ -102,12 +102,24 @@ static void append_family(struct buffer *text, const struct metric *metric,
     }
 }
 
+static void append_etcd_metrics(struct buffer *text, const struct statistics *statistics) {
+    for (const struct etcd_metric *etcd = etcd_metrics; etcd->name; etcd++) {
+        struct metric renamed = metric_registry[etcd->statistic];
+
+        renamed.name = etcd->name;
+        if (statistics->first[etcd->statistic])
+            append_family(text, &renamed, statistics->first[etcd->statistic]);
+    }
+}
+
 char *statistics_to_prometheus(const struct statistics *statistics) {
     struct buffer text = BUFFER_NULL;
 
     for (size_t i = 0; i < STATISTIC_COUNT; i++)
         if (metric_registry[i].name && statistics->first[i])
             append_family(&text, &metric_registry[i], statistics->first[i]);
+    if (statistics->with_etcd_metrics)
+        append_etcd_metrics(&text, statistics);
     buffer_append(&text, "", 1);
     return (char *)text.data;
 }

@@ -120,6 +120,19 @@ enum statistic {
     STATISTIC_PROCESS_VIRTUAL,
     STATISTIC_PROCESS_FDS,
     STATISTIC_PROCESS_FDS_MAX,
+
+    /* These are shown only under etcd's names. */
+    STATISTIC_ETCD_ID,              /* by server_id */
+    STATISTIC_ETCD_VERSION,         /* by server_version */
+    STATISTIC_ETCD_CLUSTER_VERSION, /* by cluster_version */
+    STATISTIC_IS_NONVOTER,
+    STATISTIC_WRITES_FAILED,
+    STATISTIC_STATE_BYTES_MAX,
+    STATISTIC_PEER_FAILURES,   /* by To */
+    STATISTIC_PEER_ROUND_TRIP, /* by To */
+    STATISTIC_CALLS_STARTED,   /* by grpc_type, grpc_service and grpc_method */
+    STATISTIC_CALLS_ENDED,     /* by the same and grpc_code */
+    STATISTIC_CALLS_LATENCY,   /* by the first three */
     STATISTIC_COUNT
 };
 
@@ -128,16 +141,25 @@ enum metric_type { METRIC_GAUGE, METRIC_COUNTER, METRIC_HISTOGRAM };
 /* The unit in which values are added, and which `stats` shows. Metrics show times in seconds. */
 enum metric_unit { UNIT_NONE, UNIT_BYTES, UNIT_S, UNIT_MS, UNIT_US };
 
-enum { METRIC_LABELS_MAX = 2 };
+enum { METRIC_LABELS_MAX = 4 };
 
 struct metric {
     enum metric_type type;
     enum metric_unit unit;
     const char *stats_name; /* each * stands for the value of a label; NULL: not in `stats` */
-    const char *name;       /* for Prometheus; NULL: only in `stats` */
+    const char *name;       /* for Prometheus; NULL: none of raftkv's own */
     const char *help;
     const char *labels[METRIC_LABELS_MAX];
 };
 
 /* docs/reference/metrics.md and dbus/org.raftkv1.Node.xml list the names; tests compare them. */
 extern const struct metric metric_registry[STATISTIC_COUNT];
+
+/* The name under which etcd's alerts and dashboards look for a statistic. */
+struct etcd_metric {
+    const char *name;
+    enum statistic statistic;
+};
+
+/* Ends with a NULL name. */
+extern const struct etcd_metric etcd_metrics[];

@@ -3,15 +3,15 @@
 #include "base/check.h"
 #include "base/memory.h"
 
-static struct sample *add(struct statistics *statistics, enum statistic statistic,
-                          const char *first, const char *second) {
+struct sample *statistics_add_sample(struct statistics *statistics, enum statistic statistic,
+                                     const char *const labels[static METRIC_LABELS_MAX]) {
     const struct metric *metric = &metric_registry[statistic];
-    struct sample *sample = xmalloc(sizeof *sample);
+    struct sample *sample = xcalloc(1, sizeof *sample);
 
-    check(!first == !metric->labels[0] && !second == !metric->labels[1]);
-    *sample = (struct sample){
-        .labels = {first ? xstrdup(first) : NULL, second ? xstrdup(second) : NULL},
-    };
+    for (size_t i = 0; i < METRIC_LABELS_MAX; i++) {
+        check(!labels[i] == !metric->labels[i]);
+        sample->labels[i] = labels[i] ? xstrdup(labels[i]) : NULL;
+    }
     if (statistics->last[statistic])
         statistics->last[statistic]->next = sample;
     else
@@ -22,8 +22,10 @@ static struct sample *add(struct statistics *statistics, enum statistic statisti
 
 void statistics_add_pair(struct statistics *statistics, enum statistic statistic, const char *first,
                          const char *second, uint64_t number) {
+    const char *const labels[METRIC_LABELS_MAX] = {first, second};
+
     check(metric_registry[statistic].type != METRIC_HISTOGRAM);
-    add(statistics, statistic, first, second)->number = number;
+    statistics_add_sample(statistics, statistic, labels)->number = number;
 }
 
 void statistics_add(struct statistics *statistics, enum statistic statistic, const char *label,
@@ -34,9 +36,10 @@ void statistics_add(struct statistics *statistics, enum statistic statistic, con
 void statistics_add_histogram(struct statistics *statistics, enum statistic statistic,
                               const char *label, const struct histogram *histogram) {
     const struct metric *metric = &metric_registry[statistic];
+    const char *const labels[METRIC_LABELS_MAX] = {label};
 
     check(metric->type == METRIC_HISTOGRAM && metric->unit == UNIT_US);
-    add(statistics, statistic, label, NULL)->histogram = histogram;
+    statistics_add_sample(statistics, statistic, labels)->histogram = histogram;
 }
 
 void statistics_deinit(struct statistics *statistics) {

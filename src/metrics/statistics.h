@@ -5,6 +5,8 @@
  */
 #pragma once
 
+#include <stdbool.h>
+
 #include "base/histogram.h"
 #include "metrics/registry.h"
 #include "proto/unpack.h"
@@ -19,6 +21,7 @@ struct sample {
 /* The values at one moment. Empty when zeroed. */
 struct statistics {
     struct sample *first[STATISTIC_COUNT], *last[STATISTIC_COUNT];
+    bool with_etcd_metrics; /* the Prometheus text also has etcd's names */
 };
 
 /* Adds a value in the registry's unit. The label is copied; it is NULL if the statistic has none.
@@ -31,6 +34,9 @@ void statistics_add_pair(struct statistics *statistics, enum statistic statistic
 /* The histogram holds microseconds, and is borrowed until statistics_deinit(). */
 void statistics_add_histogram(struct statistics *statistics, enum statistic statistic,
                               const char *label, const struct histogram *histogram);
+/* The general form, with all labels of the statistic. The caller sets the number or histogram. */
+struct sample *statistics_add_sample(struct statistics *statistics, enum statistic statistic,
+                                     const char *const labels[static METRIC_LABELS_MAX]);
 void statistics_deinit(struct statistics *statistics);
 
 /* Free the result with raftkv__v1__stats_response__free_unpacked(). */

@@ -414,15 +414,26 @@ const char *connection_peer_name(const struct connection *c) {
     return c->secure.tls ? tls_peer_name(c->secure.tls) : NULL;
 }
 
+static bool get_tcp_info(const struct connection *c, struct tcp_info *ret) {
+    socklen_t size = sizeof *ret;
+    uv_os_fd_t fd;
+
+    return !c->closing && uv_fileno((const uv_handle_t *)&c->tcp, &fd) == 0 &&
+           getsockopt(fd, IPPROTO_TCP, TCP_INFO, ret, &size) == 0;
+}
+
+uint64_t connection_round_trip(const struct connection *c, uint64_t age_ms) {
+    struct tcp_info info = {0};
+
+    return get_tcp_info(c, &info) && info.tcpi_last_data_sent <= age_ms ? info.tcpi_rtt : 0;
+}
+
 bool connection_unanswered(const struct connection *c) {
     enum { REPEATED = 2, SILENT_MS = 400 };
     struct tcp_info info = {0};
-    socklen_t size = sizeof info;
-    uv_os_fd_t fd;
 
     /* What could not even leave this machine, or finds no window, is probed for. */
-    return !c->closing && uv_fileno((const uv_handle_t *)&c->tcp, &fd) == 0 &&
-           getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 &&
+    return get_tcp_info(c, &info) &&
            info.tcpi_last_ack_recv >= SILENT_MS &&
            (info.tcpi_probes >= REPEATED ||
             (info.tcpi_unacked > 0 && info.tcpi_retransmits >= REPEATED));

@@ -95,6 +95,9 @@ const char *connection_peer_name(const struct connection *connection);
 /* Whether what was sent is repeated in vain: not even the other machine's kernel answers. That of a
  * node that is busy or paused does. */
 bool connection_unanswered(const struct connection *connection);
+/* The kernel's smoothed round-trip time in microseconds. It is only measured while data is sent, so
+ * this returns 0 if none was in the last `age_ms`. */
+uint64_t connection_round_trip(const struct connection *c, uint64_t age_ms);
 
 /* Adds a message as one frame to the output. */
 void connection_send(struct connection *connection, const ProtobufCMessage *message);

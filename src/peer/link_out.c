@@ -80,6 +80,7 @@ static void note_failure(struct link_out *link, const struct failure *failure) {
     if (link->state == LINK_OUT_UP && now - link->up_since >= GOOD_AFTER_MS)
         link->failures = 0;
     link->failures++;
+    link->failures_ever++;
     link->last_code = failure->code;
     if (strcmp(link->last_failure, failure->message) == 0)
         return;
@@ -324,11 +325,22 @@ void link_out_certificate_changed(struct link_out *link) {
  * long again as the cut was. So new connections are tried beside one that is silent, and the first
  * of them to be welcomed takes its place, unless it is answered before.
  */
+static void measure_round_trip(struct link_out *link) {
+    uint64_t microseconds = connection_round_trip(dial_connection(link->dial), WATCH_MS);
+
+    if (microseconds == 0 || link->learned)
+        return;
+    if (!link->round_trips)
+        link->round_trips = xcalloc(1, sizeof *link->round_trips);
+    histogram_add(link->round_trips, microseconds);
+}
+
 static void on_watch(struct deadline *deadline) {
     struct link_out *link = container_of(deadline, struct link_out, watch);
     uint64_t now = uv_now(link->links->network.loop);
 
     deadline_start(&link->links->network, deadline, WATCH_MS);
+    measure_round_trip(link);
     if (link->outdated && !link->probe && now - link->probe_since >= BACKOFF_MAX_MS)
         start_probe(link);
     if (!connection_unanswered(dial_connection(link->dial))) {
@@ -430,6 +442,7 @@ struct link_out *link_out_close(struct link_out *link) {
     stop_watching(link);
     dial_close(link->dial);
     link_queue_clear(&link->queue);
+    free(link->round_trips);
     free(link);
     return NULL;
 }

@@ -4,6 +4,7 @@
 
 #include <sys/queue.h>
 
+#include "base/histogram.h"
 #include "base/host.h"
 #include "peer/link_queue.h"
 #include "net/network.h"
@@ -48,6 +49,8 @@ struct link_out {
     uint64_t up_since;
     enum error_code last_code; /* why the last attempt failed */
     char last_failure[512];    /* since it was linked last */
+    uint64_t failures_ever;
+    struct histogram *round_trips; /* in microseconds; NULL until the first is measured */
 };
 
 /* Begins to dial. */

@@ -321,8 +321,15 @@ void links_add_statistics(const struct links *links, struct statistics *statisti
     const struct link_out *link;
     uint64_t count = links->incoming_count;
 
-    LIST_FOREACH(link, &links->outgoing, entry)
-    count += link->state == LINK_OUT_UP;
+    LIST_FOREACH(link, &links->outgoing, entry) {
+        count += link->state == LINK_OUT_UP;
+        if (link->learned)
+            continue;
+        statistics_add(statistics, STATISTIC_PEER_FAILURES, link->peer.name, link->failures_ever);
+        if (link->round_trips)
+            statistics_add_histogram(statistics, STATISTIC_PEER_ROUND_TRIP, link->peer.name,
+                                     link->round_trips);
+    }
     statistics_add(statistics, STATISTIC_PEERS_CONNECTIONS, NULL, count);
     statistics_add(statistics, STATISTIC_PEERS_RECEIVED, NULL, links->network.received);
     statistics_add(statistics, STATISTIC_PEERS_SENT, NULL, links->network.sent);

@@ -1,5 +1,8 @@
 #include "api/etcd/etcd.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "api/etcd/admin/admin.h"
 #include "api/etcd/concurrency/concurrency.h"
 #include "api/etcd/core/call.h"
@@ -7,6 +10,7 @@
 #include "api/etcd/lease/lease.h"
 #include "api/etcd/watch/watch.h"
 #include "base/check.h"
+#include "metrics/statistics.h"
 #include "service/auth/ticket.h"
 
 static void open_timer(struct etcd *etcd, uv_loop_t *loop, uv_timer_t *timer) {
@@ -43,6 +47,16 @@ struct etcd *etcd_new(uv_loop_t *loop, struct service *service, struct rpc_serve
 void etcd_configure(struct etcd *etcd, const struct etcd_settings *settings) {
     ticket_set_lifetime(etcd->service, settings->token_lifetime_ms);
     etcd->status_requires_user = settings->status_requires_user;
+}
+
+void etcd_add_statistics(const struct etcd *etcd, struct statistics *statistics) {
+    char id[17];
+
+    snprintf(id, sizeof id, "%" PRIx64, service_position(etcd->service).member_id);
+    statistics->with_etcd_metrics = true;
+    statistics_add(statistics, STATISTIC_ETCD_ID, id, 1);
+    statistics_add(statistics, STATISTIC_ETCD_VERSION, ETCD_VERSION, 1);
+    statistics_add(statistics, STATISTIC_ETCD_CLUSTER_VERSION, ETCD_CLUSTER_VERSION, 1);
 }
 
 static void on_closed(uv_handle_t *handle) {

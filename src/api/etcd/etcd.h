@@ -1,7 +1,7 @@
 /*
  * api/etcd: etcd's v3 services as an adapter onto the request path (docs/internals/etcd.md). It
  * translates messages and errors, and never stores data or decides who may do what. It may use
- * base, proto, format, http, api/rpc, service and libuv.
+ * base, proto, metrics, format, http, api/rpc, service and libuv.
  */
 #pragma once
 
@@ -21,6 +21,11 @@ struct etcd_settings {
 };
 /* Applies to the calls that start afterwards. */
 void etcd_configure(struct etcd *etcd, const struct etcd_settings *settings);
+
+/* Adds the member's ID and the versions, and selects etcd's names for the metrics. */
+void etcd_add_statistics(const struct etcd *etcd, struct statistics *statistics);
+/* Serves /health on another server, which must be closed before the service. */
+void etcd_add_health_page(struct http_server *http, struct service *service);
 
 /* After the end of all calls. The loop frees the memory. Takes NULL; returns NULL. */
 struct etcd *etcd_free(struct etcd *etcd);

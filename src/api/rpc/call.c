@@ -1,18 +1,21 @@
 /* A call as its method sees it. */
+#include <uv.h>
+
 #include "api/rpc/private.h"
 #include "base/check.h"
 
 struct rpc_call *rpc_call_new(struct rpc_client *client, struct http_stream *stream,
-                              const struct rpc_encoding *encoding, const struct rpc_method *method,
-                              void *context) {
+                              const struct rpc_encoding *encoding, struct rpc_served *served) {
     struct rpc_call *call = xmalloc(RPC_CALL_SIZE);
 
     *call = (struct rpc_call){.client = client,
                               .stream = stream,
                               .encoding = encoding,
-                              .method = method,
-                              .context = context,
+                              .method = served->method,
+                              .served = served,
+                              .begun_ns = uv_hrtime(),
                               .references = 1};
+    served->started++;
     list_init(&call->waiting_link);
     list_init(&call->turn_link);
     arena_init(&call->arena, call->arena_memory, RPC_CALL_SIZE - sizeof *call);
@@ -25,6 +28,18 @@ void rpc_call_release(struct rpc_call *call) {
     rpc_client_release(call);
     if (!call->in_event)
         rpc_unref_memory(call);
+}
+
+void rpc_call_end(struct rpc_call *call, enum rpc_code code) {
+    struct rpc_served *served = call->served;
+
+    served->ended[code]++;
+    if (call->method->kind == RPC_UNARY && !call->open_ended) {
+        if (!served->latency)
+            served->latency = xcalloc(1, sizeof *served->latency);
+        histogram_add(served->latency, (uv_hrtime() - call->begun_ns) / 1000);
+    }
+    rpc_call_release(call);
 }
 
 size_t rpc_ref_memory(struct rpc_call *call) {
@@ -47,7 +62,7 @@ const struct rpc_method *rpc_method(const struct rpc_call *call) {
 }
 
 void *rpc_context(const struct rpc_call *call) {
-    return call->context;
+    return call->served->context;
 }
 
 void rpc_set_open_ended(struct rpc_call *call) {
@@ -112,7 +127,7 @@ void rpc_send(struct rpc_call *call, const ProtobufCMessage *message) {
 void rpc_reply(struct rpc_call *call, const ProtobufCMessage *message) {
     check(call->stream && !call->in_pieces);
     call->encoding->reply(call, message);
-    rpc_call_release(call);
+    rpc_call_end(call, RPC_OK);
 }
 
 void rpc_fail(struct rpc_call *call, enum rpc_code code, const char *text) {
@@ -121,7 +136,7 @@ void rpc_fail(struct rpc_call *call, enum rpc_code code, const char *text) {
         http_abort(call->stream);
     else
         call->encoding->end(call, code, text);
-    rpc_call_release(call);
+    rpc_call_end(call, code);
 }
 
 void rpc_finish(struct rpc_call *call) {

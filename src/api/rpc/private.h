@@ -5,6 +5,7 @@
 
 #include "api/rpc/json.h"
 #include "api/rpc/rpc.h"
+#include "base/histogram.h"
 #include "service/core/clients.h"
 
 /* A connection that has made a call. */
@@ -21,17 +22,43 @@ struct rpc_client {
     void (*release)(void *data);
 };
 
+enum { RPC_CODE_COUNT = RPC_UNAUTHENTICATED + 1 };
+
+/* A method of a server, and the counts of its calls. */
+struct rpc_served {
+    struct rpc_served *next;
+    const struct rpc_method *method;
+    void *context;
+    uint64_t started, ended[RPC_CODE_COUNT];
+    struct histogram *latency; /* in microseconds; NULL until a unary call has ended */
+};
+
+struct rpc_routes {
+    struct rpc_route *sorted;
+    size_t count;
+};
+
+struct rpc_server {
+    struct rpc_served *methods;
+    struct rpc_routes grpc, json;
+    const struct rpc_gate *gate;
+    struct service *service;
+    bool plain_passwords;
+};
+
 enum { RPC_CALL_SIZE = 1024 }; /* with space for a small request */
 
 struct rpc_call {
     const struct rpc_method *method;
+    struct rpc_served *served;
     const struct rpc_encoding *encoding;
     const struct rpc_gate *gate; /* NULL once it has allowed uploads */
     struct account *account;
     struct rpc_client *client;
     struct http_stream *stream; /* NULL once the call has ended */
-    void *context, *data;
+    void *data;
     uint64_t timeout_ms;
+    uint64_t begun_ns;
     bool started;        /* the method knows of it */
     bool open_ended;     /* see rpc_set_open_ended() */
     bool in_event;       /* so it must not be freed yet */
@@ -107,8 +134,9 @@ void rpc_end_turn(struct rpc_call *call);
 
 /* call.c */
 struct rpc_call *rpc_call_new(struct rpc_client *client, struct http_stream *stream,
-                              const struct rpc_encoding *encoding, const struct rpc_method *method,
-                              void *context);
+                              const struct rpc_encoding *encoding, struct rpc_served *served);
+/* call.c: counts the call's outcome and releases it. */
+void rpc_call_end(struct rpc_call *call, enum rpc_code code);
 /* call.c: gives up the stream, and frees the call unless it is in an event. */
 void rpc_call_release(struct rpc_call *call);
 

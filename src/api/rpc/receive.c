@@ -215,7 +215,7 @@ static void on_aborted(void *data) {
     rpc_client_release(call);
     rpc_end_turn(call);
     notify_cancelled(call);
-    rpc_call_release(call);
+    rpc_call_end(call, RPC_CANCELLED);
 }
 
 void rpc_call_start(struct rpc_call *call, const struct rpc_gate *gate) {

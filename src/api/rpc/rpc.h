@@ -1,7 +1,7 @@
 /*
  * api/rpc: remote procedure calls with protobuf messages, carried as gRPC or as JSON over HTTP. A
  * method is written once and works with both. This folder knows no particular method and never
- * submits a request. It may use base, proto, net, http, service, json-c and zlib.
+ * submits a request. It may use base, proto, metrics, net, http, service, json-c and zlib.
  *
  * A method may use a call until it ends it with rpc_reply(), rpc_finish() or rpc_fail(), or until
  * its cancelled() returns. Callbacks come from the loop, never from within these functions, so all
@@ -41,6 +41,7 @@ enum { RPC_JSON_PATHS_MAX = 2 };
 
 struct rpc_server;
 struct rpc_call;
+struct statistics;
 
 struct rpc_error {
     enum rpc_code code;
@@ -88,6 +89,8 @@ void rpc_server_add(struct rpc_server *server, const struct rpc_method *methods,
                     void *context);
 /* Static. Without one, all callers share an account. */
 void rpc_server_set_gate(struct rpc_server *server, const struct rpc_gate *gate);
+/* Adds the counts of each method's calls. */
+void rpc_server_add_statistics(const struct rpc_server *server, struct statistics *statistics);
 /* After http_server_close(). Takes NULL; returns NULL. */
 struct rpc_server *rpc_server_free(struct rpc_server *server);
 

@@ -1,29 +1,16 @@
 /* Finds the method and the encoding of a request, and keeps browsers out. */
 #include "api/rpc/private.h"
 
-struct route {
+struct rpc_route {
     const char *path;
-    const struct rpc_method *method;
-    void *context;
-};
-
-struct routes {
-    struct route *sorted;
-    size_t count;
-};
-
-struct rpc_server {
-    struct routes grpc, json;
-    const struct rpc_gate *gate;
-    struct service *service;
-    bool plain_passwords;
+    struct rpc_served *served;
 };
 
 static int compare_routes(const void *a, const void *b) {
-    return strcmp(((const struct route *)a)->path, ((const struct route *)b)->path);
+    return strcmp(((const struct rpc_route *)a)->path, ((const struct rpc_route *)b)->path);
 }
 
-static void add_route(struct routes *routes, struct route route) {
+static void add_route(struct rpc_routes *routes, struct rpc_route route) {
     if (!route.path)
         return;
     routes->sorted = xrealloc(routes->sorted, (routes->count + 1) * sizeof route);
@@ -31,8 +18,8 @@ static void add_route(struct routes *routes, struct route route) {
     qsort(routes->sorted, routes->count, sizeof route, compare_routes);
 }
 
-static const struct route *find_route(const struct routes *routes, const char *path) {
-    struct route key = {.path = path};
+static const struct rpc_route *find_route(const struct rpc_routes *routes, const char *path) {
+    struct rpc_route key = {.path = path};
 
     if (!path || routes->count == 0)
         return NULL;
@@ -79,7 +66,7 @@ static void on_request(void *data, struct http_stream *stream) {
     const struct rpc_server *server = data;
     const char *path = http_request_path(stream);
     bool grpc = is_grpc(stream);
-    const struct route *route =
+    const struct rpc_route *route =
         grpc ? find_route(&server->grpc, path)
              : find_route(&server->json,
                           after_prefix(path, "/v3/") ?: after_prefix(path, "/v3beta/"));
@@ -104,9 +91,9 @@ static void on_request(void *data, struct http_stream *stream) {
     } else {
         client =
             rpc_client_get(http_stream_client(stream), server->service, server->plain_passwords);
-        rpc_call_start(rpc_call_new(client, stream, grpc ? &grpc_encoding : &gateway_encoding,
-                                    route->method, route->context),
-                       server->gate);
+        rpc_call_start(
+            rpc_call_new(client, stream, grpc ? &grpc_encoding : &gateway_encoding, route->served),
+            server->gate);
     }
 }
 
@@ -124,9 +111,14 @@ struct rpc_server *rpc_server_new(struct http_server *http, struct service *serv
 void rpc_server_add(struct rpc_server *server, const struct rpc_method *methods, size_t count,
                     void *context) {
     for (const struct rpc_method *method = methods; method < methods + count; method++) {
-        add_route(&server->grpc, (struct route){method->path, method, context});
+        struct rpc_served *served = xmalloc(sizeof *served);
+
+        *served =
+            (struct rpc_served){.next = server->methods, .method = method, .context = context};
+        server->methods = served;
+        add_route(&server->grpc, (struct rpc_route){method->path, served});
         for (size_t i = 0; i < RPC_JSON_PATHS_MAX; i++)
-            add_route(&server->json, (struct route){method->json_paths[i], method, context});
+            add_route(&server->json, (struct rpc_route){method->json_paths[i], served});
     }
 }
 
@@ -137,6 +129,11 @@ void rpc_server_set_gate(struct rpc_server *server, const struct rpc_gate *gate)
 struct rpc_server *rpc_server_free(struct rpc_server *server) {
     if (!server)
         return NULL;
+    for (struct rpc_served *served; (served = server->methods);) {
+        server->methods = served->next;
+        free(served->latency);
+        free(served);
+    }
     free(server->grpc.sorted);
     free(server->json.sorted);
     free(server);

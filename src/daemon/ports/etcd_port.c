@@ -75,6 +75,10 @@ void etcd_port_add_statistics(const struct etcd_port *port, struct statistics *s
     statistics_add(statistics, STATISTIC_ETCD_TURNED_AWAY, NULL, tcp->turned_away_ever);
     statistics_add(statistics, STATISTIC_ETCD_RECEIVED, NULL, tcp->network.received);
     statistics_add(statistics, STATISTIC_ETCD_SENT, NULL, tcp->network.sent);
+    if (!port->etcd) /* the port is closing */
+        return;
+    etcd_add_statistics(port->etcd, statistics);
+    rpc_server_add_statistics(port->rpc, statistics);
 }
 
 void etcd_port_drain(struct etcd_port *port) {

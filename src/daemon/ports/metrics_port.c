@@ -1,5 +1,6 @@
 #include "daemon/ports/metrics_port.h"
 
+#include "api/etcd/etcd.h"
 #include "daemon/ports/probes.h"
 #include "service/monitor/probes.h"
 
@@ -51,9 +52,11 @@ int metrics_port_open(struct metrics_port *port, uv_loop_t *loop, const char *ad
     if (!address[0])
         return 0;
     r = http_server_open(&port->http, &options, failure);
-    if (r == 0)
-        metrics_port_add_pages(port, port->http);
-    return r;
+    if (r != 0)
+        return r;
+    metrics_port_add_pages(port, port->http);
+    etcd_add_health_page(port->http, port->service);
+    return 0;
 }
 
 static void on_closed(void *data) {

@@ -1,6 +1,6 @@
 /*
- * metrics_port: /metrics, /livez and /readyz, on ListenMetrics= and on the etcd port. They need no
- * user, no leader and no working disk.
+ * metrics_port: /metrics, /health, /livez and /readyz, on ListenMetrics= and on the etcd port. They
+ * need no user, no leader and no working disk.
  */
 #pragma once
 

@@ -56,6 +56,9 @@ static void add_measured(const struct node *node, struct statistics *statistics)
     statistics_add(statistics, STATISTIC_LOG_FLUSHES, NULL, log->flushes);
     statistics_add(statistics, STATISTIC_STATE_KEYS, NULL, state->keys);
     statistics_add(statistics, STATISTIC_STATE_BYTES, NULL, state_get_room(node->state).bytes);
+    if (space_room(node) != UINT64_MAX)
+        statistics_add(statistics, STATISTIC_STATE_BYTES_MAX, NULL,
+                       state_get_room(node->state).bytes + space_room(node));
     statistics_add(statistics, STATISTIC_STATE_FILES, NULL, state->files);
     statistics_add(statistics, STATISTIC_MERGES_COUNT, NULL, state->flushes + state->merges);
     statistics_add(statistics, STATISTIC_MERGES_BYTES, NULL,

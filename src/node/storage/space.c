@@ -53,9 +53,9 @@ uint64_t space_reserved(const struct node *node) {
                node->storage->space.reserve / 2 + bytes_to_end_lease(node));
 }
 
-/* Bytes that the state may grow by. To end, an alarm needs an eighth more than the reserve, so that
- * it does not come and go with each file of the log. */
-static uint64_t find_room(const struct node *node) {
+/* To end, an alarm needs an eighth more than the reserve, so that it does not come and go with each
+ * file of the log. */
+uint64_t space_room(const struct node *node) {
     const struct space *space = &node->storage->space;
     uint64_t kept = space_reserved(node) + (space->alarm ? space->reserve / 8 : 0);
 
@@ -67,7 +67,7 @@ static uint64_t find_room(const struct node *node) {
 /* While an incoming state is refused, the room that it would leave: a shorter history may let it
  * fit. */
 static uint64_t find_unusable_room(const struct node *node) {
-    uint64_t room = find_room(node);
+    uint64_t room = space_room(node);
 
     return refuses_snapshots(node) ? room - MIN(room, node->storage->space.incoming_bytes) : room;
 }
@@ -137,7 +137,7 @@ static uint16_t capacity_of(uint64_t room) {
 }
 
 void space_update(struct node *node) {
-    uint64_t room = find_room(node);
+    uint64_t room = space_room(node);
     bool waiting = is_waiting(node);
 
     set_shortage(node, waiting ? find_cause(node) : room == 0 ? SHORTAGE_LOW : SHORTAGE_NONE);

@@ -250,6 +250,8 @@ struct space_look space_look(const struct node *node);
 void space_seen(struct node *node, struct space_look look);
 /* The free bytes that puts may not use: ReserveBytes=, or more with large leases. */
 uint64_t space_reserved(const struct node *node);
+/* Bytes that the state may grow by; UINT64_MAX if the free space is unknown. */
+uint64_t space_room(const struct node *node);
 void space_set_ballast(struct node *node, uint64_t size);
 /* Reduces a limit on the size of the log if the disk is nearly full. */
 uint64_t space_for_log(const struct node *node, uint64_t limit);

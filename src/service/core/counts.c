@@ -57,11 +57,25 @@ void stats_cancelled(struct call *call) {
         slow_report(call, "Cancelled");
 }
 
+static uint64_t count_failed_writes(const struct service *service) {
+    uint64_t count = 0;
+
+    for (size_t i = 0; i < REQUEST_BODY_LIMIT; i++) {
+        const uint64_t *answered = service->counts[i].answered;
+
+        if (request_kind(i) && request_kind(i)->flags & REQUEST_WRITES)
+            count += answered[ERROR_TIMEOUT] + answered[ERROR_NO_LEADER] +
+                     answered[ERROR_NOT_LEADER] + answered[ERROR_UNAVAILABLE];
+    }
+    return count;
+}
+
 void stats_add_requests(const struct service *service, struct statistics *statistics) {
     statistics_add(statistics, STATISTIC_REQUESTS_UNDER_WAY, NULL, service->unanswered);
     statistics_add(statistics, STATISTIC_REQUESTS_BYTES, NULL, service->bytes);
     statistics_add(statistics, STATISTIC_REQUESTS_OF_MEMBERS, NULL, service->forwarded_to_us);
     statistics_add(statistics, STATISTIC_REQUESTS_SLOW, NULL, service->slow.count);
+    statistics_add(statistics, STATISTIC_WRITES_FAILED, NULL, count_failed_writes(service));
     for (size_t i = 0; i < REQUEST_BODY_LIMIT; i++) {
         const struct request_counts *counts = &service->counts[i];
         const char *kind = request_kind(i) ? request_kind(i)->name : "";

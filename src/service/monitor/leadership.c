@@ -36,8 +36,10 @@ static void add_peers(const struct service *service, uint64_t commit_index,
 
         voters += server->role == MEMBER_VOTER;
         reachable_voters += server->role == MEMBER_VOTER && reachable;
-        if (self)
+        if (self) {
+            statistics_add(statistics, STATISTIC_IS_NONVOTER, NULL, server->role != MEMBER_VOTER);
             continue;
+        }
         statistics_add(statistics, STATISTIC_RAFT_PEER_REACHABLE, server->name, reachable);
         add_progress(service, server, commit_index, statistics);
     }

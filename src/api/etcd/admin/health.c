@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "api/etcd/admin/admin.h"
+#include "api/etcd/etcd.h"
 #include "service/cluster/readiness.h"
 
 #define NO_LEADER "RAFT NO LEADER"
@@ -56,7 +57,7 @@ static void probe_answered(void *data, const Raftkv__V1__Response *response) {
     free(probe);
 }
 
-static void confirm_leader(struct etcd *etcd, struct http_stream *stream) {
+static void confirm_leader(struct service *service, struct http_stream *stream) {
     static const struct http_stream_events events = {.aborted = probe_aborted};
     struct probe *probe = xmalloc(sizeof *probe);
     const struct service_caller caller = {
@@ -64,7 +65,7 @@ static void confirm_leader(struct etcd *etcd, struct http_stream *stream) {
 
     probe->stream = stream;
     http_stream_attach(stream, &events, probe);
-    service_confirm_leader(etcd->service, &caller);
+    service_confirm_leader(service, &caller);
 }
 
 static bool fails_for(const struct http_stream *stream, const Raftkv__V1__MemberStatus *status,
@@ -74,22 +75,22 @@ static bool fails_for(const struct http_stream *stream, const Raftkv__V1__Member
 }
 
 static void serve_health(void *data, struct http_stream *stream) {
-    struct etcd *etcd = data;
-    Raftkv__V1__MemberStatus *status = service_local_status(etcd->service);
-    const char *not_serving = service_why_not_serving(etcd->service);
+    struct service *service = data;
+    Raftkv__V1__MemberStatus *status = service_local_status(service);
+    const char *not_serving = service_why_not_serving(service);
 
     if (fails_for(stream, status, ETCD__ALARM_TYPE__CORRUPT))
         respond_health(stream, "ALARM CORRUPT");
     else if (fails_for(stream, status, ETCD__ALARM_TYPE__NOSPACE))
         respond_health(stream, "ALARM NOSPACE");
     else if (http_query_has(stream, "serializable", "true"))
-        respond_check(stream, service_why_not_live(etcd->service));
+        respond_check(stream, service_why_not_live(service));
     else if (!status->leader[0])
         respond_health(stream, NO_LEADER);
     else if (not_serving)
         respond_check(stream, not_serving);
     else
-        confirm_leader(etcd, stream);
+        confirm_leader(service, stream);
     raftkv__v1__member_status__free_unpacked(status, NULL);
 }
 
@@ -114,8 +115,12 @@ static const struct rpc_method methods[] = {
     ETCD_SERVER_STREAM("/grpc.health.v1.Health/Watch", health_check_request, handle_check, NULL),
 };
 
+void etcd_add_health_page(struct http_server *http, struct service *service) {
+    http_server_add_page(http, "/health", serve_health, service);
+}
+
 void etcd_add_health(struct etcd *etcd, struct rpc_server *server, struct http_server *http) {
     rpc_server_add(server, methods, sizeof methods / sizeof *methods, etcd);
     http_server_add_page(http, "/version", serve_version, etcd);
-    http_server_add_page(http, "/health", serve_health, etcd);
+    etcd_add_health_page(http, etcd->service);
 }
